@@ -8,7 +8,7 @@ import type { ArchiveOptions } from "./archive_options.ts";
 import type { ChangedPages } from "./changed_pages.ts";
 import { DatabaseArchive } from "./database_archive.ts";
 import type { PagePacker } from "./file_pieces.ts";
-import { clusterHashOf, keepsNames, readOwner, takeOver } from "./owners.ts";
+import { claimArchive, clusterHashOf } from "./owners.ts";
 import { RequestBudget } from "./request_budget.ts";
 
 export interface ArchiverDeps {
@@ -88,7 +88,7 @@ export class Archiver {
     this.#isPreparing = true;
     const waiting = this.#waiting;
     try {
-      this.#problem = await this.#findProblem();
+      this.#problem = await claimArchive(this.#store, this.#deps.clusterId, this.#deps.clock.wallMs());
       if (waiting !== this.#waiting) return;
       this.#isReady = this.#problem === undefined;
       if (this.#isReady) this.#failureCount = 0;
@@ -98,21 +98,6 @@ export class Archiver {
     } finally {
       this.#isPreparing = false;
     }
-  }
-
-  async #findProblem(): Promise<string | undefined> {
-    const { clusterId, clock } = this.#deps;
-    let owner = await readOwner(this.#store);
-    if (owner === undefined) {
-      await takeOver(this.#store, undefined, clusterId, clock.wallMs());
-      owner = await readOwner(this.#store);
-    }
-    if (owner?.clusterId !== clusterId) {
-      return `${this.#store.name} is the archive of cluster ${owner?.clusterId}; use another place for this one`;
-    }
-    if (await keepsNames(this.#store, owner)) return undefined;
-    return `${this.#store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
-      "two members that lead one after the other could destroy the archive";
   }
 
   #pause(problem: string | undefined): void {

@@ -69,6 +69,29 @@ export async function takeOver(
 }
 
 /** Whether the store refuses a name that is taken. What it would write over the note is the note. */
-export async function keepsNames(store: ObjectStore, { number, bytes, timeMs }: Owner): Promise<boolean> {
+async function keepsNames(store: ObjectStore, { number, bytes, timeMs }: Owner): Promise<boolean> {
   return !await store.put(ownerName(number), [bytes], timeMs);
+}
+
+/**
+ * Makes an archive that nobody has written to that of the cluster.
+ *
+ * @returns why the cluster must not write into it; undefined when it may
+ */
+export async function claimArchive(
+  store: ObjectStore,
+  clusterId: string,
+  timeMs: Milliseconds,
+): Promise<string | undefined> {
+  let owner = await readOwner(store);
+  if (owner === undefined) {
+    await takeOver(store, undefined, clusterId, timeMs);
+    owner = await readOwner(store);
+  }
+  if (owner?.clusterId !== clusterId) {
+    return `${store.name} is the archive of cluster ${owner?.clusterId}; use another place for this one`;
+  }
+  if (await keepsNames(store, owner)) return undefined;
+  return `${store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
+    "two members that lead one after the other could destroy the archive";
 }

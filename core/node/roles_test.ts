@@ -298,6 +298,66 @@ Deno.test("Node: no member loses its vote while the others have no majority with
   await cluster.close();
 });
 
+/** Member 1 has led and is dead; the leader after it was elected just now. */
+async function afterElection(cluster: NodeCluster): Promise<{ leader: number; other: number }> {
+  cluster.crash(1);
+  const elected = () => [2, 3].find((id) => cluster.node(id).leads());
+  await cluster.until(() => elected() !== undefined);
+  const leader = elected() as number;
+  return { leader, other: 5 - leader };
+}
+
+const NO_MAJORITY = { code: "membership_change_refused", message: /would have no majority/ };
+
+Deno.test("Node: a new leader does not count on a dead voter when it takes a vote", async () => {
+  for (const whose of ["leader", "other"] as const) {
+    const cluster = await NodeCluster.start(3);
+    const members = await afterElection(cluster);
+    const node = cluster.node(members.leader);
+    await cluster.finish(Promise.all([
+      rejects(node.removeMember(members[whose], 5_000), NO_MAJORITY),
+      rejects(node.changeMember(members[whose], { role: "spare" }, 5_000), NO_MAJORITY),
+    ]));
+    await cluster.finish(cluster.write(members.leader, TABLE));
+    await cluster.boot(1);
+    await cluster.close();
+  }
+});
+
+Deno.test("Node: a leader does not count on a voter that has just died when it takes a vote", async () => {
+  const cluster = await NodeCluster.start(3);
+  cluster.crash(2);
+  await rejects(cluster.finish(cluster.node(1).removeMember(3, 100)), { code: "timeout" });
+  await rejects(cluster.finish(cluster.node(1).removeMember(3, 5_000)), NO_MAJORITY);
+  await cluster.finish(cluster.write(1, TABLE));
+  await cluster.boot(2);
+  await cluster.close();
+});
+
+Deno.test("Node: of two removals at once, the second one is refused when only one leaves a majority", async () => {
+  const cluster = await NodeCluster.start(4);
+  cluster.crash(2);
+  await cluster.advance(2_000);
+  const removals = [3, 4].map((id) => cluster.node(1).removeMember(id, 5_000));
+  const outcomes = await cluster.finish(Promise.allSettled(removals));
+  deepStrictEqual(outcomes.map(({ status }) => status), ["fulfilled", "rejected"]);
+  await rejects(Promise.all(removals), NO_MAJORITY);
+  await cluster.finish(cluster.write(1, TABLE));
+  await cluster.boot(2);
+  cluster.member(3).fatal.length = 0;
+  await cluster.close();
+});
+
+Deno.test("Node: a new leader does not hand over to a dead voter, however light that is", async () => {
+  const cluster = await NodeCluster.start(3);
+  for (const id of [2, 3]) await change(cluster, 1, id, { weight: 1 });
+  const { leader, other } = await afterElection(cluster);
+  const handOver = cluster.node(leader).transferLeadership(undefined, 5_000);
+  strictEqual((await cluster.finish(handOver)).leaderId, other);
+  await cluster.boot(1);
+  await cluster.close();
+});
+
 Deno.test("Node: the cluster remembers the certificate that a new member has shown, not the one it names", async () => {
   const cluster = await NodeCluster.start(1);
   const newcomer = { raftAddress: "127.0.0.1:1", httpAddress: "127.0.0.1:2", certificateName: "said" };

@@ -29,7 +29,10 @@ export class Progress {
   snapshotAnnouncedTick = 0;
   /** Heard since the last check of the quorum. */
   recentActive = true;
+  /** Until its first answer: when the leader began to send to it. */
   lastContactTick: number;
+  /** How often it has answered this leader. */
+  answerCount = 0;
   /** Newest read round it answered. */
   readRound = 0;
   /** When its newest promise counts from; see lease.ts. */
@@ -46,6 +49,7 @@ export class Progress {
 
   heard(tick: number): void {
     this.recentActive = true;
+    this.answerCount++;
     this.lastContactTick = tick;
   }
 

@@ -17,7 +17,10 @@ export interface ProgressStatus {
   readonly state: ProgressState;
   readonly match: LogIndex;
   readonly next: LogIndex;
+  /** For how long it has been silent at least. A small number does not say that it is there: a new leader begins at 0. */
   readonly ticksSinceContact: number;
+  /** How often it has answered in this term. */
+  readonly answerCount: number;
 }
 
 export interface RaftStatus {
@@ -274,6 +277,7 @@ export class Raft {
         match: follower.match,
         next: follower.next,
         ticksSinceContact: tickCount - follower.lastContactTick,
+        answerCount: follower.answerCount,
       })),
     };
   }

@@ -44,6 +44,7 @@ export interface MemberStatus extends MemberAddresses {
   readonly matchIndex: LogIndex | undefined;
   /** Undefined for spares as well, which are sent no entries. Entries behind the leader's tip. */
   readonly lag: number | undefined;
+  /** For how long the leader has not heard from it; at most for how long it has led. */
   readonly lastContactMs: Milliseconds | undefined;
   /**
    * Why it takes no part, where the answering node or the leader knows: its cluster secret is another one, or it stopped because

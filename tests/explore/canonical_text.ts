@@ -30,7 +30,7 @@ const INDEX_RANGES = named([], ["unsearched"]);
 
 /** The same in every state, a second way to the same object, a cache, or only there to be looked at. */
 const SKIPPED = named(
-  ["options", "alive", "life", "lastContactTick"],
+  ["options", "alive", "life", "lastContactTick", "answerCount"],
   ["random", "hooks", "options", "log", "state", "shared"],
 );
 

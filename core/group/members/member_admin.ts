@@ -3,6 +3,7 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { addressesOf, hasAddresses, type Member, type Membership, roleOf } from "../../raft/membership.ts";
 import type { ChangeRefusal, MembershipChange } from "../../raft/plan_change.ts";
+import type { ProgressStatus } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 import type { MemberVersions } from "./member_versions.ts";
 import type { WritePath } from "../writes/write_path.ts";
@@ -37,6 +38,8 @@ const PROMOTION_LAG_MAX = 256;
 const SILENT_TICKS_MAX = 3;
 /** Pause before a change that met another one is tried again. */
 const CHANGE_RETRY_MS = 50;
+/** Pause between two looks at who has answered, and who leads. */
+const LOOK_AGAIN_MS = 10;
 
 /** Changes of members and of leadership, on the leader. */
 export class MemberAdmin {
@@ -88,7 +91,7 @@ export class MemberAdmin {
    */
   async remove(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     await this.#giveWay(id, deadlineMs);
-    await this.#change(() => [{ kind: "remove", id }], deadlineMs);
+    await this.#change(() => [{ kind: "remove", id }], deadlineMs, id);
     this.#deps.events.event("member_removed", { id });
   }
 
@@ -97,8 +100,10 @@ export class MemberAdmin {
    * vote becomes a learner, and this waits until it has been promoted.
    */
   async changeMember(id: NodeId, change: MemberChange, deadlineMs: Milliseconds): Promise<void> {
-    if (change.role !== undefined && change.role !== "voter") await this.#giveWay(id, deadlineMs);
-    await this.#change((membership) => planMemberChange(membership, id, change), deadlineMs);
+    const losesVote = change.role !== undefined && change.role !== "voter";
+    if (losesVote) await this.#giveWay(id, deadlineMs);
+    const plan = (membership: Membership) => planMemberChange(membership, id, change);
+    await this.#change(plan, deadlineMs, losesVote ? id : undefined);
     if (change.role === "voter") await this.#promoted(id, deadlineMs);
     this.#deps.events.event("member_changed", { id, ...facts(change) });
   }
@@ -136,26 +141,45 @@ export class MemberAdmin {
 
   async #giveWay(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver } = this.#deps;
-    if (driver.role !== "leader") return;
-    this.#mustLeaveMajority(id);
-    if (driver.leader !== id) return;
+    if (driver.role !== "leader" || driver.leader !== id) return;
     if (driver.raft.membership.voters.length === 1) return;
+    await this.#mustLeaveMajority(id, deadlineMs);
     await this.transfer(undefined, deadlineMs);
     throw new NodeError("not_leader", `Member ${id} led and has handed over; nothing was logged`);
   }
 
-  /** Without a majority that answers, nothing could be written any more, and no member be added or removed. */
-  #mustLeaveMajority(id: NodeId): void {
-    const { raft: { membership: { voters } }, leader } = this.#deps.driver;
-    const present = new Set([leader, ...this.#candidates().map((voter) => voter.id)]);
-    const left = voters.filter((voter) => voter !== id);
-    const silent = left.filter((voter) => !present.has(voter));
-    if (!voters.includes(id) || 2 * silent.length < Math.max(left.length, 1)) return;
-    throw new NodeError(
-      "membership_change_refused",
-      `Cannot take the vote of member ${id}: the others would have no majority, because nothing is heard from ` +
-        `${silent.map((voter) => `member ${voter}`).join(", ")}; start them again, or remove them first`,
-    );
+  /**
+   * Without a majority that answers, nothing could be written any more, and no member be added or removed. So this waits
+   * until a majority of the other voters has answered anew: an earlier answer may be the last one of a member. It also
+   * returns when this node does not lead any more.
+   */
+  async #mustLeaveMajority(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
+    const { driver, clock } = this.#deps;
+    const what = `Cannot take the vote of member ${id}`;
+    const before = new Map(driver.raft.status().progress.map((each) => [each.id, each.answerCount]));
+    while (driver.role === "leader") {
+      const { voters } = driver.raft.membership;
+      if (!voters.includes(id) || voters.length === 1) return;
+      const isMajorityWithout = (missing: readonly unknown[]) => 2 * missing.length < voters.length - 1;
+      const others = this.#otherVoters().filter((voter) => voter.id !== id);
+      const awaited = others.filter((voter) => voter.answerCount <= (before.get(voter.id) ?? 0));
+      const silent = others.filter((voter) => this.#isSilent(voter));
+      if (!isMajorityWithout(silent)) {
+        throw new NodeError(
+          "membership_change_refused",
+          `${what}: the others would have no majority, because nothing is heard from ${named(silent)}; ` +
+            "start them again, or remove them first",
+        );
+      }
+      if (isMajorityWithout(awaited)) return;
+      if (clock.nowMs() + LOOK_AGAIN_MS > deadlineMs) {
+        throw new NodeError(
+          "timeout",
+          `${what}: ${named(awaited)} did not answer in time; nothing was logged`,
+        );
+      }
+      await sleep(clock, LOOK_AGAIN_MS);
+    }
   }
 
   /** Waits until a learner has its vote. */
@@ -189,6 +213,9 @@ export class MemberAdmin {
   /** Resolves when another node leads. */
   async transfer(to: NodeId | undefined, deadlineMs: Milliseconds): Promise<{ leaderId: NodeId }> {
     const { driver, clock } = this.#deps;
+    while (to === undefined && this.#awaitsCandidates() && clock.nowMs() < deadlineMs) {
+      await sleep(clock, LOOK_AGAIN_MS);
+    }
     if (driver.role !== "leader") {
       throw new NodeError("not_leader", "Cannot hand leadership over: this node does not lead");
     }
@@ -197,7 +224,7 @@ export class MemberAdmin {
     if (target === undefined) {
       throw new NodeError(
         "membership_change_refused",
-        "Cannot hand leadership over: there is no other voter",
+        "Cannot hand leadership over: there is no other voter that answers",
       );
     }
     if (target === self) return { leaderId: self };
@@ -216,7 +243,7 @@ export class MemberAdmin {
           `Member ${target} did not take over leadership in time; nothing changed`,
         );
       }
-      await sleep(clock, 10);
+      await sleep(clock, LOOK_AGAIN_MS);
     }
     return { leaderId: driver.leader };
   }
@@ -292,13 +319,20 @@ export class MemberAdmin {
     });
   }
 
-  /** Makes one change at a time; waits for the one before. Returns the ids of new members. */
+  /**
+   * Makes one change at a time; waits for the one before. Returns the ids of new members.
+   *
+   * @param losesVote the member whose vote the change takes
+   */
   async #change(
     plan: (membership: Membership) => readonly MembershipChange[],
     deadlineMs: Milliseconds,
+    losesVote?: NodeId,
   ): Promise<readonly NodeId[]> {
     const { driver, clock, writes } = this.#deps;
     for (;;) {
+      // Before each attempt: the change that it has waited for may have taken a vote, too.
+      if (losesVote !== undefined) await this.#mustLeaveMajority(losesVote, deadlineMs);
       if (driver.role !== "leader") {
         throw new NodeError(
           "not_leader",
@@ -330,19 +364,35 @@ export class MemberAdmin {
     return chooseSuccessor(this.#candidates(), { tip: raft.lastIndex, failureDomain });
   }
 
-  /** Voters that have answered within an election timeout. */
+  /** Voters that have answered this leader, and within an election timeout. */
   #candidates(): Successor[] {
-    const { driver: { raft }, tickMs, electionTimeoutMs } = this.#deps;
-    return raft.status().progress
-      .filter(({ id, ticksSinceContact }) =>
-        ticksSinceContact * tickMs <= electionTimeoutMs && raft.membership.voters.includes(id)
-      )
+    return this.#otherVoters()
+      .filter((voter) => voter.answerCount > 0 && !this.#isSilent(voter))
       .map(({ id, match }) => ({ ...this.#member(id), id, match }));
+  }
+
+  /** A new leader has not heard from any voter yet, and may still. */
+  #awaitsCandidates(): boolean {
+    return this.#candidates().length === 0 && this.#otherVoters().some((voter) => !this.#isSilent(voter));
+  }
+
+  /** Empty unless this node leads. */
+  #otherVoters(): ProgressStatus[] {
+    const { raft } = this.#deps.driver;
+    return raft.status().progress.filter(({ id }) => raft.membership.voters.includes(id));
+  }
+
+  #isSilent({ ticksSinceContact }: ProgressStatus): boolean {
+    return ticksSinceContact * this.#deps.tickMs > this.#deps.electionTimeoutMs;
   }
 
   #member(id: NodeId): Member | undefined {
     return this.#deps.driver.raft.membership.members.find((member) => member.id === id);
   }
+}
+
+function named(members: readonly ProgressStatus[]): string {
+  return members.map(({ id }) => `member ${id}`).join(", ");
 }
 
 function refusal(

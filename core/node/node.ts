@@ -26,6 +26,7 @@ import type {
 } from "../service/cluster.ts";
 import type {
   BackupLevel,
+  BranchOptions,
   CheckpointAnswer,
   CheckpointMode,
   DatabaseDescription,
@@ -251,6 +252,12 @@ export class Node implements NodeService {
     mustBeName(name);
     this.#mustHaveDatabases("restore from the past");
     return await this.member.past.restore(name, options);
+  }
+
+  async branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
+    mustBeName(options.name);
+    this.#mustHaveDatabases("make a branch");
+    return await this.member.branches.make(from, options);
   }
 
   async changes(name: string, untilMs?: Milliseconds): Promise<PastChange[]> {

@@ -134,6 +134,7 @@ const NODE: Members<NodeService> = {
   backup: { gives: { at: "chunks", kind: STREAM } },
   restore: { changes: true, takes: { at: 1, kind: STREAM } },
   restoreAsOf: CHANGES,
+  branch: CHANGES,
   changes: ASKS,
   checkpoint: ASKS,
   openPages: { gives: { kind: { members: PAGE_VIEW, end: "close" } } },

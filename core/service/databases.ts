@@ -44,6 +44,8 @@ export interface Databases {
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }>;
   /** Makes a database of what one was at a moment of the past, in one step: as `backup` and `restore`, without a way over the client. */
   restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer>;
+  /** Makes a writable copy of a database, in one step; `database_exists` when the new name is taken. */
+  branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
   /**
    * When a database has changed, the oldest change first. The longer ago, the fewer changes are told apart: some 300 in all.
    *
@@ -63,6 +65,14 @@ export interface RestoreAsOfOptions {
   /** Without it, `database_exists` is the answer where there is a database of the new name. */
   readonly replace: boolean;
   /** For each step, as with `restore`. */
+  readonly timeoutMs: Milliseconds;
+}
+
+export interface BranchOptions {
+  /** Of the copy. */
+  readonly name: string;
+  /** Left out: the present. */
+  readonly asOf?: AsOf | undefined;
   readonly timeoutMs: Milliseconds;
 }
 

@@ -15,6 +15,7 @@ export type RouteId =
   | "drop_database"
   | "restore"
   | "restore_as_of"
+  | "branch"
   | "history"
   | "backup"
   | "link_backup"
@@ -270,6 +271,19 @@ export const ROUTES: readonly Route[] = [
       "database_full",
       "statement_refused",
     ],
+  },
+  {
+    id: "branch",
+    method: "POST",
+    path: `${DATABASE}/branches`,
+    needs: "read",
+    summary:
+      "Make a writable copy of the database, as it is or as it was. The right to change the schema of the new name is needed, too",
+    takes: "body",
+    request: "BranchRequest",
+    status: 201,
+    answer: "RestoreAsOfAnswer",
+    errors: [...BODY, ...new Set([...CHANGE, ...PAST]), "database_exists", "database_full"],
   },
   {
     id: "history",

@@ -139,6 +139,12 @@ export const RestoreAsOfRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
+export const BranchRequestBody = z.strictObject({
+  name: DatabaseName.describe("Of the copy; no database may have it"),
+  as_of: Moment.optional().describe("The moment that the copy shows; left out, the present"),
+  timeout_ms: TimeoutMs,
+});
+
 const UNSIGNED_HINT = "must be an integer from 0 to 2^64 - 1, as decimal digits in a string above 2^53 - 1";
 const UINT64_END = 1n << 64n;
 
@@ -255,6 +261,7 @@ export const REQUEST_SCHEMAS = {
   CallInput,
   CreateDatabaseRequest: CreateDatabaseRequestBody,
   RestoreAsOfRequest: RestoreAsOfRequestBody,
+  BranchRequest: BranchRequestBody,
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,

@@ -6,6 +6,7 @@ import { QUOTA } from "./admin/quota.ts";
 import { STATUS } from "./admin/status.ts";
 import { TOKEN } from "./admin/token.ts";
 import { BACKUP } from "./backup/backup.ts";
+import { BRANCH } from "./backup/branch.ts";
 import { LOAD } from "./backup/load.ts";
 import { RESTORE } from "./backup/restore.ts";
 import { CERTS } from "./certs/certs.ts";
@@ -43,6 +44,7 @@ export const COMMANDS: readonly Command[] = [
   EXPORT,
   BACKUP,
   RESTORE,
+  BRANCH,
   DEMO,
   VERIFY,
   RECOVER,

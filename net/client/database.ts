@@ -15,6 +15,7 @@ import type { CallRunner } from "./calls/call_runner.ts";
 import { decodeRowArrays, decodeValue, encodeParameters, toRowObjects } from "./values/json_values.ts";
 import { databaseCalls, type ModuleCallOptions, type UnknownModule } from "./module_calls.ts";
 import {
+  type BranchOptions,
   type HistoryOptions,
   type PastChange,
   type RestoreAsOfOptions,
@@ -510,11 +511,26 @@ export class Database {
    * nodes have the past in their log, and beyond it in their archive. The database changes in one step, or not at all.
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
-    const { from, replace = false, timeoutMs = TRANSFER_MS_DEFAULT, signal } = options;
-    const fields = { as_of: toMoment(asOf), from, replace, timeout_ms: toNodeTimeoutMs(timeoutMs) };
+    const { from, replace = false, ...rest } = options;
+    return await this.#make("restore", { as_of: toMoment(asOf), from, replace }, rest);
+  }
+
+  /**
+   * Makes a writable copy under a name that is free: `const { database: test } = await db.branch("shop-test")`. With `asOf`, the copy
+   * shows the past.
+   */
+  async branch(name: string, { asOf, ...rest }: BranchOptions = {}): Promise<BranchResult> {
+    const moment = asOf === undefined ? undefined : toMoment(asOf);
+    const made = await this.#make("branches", { name, as_of: moment }, rest);
+    return { ...made, database: new Database(name, this.#runner, this.#defaults) };
+  }
+
+  async #make(route: string, request: Json, options: CallOptions): Promise<RestoreAsOfResult> {
+    const { timeoutMs = TRANSFER_MS_DEFAULT, signal } = options;
+    const fields = { ...request, timeout_ms: toNodeTimeoutMs(timeoutMs) };
     const answer = await this.#runner.run({
       method: "POST",
-      path: `${this.#path}/restore`,
+      path: `${this.#path}/${route}`,
       body: () => JSON.stringify(fields),
       isWrite: true,
       // A repeat could undo a write made in between.
@@ -534,6 +550,11 @@ export class Database {
     const until = options.until === undefined ? "" : `?until=${encodeURIComponent(toMoment(options.until))}`;
     return toPastChanges(await this.#ask("GET", `${this.#path}/history${until}`, options));
   }
+}
+
+export interface BranchResult extends RestoreAsOfResult {
+  /** The copy. */
+  readonly database: Database;
 }
 
 /** What a program asks of one database, whatever carries it. */

@@ -8,7 +8,7 @@ export { Client, type ClientOptions, connect, type SqlClientOptions } from "./cl
 export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";
 export type { DatabaseMigration, MigrateAllOptions } from "./migrate_all.ts";
-export { Database, type RestoreSource, type SqlDatabase } from "./database.ts";
+export { type BranchResult, Database, type RestoreSource, type SqlDatabase } from "./database.ts";
 export type { ModuleCallOptions, PrintOptions, UnknownModule } from "./module_calls.ts";
 export type { ModuleCalls } from "./procedures/procedure_types.ts";
 export type { Transaction, TransactionCallOptions } from "./transactions/transaction.ts";
@@ -41,6 +41,7 @@ export type {
 } from "./cluster/cluster_types.ts";
 export type { Health, Trouble } from "./cluster/health.ts";
 export type {
+  BranchOptions,
   HistoryOptions,
   PastChange,
   PastSource,

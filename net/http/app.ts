@@ -25,7 +25,7 @@ import {
   openLink,
   restore,
 } from "./handlers/databases.ts";
-import { history, restoreAsOf } from "./handlers/past.ts";
+import { branch, history, restoreAsOf } from "./handlers/past.ts";
 import { query } from "./handlers/query.ts";
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
 import { live, metrics, openapi, ready, root } from "./handlers/system.ts";
@@ -86,6 +86,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   drop_database: dropDatabase,
   restore,
   restore_as_of: restoreAsOf,
+  branch,
   history,
   backup,
   link_backup: linkBackup,

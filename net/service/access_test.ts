@@ -237,6 +237,7 @@ const CALLS: {
     "schema",
     (node) => node.restoreAsOf("shop", { asOf: PAST, replace: true, timeoutMs: 1_000 }),
   ],
+  branch: ["schema", (node) => node.branch("shop", { name: "shop", timeoutMs: 1_000 })],
   changes: ["read", (node) => node.changes("shop")],
   activity: ["monitor", (node) => node.activity("shop")],
   cancel: ["write", (node) => node.cancel("shop", "1-1")],
@@ -318,6 +319,8 @@ Deno.test("a client makes no database of one that it may not read", async () => 
   const node = access.nodeFor({ id: undefined, role: "client", grants });
   const options = { from: "blog", asOf: { wallMs: Infinity }, replace: true, timeoutMs: 1_000 };
   equal(await codeOf(cluster, () => node.restoreAsOf("shop", options)), "forbidden");
+  equal(await codeOf(cluster, () => node.branch("blog", { name: "shop", timeoutMs: 1_000 })), "forbidden");
+  equal(await codeOf(cluster, () => node.branch("shop", { name: "copy", timeoutMs: 1_000 })), "forbidden");
   await cluster.close();
 });
 

@@ -44,6 +44,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   beginTransaction: "statement",
   backup: "read",
   changes: "read",
+  branch: "read",
   openPages: "read",
   writeOutcome: "write",
   // May undo what others write, as a write may.
@@ -118,6 +119,10 @@ const WAYS: {
   restoreAsOf({ node, principal }, name, options) {
     mustMay(principal, "read", options.from ?? name);
     return node.restoreAsOf(name, options);
+  },
+  branch({ node, principal }, from, options) {
+    mustMay(principal, "schema", options.name);
+    return node.branch(from, options);
   },
   async openPageWriter({ node, checkToken }, name, options) {
     const writer = await node.openPageWriter(name, options);

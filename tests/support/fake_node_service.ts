@@ -10,6 +10,7 @@ import type {
   TrafficReport,
 } from "../../core/service/cluster.ts";
 import type {
+  BranchOptions,
   CheckpointAnswer,
   CheckpointMode,
   DatabaseDescription,
@@ -191,6 +192,16 @@ export class FakeNodeService implements NodeService {
         source: "archive",
         damaged: ["shop/0000/x.ltx"],
       } as const;
+      return { index: 18, pages: 3, pageSize: 4096, shows };
+    });
+  }
+
+  branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
+    this.calls.push(`branch(${from}, ${JSON.stringify(options)})`);
+    return this.#answer(() => {
+      if (!this.databases.has(from)) throw notFound(from);
+      this.databases.set(options.name, new Uint8Array(0));
+      const shows = { wallMs: 1_700_000_000_000, index: 9, source: "log", damaged: [] } as const;
       return { index: 18, pages: 3, pageSize: 4096, shows };
     });
   }

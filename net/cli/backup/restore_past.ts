@@ -67,12 +67,14 @@ export async function restorePast(
   output.stdout(
     `${database}: restored from the ${shows.source}, with its last change at ${moment}; ${pages} pages, index ${index}\n`,
   );
-  if (damagedFiles.length > 0) {
-    output.stderr(
-      `Note: files of the archive were damaged or gone, so that later changes may be missing: ${
-        damagedFiles.join(", ")
-      }\n`,
-    );
-  }
+  noteDamagedFiles(damagedFiles, output);
   return EXIT.ok;
+}
+
+export function noteDamagedFiles(files: readonly string[], output: ClientContext["output"]): void {
+  if (files.length === 0) return;
+  const names = files.join(", ");
+  output.stderr(
+    `Note: files of the archive were damaged or gone, so that later changes may be missing: ${names}\n`,
+  );
 }

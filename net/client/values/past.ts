@@ -1,5 +1,5 @@
 /** What nodes tell of databases as they were. */
-import type { CallOptions } from "./row_types.ts";
+import type { AsOf, CallOptions } from "./row_types.ts";
 
 /** Where a state of the past comes from. */
 export type PastSource = "log" | "archive";
@@ -9,6 +9,11 @@ export interface RestoreAsOfOptions extends CallOptions {
   readonly from?: string;
   /** Without it, a database that exists is left alone: `database_exists`. */
   readonly replace?: boolean;
+}
+
+export interface BranchOptions extends CallOptions {
+  /** The moment that the copy shows. Default: the present. */
+  readonly asOf?: AsOf;
 }
 
 export interface RestoreAsOfResult {

@@ -1,6 +1,7 @@
 /** Databases as they were. */
+import type { RestoreAsOfAnswer } from "../../../core/service/databases.ts";
 import type { AnswerBody } from "../../api/answer_schemas.ts";
-import { HistoryQuery, RestoreAsOfRequestBody, toAsOf } from "../../api/schemas.ts";
+import { BranchRequestBody, HistoryQuery, RestoreAsOfRequestBody, toAsOf } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 
@@ -8,7 +9,18 @@ import type { HttpResponse } from "../http_message.ts";
 export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
   const { as_of: moment, from, replace, timeout_ms: timeoutMs } = await exchange.body(RestoreAsOfRequestBody);
   const options = { from, asOf: toAsOf(moment), replace, timeoutMs };
-  const { index, pages, pageSize, shows } = await exchange.node.restoreAsOf(exchange.database, options);
+  return answerMade(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
+}
+
+/** `POST /v1/databases/{database}/branches` */
+export async function branch(exchange: Exchange): Promise<HttpResponse> {
+  const { name, as_of: moment, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
+  const options = { name, asOf: moment === undefined ? undefined : toAsOf(moment), timeoutMs };
+  return answerMade(exchange, 201, await exchange.node.branch(exchange.database, options));
+}
+
+function answerMade(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnswer): HttpResponse {
+  const { index, pages, pageSize, shows } = made;
   const answer: AnswerBody<"RestoreAsOfAnswer"> = {
     index,
     pages,
@@ -20,7 +32,7 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
     },
     damaged_files: [...shows.damaged],
   };
-  return exchange.answer(200, answer, index);
+  return exchange.answer(status, answer, index);
 }
 
 /** `GET /v1/databases/{database}/history` */

@@ -55,3 +55,18 @@ Deno.test("the history has the changes of a database, up to now or to a time", a
   assert.equal((await errorOf(fixture, { target: `${target}?until=7` })).field, "until");
   assert.equal((await errorOf(fixture, { target: "/v1/databases/none/history" })).code, "database_not_found");
 });
+
+Deno.test("a branch is of the present, or of a moment, and needs a name", async () => {
+  const fixture = appFixture();
+  const request = { method: "POST", target: "/v1/databases/main/branches" };
+  const { status, text } = await send(fixture, { ...request, body: '{"name":"test"}' });
+  assert.deepEqual([status, RestoreAsOfAnswer.parse(JSON.parse(text)).shows.index], [201, 9]);
+  await send(fixture, { ...request, body: '{"name":"before","as_of":7,"timeout_ms":9}' });
+  assert.deepEqual(fixture.node.calls, [
+    'branch(main, {"name":"test","timeoutMs":30000})',
+    'branch(main, {"name":"before","asOf":{"index":7},"timeoutMs":9})',
+  ]);
+  for (const body of ["{}", '{"name":"../x"}']) {
+    assert.equal((await errorOf(fixture, { ...request, body })).field, "name");
+  }
+});

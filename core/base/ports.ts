@@ -139,6 +139,8 @@ export interface Caller {
   readonly id: NodeId;
   /** The name on the certificate that it has shown, where it has shown one. */
   readonly certificateName?: string | undefined;
+  /** Of a node that is no member: the newest version of the protocol between members that both speak. */
+  readonly version?: number;
 }
 
 /** Serves a call of another node; a rejection travels back as an ErrorRecord. */

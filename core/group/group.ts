@@ -12,6 +12,7 @@ import { KnownMembers } from "./members/known_members.ts";
 import { LeaderLost } from "./members/leader_lost.ts";
 import { MemberAdmin } from "./members/member_admin.ts";
 import { MemberVersions } from "./members/member_versions.ts";
+import { NewEntries } from "./members/new_entries.ts";
 import { QuorumContact } from "./members/quorum_contact.ts";
 import { RemovalCheck } from "./members/removal_check.ts";
 import { OwnTableList } from "./own_tables/own_table_list.ts";
@@ -33,6 +34,7 @@ export class Group implements DriverListener {
   readonly options: GroupOptions;
   readonly driver: Driver;
   readonly versions: MemberVersions;
+  readonly newEntries: NewEntries;
   readonly known: KnownMembers;
   readonly quorum: QuorumContact;
   readonly quotas: Quotas;
@@ -53,8 +55,10 @@ export class Group implements DriverListener {
     this.options = options;
     const versions = this.versions = new MemberVersions(options.beganWithFirstRelease);
     const known = this.known = new KnownMembers(options, versions);
-    const driver = this.driver = new Driver({ ...options, listener: this });
-    const all = { ...options, driver, known, versions };
+    const newEntries = this.newEntries = new NewEntries({ ...options, versions });
+    const send = (message: Message) => newEntries.holdsBack(message) || options.transport.send(message);
+    const driver = this.driver = new Driver({ ...options, transport: { send }, listener: this });
+    const all = { ...options, driver, known, versions, newEntries };
     this.quorum = new QuorumContact(all);
     const quotas = this.quotas = new Quotas(options);
     const ownTables = this.ownTables = new OwnTableList({
@@ -100,6 +104,7 @@ export class Group implements DriverListener {
     this.known.sweep();
     this.forks.sweep(this.driver.leader);
     this.#removal.sweep();
+    this.newEntries.refresh();
     this.storage.sweep();
     this.timers.sweep();
     this.archiver?.sweep();
@@ -163,6 +168,7 @@ export class Group implements DriverListener {
   async close(): Promise<void> {
     const { disk, store, log, hardState } = this.options;
     await settleFileNames(disk, store);
+    this.newEntries.refresh();
     await log.close();
     await hardState.close();
   }
@@ -183,6 +189,7 @@ export class Group implements DriverListener {
   onConnected(peer: NodeId, version: number): void {
     this.versions.heard(peer, version);
     this.known.forked.delete(peer);
+    this.newEntries.heldBack.delete(peer);
     this.options.raft.greet();
     this.driver.schedule();
   }
@@ -194,6 +201,7 @@ export class Group implements DriverListener {
   // What the driver tells.
 
   onAppended(): void {
+    this.newEntries.refresh();
     this.writes.onAppended();
   }
 

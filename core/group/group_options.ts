@@ -58,6 +58,8 @@ export interface GroupOptions extends GroupFiles {
   readonly onLeader: (leader: NodeId) => void;
   /** Databases of the cluster have tables of walraft's own, or none has any more. Settles when this node's folder says so. */
   readonly onOwnTables: (areThere: boolean) => Promise<void>;
+  /** The files of the group have something of a rollback or a branch that older versions cannot read, or nothing any more. */
+  readonly onNewEntries: (areThere: boolean) => void;
   /** The process must end; nothing may be acknowledged any more. */
   readonly onFatal: (error: Error) => void;
 }

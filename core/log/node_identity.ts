@@ -7,8 +7,8 @@ import { readWholeFile, replaceFile } from "./replace_file.ts";
 import { CLUSTER_ID_BYTES } from "./segment_header.ts";
 
 export const NODE_IDENTITY_PATH = "node.json";
-/** Of the file: 2 stands for `hasOwnTables`, and is the same otherwise. Versions before it refuse to open such a folder. */
-const FORMAT_VERSIONS = { plain: 1, ownTables: 2 } as const;
+/** Of the file: 2 stands for `hasOwnTables`, 3 for `hasNewEntries`. Versions before these refuse to open such a folder. */
+const FORMAT_VERSIONS = { plain: 1, ownTables: 2, newEntries: 3 } as const;
 
 export interface NodeIdentity {
   /** 32 hexadecimal digits, drawn when the cluster was founded. Empty while `state` is `joining`. */
@@ -33,6 +33,8 @@ export interface NodeIdentity {
    * nor fire their timers, so it must not start with this folder. Missing: there are none.
    */
   readonly hasOwnTables?: boolean;
+  /** The folder has something of a rollback or a branch, which versions without these cannot read. Missing: it has nothing. */
+  readonly hasNewEntries?: boolean;
 }
 
 /** Who a cluster begins with. A node that has saved this takes part in no other founding. */
@@ -89,22 +91,27 @@ export function readNodeIdentity(disk: Disk): NodeIdentity | undefined {
 
 /** Durable when it resolves. */
 export function writeNodeIdentity(disk: Disk, identity: NodeIdentity): Promise<void> {
-  const { birthId: joinToken, first, hasOwnTables, ...others } = identity;
-  const formatVersion = hasOwnTables === true ? FORMAT_VERSIONS.ownTables : FORMAT_VERSIONS.plain;
-  const text = `${JSON.stringify({ formatVersion, ...others, joinToken, first }, undefined, 2)}\n`;
+  const { birthId: joinToken, first, hasOwnTables, hasNewEntries, ...others } = identity;
+  const format = hasNewEntries === true
+    ? { formatVersion: FORMAT_VERSIONS.newEntries, hasOwnTables }
+    : { formatVersion: hasOwnTables === true ? FORMAT_VERSIONS.ownTables : FORMAT_VERSIONS.plain };
+  const text = `${JSON.stringify({ ...format, ...others, joinToken, first }, undefined, 2)}\n`;
   return replaceFile(disk, NODE_IDENTITY_PATH, new TextEncoder().encode(text));
 }
 
 function checkIdentity(value: unknown): NodeIdentity {
   const fields = (typeof value === "object" && value !== null ? value : {}) as Record<string, unknown>;
   const { formatVersion, clusterId, nodeId, state, peers, raftAddress, joinToken, first } = fields;
-  if (typeof formatVersion === "number" && formatVersion > FORMAT_VERSIONS.ownTables) {
+  if (typeof formatVersion === "number" && formatVersion > FORMAT_VERSIONS.newEntries) {
     throw new UnknownFormatError(
       `Cannot read ${NODE_IDENTITY_PATH}: it has version ${formatVersion}; start this node with the newer walraft that wrote it`,
     );
   }
-  const hasOwnTables = formatVersion === FORMAT_VERSIONS.ownTables;
-  const isSound = (hasOwnTables || formatVersion === FORMAT_VERSIONS.plain) &&
+  const hasNewEntries = formatVersion === FORMAT_VERSIONS.newEntries;
+  const hasOwnTables = hasNewEntries
+    ? fields.hasOwnTables === true
+    : formatVersion === FORMAT_VERSIONS.ownTables;
+  const isSound = (hasNewEntries || hasOwnTables || formatVersion === FORMAT_VERSIONS.plain) &&
     typeof clusterId === "string" &&
     typeof nodeId === "number" && Number.isSafeInteger(nodeId) && nodeId >= 0 &&
     (state === "joining" || ((state === "member" || state === "recovering") && nodeId > 0)) &&
@@ -121,6 +128,7 @@ function checkIdentity(value: unknown): NodeIdentity {
     ...(joinToken === undefined ? {} : { birthId: joinToken }),
     ...(first === undefined ? {} : { first }),
     ...(hasOwnTables ? { hasOwnTables } : {}),
+    ...(hasNewEntries ? { hasNewEntries } : {}),
   };
 }
 

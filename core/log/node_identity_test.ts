@@ -50,18 +50,23 @@ Deno.test("readNodeIdentity() refuses what is unsound or newer", () => {
     put(disk, text);
     assert.throws(() => readNodeIdentity(disk), DamageError);
   }
-  put(disk, JSON.stringify({ ...sound, formatVersion: 3 }));
+  put(disk, JSON.stringify({ ...sound, formatVersion: 4 }));
   assert.throws(() => readNodeIdentity(disk), UnknownFormatError);
 });
 
-Deno.test("earlier versions refuse node.json while databases have tables that they do not know, and only then", async () => {
+Deno.test("earlier versions refuse node.json while the folder has tables or entries that they do not know, and only then", async () => {
   const disk = new SimDisk({ seed: 3 });
   const formatVersion = () =>
     JSON.parse(new TextDecoder().decode(disk.contentOf(NODE_IDENTITY_PATH))).formatVersion;
   await writeNodeIdentity(disk, { ...IDENTITY, hasOwnTables: true });
   assert.equal(formatVersion(), 2);
   assert.deepEqual(readNodeIdentity(disk), { ...IDENTITY, hasOwnTables: true });
-  await writeNodeIdentity(disk, { ...IDENTITY, hasOwnTables: false });
+  for (const marks of [{ hasNewEntries: true }, { hasNewEntries: true, hasOwnTables: true }]) {
+    await writeNodeIdentity(disk, { ...IDENTITY, ...marks });
+    assert.equal(formatVersion(), 3);
+    assert.deepEqual(readNodeIdentity(disk), { ...IDENTITY, ...marks });
+  }
+  await writeNodeIdentity(disk, { ...IDENTITY, hasOwnTables: false, hasNewEntries: false });
   assert.equal(formatVersion(), 1);
 });
 

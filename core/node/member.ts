@@ -84,6 +84,7 @@ export class Member implements TransportHandler {
       },
       onLeader: (leader) => this.#onLeader(leader),
       onOwnTables: (areThere) => recorded.setOwnTables(areThere),
+      onNewEntries: (areThere) => recorded.setNewEntries(areThere),
       onFatal,
     });
     const { driver, known, quorum, quotas, reads, versions, writes, options: { store, log } } = group;

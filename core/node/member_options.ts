@@ -19,6 +19,7 @@ type OfGroup =
   | "watch"
   | "onMembers"
   | "onOwnTables"
+  | "onNewEntries"
   | "onLeader";
 
 /** Everything that a running node is made of; `open_node.ts` gets it ready. */

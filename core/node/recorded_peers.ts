@@ -30,6 +30,14 @@ export class RecordedPeers {
     if (hasOwnTables !== (this.#identity.hasOwnTables ?? false)) await this.#write({ hasOwnTables });
   }
 
+  /** See `NodeIdentity`. Without the mark an older version still does not start: it only has a worse explanation. */
+  setNewEntries(hasNewEntries: boolean): void {
+    if (hasNewEntries === (this.#identity.hasNewEntries ?? false)) return;
+    this.#write({ hasNewEntries }).catch((error) => {
+      this.#options.events.event("format_not_recorded", { reason: String(error) });
+    });
+  }
+
   async #write(change: Partial<NodeIdentity>): Promise<void> {
     const identity = this.#identity = { ...this.#identity, ...change };
     const writing = this.#writing.then(() => writeNodeIdentity(this.#options.disk, identity));

@@ -47,10 +47,10 @@ export interface MemberStatus extends MemberAddresses {
   /** For how long the leader has not heard from it; at most for how long it has led. */
   readonly lastContactMs: Milliseconds | undefined;
   /**
-   * Why it takes no part, where the answering node or the leader knows: its cluster secret is another one, or it stopped because
-   * a majority contradicts its log.
+   * Why it takes no part, where the answering node or the leader knows: its cluster secret is another one, it stopped because
+   * a majority contradicts its log, or its version cannot read the next entry.
    */
-  readonly trouble: "other_secret" | "other_log" | undefined;
+  readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
 
 export interface ClusterStatus {

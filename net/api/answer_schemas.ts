@@ -173,7 +173,7 @@ export const Member = z.strictObject({
   weight: Unsigned,
   failure_domain: Unsigned,
   /** Why it takes no part, where that is known: its secret or certificate is refused, or a majority contradicts its log. */
-  trouble: z.enum(["other_secret", "other_log"]).nullable(),
+  trouble: z.enum(["other_secret", "other_log", "too_old"]).nullable(),
 });
 export const Cluster = z.strictObject({
   cluster_id: z.string(),

@@ -96,7 +96,12 @@ export class Inbound {
       serve: (method, body) => {
         mustBeLetIn(opening, method);
         const { member, serveBefore } = this.#context;
-        const caller = { id: opening.peer.nodeId, certificateName: socket.clientName };
+        const { peer, version, channel } = opening;
+        const caller = {
+          id: peer.nodeId,
+          certificateName: socket.clientName,
+          ...channel === "join" && { version },
+        };
         return member === undefined ? serveBefore(caller, method, body) : member.onCall(caller, method, body);
       },
       send: (frame) => connection.send(frame, "bulk"),

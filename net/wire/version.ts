@@ -7,6 +7,7 @@
  *   Such a member finds idempotency keys under both names of their table (core/sql/writer/key_table.ts).
  * - 4: hello says where the dialler is reached. Members of older versions say so by a call (`introduce`).
  * - 5: such a member runs procedures, and knows the tables that they are stored in (core/group/own_tables/README.md).
+ * - 6: such a member reads the entries of rollbacks and branches (core/group/members/README.md).
  */
 export interface VersionRange {
   /** Oldest version still spoken. */
@@ -15,7 +16,7 @@ export interface VersionRange {
   readonly max: number;
 }
 
-export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 5 };
+export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 6 };
 
 /** Connections with a cluster secret are sealed from this version on. */
 export const SEALED_SINCE = 3;

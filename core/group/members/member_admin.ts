@@ -6,6 +6,7 @@ import type { ChangeRefusal, MembershipChange } from "../../raft/plan_change.ts"
 import type { ProgressStatus } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 import type { MemberVersions } from "./member_versions.ts";
+import type { NewEntries } from "./new_entries.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
@@ -30,6 +31,7 @@ export interface MemberAdminDeps extends
   readonly known: Pick<KnownMembers, "current" | "forked">;
   readonly writes: Pick<WritePath, "barrier" | "isHeld">;
   readonly versions: Pick<MemberVersions, "readCertificates">;
+  readonly newEntries: Pick<NewEntries, "heldBack">;
 }
 
 /** A learner this close to the tip is promoted: the rest arrives while the change is being committed. */
@@ -314,6 +316,8 @@ export class MemberAdmin {
           ? "other_secret"
           : forked.has(member.id)
           ? "other_log"
+          : this.#deps.newEntries.heldBack.has(member.id)
+          ? "too_old"
           : undefined,
       };
     });

@@ -7,6 +7,8 @@ const FINDS_HIDDEN_KEYS = 3;
 const HEARS_ADDRESSES = 4;
 /** Members that speak this version run procedures, and know the tables `sqlite_walraft_…`. */
 const RUNS_PROCEDURES = 5;
+/** Members that speak this version read the entries of rollbacks and branches. */
+export const READS_NEW_ENTRIES = 6;
 
 /**
  * What the other members can read, told by the version of the protocol that they speak. Nothing is written in a new form before
@@ -51,13 +53,33 @@ export class MemberVersions {
    * @param areThere some database has one. Then a member that has not been heard of knows them, too: its older program would not start
    */
   ownTablesRefusal(areThere: boolean): string | undefined {
+    return this.#refusal("procedures", RUNS_PROCEDURES, areThere);
+  }
+
+  /**
+   * Why the log may get no entry of a rollback or a branch now. Undefined: all members read them.
+   *
+   * @param areThere the log has one. Then a member that has not been heard of has said before that it reads them
+   */
+  newEntriesRefusal(areThere: boolean): string | undefined {
+    return this.#refusal("rollbacks and branches", READS_NEW_ENTRIES, areThere);
+  }
+
+  lacksNewEntries(id: NodeId): boolean {
+    return (this.#versions.get(id) ?? READS_NEW_ENTRIES) < READS_NEW_ENTRIES;
+  }
+
+  #refusal(feature: string, since: number, isInUse: boolean): string | undefined {
     for (const id of this.#others) {
-      const version = this.#versions.get(id) ?? (areThere ? RUNS_PROCEDURES : undefined);
+      const version = this.#versions.get(id) ?? (isInUse ? since : undefined);
       if (version === undefined) {
-        return `member ${id} may run an older version of walraft, which has no procedures: it has not been heard of since ` +
+        return `member ${id} may run an older version of walraft, which has no ${feature}: it has not been heard of since ` +
           "this node started. Start it, or remove it from the cluster";
       }
-      if (version < RUNS_PROCEDURES) return lacksProcedures(id, version);
+      if (version < since) {
+        return `member ${id} runs an older version of walraft, which has no ${feature} (it speaks version ${version} of the ` +
+          `protocol between members, they came with ${since}). Upgrade it, then try again`;
+      }
     }
     return undefined;
   }
@@ -69,9 +91,4 @@ export class MemberVersions {
       this.keyTable = "plain";
     } else this.keyTable = versions.includes(undefined) ? undefined : "hidden";
   }
-}
-
-function lacksProcedures(id: NodeId, version: number): string {
-  return `member ${id} runs an older version of walraft, which has no procedures (it speaks version ${version} of the protocol ` +
-    `between members, they came with ${RUNS_PROCEDURES}). Upgrade it, then try again`;
 }

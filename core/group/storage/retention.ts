@@ -7,6 +7,7 @@ import type { SegmentInfo } from "../../log/segment_table.ts";
 import { writeCatalog } from "../../pages/catalog.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { NewEntries } from "../members/new_entries.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { DiskReserve } from "./disk_reserve.ts";
 
@@ -20,6 +21,7 @@ export interface RetentionDeps {
   readonly reserve: DiskReserve;
   readonly store: PageStore;
   readonly checkpoints: Checkpoints;
+  readonly newEntries: Pick<NewEntries, "outdatedIndex">;
   /** How far back reads of the past reach at least, as long as the log has room. */
   readonly retainMs: Milliseconds;
   /** The log is not larger than this, whoever still needs what goes. */
@@ -65,7 +67,7 @@ export class Retention {
     const { log, logBytesMax, checkpoints, reserve } = this.#deps;
     if (reserve.isFull) return this.#makeRoom();
     const { list } = log.segments();
-    const wanted = this.#lastToGo(list, logBytesMax * KEPT_SHARE);
+    const wanted = Math.max(this.#lastToGo(list, logBytesMax * KEPT_SHARE), this.#withNewEntries(list));
     const forced = this.#lastToGo(list, logBytesMax * FORCED_SHARE);
     this.#setForced(forced > 0);
     if (wanted === 0) return checkpoints.releaseBefore({ position: 0, keep: "history" });
@@ -84,7 +86,7 @@ export class Retention {
    */
   #makeRoom(): void {
     const { log, store, checkpoints } = this.#deps;
-    this.#beginFile();
+    this.#beginFile(FILE_BYTES_MIN);
     const { list } = log.segments();
     const next = list.find(({ startPosition }) => startPosition > store.neededPosition) ?? list.at(-1);
     // A new member has no log yet.
@@ -95,10 +97,20 @@ export class Retention {
     if (count > 0) this.#trim((list[count] as SegmentInfo).firstIndex - 1);
   }
 
-  #beginFile(): void {
+  /** How many of the oldest segments have to go for older versions to read the log, once the window has left them behind. */
+  #withNewEntries(list: readonly SegmentInfo[]): number {
+    const { newEntries: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
+    if (index === undefined || index > store.publishedIndex) return 0;
+    if (retainMs > 0 && index > (store.times.around(clock.wallMs() - retainMs)?.from ?? 0)) return 0;
+    const count = list.findIndex(({ firstIndex }) => firstIndex > index);
+    if (count < 0) this.#beginFile(0);
+    return Math.max(count, 0);
+  }
+
+  #beginFile(bytesMin: number): void {
     const { log, clock, onFatal } = this.#deps;
     const { startPosition = 0 } = log.segments().list.at(-1) ?? {};
-    if (log.endPosition - startPosition < FILE_BYTES_MIN || clock.nowMs() < this.#nextFileMs) return;
+    if (log.endPosition - startPosition < bytesMin || clock.nowMs() < this.#nextFileMs) return;
     this.#nextFileMs = clock.nowMs() + FILE_PAUSE_MS;
     try {
       log.beginFile();
@@ -157,7 +169,7 @@ export class Retention {
     while (allowed < count) {
       const next = list[allowed + 1] as SegmentInfo;
       if (next.startPosition > oldest || next.firstIndex > neededFrom) break;
-      if (next.firstIndex > store.publishedIndex) break;
+      if (next.firstIndex - 1 > store.publishedIndex) break;
       allowed++;
     }
     return allowed;

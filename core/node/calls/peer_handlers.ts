@@ -57,6 +57,7 @@ export function peerHandlers(
     join: async ({ birthId, ...member }, timeoutMs, from) => {
       const deadlineMs = clock.nowMs() + timeoutMs;
       mustLead(driver, "add a member");
+      group.newEntries.mustAdmit(from);
       if (birthId !== undefined) await mustAnswerAt(member.raftAddress, birthId, options);
       const { id, membership } = await admin.add(withCertificate(member, from), deadlineMs);
       return { clusterId, nodeId: id, membership };

@@ -32,7 +32,7 @@ export interface MemberInfo {
   readonly weight: number | bigint;
   readonly failureDomain: number | bigint;
   /** Why it takes no part, where that is known: its secret or certificate is refused, or a majority contradicts its log. */
-  readonly trouble: "other_secret" | "other_log" | undefined;
+  readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
 
 /** A statement that no member runs for now, because it has ended processes that run SQL. */
@@ -152,7 +152,7 @@ function toMemberInfo(value: unknown): MemberInfo {
     lastContactMs: asOptionalNumber(json.last_contact_ms),
     weight: asUnsigned(json.weight),
     failureDomain: asUnsigned(json.failure_domain),
-    trouble: asOneOf(json.trouble, ["other_secret", "other_log", undefined], undefined),
+    trouble: asOneOf(json.trouble, ["other_secret", "other_log", "too_old", undefined], undefined),
   };
 }
 

@@ -86,6 +86,9 @@ function troubleOf(
     return "stopped because a majority contradicts its log: keep its data folder for an examination, and start it with an " +
       "empty one and --join";
   }
+  if (trouble === "too_old") {
+    return "runs a version of walraft that cannot read a rollback or a branch in the log, and gets no more entries: upgrade it";
+  }
   if (role !== "leader" && (lastContactMs ?? 0) > SILENT_MS) {
     if (typeof answer === "object") {
       return "runs, but the leader does not hear it: see whether its log has peer_refused, then check the network between " +

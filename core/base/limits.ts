@@ -206,8 +206,12 @@ export const LIMITS = {
   moduleMapLengthMax: 4 * MIB,
   /** Compressed code up to this size lies in each database that has the module; longer code lies in the cluster once. */
   ownCodeBytesMax: 16 * KIB,
-  /** Such code that an executor keeps, compressed: some 150 modules with a library. */
-  sharedCodeBytesMax: 16 * MIB,
+  /** Modules of one database that share their code. Further ones have a copy: a backup needs all shared code in one executor. */
+  sharedModulesMax: 8,
+  /** Such code that an executor keeps, compressed: some 300 modules with a library, and the largest ones of any one database. */
+  sharedCodeBytesMax: 32 * MIB,
+  /** Such code that one database has brought to the cluster, where no quota counts it. Beyond this, its oldest unused code goes. */
+  broughtCodeBytesMax: 64 * MIB,
   /** So long at least it stays when no database has it any more: archives and backups may bring such a database back. */
   sharedCodeKeptMs: 30 * 86_400_000,
   /** What a procedure prints travels with its answer. */

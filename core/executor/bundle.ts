@@ -58,7 +58,7 @@ export function openAnswers({ bytes }: Pick<EncodedFields, "bytes">): BundledAns
  * Runs a batch with the requests of its bundles in their place.
  *
  * @param run see `WriterSession.runBatch`
- * @returns one result for each of `requests`; that of a bundle has the sealed answers, and counts those that succeeded
+ * @returns one result for each of `requests` that was begun; that of a bundle has the sealed answers, and counts those that succeeded
  */
 export function runOpened(
   requests: readonly WriteRequestData[],
@@ -72,10 +72,11 @@ export function runOpened(
   let diedAt: number | undefined;
   for (const [i, { length }] of opened.entries()) {
     const own = batch.results.slice(start, start + length);
+    if (own.length === 0 && length > 0) break;
     const culprit = batch.diedAt === undefined ? undefined : batch.diedAt - start;
     if (culprit !== undefined && culprit >= 0 && culprit < length) diedAt = i;
     const isBundle = requests[i]?.bundle !== undefined;
-    results.push(isBundle ? sealResults(own, culprit) : own[0] as WriteResult);
+    results.push(isBundle ? sealResults(own, length, culprit) : own[0] as WriteResult);
     start += length;
   }
   return { ...batch, results, ...(diedAt === undefined ? {} : { diedAt }) };
@@ -90,9 +91,18 @@ function jobsOf(request: WriteRequestData): WriteJob[] {
   });
 }
 
-/** @param diedAt the request that has killed the session, if one of the batch has */
-function sealResults(results: readonly WriteResult[], diedAt: number | undefined): WriteResult {
-  const answers = results.map((result, i): BundledAnswer => {
+/**
+ * @param length of the bundle: the batch may have ended within it
+ * @param diedAt the request that has killed the session, if one of the batch has
+ */
+function sealResults(
+  results: readonly WriteResult[],
+  length: number,
+  diedAt: number | undefined,
+): WriteResult {
+  const answers = Array.from({ length }, (_, i): BundledAnswer => {
+    const result = results[i];
+    if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
     const isInnocent = diedAt === undefined ? result.error.code === "cancelled" : i !== diedAt;
     // The executor has the code when the request comes again.

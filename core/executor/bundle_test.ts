@@ -82,3 +82,14 @@ Deno.test("runOpened() hands a batch without bundles on as it is", () => {
   const requests = [single("a")];
   strictEqual(run(requests).jobs, requests);
 });
+
+Deno.test("runOpened() has requests sent again that a batch has left out, and answers none that was not begun", () => {
+  const ran: WriteResult = { ok: true, fields, replayed: false, wrote: true };
+  const { results } = runOpened(
+    [single("a"), bundle(0, "b", "c"), single("d"), bundle(0, "e")],
+    () => ({ results: [ran, ran], pages: [], pageCount: 1 }),
+  );
+  const [, sealed] = results;
+  strictEqual(results.length, 2);
+  deepStrictEqual(sealed?.ok && openAnswers(sealed.fields).map(nameOf), ["ok", "again"]);
+});

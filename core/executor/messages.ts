@@ -231,8 +231,8 @@ export interface WriteResults {
   readonly isSessionLost?: boolean | undefined;
   /** Positions of requests that changed nothing and have to run elsewhere. */
   readonly unfinished?: readonly number[] | undefined;
-  /** They have changed nothing, and run again if the cluster has the code. */
-  readonly lackingCode?: readonly LackingCode[] | undefined;
+  /** It has changed nothing, and runs again if the cluster has the code. */
+  readonly lackingCode?: LackingCode | undefined;
   /** See `WriteBatch`. */
   readonly ownTables?: OwnTableNews | undefined;
 }

@@ -232,16 +232,12 @@ export class OpenWriters {
   }
 }
 
-/** @param opened the results behind those of bundles */
+/** Such a call is the last one of its batch. @param opened the results behind those of bundles */
 function findLackingCode(
   results: WriteBatch["results"],
   opened: WriteBatch["results"],
-): readonly LackingCode[] | undefined {
-  const errors = opened.flatMap((each) => !each.ok && each.error.details.module_code ? [each.error] : []);
-  if (errors.length === 0) return undefined;
-  const positions = new Map(results.map((each, at) => [each.ok ? undefined : each.error, at]));
-  return errors.map((error) => {
-    const at = positions.get(error);
-    return at === undefined ? { error } : { at, error };
-  });
+): LackingCode | undefined {
+  const last = opened.at(-1);
+  if (last === undefined || last.ok || last.error.details.module_code === undefined) return undefined;
+  return last === results.at(-1) ? { at: results.length - 1, error: last.error } : { error: last.error };
 }

@@ -64,7 +64,7 @@ export class Group implements DriverListener {
     const ownTables = this.ownTables = new OwnTableList({
       ...options,
       versions,
-      writeSettings: (statements, deadlineMs) => this.writes.changeSettings(statements, deadlineMs),
+      writeSettings: (...change) => this.writes.changeSettings(...change),
       tidy: (database, deadlineMs) => this.writes.run(database, [TIDY], deadlineMs),
     });
     const gate = this.gate = new ReadGate(all, options.firstNumber);

@@ -7,9 +7,10 @@ import type { SqlParameters, Statement } from "../../sql/values.ts";
 import type { SettingsReaderDeps } from "../settings_reader.ts";
 
 const TABLE = "module_code";
-const CREATE =
-  `CREATE TABLE IF NOT EXISTS ${TABLE} (hash TEXT PRIMARY KEY, code BLOB NOT NULL, unused_ms INTEGER) STRICT`;
-const ADD = `INSERT OR IGNORE INTO ${TABLE}(hash, code) VALUES (?, ?)`;
+/** `database` has brought the code. */
+const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE}
+  (hash TEXT PRIMARY KEY, database TEXT NOT NULL, unused_ms INTEGER, code BLOB NOT NULL) STRICT`;
+const ADD = `INSERT OR IGNORE INTO ${TABLE}(hash, database, code) VALUES (?, ?, ?)`;
 /** Whether some database has the hash, by the list of what databases have. */
 const IS_USED = `hash IN (SELECT substr(name, ${CODE_PREFIX.length + 1}) FROM own_tables
   WHERE substr(name, 1, ${CODE_PREFIX.length}) = '${CODE_PREFIX}')`;
@@ -18,6 +19,12 @@ const OUTDATED = `${IS_USED} = (unused_ms IS NOT NULL) OR unused_ms < ?1`;
 const MARK =
   `UPDATE ${TABLE} SET unused_ms = iif(${IS_USED}, NULL, ?) WHERE ${IS_USED} = (unused_ms IS NOT NULL)`;
 const REMOVE = `DELETE FROM ${TABLE} WHERE unused_ms < ?`;
+/** Unused code that a database has brought before its newest bytes. The list is read only where there is such. */
+const REMOVE_SURPLUS = `DELETE FROM ${TABLE} WHERE rowid IN (
+  SELECT id FROM (
+    SELECT rowid AS id, sum(length(code)) OVER (ORDER BY rowid DESC) AS bytes FROM ${TABLE} WHERE database = ?
+  ) WHERE bytes > ${LIMITS.broughtCodeBytesMax}
+) AND NOT ${IS_USED}`;
 
 export interface ModuleCodeDeps extends SettingsReaderDeps {
   readonly retainMs: Milliseconds;
@@ -41,21 +48,25 @@ export class ModuleCode {
     return row && Uint8Array.fromBase64(row[0].base64);
   }
 
-  /** All of it. @throws NodeError */
-  async all(): Promise<SharedModule[]> {
-    const modules: SharedModule[] = [];
-    for (const [hash] of await this.#rows<[string]>(`SELECT hash FROM ${TABLE}`)) {
+  /** What adds all of it to another settings database, one module at a time. @throws NodeError */
+  async *copying(): AsyncGenerator<Statement[]> {
+    for (
+      const [hash, database] of await this.#rows<[string, string]>(
+        `SELECT hash, database FROM ${TABLE} ORDER BY rowid`,
+      )
+    ) {
       const packed = await this.read(hash);
-      if (packed !== undefined) modules.push({ hash, packed });
+      if (packed !== undefined) {
+        yield [{ sql: CREATE, parameters: [] }, { sql: ADD, parameters: [hash, database, packed] }];
+      }
     }
-    return modules;
   }
 
-  /** What adds it where it is missing. */
-  adding(modules: readonly SharedModule[]): Statement[] {
+  /** What adds the code that a database brings, where it is missing. The list has to say by then that the database has it. */
+  adding(database: string, modules: readonly SharedModule[]): Statement[] {
     if (modules.length === 0) return [];
-    const added = modules.map(({ hash, packed }) => ({ sql: ADD, parameters: [hash, packed] }));
-    return [{ sql: CREATE, parameters: [] }, ...added];
+    const added = modules.map(({ hash, packed }) => ({ sql: ADD, parameters: [hash, database, packed] }));
+    return [{ sql: CREATE, parameters: [] }, ...added, { sql: REMOVE_SURPLUS, parameters: [database] }];
   }
 
   /** What removes code that no database has had for long; nothing when there is none. @throws NodeError */

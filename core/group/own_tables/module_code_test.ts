@@ -1,12 +1,14 @@
 /** Long code of modules: once in the cluster, and by its hash in each database. */
-import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { moduleText } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { NodeId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { AsOf } from "../../service/sql.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 
+const STEP_MS = 5;
 const SETTINGS = { database: SETTINGS_DATABASE };
 
 /** As long as one with a library, which cannot be compressed either. */
@@ -170,5 +172,130 @@ Deno.test("code stays for 30 days when no database has it any more, and other se
   await pass(1);
   strictEqual(await tidied(), undefined);
   strictEqual((await codes(cluster)).length, 1);
+  await cluster.close();
+});
+
+/** All executors are new afterwards, and know no code. */
+async function restartAll(cluster: NodeCluster, ids: readonly NodeId[]): Promise<void> {
+  for (const id of ids) cluster.crash(id);
+  for (const id of ids) await cluster.boot(id);
+  await cluster.until(() => cluster.leader !== undefined);
+}
+
+async function fileOf(cluster: NodeCluster, database: string): Promise<Uint8Array[]> {
+  const { chunks } = await cluster.finish(cluster.node(1).backup(database, 10_000));
+  return await cluster.finish(Array.fromAsync(chunks));
+}
+
+Deno.test("no code is lost when the leader dies as soon as other settings are in place", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.finish(cluster.write(1, "CREATE TABLE other (a)", SETTINGS));
+  const older = await fileOf(cluster, SETTINGS_DATABASE);
+  await call(cluster, 1, "a", "modules.deploy", { name: "shop", hash: "1", code: longModule(1) });
+  const { store } = cluster.node(1).member.group.options;
+  const before = store.find(SETTINGS_DATABASE);
+  cluster.node(1).restore(SETTINGS_DATABASE, ReadableStream.from(older), 10_000).catch(() => {});
+  await cluster.until(() => store.find(SETTINGS_DATABASE) !== before);
+  await restartAll(cluster, [1]);
+  deepStrictEqual(await cluster.rows(1, "CALL shop.look()", { database: "a" }), [["1", null]]);
+  await cluster.close();
+});
+
+Deno.test("no code is lost that is deployed while other settings are put in place", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE other (a)", SETTINGS));
+  const older = await fileOf(cluster, SETTINGS_DATABASE);
+  const deploy = (seed: number) => {
+    const parameters = [JSON.stringify({ name: "shop", hash: "1", code: longModule(seed) })];
+    const statements = [{ sql: "CALL modules.deploy(?)", parameters }];
+    return cluster.write(1, "", { database: `d${seed}`, statements });
+  };
+  await cluster.finish(deploy(0));
+  const all: Promise<unknown>[] = [
+    cluster.node(1).restore(SETTINGS_DATABASE, ReadableStream.from(older), 10_000),
+  ];
+  const count = 12;
+  for (let seed = 1; seed < count; seed++) {
+    all.push(deploy(seed));
+    await cluster.advance(STEP_MS);
+  }
+  await cluster.finish(Promise.all(all));
+  strictEqual((await codes(cluster)).length, count);
+  await cluster.close();
+});
+
+Deno.test("writes keep their order behind a call that waits for its code", async () => {
+  const cluster = await NodeCluster.start(1);
+  await call(cluster, 1, "a", "modules.deploy", { name: "shop", hash: "1", code: longModule(1) });
+  await cluster.finish(cluster.write(1, "CREATE TABLE t(x)", { database: "a" }));
+  await restartAll(cluster, [1]);
+  const write = (...texts: string[]) => {
+    const statements = texts.map((sql) => ({ sql, parameters: [] }));
+    return cluster.write(1, "", { database: "a", kind: "batch", statements });
+  };
+  await cluster.finish(Promise.all([
+    write("INSERT INTO t VALUES (1)"),
+    write("CALL shop.buy()", "INSERT INTO t VALUES (2)"),
+    write("INSERT INTO t VALUES (3)"),
+  ]));
+  deepStrictEqual(await cluster.rows(1, "SELECT x FROM t ORDER BY rowid", { database: "a" }), [[1], [2], [
+    3,
+  ]]);
+  await cluster.close();
+});
+
+Deno.test("a database shares the code of eight modules at most: its backup needs all of it in one executor", async () => {
+  const cluster = await NodeCluster.start(1);
+  const deploy = (seed: number) =>
+    call(cluster, 1, "a", "modules.deploy", { name: `m${seed}`, hash: "1", code: longModule(seed) });
+  for (let seed = 0; seed <= LIMITS.sharedModulesMax; seed++) await deploy(seed);
+  await deploy(0);
+  const sql = "SELECT name FROM sqlite_walraft_modules WHERE length(code) > 33";
+  deepStrictEqual(await cluster.rows(1, sql, { database: "a" }), [[`m${LIMITS.sharedModulesMax}`]]);
+  // A character has three bytes at most.
+  ok(LIMITS.sharedModulesMax * 3 * LIMITS.moduleLengthMax < LIMITS.sharedCodeBytesMax);
+  await cluster.close();
+});
+
+Deno.test("a database that deploys without end does not fill the settings: its oldest unused code goes", async () => {
+  const cluster = await NodeCluster.start(1);
+  const deploy = (database: string, name: string, seed: number) =>
+    call(cluster, 1, database, "modules.deploy", { name, hash: String(seed), code: longModule(seed) });
+  await deploy("a", "used", 1);
+  await deploy("a", "shop", 2);
+  await deploy("b", "shop", 3);
+  await deploy("b", "shop", 4);
+  await deploy("a", "shop", 5);
+  // Stands for hundreds of further versions.
+  const quarter = `INSERT INTO module_code(hash, database, code)
+    VALUES (hex(randomblob(4)), 'a', zeroblob(${LIMITS.broughtCodeBytesMax / 4}))`;
+  for (let i = 0; i < 4; i++) await cluster.finish(cluster.write(1, quarter, SETTINGS));
+  await deploy("a", "shop", 6);
+  const left = (await codes(cluster)).map(([hash]) => hash);
+  const isLeft = (seed: number) => hashOf(longModule(seed)).then((hash) => left.includes(hash));
+  deepStrictEqual(await Promise.all([1, 2, 3, 4, 6].map(isLeft)), [true, false, true, true, true]);
+  await cluster.close();
+});
+
+Deno.test("a database whose schema SQLite cannot read is backed up as it is", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t(x)", { database: "a" }));
+  const node = cluster.node(1);
+  const view = await cluster.finish(node.openPages("a", undefined, 10_000));
+  const first = await cluster.finish(view.read(1, 1));
+  view.close();
+  first.set(new TextEncoder().encode("BROKEN"), new TextDecoder("latin1").decode(first).indexOf("CREATE"));
+  // Sessions read the schema again.
+  first[43]! += 1;
+  const writer = await cluster.finish(
+    node.openPageWriter("a", { holder: "test", holdMs: 10_000, timeoutMs: 10_000 }),
+  );
+  const { committed } = await cluster.finish(
+    writer.commit(writer.index, [{ pageNumber: 1, bytes: first }], 10_000),
+  );
+  await cluster.finish(committed);
+  writer.close();
+  await rejects(cluster.rows(1, "SELECT * FROM t", { database: "a" }), /malformed/);
+  match(new TextDecoder("latin1").decode((await fileOf(cluster, "a"))[0]), /BROKEN TABLE/);
   await cluster.close();
 });

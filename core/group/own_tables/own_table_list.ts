@@ -3,7 +3,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { RecentMap } from "../../base/recent_map.ts";
-import { AS_ROWS, SETTINGS_DATABASE, toRows, toSettingsError } from "../../base/settings.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows, toSettingsError } from "../../base/settings.ts";
 import type { Database, View } from "../../pages/database.ts";
 import { CODE_PREFIX, type OwnTableNews, SELECT_OWN_TABLES } from "../../sql/procedures/own_table_changes.ts";
 import { SELECT_SHARED } from "../../sql/procedures/shared_code.ts";
@@ -32,8 +32,12 @@ const TIDIED_MAX = 1_000;
 
 export interface OwnTableListDeps extends ModuleCodeDeps {
   readonly versions: Pick<MemberVersions, "ownTablesRefusal">;
-  /** On the leader: changes the settings database, and makes it where it is missing. */
-  readonly writeSettings: (statements: readonly Statement[], deadlineMs: Milliseconds) => Promise<unknown>;
+  /** On the leader: changes the settings database, and makes it where it is missing; or an upload that is to take its place. */
+  readonly writeSettings: (
+    statements: readonly Statement[],
+    deadlineMs: Milliseconds,
+    upload?: Database,
+  ) => Promise<unknown>;
   /** On the leader: removes the tables of a database that have no rows. */
   readonly tidy: (database: string, deadlineMs: Milliseconds) => Promise<unknown>;
   /** Some database has such tables, or none has any more: versions before them must not, or may, open this node's data. */
@@ -53,6 +57,8 @@ export class OwnTableList {
   readonly #known = new RecentMap<string, string>(KNOWN_MAX);
   /** Changes of the rows of a database go one behind the other. */
   readonly #changing = new Map<string, Promise<void>>();
+  /** All of them wait while another settings database is put in place. */
+  #replacing: Promise<unknown> | undefined;
   #first: string | undefined;
   #tidyAtMs: Milliseconds | undefined;
   #isTidying = false;
@@ -104,7 +110,7 @@ export class OwnTableList {
     if (names.length === 0 || (code.length === 0 && this.#lists(database, names))) return;
     await this.#inTurn(database, async () => {
       const parameters = [database, JSON.stringify(names)];
-      const added = this.code.adding(code);
+      const added = this.code.adding(database, code);
       await this.#write([{ sql: CREATE, parameters: [] }, { sql: ADD, parameters }, ...added]);
       this.#known.delete(database);
       await this.#reader.reading;
@@ -187,21 +193,33 @@ export class OwnTableList {
   }
 
   /**
-   * To be called before another settings database takes the place of the present one.
+   * Copies the list and the code into an uploaded settings database before it becomes visible, so that no death of a leader loses them.
    *
-   * @returns writes the list into the new one; to be called as soon as that is there
+   * @param activate puts the upload in place
+   * @throws NodeError; nothing was replaced if the copy has failed
    */
-  async carryOver(): Promise<() => Promise<void>> {
-    const view = this.#deps.store.find(SETTINGS_DATABASE)?.openView();
-    if (view === undefined || !this.areThere) return () => Promise.resolve();
+  async carryOver<T>(upload: Database, activate: () => Promise<T>): Promise<T> {
+    const before = Promise.allSettled([this.#replacing, ...this.#changing.values()]);
+    const replacing = before.then(() => this.#copyInto(upload)).then(activate);
+    this.#replacing = replacing;
     try {
-      const rows = await this.#firstText(view, SELECT_ALL);
-      const code = this.code.adding(await this.code.all());
-      return () =>
-        this.#write([{ sql: CREATE, parameters: [] }, { sql: ADD_ALL, parameters: [rows] }, ...code]);
+      return await replacing;
     } finally {
-      view.close();
+      if (this.#replacing === replacing) this.#replacing = undefined;
     }
+  }
+
+  async #copyInto(upload: Database): Promise<void> {
+    const view = this.#deps.store.find(SETTINGS_DATABASE)?.openView();
+    if (view === undefined) return;
+    const rows = await this.#firstText(view, SELECT_ALL).catch((error) => {
+      if (isNothingSet(error)) return "[]";
+      throw error;
+    }).finally(() => view.close());
+    if (rows !== "[]") {
+      await this.#write([{ sql: CREATE, parameters: [] }, { sql: ADD_ALL, parameters: [rows] }], upload);
+    }
+    for await (const statements of this.code.copying()) await this.#write(statements, upload);
   }
 
   async #read(view: View): Promise<readonly string[]> {
@@ -224,10 +242,10 @@ export class OwnTableList {
     this.#known.clear();
   }
 
-  async #write(statements: readonly Statement[]): Promise<void> {
+  async #write(statements: readonly Statement[], upload?: Database): Promise<void> {
     const { clock, writeSettings } = this.#deps;
     try {
-      await writeSettings(statements, clock.nowMs() + LIMITS.requestMsDefault);
+      await writeSettings(statements, clock.nowMs() + LIMITS.requestMsDefault, upload);
     } catch (error) {
       const known = toSettingsError(error, TABLE);
       if (!(known instanceof NodeError)) throw known;
@@ -237,7 +255,8 @@ export class OwnTableList {
   }
 
   async #inTurn(database: string, work: () => Promise<void>): Promise<void> {
-    const before = this.#changing.get(database) ?? Promise.resolve();
+    const own = this.#changing.get(database) ?? Promise.resolve();
+    const before = this.#replacing === undefined ? own : Promise.allSettled([own, this.#replacing]);
     const turn = before.then(work, work);
     this.#changing.set(database, turn);
     try {

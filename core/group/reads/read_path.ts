@@ -178,6 +178,8 @@ export class ReadPath {
         toRows(bytes).length === 0 ? undefined : await pool.pagesWithCode(view),
       );
     } catch (error) {
+      // A database that SQLite cannot read needs its backup most.
+      if (error instanceof NodeError && error.code === "sql_error") return new FileView(view, pool);
       view.close();
       throw error;
     }

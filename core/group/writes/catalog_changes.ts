@@ -143,10 +143,27 @@ export class CatalogChanges {
     unchangedSince?: LogIndex,
   ): Promise<LogIndex> {
     this.#log.mustLead();
+    const { ownTables } = this.#deps;
+    const upload = this.#stagedOrThrow(databaseId);
+    const own = await ownTables.addFrom(upload);
+    const activate = () => this.#activate(databaseId, own, deadlineMs, unchangedSince);
+    return await (upload.name === SETTINGS_DATABASE ? ownTables.carryOver(upload, activate) : activate());
+  }
+
+  /** @throws NodeError when the upload was given up */
+  mustBeOpen(upload: Database): void {
+    this.#stagedOrThrow(upload.id);
+  }
+
+  /** @param own the tables of walraft's own that the upload has */
+  async #activate(
+    databaseId: DatabaseId,
+    own: readonly string[],
+    deadlineMs: Milliseconds,
+    unchangedSince?: LogIndex,
+  ): Promise<LogIndex> {
     const { store, writers, clock, ownTables } = this.#deps;
-    const own = await ownTables.addFrom(this.#stagedOrThrow(databaseId));
     const { name } = this.#stagedOrThrow(databaseId);
-    const carryOver = name === SETTINGS_DATABASE ? await ownTables.carryOver() : undefined;
     if (unchangedSince !== undefined) this.#mustBeUnchanged(name, unchangedSince);
     const replaced = store.findAtTip(name);
     const activated = this.#log.propose(encodeActivate({ databaseId, wallMs: clock.wallMs() }));
@@ -157,9 +174,7 @@ export class CatalogChanges {
     }
     const committed = this.#log.committed(activated, deadlineMs);
     ownTables.keep(name, own, committed);
-    const index = await committed;
-    await carryOver?.();
-    return index;
+    return await committed;
   }
 
   #mustBeUnchanged(name: string, since: LogIndex): void {
@@ -178,7 +193,9 @@ export class CatalogChanges {
 
   async abortImport(databaseId: DatabaseId, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.mustLead();
-    this.#stagedOrThrow(databaseId);
+    const { name } = this.#stagedOrThrow(databaseId);
+    // Settings may be on their way into it: no write may follow the drop.
+    this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was given up`));
     return await this.#log.committed(this.#proposeDrop(databaseId), deadlineMs);
   }
 

@@ -162,17 +162,15 @@ export class DatabaseWriter implements HeldWriter {
   }
 
   async #note<R extends ToNote>(results: R): Promise<R> {
-    const { ownTables, lackingCode = [], unfinished = [] } = results;
+    const { ownTables, lackingCode, unfinished = [] } = results;
     try {
       if (ownTables !== undefined) await this.deps.ownTables.add(this.database.name, ownTables);
       this.#ownTables = ownTables?.names;
-      const again = new Set(unfinished);
-      for (const { at, error } of lackingCode) {
-        // Where the code cannot be read now, the call tries again until its time is up.
-        const isThere = await this.deps.pool.code.bring(this.database.groupId, error).catch(() => true);
-        if (isThere && at !== undefined) again.add(at);
-      }
-      return { ...results, unfinished: [...again] };
+      if (lackingCode === undefined) return results;
+      const { at, error } = lackingCode;
+      // Where the code cannot be read now, the call tries again until its time is up.
+      const isThere = await this.deps.pool.code.bring(this.database.groupId, error).catch(() => true);
+      return isThere && at !== undefined ? { ...results, unfinished: [at, ...unfinished] } : results;
     } catch (error) {
       // The session is ahead of the log now.
       this.deps.pool.closeWriter(this.database);

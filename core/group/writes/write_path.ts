@@ -3,6 +3,7 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { CancelSignal, Clock, EndOfTurn } from "../../base/ports.ts";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Log } from "../../log/log.ts";
+import type { Database } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { ActiveStatement } from "../../executor/active_statement.ts";
@@ -134,10 +135,29 @@ export class WritePath {
     }
   }
 
-  /** A change that walraft itself makes to the settings database. */
-  async changeSettings(statements: readonly Statement[], deadlineMs: Milliseconds): Promise<void> {
-    const { store } = this.#deps;
+  /** A change that walraft itself makes to the settings database, or to an upload that is to take its place. */
+  async changeSettings(
+    statements: readonly Statement[],
+    deadlineMs: Milliseconds,
+    upload?: Database,
+  ): Promise<void> {
+    const { store, clock } = this.#deps;
     const database = SETTINGS_DATABASE;
+    if (upload !== undefined) {
+      this.#log.mustLead();
+      this.catalog.mustBeOpen(upload);
+      const queuedMs = clock.nowMs();
+      const request = {
+        database,
+        kind: "batch",
+        statements,
+        timeoutMs: deadlineMs - queuedMs,
+        ...AS_ROWS,
+      } as const;
+      const write = { request, runsAlone: false, bytes: statementsSize(statements), deadlineMs, queuedMs };
+      await new Promise((resolve, reject) => this.#writers.open(upload).add({ ...write, resolve, reject }));
+      return;
+    }
     if (store.findAtTip(database) === undefined) await this.catalog.create(database, false, deadlineMs);
     await this.run(database, statements, deadlineMs);
   }

@@ -126,8 +126,9 @@ export class Procedures {
     }
   }
 
-  #pack(code: string): Uint8Array {
-    const { stored, shared } = this.#code.pack(code);
+  #pack(tables: SessionTables, code: string, module: string): Uint8Array {
+    const others = tables.all(SELECT_SHARED_MODULES).filter(({ name }) => name !== module);
+    const { stored, shared } = this.#code.pack(code, others.length < LIMITS.sharedModulesMax);
     if (shared !== undefined) this.#deployed.push(shared);
     return stored;
   }
@@ -177,7 +178,7 @@ export class Procedures {
     if (onWrite === undefined && found.reads !== true) throw mayWrite(call);
     const tables = new SessionTables(this.#session, this.#clock, onWrite);
     const host = {
-      pack: (code: string) => this.#pack(code),
+      pack: (code: string, name: string) => this.#pack(tables, code, name),
       unpack: (stored: SqlValue | undefined, name: string) => this.#code.unpack(stored, name),
       find: (hash: string, name: string) => this.#code.find(hash, name),
       inspect: (name: string, code: string, map: string | null) => this.#modules.inspect(name, code, map),

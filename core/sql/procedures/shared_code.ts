@@ -20,8 +20,9 @@ export const SELECT_SHARED_MODULES = `SELECT id, name, lower(hex(substr(code, 2)
   FROM sqlite_walraft_modules WHERE length(code) = ${1 + HASH_BYTES} AND substr(code, 1, 1) = x'ff'`;
 /** The hashes of all these, as JSON. */
 export const SELECT_SHARED = `SELECT json_group_array(DISTINCT hash) FROM (${SELECT_SHARED_MODULES})`;
-/** Modules whose trial is remembered. */
-const TRIED_MAX = 256;
+/** Modules whose trial is remembered, and the length of what each may tell then: its migrations are part of that. */
+const TRIED_MAX = 64;
+const TRIED_LENGTH_MAX = 256 * 1024;
 
 /**
  * The code of modules, as far as an executor knows it. Short code lies in its database. Long code lies in the cluster once, and its
@@ -35,10 +36,10 @@ export class SharedCode {
   readonly #facts = new RecentMap<string, string>(TRIED_MAX);
 
   /** @returns what the table of modules has then; `shared` is what the cluster has to have */
-  pack(code: string): { readonly stored: Uint8Array; readonly shared?: SharedModule } {
+  pack(code: string, mayShare: boolean): { readonly stored: Uint8Array; readonly shared?: SharedModule } {
     const hash = hashOf(code);
     const packed = this.#known.get(hash) ?? packCode(code);
-    if (packed.length <= LIMITS.ownCodeBytesMax) return { stored: packed };
+    if (!mayShare || packed.length <= LIMITS.ownCodeBytesMax) return { stored: packed };
     this.add({ hash, packed });
     return { stored: Uint8Array.of(MARK, ...Uint8Array.fromHex(hash)), shared: { hash, packed } };
   }
@@ -84,7 +85,7 @@ export class SharedCode {
     const known = this.#facts.get(hash);
     if (known !== undefined) return known;
     const facts = run();
-    this.#facts.set(hash, facts);
+    if (facts.length <= TRIED_LENGTH_MAX) this.#facts.set(hash, facts);
     return facts;
   }
 }

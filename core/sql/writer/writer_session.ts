@@ -199,7 +199,8 @@ export class WriterSession {
    *
    * @param batchNumber larger than that of the batch before
    * @param isAnswer an error that is none ends the batch: its request and all behind it are left out of the results. So are those
-   *   behind a procedure that has used up its memory: `prepareCalls` opens another one.
+   *   behind a procedure that has used up its memory: `prepareCalls` opens another one. And those behind a call that
+   *   lacks the code of its module: it runs again, and has to run before them.
    */
   runBatch(
     jobs: readonly WriteJob[],
@@ -223,6 +224,7 @@ export class WriterSession {
       if (result.ok) answerBytes += result.fields.bytes.length;
       else if (!isAnswer(result.error)) break;
       results.push(result);
+      if (!result.ok && result.error.details.module_code !== undefined) break;
     }
     return { results, ...this.#takeChanges(batchNumber) };
   }

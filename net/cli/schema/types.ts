@@ -10,9 +10,8 @@ const COLUMNS = `
   FROM sqlite_schema AS made
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
     JOIN pragma_table_xinfo(relation.name) AS col ON col.hidden <> 1
-  WHERE relation.type <> 'shadow' AND made.name NOT GLOB 'applied_migration*' AND ${
-  OF_USERS.replaceAll("name", "made.name")
-}
+  WHERE relation.type <> 'shadow' AND made.name <> 'applied_migration'
+    AND made.name NOT GLOB 'applied_migration_*' AND ${OF_USERS.replaceAll("name", "made.name")}
   ORDER BY made.rowid, col.cid`;
 
 export const TYPES = clientCommand({

@@ -63,8 +63,8 @@ export interface ModuleHost {
    * @throws NodeError when it does not run here
    */
   inspect(name: string, code: string, map: string | null): string;
-  /** The code of a module as its table has it. */
-  pack(code: string): Uint8Array;
+  /** The code of a module as its table has it: that may be its hash, where databases share it. */
+  pack(code: string, module: string): Uint8Array;
   /** @throws NodeError */
   unpack(stored: SqlValue | undefined, module: string): string;
   /** The code with this hash, which another database has. @throws NodeError */

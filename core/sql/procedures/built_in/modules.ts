@@ -36,7 +36,7 @@ export const MODULES: BuiltInModule = {
       const module = mustBeModule(input);
       const { name, hash, map } = module;
       const code = module.code ?? host.find(hash, name);
-      const packed = host.pack(code);
+      const packed = host.pack(code, name);
       // Also where nothing changes: the cluster may have lost the code.
       tables.tellLeader();
       const known = findSame(tables, module, packed);

@@ -144,8 +144,12 @@ export const LIMITS = {
   segmentBytesMax: 16 * MIB,
   /** Segments the largest log is cut into at least: what is removed at once is a small part of it. */
   logSegmentsMin: 16,
+  /** Small databases whose checkpoints start with one tick: up to 640 a second. One that is asked for waits for as many. */
+  checkpointsPerRoundMax: 64,
   /** Pages of a snapshot in one answer: a millisecond of reading and comparing on the leader's main thread. */
   snapshotChunkBytesMax: 256 * KIB,
+  /** Databases of one chunk that are fetched at once, 4 MiB at most: each mostly waits for the leader and for syncs. */
+  snapshotDatabasesAtOnceMax: 16,
   /** Members that are sent a snapshot at once; each holds views of all databases. */
   snapshotSessionsMax: 4,
   /** Damaged places that are being repaired or wait for it. */
@@ -311,7 +315,8 @@ export const LIMITS = {
   tokenNoteLengthMax: 200,
 
   databaseNameLengthMax: 64,
-  databaseCountMax: 100_000,
+  /** A snapshot names all of them in one frame between members: at most 150 bytes each. */
+  databaseCountMax: 150_000,
 } as const;
 
 assert(

@@ -88,11 +88,11 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
     await options.rebuild(hardState, error);
     return await readLog(options, hardState);
   });
-  const { log, store, changed, membership, commitIndex } = opened;
+  const { log, store, checkpoints, changed, membership, commitIndex } = opened;
   if (disk.exists(MANIFEST_PATH)) await removeManifest(disk);
   mustHoldCheckpoints(log.lastIndex(), commitIndex);
   store.publish(commitIndex);
-  removeOrphans(disk, (id) => store.get(id) !== undefined);
+  removeOrphans(disk, checkpoints.filter(({ databaseId }) => store.get(databaseId) !== undefined));
   await settleFileNames(disk, store);
   const mayHavePromised = await noteLeases(disk, leaseMs > 0);
   const lease = { ms: leaseMs, mayHavePromised, nowMs: () => options.clock.nowMs() };
@@ -142,7 +142,7 @@ async function readLog(
     base?.index ?? 0,
     publishedIndex,
   );
-  return { log, store, changed, membership, commitIndex };
+  return { log, store, checkpoints, changed, membership, commitIndex };
 }
 
 /** Segments go as a whole, so the largest log consists of many. */

@@ -38,6 +38,8 @@ type Place =
 export class Scrubber {
   readonly #deps: ScrubberDeps;
   #place: Place = { at: "log", next: 0 };
+  /** The databases that this round has not reached yet. */
+  #ahead: Iterator<Database> = [].values();
   #nextMs: Milliseconds;
   checkedBytes = 0;
 
@@ -63,19 +65,15 @@ export class Scrubber {
       this.#place = { at: "log", next };
       return PIECE_BYTES;
     }
-    this.#nextDatabase(0);
+    this.#ahead = this.#deps.store.visible();
+    this.#nextDatabase();
     return 0;
   }
 
-  /** Databases in the order of their ids: stable while some come and go. */
-  #nextDatabase(after: DatabaseId): void {
-    let nearest: Database | undefined;
-    for (const database of this.#deps.store.visible()) {
-      if (database.id <= after || !isChecked(database)) continue;
-      if (nearest === undefined || database.id < nearest.id) nearest = database;
-    }
-    if (nearest !== undefined) {
-      this.#place = { at: "file", databaseId: nearest.id, next: 1 };
+  #nextDatabase(): void {
+    for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next()) {
+      if (!isChecked(next.value)) continue;
+      this.#place = { at: "file", databaseId: next.value.id, next: 1 };
       return;
     }
     this.#place = { at: "log", next: 0 };
@@ -89,7 +87,7 @@ export class Scrubber {
     const database = store.get(databaseId);
     const path = database === undefined ? "" : databaseFile(database.fileName);
     if (database === undefined || !isChecked(database) || next > database.checkpoint.pageCount) {
-      this.#nextDatabase(databaseId);
+      this.#nextDatabase();
       return 0;
     }
     const { pageSize, checkpoint } = database;

@@ -88,7 +88,8 @@ export class Retention {
     const { log, store, checkpoints } = this.#deps;
     this.#beginFile(FILE_BYTES_MIN);
     const { list } = log.segments();
-    const next = list.find(({ startPosition }) => startPosition > store.neededPosition) ?? list.at(-1);
+    const { neededPosition } = store;
+    const next = list.find(({ startPosition }) => startPosition > neededPosition) ?? list.at(-1);
     // A new member has no log yet.
     if (next === undefined) return;
     const { startPosition: position, firstIndex } = next;
@@ -163,6 +164,7 @@ export class Retention {
 
   /** Never more than is published and in the `.db` files (promise 3). */
   #within(list: readonly SegmentInfo[], count: number, neededFrom: LogIndex): number {
+    if (count === 0) return 0;
     const { store } = this.#deps;
     const oldest = store.neededPosition;
     let allowed = 0;
@@ -187,15 +189,24 @@ export class Retention {
     return needed;
   }
 
+  /** Its size grows with the number of databases, so it is written only when they have changed. */
+  async #saveCatalog(): Promise<void> {
+    const { disk, store } = this.#deps;
+    if (!store.isCatalogOutdated) return;
+    const catalog = store.catalog();
+    await writeCatalog(disk, catalog);
+    store.catalogWritten(catalog);
+  }
+
   /** The catalog and the base are durable before the first file goes: without them a shorter log cannot be read. */
   #trim(through: LogIndex): void {
-    const { disk, log, hardState, raft, store, events, reserve, onFatal } = this.#deps;
+    const { log, hardState, raft, events, reserve, onFatal } = this.#deps;
     const term = log.termAt(through) as number;
     const hash = log.hashAt(through) as number;
     const trim = async (): Promise<void> => {
       // Saved before, when the log could not let go yet: it waits for a note that the next file is durable.
       if ((hardState.base?.index ?? 0) < through) {
-        await writeCatalog(disk, store.catalog());
+        await this.#saveCatalog();
         await hardState.saveBase({ index: through, term, hash, membership: raft.committedMembership() });
       }
       const firstBefore = log.firstIndex();

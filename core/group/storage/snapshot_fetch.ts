@@ -1,3 +1,4 @@
+import { forEachAtOnce } from "../../base/at_once.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -49,7 +50,7 @@ interface Chunk {
   readonly isKnown: boolean;
 }
 
-/** Chunks on their way at once: hides the round trip, bounds the memory. */
+/** Chunks of one database on their way at once: hides the round trip, bounds the memory. */
 const CHUNKS_IN_FLIGHT_MAX = 4;
 
 /**
@@ -83,13 +84,15 @@ export class SnapshotFetch {
     const wanted = new Set(databases.map(({ id }) => stagedFile(id)));
     removeStaged(disk, (path) => wanted.has(path));
     const staged: StagedDatabase[] = [];
-    for (const database of databases) {
-      if (database.pageCount === 0 || await isCurrent(database)) continue;
+    const bring = async (database: SnapshotDatabase): Promise<void> => {
+      if (database.pageCount === 0 || await isCurrent(database)) return;
       await this.#stage(sessionId, database);
       const { id: databaseId, pageSize, pageCount, index, visibleFrom } = database;
       const name = visibleFrom === undefined ? `${database.name}~${databaseId}` : database.name;
       staged.push({ databaseId, name, pageSize, pageCount, index, hasSums: true });
-    }
+    };
+    await forEachAtOnce(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
+    for (const database of databases) if (!isOneChunk(database)) await bring(database);
     // The views have done their work; that they stay open a while if this is lost does no harm.
     await call("snapshot_end", { sessionId }).catch(() => {});
     events.event("snapshot_fetched", {
@@ -183,6 +186,10 @@ export class SnapshotFetch {
     this.keptPages += count - positions.length;
     return positions.length;
   }
+}
+
+function isOneChunk({ pageCount, pageSize }: SnapshotDatabase): boolean {
+  return pageCount * pageSize <= LIMITS.snapshotChunkBytesMax;
 }
 
 function readStaged(

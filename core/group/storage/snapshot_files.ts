@@ -2,7 +2,9 @@
  * A snapshot on its way into the data folder. The staged files lie in `snapshot/`; the manifest, written last, is the
  * point of no return: with it on disk the snapshot is put in place, now or at the next start.
  */
+import { forEachAtOnce } from "../../base/at_once.ts";
 import type { DatabaseId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { Disk } from "../../base/ports.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
@@ -10,12 +12,8 @@ import { fileDamaged, UnknownFormatError } from "../../log/damage.ts";
 import { readWholeFile, replaceFile } from "../../log/replace_file.ts";
 import { LOG_FOLDER } from "../../log/segment_header.ts";
 import { type Catalog, writeCatalog } from "../../pages/catalog.ts";
-import {
-  type CheckpointMeta,
-  databaseFile,
-  metaFile,
-  writeCheckpointMeta,
-} from "../../pages/checkpoint_meta.ts";
+import { type CheckpointMeta, databaseFile, writeCheckpointMeta } from "../../pages/checkpoint_meta.ts";
+import type { StoredCheckpoint } from "../../pages/page_store.ts";
 import { sumFile } from "../../pages/page_sums.ts";
 import type { SnapshotMetadata } from "../../raft/message.ts";
 import { readCheckpoints, removeOrphans } from "./checkpoints.ts";
@@ -86,33 +84,42 @@ export async function writeManifest(disk: Disk, manifest: Manifest): Promise<voi
 /**
  * Puts the files in place and records the new beginning of the log. May be repeated: what was done before a crash is
  * found done. The log itself is begun anew by whoever calls this, and the manifest removed after that.
+ *
+ * @returns the records of all `.db` files
  */
-export async function placeSnapshot(disk: Disk, hardState: HardStateFile, manifest: Manifest): Promise<void> {
+export async function placeSnapshot(
+  disk: Disk,
+  hardState: HardStateFile,
+  manifest: Manifest,
+): Promise<StoredCheckpoint[]> {
   const { catalog, staged, metadata } = manifest;
-  for (const { databaseId, name } of staged) {
-    if (disk.exists(stagedSums(databaseId))) disk.rename(stagedSums(databaseId), sumFile(name));
-    if (disk.exists(stagedFile(databaseId))) disk.rename(stagedFile(databaseId), databaseFile(name));
-  }
-  await disk.syncDirectory("db");
-  for (const { name, ...meta } of staged) await writeCheckpointMeta(disk, name, meta);
-  removeOtherCopies(disk, staged);
-  const known = new Set(catalog.databases.map(({ id }) => id));
-  removeOrphans(disk, (id) => known.has(id));
+  await forEachAtOnce(staged, LIMITS.snapshotDatabasesAtOnceMax, (each) => placeFiles(disk, each));
+  const checkpoints = [...readUnchanged(disk, manifest), ...staged];
+  removeOrphans(disk, checkpoints);
   await writeCatalog(disk, catalog);
   await hardState.saveBase(metadata);
   if (manifest.discardLog) {
     for (const name of disk.list(LOG_FOLDER)) disk.remove(`${LOG_FOLDER}/${name}`);
     await disk.syncDirectory(LOG_FOLDER);
   }
+  return checkpoints;
 }
 
-/** Files of an older copy under another name. */
-function removeOtherCopies(disk: Disk, staged: readonly StagedDatabase[]): void {
-  const names = new Map(staged.map(({ databaseId, name }) => [databaseId, name]));
-  for (const { databaseId, name } of readCheckpoints(disk)) {
-    const placed = names.get(databaseId);
-    if (placed !== undefined && placed !== name) disk.remove(metaFile(name));
-  }
+async function placeFiles(disk: Disk, { name, ...meta }: StagedDatabase): Promise<void> {
+  const { databaseId } = meta;
+  if (disk.exists(stagedSums(databaseId))) disk.rename(stagedSums(databaseId), sumFile(name));
+  if (disk.exists(stagedFile(databaseId))) disk.rename(stagedFile(databaseId), databaseFile(name));
+  // Its sync of the folder is that of the other two names as well. Until then the manifest stands for all three.
+  await writeCheckpointMeta(disk, name, meta);
+}
+
+/** The records of the files that the snapshot leaves as they are: not of dropped databases, nor of older copies under another name. */
+function readUnchanged(disk: Disk, { catalog, staged }: Manifest): StoredCheckpoint[] {
+  const unchanged = new Set(catalog.databases.map(({ id }) => id));
+  for (const { databaseId } of staged) unchanged.delete(databaseId);
+  if (unchanged.size === 0) return [];
+  const placed = new Set(staged.map(({ name }) => name));
+  return readCheckpoints(disk, placed).filter(({ databaseId }) => unchanged.has(databaseId));
 }
 
 /** The snapshot is in place and the log begins behind it, durably. */

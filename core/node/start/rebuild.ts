@@ -13,12 +13,12 @@ import { LogRepair } from "../../log/repair_log.ts";
 import { LOG_BEGIN } from "../../log/segment_header.ts";
 import { readCatalog } from "../../pages/catalog.ts";
 import { databaseFile } from "../../pages/checkpoint_meta.ts";
+import type { StoredCheckpoint } from "../../pages/page_store.ts";
 import { newestPublished, readCheckpoints } from "../../group/storage/checkpoints.ts";
 import { decodeAnswer, encodeRequest } from "../calls/peer_calls.ts";
 import type { NewMember } from "../../service/cluster.ts";
 import { type OwnPages, SnapshotFetch } from "../../group/storage/snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, writeManifest } from "../../group/storage/snapshot_files.ts";
-import type { SnapshotDatabase } from "../../group/storage/snapshot_source.ts";
 
 export interface RebuildOptions {
   readonly disk: Disk;
@@ -93,26 +93,24 @@ async function askForEntry({ callOnce }: RebuildOptions, address: string, index:
 
 function fetchFrom(options: RebuildOptions, address: string, atLeast: number): Promise<Manifest> {
   const { disk, events, callOnce, nodeId } = options;
+  const checkpoints = new Map(readCheckpoints(disk).map((own) => [own.databaseId, own]));
   const snapshot = new SnapshotFetch({
     disk,
     events,
     member: nodeId,
     call: async (method, request) =>
       decodeAnswer(await callOnce(address, method, encodeRequest(request, CALL_MS_MAX), CALL_MS_MAX)),
-    isCurrent: ({ id, index }) =>
-      Promise.resolve(
-        readCheckpoints(disk).some((own) =>
-          own.databaseId === id && own.index === index && own.copiedThrough === index
-        ),
-      ),
-    ownPages: (database) => filePages(disk, database),
+    isCurrent: ({ id, index }) => {
+      const own = checkpoints.get(id);
+      return Promise.resolve(own?.index === index && own.copiedThrough === index);
+    },
+    ownPages: ({ id, pageSize }) => filePages(disk, checkpoints.get(id), pageSize),
   });
   return snapshot.fetch(atLeast, true);
 }
 
 /** The pages of the `.db` file, sound or not: digests decide. */
-function filePages(disk: Disk, { id, pageSize }: SnapshotDatabase): OwnPages | undefined {
-  const own = readCheckpoints(disk).find((checkpoint) => checkpoint.databaseId === id);
+function filePages(disk: Disk, own: StoredCheckpoint | undefined, pageSize: number): OwnPages | undefined {
   if (own === undefined || own.pageSize !== pageSize || !disk.exists(databaseFile(own.name))) {
     return undefined;
   }

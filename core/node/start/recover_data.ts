@@ -29,7 +29,12 @@ import {
   roleOf,
 } from "../../raft/membership.ts";
 import { type Entry, EntryType, type SnapshotMetadata } from "../../raft/message.ts";
-import { copyInto, finishRenames, readCheckpoints } from "../../group/storage/checkpoints.ts";
+import {
+  copyInto,
+  finishRenames,
+  newestPublished,
+  readCheckpoints,
+} from "../../group/storage/checkpoints.ts";
 import { DiskReserve } from "../../group/storage/disk_reserve.ts";
 import { explainFork, readForkReport } from "../../group/health/fork_report.ts";
 import { MANIFEST_PATH } from "../../group/storage/snapshot_files.ts";
@@ -86,8 +91,7 @@ export async function readRemains(disk: Disk): Promise<Remains> {
   const salvage = new Salvage(store, report.breaks, state?.base);
   const onEntry = (entry: Entry, bodyPosition: LogPosition) => salvage.take(entry, bodyPosition);
   const { segments } = await recoverLog(disk, { ...log, onEntry, takesAll: true });
-  const inFiles = checkpoints.map(({ index, copiedThrough = index }) => copiedThrough);
-  const known = Math.max(log.base.index, catalog?.index ?? 0, ...inFiles);
+  const known = Math.max(log.base.index, newestPublished(checkpoints, catalog));
   const damaged = damagedIn(report, log.base.index, known);
   const lastIndex = Math.max(known, damaged.length === 0 ? report.lastIndex : report.highestIndex);
   store.publish(lastIndex);

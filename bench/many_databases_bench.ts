@@ -1,96 +1,254 @@
 /**
- * What thousands of databases cost: one cluster of three node processes on loopback, a table and a row in each database.
+ * What many databases cost: three node processes on loopback, a table of 100 rows in each database. Prints a line for each step.
  *
- *   deno run -A bench/many_databases_bench.ts [--databases 10000]
+ *   deno run -A bench/many_databases_bench.ts [--databases 10000] [--seconds 60] [--steps create,write,list,start,snapshot]
+ *     [--folder FOLDER --port 25000] [--log-bytes SIZE] [--archive FOLDER]
+ *
+ * With `--folder` the data stays: another run with the same `--port` goes on with it, and creates only what is missing.
  */
 import { parseArgs } from "node:util";
 import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { LatencyHistogram } from "./http_load.ts";
 import { processMemory, processSeconds } from "./process_memory.ts";
+import { delaysOf } from "./turns_bench.ts";
 
-export interface ManyBenchResult {
+export interface ManyBenchOptions {
   readonly databases: number;
-  readonly createdPerSecond: number;
-  /** Anonymous memory of a node after a restart, per database, compared with a node that has one. */
-  readonly bytesPerIdleDatabase: number;
-  /** Share of a core that the leader uses while nothing is asked of it. */
-  readonly idleShare: number;
-  /** First query of a database that is not open. */
-  readonly coldQueryP50Ms: number;
-  readonly coldQueryP99Ms: number;
-  readonly restartMs: number;
-  readonly failures: number;
+  /** Of the step `write`. */
+  readonly seconds: number;
+  readonly steps?: readonly Step[];
+  /** Where the data stays, and the first of the eight ports of its members. */
+  readonly kept?: { readonly folder: string; readonly port: number } | undefined;
+  /** Of `serve`. */
+  readonly flags?: readonly string[];
 }
+
+/** What a step has measured. */
+export type Figures = Readonly<Record<string, number>>;
+
+const STEPS = { create, write, list, start, snapshot };
+export type Step = keyof typeof STEPS;
 
 const CONNECTIONS = 32;
-const IDLE_MS = 5_000;
+const WRITES_PER_MINUTE = 1_000;
+/** A prime: steps of it reach every database before they reach one again. */
+const STRIDE = 7_919;
 const COLD_QUERIES = 300;
+const SAMPLE_MS = 1_000;
+const READY_MS_MAX = 3_600_000;
+const MIB = 1024 * 1024;
+const FILL = [{ sql: "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v TEXT)" }, {
+  sql: `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100)
+    INSERT OR IGNORE INTO t SELECT i, hex(randomblob(16)) FROM n`,
+}];
 
-export async function benchManyDatabases(databases: number): Promise<ManyBenchResult> {
-  await using cluster = await ProcessCluster.start(3, ["--log-level", "error"]);
-  const leader = await cluster.leader();
-  const [follower] = await cluster.followers() as [NodeProcess];
-  await create(leader, "only");
-  const before = await restarted(cluster, follower);
-  const startMs = performance.now();
-  let next = 0;
-  let failures = 0;
-  const creator = async (): Promise<void> => {
-    while (next < databases) if (!await create(leader, `tenant-${next++}`)) failures++;
-  };
-  await Promise.all(Array.from({ length: CONNECTIONS }, creator));
-  const createdPerSecond = databases / ((performance.now() - startMs) / 1_000);
-  const after = await restarted(cluster, follower);
-  const cold = new LatencyHistogram();
-  for (let i = 0; i < Math.min(COLD_QUERIES, databases); i++) {
-    const database = `tenant-${Math.floor(i * databases / Math.min(COLD_QUERIES, databases))}`;
-    const askedMs = performance.now();
-    const body = { sql: "SELECT count(*) FROM t", level: "stale" };
-    const { status } = await follower.request("POST", `/v1/databases/${database}/query`, body);
-    cold.record(performance.now() - askedMs);
-    if (status !== 200) failures++;
+/** Runs the steps in their order. @throws Error when a call fails */
+export async function* benchManyDatabases(options: ManyBenchOptions): AsyncGenerator<[Step, Figures]> {
+  const { kept, flags = [], steps = Object.keys(STEPS) as Step[] } = options;
+  const folder = kept?.folder ?? await Deno.makeTempDir({ prefix: "walraft-bench-" });
+  const cluster = new ProcessCluster(folder, ["--log-level", "error", "--exit-with-parent", ...flags]);
+  try {
+    for (let i = 0; i < 3; i++) addNode(cluster, options).start();
+    for (const node of cluster.nodes) await ready(node);
+    await cluster.ready();
+    for (const step of steps) {
+      yield [step, await watched(cluster, () => STEPS[step](cluster, options))];
+    }
+  } finally {
+    for (const node of cluster.nodes) await node.kill();
+    if (kept === undefined) await Deno.remove(folder, { recursive: true });
   }
-  const usedBefore = processSeconds(leader.processId);
-  await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
-  const idleShare = (processSeconds(leader.processId) - usedBefore) / (IDLE_MS / 1_000);
+}
+
+/** Adds to the figures of a step its time, the most memory of any node with its executors, and the longest turn of any since its start. */
+async function watched(cluster: ProcessCluster, step: () => Promise<Figures>): Promise<Figures> {
+  let mostBytes = 0;
+  const sample = (): void => {
+    mostBytes = Math.max(mostBytes, ...cluster.running.map((node) => processMemory(node.processId).resident));
+  };
+  const timer = setInterval(sample, SAMPLE_MS);
+  const [figures, ms] = await timed(step).finally(() => clearInterval(timer));
+  sample();
+  const delays = await Promise.all(cluster.running.map(delaysOf));
+  const longestTurnMs = Math.max(...delays.map(({ longestMs }) => longestMs));
+  return { ...figures, seconds: ms / 1_000, mostMiB: mostBytes / MIB, longestTurnMs };
+}
+
+/** Each database is created by its first write. */
+async function create(cluster: ProcessCluster, { databases }: ManyBenchOptions): Promise<Figures> {
+  const leader = await cluster.leader();
+  // A run that was broken off may have left some without rows.
+  const first = Math.max(0, await metricOf(leader, "databases") - 2 * CONNECTIONS);
+  const used = processorMsSinceNow(cluster.running);
+  let next = first;
+  const creator = async (): Promise<void> => {
+    while (next < databases) await call(leader, "POST", `${pathOf(next++)}/batch`, { statements: FILL });
+  };
+  const [, ms] = await timed(() => Promise.all(Array.from({ length: CONNECTIONS }, creator)));
+  const created = next - first;
+  return { created, perSecond: created / ms * 1_000, processorMsEach: used() / created };
+}
+
+/** A row changes in 1,000 databases a minute, each time in others. */
+async function write(cluster: ProcessCluster, { databases, seconds }: ManyBenchOptions): Promise<Figures> {
+  const leader = await cluster.leader();
+  const used = processorMsSinceNow([leader]);
+  const checkpointsBefore = await metricOf(leader, "checkpoints_total");
+  const latency = new LatencyHistogram();
+  const body = { sql: "UPDATE t SET v = hex(randomblob(16)) WHERE id = 1" };
+  const startMs = performance.now();
+  await Promise.all(Array.from({ length: seconds * WRITES_PER_MINUTE / 60 }, async (_, i) => {
+    await sleep(i * 60_000 / WRITES_PER_MINUTE);
+    const [, ms] = await timed(() => call(leader, "POST", `${pathOf(i * STRIDE % databases)}/execute`, body));
+    latency.record(ms);
+  }));
   return {
-    databases,
-    createdPerSecond: Math.round(createdPerSecond),
-    bytesPerIdleDatabase: Math.round((after.anonymous - before.anonymous) / databases),
-    idleShare,
-    coldQueryP50Ms: cold.quantileMs(0.5),
-    coldQueryP99Ms: cold.quantileMs(0.99),
-    restartMs: Math.round(after.restartMs),
-    failures,
+    p50Ms: latency.quantileMs(0.5),
+    p99Ms: latency.quantileMs(0.99),
+    leaderCores: used() / (performance.now() - startMs),
+    checkpoints: await metricOf(leader, "checkpoints_total") - checkpointsBefore,
   };
 }
 
-/** Creates it with its first write. */
-async function create(node: NodeProcess, database: string): Promise<boolean> {
-  const statements = [{ sql: "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)" }, {
-    sql: "INSERT INTO t (v) VALUES ('row')",
-  }];
-  const { status } = await node.request("POST", `/v1/databases/${database}/batch`, { statements });
-  return status === 200;
+/** Milliseconds of each call that tells about databases. */
+async function list(cluster: ProcessCluster): Promise<Figures> {
+  const leader = await cluster.leader();
+  const paths = {
+    firstPageMs: "/v1/databases?limit=1000",
+    nextPageMs: "/v1/databases?limit=1000&after=tenant-2",
+    prefixMs: "/v1/databases?prefix=tenant-4711",
+    allMs: "/v1/databases",
+    metricsMs: "/metrics",
+    trafficMs: "/v1/cluster/traffic",
+  };
+  const figures: Record<string, number> = {};
+  for (const [name, path] of Object.entries(paths)) {
+    [, figures[name]] = await timed(() => call(leader, "GET", path));
+  }
+  return figures;
 }
 
-/** A node that holds everything and has been asked nothing yet. */
-async function restarted(
-  cluster: ProcessCluster,
-  node: NodeProcess,
-): Promise<{ anonymous: number; restartMs: number }> {
-  await node.stop();
-  const startMs = performance.now();
+/** A follower stops and starts; then it is asked for rows of databases that are not open. */
+async function start(cluster: ProcessCluster, { databases }: ManyBenchOptions): Promise<Figures> {
+  const [node] = await cluster.followers() as [NodeProcess];
+  const [, stopMs] = await timed(() => node.stop());
   node.start();
-  await cluster.ready();
-  const restartMs = performance.now() - startMs;
-  return { anonymous: processMemory(node.processId).anonymous, restartMs };
+  const [, startMs] = await timed(() => ready(node));
+  const startProcessorMs = processSeconds(node.processId) * 1_000;
+  const startedMiB = processMemory(node.processId).resident / MIB;
+  return { stopMs, startMs, startProcessorMs, startedMiB, ...await queryCold(node, databases) };
+}
+
+/** A new member joins, is asked for rows, and is removed. It gets a snapshot if the log has lost its beginning. */
+async function snapshot(cluster: ProcessCluster, options: ManyBenchOptions): Promise<Figures> {
+  const leader = await cluster.leader();
+  const usedByLeader = processorMsSinceNow([leader]);
+  const node = addNode(cluster, options);
+  node.start();
+  const [, readyMs] = await timed(() => ready(node));
+  const figures = {
+    readyMs,
+    snapshots: await metricOf(node, "snapshots_installed_total"),
+    processorMs: processSeconds(node.processId) * 1_000,
+    leaderProcessorMs: usedByLeader(),
+    ownLongestTurnMs: (await delaysOf(node)).longestMs,
+  };
+  await queryCold(node, options.databases);
+  const { body } = await node.request("GET", "/v1/cluster");
+  await node.kill();
+  await call(leader, "DELETE", `/v1/cluster/members/${body.node_id}`);
+  await Deno.remove(node.dataFolder, { recursive: true });
+  return figures;
+}
+
+async function queryCold(node: NodeProcess, databases: number): Promise<Figures> {
+  const latency = new LatencyHistogram();
+  const count = Math.min(COLD_QUERIES, databases);
+  for (let i = 0; i < count; i++) {
+    const path = `${pathOf(Math.floor(i * databases / count))}/query`;
+    const [text, ms] = await timed(() => call(node, "POST", path, { sql: "SELECT count(*) FROM t" }));
+    if (!text.includes("[[100]]")) throw new Error(`${path} has not 100 rows on ${node.name}: ${text}`);
+    latency.record(ms);
+  }
+  return { coldQueryP50Ms: latency.quantileMs(0.5), coldQueryP99Ms: latency.quantileMs(0.99) };
+}
+
+function addNode(cluster: ProcessCluster, { kept }: ManyBenchOptions): NodeProcess {
+  const node = cluster.addNode();
+  if (kept === undefined) return node;
+  node.httpPort = kept.port + 2 * (cluster.nodes.length - 1);
+  node.raftPort = node.httpPort + 1;
+  return node;
+}
+
+const pathOf = (number: number): string => `/v1/databases/tenant-${number}`;
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** On a busy machine the leader may change, and calls may run out of time: every call here may be repeated. */
+async function call(node: NodeProcess, method: string, path: string, body?: object): Promise<string> {
+  for (let attempt = 1;; attempt++) {
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(node.url + path, {
+      method,
+      headers,
+      body: body ? JSON.stringify(body) : null,
+    });
+    const text = await response.text();
+    if (response.ok) return text;
+    if (response.status < 500 || attempt === 20) throw new Error(`${method} ${path} failed: ${text}`);
+    await sleep(500);
+  }
+}
+
+/** With so many databases that may take longer than tests wait. */
+async function ready(node: NodeProcess): Promise<void> {
+  const untilMs = performance.now() + READY_MS_MAX;
+  while ((await node.request("GET", "/readyz").catch(() => undefined))?.status !== 200) {
+    if (node.endedByItself) throw new Error(`${node.name} has ended: ${await node.printed}`);
+    if (performance.now() > untilMs) throw new Error(`${node.name} does not get ready`);
+    await sleep(100);
+  }
+}
+
+async function metricOf(node: NodeProcess, name: string): Promise<number> {
+  return Number(new RegExp(`^walraft_${name} (.*)$`, "m").exec(await call(node, "GET", "/metrics"))?.[1]);
+}
+
+async function timed<T>(work: () => Promise<T>): Promise<[result: T, ms: number]> {
+  const startMs = performance.now();
+  return [await work(), performance.now() - startMs];
+}
+
+function processorMsSinceNow(nodes: readonly NodeProcess[]): () => number {
+  const usedMs = (): number => nodes.reduce((sum, node) => sum + processSeconds(node.processId) * 1_000, 0);
+  const beforeMs = usedMs();
+  return () => usedMs() - beforeMs;
 }
 
 if (import.meta.main) {
-  const { values } = parseArgs({
+  const { values: { databases, seconds, steps, folder, port, ...flags } } = parseArgs({
     args: Deno.args,
-    options: { databases: { type: "string", default: "10000" } },
+    options: {
+      databases: { type: "string", default: "10000" },
+      seconds: { type: "string", default: "60" },
+      steps: { type: "string", default: Object.keys(STEPS).join() },
+      folder: { type: "string" },
+      port: { type: "string", default: "25000" },
+      "log-bytes": { type: "string" },
+      archive: { type: "string" },
+    },
   });
-  console.log(JSON.stringify(await benchManyDatabases(Number(values.databases)), undefined, 2));
+  const unknown = steps.split(",").find((step) => !Object.hasOwn(STEPS, step));
+  if (unknown !== undefined) throw new Error(`There is no step ${unknown}; there are ${Object.keys(STEPS)}`);
+  const measured = benchManyDatabases({
+    databases: Number(databases),
+    seconds: Number(seconds),
+    steps: steps.split(",") as Step[],
+    kept: folder === undefined ? undefined : { folder, port: Number(port) },
+    flags: Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]),
+  });
+  for await (const [step, figures] of measured) {
+    const shown = Object.entries(figures).map(([name, value]) => `${name} ${Number(value.toPrecision(3))}`);
+    console.log(`${step}: ${shown.join(", ")}`);
+  }
 }

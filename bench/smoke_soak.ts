@@ -108,11 +108,9 @@ Deno.test("database_size_bench: two sizes, both far larger than the page cache, 
 });
 
 Deno.test("many_databases_bench: some databases, no failed call", async () => {
-  const result = await benchManyDatabases(50);
-  ok(
-    result.failures === 0 && result.createdPerSecond > 0 && result.coldQueryP50Ms > 0,
-    JSON.stringify(result),
-  );
+  const steps = await Array.fromAsync(benchManyDatabases({ databases: 50, seconds: 1 }));
+  const figures = steps.flatMap(([, each]) => Object.values(each));
+  ok(steps.length === 5 && figures.every(Number.isFinite), JSON.stringify(steps));
 });
 
 Deno.test("tenants_bench: long statements in some databases, no failed call anywhere", async () => {

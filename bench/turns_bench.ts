@@ -61,7 +61,7 @@ export async function benchTurns(
   return { filling: filled, working: since(filled, await delaysOf(node)) };
 }
 
-async function delaysOf(node: NodeProcess): Promise<Delays> {
+export async function delaysOf(node: NodeProcess): Promise<Delays> {
   const text = await (await fetch(`${node.url}/metrics`)).text();
   const atMost = [...text.matchAll(/^walraft_timer_delay_seconds_bucket\{le="(.*)"\} (\d+)$/gm)]
     .map(([, bound, count]) => [bound as string, Number(count)] as const);

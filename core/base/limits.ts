@@ -317,6 +317,8 @@ export const LIMITS = {
   databaseNameLengthMax: 64,
   /** A snapshot names all of them in one frame between members: at most 150 bytes each. */
   databaseCountMax: 150_000,
+  /** Of a longer list so many are described, encoded or sent to a spare at once: a few milliseconds. */
+  databasesListedPerTurn: 1_000,
 } as const;
 
 assert(

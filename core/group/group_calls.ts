@@ -3,6 +3,7 @@
  * The names are part of the peer protocol (net/wire/README.md); `core/node/calls/peer_calls.ts` makes bytes of all this.
  */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber } from "../base/ids.ts";
+import type { NameRange } from "../base/name_range.ts";
 import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
@@ -53,7 +54,8 @@ export interface GroupMethods {
   introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipNews }; answer: null };
   /** Asked by spares, whose databases show nothing of use. */
   query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; answer: QueryAnswer };
-  list_databases: { request: Record<string, never>; answer: DatabaseDescription[] };
+  /** Members before version 0.3 answer with all of them. */
+  list_databases: { request: NameRange; answer: DatabaseDescription[] };
   describe_database: { request: { name: string }; answer: DatabaseDescription };
   /** Whether a node still belongs to the cluster; only a leader can say. */
   standing: { request: { id: NodeId }; answer: StandingAnswer };

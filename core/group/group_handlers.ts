@@ -91,9 +91,9 @@ function readHandlers(
         mustLeadToRead(driver);
         return await reads.query({ ...request, timeoutMs });
       }),
-    list_databases: async (_, timeoutMs) => {
+    list_databases: async (range, timeoutMs) => {
       await reach(timeoutMs);
-      return store.list().map((database) => describeWithHistory(database, store));
+      return store.list(range).map((database) => describeWithHistory(database, store));
     },
     describe_database: async ({ name }, timeoutMs) => {
       await reach(timeoutMs);

@@ -1,6 +1,7 @@
 import { callText } from "../base/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import { inRange, type NameRange } from "../base/name_range.ts";
 import { mustBeName } from "../group/database_name.ts";
 import type { Group } from "../group/group.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
@@ -11,6 +12,7 @@ import { writeStoredAnswer } from "../sql/answers/stored_answer.ts";
 import { explainCall } from "./calls/older_leader.ts";
 import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_calls.ts";
 import { RemoteTransaction } from "./calls/remote_transactions.ts";
+import { listInPieces } from "./database_list.ts";
 import type { Member } from "./member.ts";
 import { clusterStatus } from "./cluster_status.ts";
 import { nodeMetrics } from "./node_metrics.ts";
@@ -205,11 +207,24 @@ export class Node implements NodeService {
     return database === undefined ? 0 : describeDatabase(database).index;
   }
 
-  async listDatabases(level: BackupLevel = "linearizable"): Promise<DatabaseDescription[]> {
-    if (this.#group.known.isSpare) return await this.#atLeader("list_databases", {}, CONFIRM_MS_MAX);
-    const { reads, options: { store } } = this.#group;
+  async listDatabases(
+    level: BackupLevel = "linearizable",
+    range: NameRange = {},
+  ): Promise<DatabaseDescription[]> {
+    const { known, reads, options: { store, clock } } = this.#group;
+    if (known.isSpare) {
+      return await listInPieces(
+        clock,
+        range,
+        async (piece) => inRange(await this.#atLeader("list_databases", piece, CONFIRM_MS_MAX), piece),
+      );
+    }
     await reads.reach(level, undefined, undefined, this.#deadline(CONFIRM_MS_MAX));
-    return store.list().map((database) => describeWithHistory(database, store));
+    return await listInPieces(
+      clock,
+      range,
+      (piece) => store.list(piece).map((database) => describeWithHistory(database, store)),
+    );
   }
 
   async describeDatabase(name: string): Promise<DatabaseDescription> {

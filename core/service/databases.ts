@@ -1,4 +1,5 @@
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
+import type { NameRange } from "../base/name_range.ts";
 import type { AsOf } from "./sql.ts";
 
 /** Databases as a whole: which there are, and their files. */
@@ -8,8 +9,12 @@ export interface Databases {
    * was read from it holds until this changes.
    */
   changeIndex(name: string): LogIndex | Promise<LogIndex>;
-  /** @param level `stale`: those this node knows, which needs no leader */
-  listDatabases(level?: BackupLevel): Promise<DatabaseDescription[]>;
+  /**
+   * In the order of their names.
+   *
+   * @param level `stale`: those this node knows, which needs no leader
+   */
+  listDatabases(level?: BackupLevel, range?: NameRange): Promise<DatabaseDescription[]>;
   describeDatabase(name: string): Promise<DatabaseDescription>;
   /** `created` is false when it existed and `mustBeNew` was not set. */
   createDatabase(

@@ -192,8 +192,8 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/databases",
     needs: "token",
     summary:
-      "List databases; at level `stale` those that the node that is asked knows, which needs no leader",
-    query: "LevelQuery",
+      "List databases by name: all, or with `limit` a page, which the next one follows `after`. At level `stale` those that the node that is asked knows, which needs no leader",
+    query: "ListQuery",
     status: 200,
     answer: "DatabaseList",
     errors: LEADER,

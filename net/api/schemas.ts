@@ -216,9 +216,18 @@ export const SetQuotaRequestBody = z.strictObject({
 export const DatabasePath = z.strictObject({ database: DatabaseName });
 export const TimeoutQuery = z.strictObject({ timeout_ms: TimeoutMs });
 export const CheckpointQuery = TimeoutQuery.extend({ mode: z.enum(["passive", "full"]).default("passive") });
-export const LevelQuery = z.strictObject({
+const LevelQuery = z.strictObject({
   level: z.enum(["linearizable", "stale"]).default("linearizable"),
 });
+const PartOfName = z.string().max(LIMITS.databaseNameLengthMax);
+export const ListQuery = LevelQuery.extend({
+  prefix: PartOfName.optional(),
+  /** The last name of the page before. */
+  after: PartOfName.optional(),
+  limit: z.int().min(1).optional(),
+});
+/** Values of a query string that are texts even when they are all digits. */
+export const QUERY_TEXTS: ReadonlySet<string> = new Set(["prefix", "after"]);
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: Moment.optional() });
 
 /** Beside the input of a call, which is the whole body. */
@@ -245,7 +254,7 @@ export const QUERY_SCHEMAS = {
   TimeoutQuery,
   RestoreQuery,
   CheckpointQuery,
-  LevelQuery,
+  ListQuery,
   BackupQuery,
   CallQuery,
   HistoryQuery,

@@ -1,3 +1,4 @@
+import { inRange, type NameRange } from "../../core/base/name_range.ts";
 import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner } from "./calls/call_runner.ts";
@@ -18,7 +19,7 @@ import { Database, type DatabaseDefaults } from "./database.ts";
 import type { Migration } from "./migrate.ts";
 import { type DatabaseMigration, migrateAll, type MigrateAllOptions } from "./migrate_all.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, type Health, newestView } from "./cluster/health.ts";
-import type { BackupOptions, CallOptions, ReadLevel } from "./values/row_types.ts";
+import type { CallOptions, ListOptions, ReadLevel } from "./values/row_types.ts";
 import { type Fetch, type Runtime, webRuntime } from "./calls/runtime.ts";
 import {
   type Me,
@@ -130,12 +131,22 @@ export class Client {
     return new Database(name, this.#runner, this.#defaults);
   }
 
-  /** At level `stale` those that the node that answers knows, also while nobody leads. */
-  async databases(options: Omit<BackupOptions, "asOf"> = {}): Promise<DatabaseInfo[]> {
-    // Older nodes do not know the parameter.
-    const isStale = options.level === "stale";
-    const path = isStale ? "/v1/databases?level=stale" : "/v1/databases";
-    return toDatabaseInfos(await this.#read(path, options, isStale ? "any" : "leader"));
+  /** By name. At level `stale` those that the node that answers knows, also while nobody leads. */
+  async databases(options: ListOptions = {}): Promise<DatabaseInfo[]> {
+    const { prefix, after, limit, level, ...call } = options;
+    const isStale = level === "stale";
+    const list = async (range: NameRange): Promise<DatabaseInfo[]> => {
+      // Older nodes refuse parameters that they do not know, so none is sent in vain.
+      const given = Object.entries({ level: isStale ? level : undefined, ...range })
+        .flatMap(([name, value]) => value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]);
+      const path = given.length === 0 ? "/v1/databases" : `/v1/databases?${given.join("&")}`;
+      return toDatabaseInfos(await this.#read(path, call, isStale ? "any" : "leader"));
+    };
+    const found = await list({ prefix, after, limit }).catch((error) => {
+      const isOlder = isWalraftError(error) && /"(?:prefix|after|limit)" is not known/.test(error.message);
+      return isOlder ? list({}) : Promise.reject(error);
+    });
+    return inRange(found, options);
   }
 
   /** Pages, bytes and indexes of one database. */
@@ -202,7 +213,7 @@ export class Client {
     // Who cannot list the databases for want of a leader says why there is none.
     const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
     const asked = address === undefined ? this : this.#only(address);
-    const text = await asked.databases(own).then(
+    const text = await asked.databases({ ...own, limit: 1 }).then(
       () => "no leader is known: an election is under way",
       (error) => error.code === "timeout" ? "no leader is known" : error.message,
     );

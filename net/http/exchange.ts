@@ -12,7 +12,13 @@ import { decodeUtf8 } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
 import { pack } from "../client/values/packed_json.ts";
 import { LARGE_BATCH_BYTES, readLargeBatch } from "../api/large_batch.ts";
-import { BatchRequestBody, DatabasePath, IDEMPOTENCY_KEY, TimeoutQuery } from "../api/schemas.ts";
+import {
+  BatchRequestBody,
+  DatabasePath,
+  IDEMPOTENCY_KEY,
+  QUERY_TEXTS,
+  TimeoutQuery,
+} from "../api/schemas.ts";
 import { type Output, type Schema, validate } from "../api/validate.ts";
 import {
   type AnswerFacts,
@@ -165,7 +171,7 @@ export class Exchange {
     for (const [name, text] of new URLSearchParams(query)) {
       if (Object.hasOwn(values, name)) throw badQuery(name, "comes twice");
       if (!Object.hasOwn(schema.shape, name)) throw badQuery(name, "is not known");
-      values[name] = /^[0-9]{1,15}$/.test(text) ? Number(text) : text;
+      values[name] = /^[0-9]{1,15}$/.test(text) && !QUERY_TEXTS.has(name) ? Number(text) : text;
     }
     return validate(schema, values);
   }
@@ -202,6 +208,21 @@ export class Exchange {
 
   answer(status: number, body: object, index?: LogIndex): HttpResponse {
     return { status, headers: this.headers(index), body: [encodeBody(body, this.format)] };
+  }
+
+  /** An answer whose only field is a list. In JSON, a long one is encoded piece by piece, each in a turn of its own. */
+  async answerList<T>(field: string, list: readonly T[], toBody: (item: T) => object): Promise<HttpResponse> {
+    if (this.format !== "json") return this.answer(200, { [field]: list.map(toBody) });
+    const body: (Uint8Array | string)[] = [`{"${field}":[`];
+    for (let at = 0; at < list.length; at += LIMITS.databasesListedPerTurn) {
+      if (at > 0) {
+        body.push(",");
+        await new Promise<void>((resolve) => this.deps.clock.after(0, resolve));
+      }
+      const piece = list.slice(at, at + LIMITS.databasesListedPerTurn).map(toBody);
+      body.push(encodeBody(piece, "json").subarray("[".length, -"]".length));
+    }
+    return { status: 200, headers: this.headers(), body: [...body, "]}"] };
   }
 
   /** An answer whose rows are encoded already. */

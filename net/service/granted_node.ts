@@ -4,6 +4,7 @@ import { NODE_KIND } from "../../core/service/calls.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { TransactionAccess } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
+import { grantedRanges } from "./granted_ranges.ts";
 import { forbidden, may, mayCall, mayCallSome, mustMay, type Principal, type Right } from "./principal.ts";
 import { keywordOf } from "./sql_text.ts";
 
@@ -72,8 +73,17 @@ const WAYS: {
     : never;
 } = {
   changeIndex: (client, name) => client.knows(name) ? client.node.changeIndex(name) : 0,
-  listDatabases: async (client, level) =>
-    (await client.node.listDatabases(level)).filter(({ name }) => client.knows(name)),
+  async listDatabases(client, level, range = {}) {
+    const { node, principal: { role, grants } } = client;
+    if (role !== "client") return await node.listDatabases(level, range);
+    const lists = await Promise.all(
+      grantedRanges(grants, range).map((each) => node.listDatabases(level, each)),
+    );
+    const known = new Map(
+      lists.flat().filter(({ name }) => client.knows(name)).map((each) => [each.name, each]),
+    );
+    return [...known.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
+  },
   async cluster(client) {
     const { refusedStatements = [], ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));

@@ -1,5 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { PassedMessages } from "../../core/node/calls/passed_messages.ts";
+import { inRange, type NameRange } from "../../core/base/name_range.ts";
 import type {
   AnswerPassed,
   ClusterStatus,
@@ -114,8 +115,8 @@ export class FakeNodeService implements NodeService {
     return this.databases.has(name) ? 12 : 0;
   }
 
-  listDatabases(): Promise<DatabaseDescription[]> {
-    return this.#answer(() => [...this.databases.keys()].map(describe));
+  listDatabases(_level?: unknown, range: NameRange = {}): Promise<DatabaseDescription[]> {
+    return this.#answer(() => inRange([...this.databases.keys()].sort().map(describe), range));
   }
 
   describeDatabase(name: string): Promise<DatabaseDescription> {

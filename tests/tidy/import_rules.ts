@@ -329,6 +329,7 @@ const AREAS: readonly Area[] = [
       code("core/base/call_statement.ts"),
       code("core/base/foreign_keys_switch.ts"),
       code("core/base/migration_table.ts"),
+      code("core/base/name_range.ts"),
       types("core/base/errors.ts"),
     ],
     packages: [],

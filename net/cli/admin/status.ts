@@ -6,12 +6,20 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { alignTable, formatBytes } from "../terminal/table_format.ts";
 
+/** More would push the members out of what a terminal keeps. */
+const SHOWN_MAX = 1_000;
+
 export const STATUS = clientCommand({
   name: "status",
   summary: "show members and databases of a cluster",
   args: [URL_ARGUMENT],
-  options: [],
-  notes: "Exit code 1 when no node answers or no leader is known.",
+  options: [{
+    kind: "text",
+    name: "prefix",
+    value: "TEXT",
+    help: "show only the databases whose names begin so",
+  }],
+  notes: `Shows the first ${SHOWN_MAX} databases. Exit code 1 when no node answers or no leader is known.`,
   run: (options, context) => runStatus(options, context),
 });
 
@@ -48,7 +56,11 @@ export function formatStatus(
     [true, false, false, false, true, true, true, true, true],
     columns,
   );
-  return `${head}${members}\n${formatDatabases(databases, columns)}`;
+  const shown = typeof databases === "string" ? databases : databases.slice(0, SHOWN_MAX);
+  const more = shown.length === databases.length
+    ? ""
+    : "and more: choose some with walraft status --prefix TEXT\n";
+  return `${head}${members}\n${formatDatabases(shown, columns)}${more}`;
 }
 
 export function formatDatabases(
@@ -81,8 +93,12 @@ export async function fetchStatus(
   return { cluster, databases: await listDatabases(client, signal) };
 }
 
-function listDatabases(client: Client, signal: AbortSignal): Promise<readonly DatabaseInfo[] | string> {
-  return client.databases({ signal }).catch(messageOf);
+function listDatabases(
+  client: Client,
+  signal: AbortSignal,
+  prefix?: string,
+): Promise<readonly DatabaseInfo[] | string> {
+  return client.databases({ signal, prefix, limit: SHOWN_MAX + 1 }).catch(messageOf);
 }
 
 /** This node and no other, once. */
@@ -94,7 +110,7 @@ const ONCE = { attemptsMax: 1, discover: false };
  * @param fetch instead of the global one
  */
 export async function runStatus(
-  options: ConnectionOptions,
+  options: ConnectionOptions & { readonly prefix?: string | undefined },
   { output, signal }: CommandContext,
   fetch: Pick<ClientOptions, "fetch"> = {},
 ): Promise<number> {
@@ -111,7 +127,7 @@ export async function runStatus(
   const client = cluster === first || address === undefined
     ? openClient(options, output, fetch)
     : openMember(address, options.timeoutMs);
-  const databases = await listDatabases(client, signal);
+  const databases = await listDatabases(client, signal, options.prefix);
   const trouble = findTrouble(cluster, answers, options.urls.join()).map(({ text }) => text);
   const isLed = cluster.leaderId !== undefined;
   // A node that lists no databases for want of a leader says why there is none.

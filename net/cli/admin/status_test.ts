@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
-import { clusterAnswer, deadUrl, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
+import {
+  answer,
+  clusterAnswer,
+  deadUrl,
+  failure,
+  ScriptedNode,
+} from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
@@ -48,4 +54,26 @@ Deno.test("status fails when no node answers, and says what to do", async () => 
     runStatus(options(url, 10_000), capturedContext()),
     (error) => isWalraftError(error, "network_error") && /; start a node there/.test(describeError(error)),
   );
+});
+
+Deno.test("status asks for a page of databases, and makes it itself where an older node lists only all", async () => {
+  const names = Array.from({ length: 1_200 }, (_, i) => `tenant-${i}`).sort();
+  const sizes = { id: 2, page_size: 4_096, pages: 1, bytes: 4_096, index: 3, tip: 3, checkpoint_index: 0 };
+  const asked: string[] = [];
+  await using node = new ScriptedNode(({ path }, self) => {
+    if (path === "/v1/cluster") return clusterAnswer([self], self);
+    asked.push(path);
+    if (path === "/v1/databases") return answer({ databases: names.map((name) => ({ name, ...sizes })) });
+    return failure("bad_request", { message: 'The query parameter "limit" is not known' }, 400);
+  });
+  const shown = async (prefix?: string): Promise<string> => {
+    const context = capturedContext();
+    assert.equal(await runStatus({ ...options(node.url), prefix }, context), 0);
+    return context.output.out;
+  };
+  const all = await shown();
+  assert.deepEqual(asked, ["/v1/databases?limit=1001", "/v1/databases"]);
+  assert.equal(all.match(/^tenant-/gm)?.length, 1_000);
+  assert.match(all, /\nand more: .* --prefix TEXT\n$/);
+  assert.deepEqual((await shown("tenant-999")).match(/^tenant-\d+|and more/gm), ["tenant-999"]);
 });

@@ -81,6 +81,15 @@ export interface BackupOptions extends CallOptions {
   readonly asOf?: AsOf;
 }
 
+export interface ListOptions extends Omit<BackupOptions, "asOf"> {
+  /** Only names that begin so. */
+  readonly prefix?: string | undefined;
+  /** Only names behind this one: the last one of the page before. */
+  readonly after?: string | undefined;
+  /** The first so many. A shorter page is the last. */
+  readonly limit?: number | undefined;
+}
+
 export interface CheckpointOptions extends CallOptions {
   /**
    * `passive` (default) copies what no open query and no retention window needs in the log. `full` copies everything

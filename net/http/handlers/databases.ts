@@ -6,7 +6,7 @@ import {
   BackupQuery,
   CheckpointQuery,
   CreateDatabaseRequestBody,
-  LevelQuery,
+  ListQuery,
   RestoreQuery,
   toAsOf,
 } from "../../api/schemas.ts";
@@ -21,11 +21,12 @@ const UPLOAD_TYPES = new Set(["", FILE_TYPE, "application/x-sqlite3", "applicati
 
 /** `GET /v1/databases` */
 export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
-  const { level } = exchange.query(LevelQuery);
-  const databases = await exchange.node.listDatabases(level);
-  return exchange.answer(
-    200,
-    { databases: databases.map(toDatabaseBody) } satisfies AnswerBody<"DatabaseList">,
+  const { level, ...range } = exchange.query(ListQuery);
+  const databases = await exchange.node.listDatabases(level, range);
+  return await exchange.answerList(
+    "databases" satisfies keyof AnswerBody<"DatabaseList">,
+    databases,
+    toDatabaseBody,
   );
 }
 

@@ -16,7 +16,7 @@ const DATABASE_STATEMENT =
 export async function changeDatabases(node: Databases, text: string): Promise<boolean> {
   if (!await changeAtLeader(node, text)) return false;
   // Lists of databases are what this node knows, and it may be a follower. The change stands, also without this.
-  await node.listDatabases().catch(() => {});
+  await node.listDatabases("linearizable", { limit: 1 }).catch(() => {});
   return true;
 }
 

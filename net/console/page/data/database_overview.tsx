@@ -15,11 +15,14 @@ interface DatabaseOverviewProps {
   readonly mayCreate: boolean;
 }
 
+/** More rows would make the page slow, and nobody reads them. */
+const SHOWN_MAX = 1_000;
+
 /** What can be opened: the tables of the chosen database, and the other databases. */
 export function DatabaseOverview({ client, database, tables, mayCreate }: DatabaseOverviewProps) {
   const target = database ?? "main";
   const [isImporting, setIsImporting] = useState(false);
-  const databases = useLoaded((signal) => client.databases({ signal }), [client]);
+  const databases = useLoaded((signal) => client.databases({ signal, limit: SHOWN_MAX + 1 }), [client]);
   const traffic = useTraffic(client);
   return (
     <div class="overview">
@@ -55,7 +58,7 @@ export function DatabaseOverview({ client, database, tables, mayCreate }: Databa
             </tr>
           </thead>
           <tbody>
-            {databases.value?.map(({ name, bytes }) => (
+            {databases.value?.slice(0, SHOWN_MAX).map(({ name, bytes }) => (
               <tr key={name}>
                 <td>
                   <a
@@ -73,6 +76,9 @@ export function DatabaseOverview({ client, database, tables, mayCreate }: Databa
             ))}
           </tbody>
         </table>
+        {(databases.value?.length ?? 0) > SHOWN_MAX
+          ? <p>These are the first {SHOWN_MAX}. The search for a database finds the others.</p>
+          : null}
       </section>
     </div>
   );

@@ -1,0 +1,20 @@
+import { LIMITS } from "../base/limits.ts";
+import type { NameRange } from "../base/name_range.ts";
+import type { Clock } from "../base/ports.ts";
+import type { DatabaseDescription } from "../service/databases.ts";
+
+/** A list of any length, piece by piece, each in a turn of its own. A database that is there all the while is in it once. */
+export async function listInPieces(
+  clock: Clock,
+  { prefix, after, limit = Infinity }: NameRange,
+  listPiece: (range: NameRange) => DatabaseDescription[] | Promise<DatabaseDescription[]>,
+): Promise<DatabaseDescription[]> {
+  const found: DatabaseDescription[] = [];
+  for (;;) {
+    const count = Math.min(limit - found.length, LIMITS.databasesListedPerTurn);
+    const piece = await listPiece({ prefix, after: found.at(-1)?.name ?? after, limit: count });
+    found.push(...piece);
+    if (piece.length < count || found.length === limit) return found;
+    await new Promise<void>((resolve) => void clock.after(0, resolve));
+  }
+}

@@ -60,6 +60,10 @@ export const LIMITS = {
   /** Encoded bytes of one answer. Larger results are for `backup`, or for several queries. */
   resultBytesMax: 64 * MIB,
   statementMsMax: 30_000,
+  /** Rows in one answer of a diff, as objects in an executor: some 50,000 short ones. The rest is counted, or streamed. */
+  diffRowBytesMax: 8 * MIB,
+  /** Of a longer text or blob a diff shows the beginning, so that a row of the widest table fits into an answer. */
+  diffValueBytesMax: 4 * KIB,
   /** Longest a caller may ask a query to run or wait. */
   requestMsMax: 600_000,
   requestMsDefault: 30_000,

@@ -24,6 +24,7 @@ import type {
   WriteMessage,
   WriteResults,
 } from "./messages.ts";
+import { runDiffJob } from "./diff_job.ts";
 import { HeldResults } from "./held_results.ts";
 import { isAnswer, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
@@ -229,6 +230,11 @@ export class ExecutorCore {
         const bytes = pages.kind === "code"
           ? await readers.pagesWithCode(databaseId, viewIndex, pages.missing)
           : readers.withPages(databaseId, viewIndex, (source) => runPagesJob(pages, source, disk));
+        return { ok: true, value: { format: job.format, count: 0, bytes } };
+      }
+      if (job.diff !== undefined) {
+        const deps = { ...this.#options, cancel: this.#cancel, readers, disk, deadlineMs };
+        const bytes = await runDiffJob(job.diff, job.format, deps);
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
       const session = readers.session(job.databaseId) ?? await this.#openReader(readers, job.databaseId);

@@ -23,7 +23,9 @@ export interface ShortQuery {
 }
 
 /** A query for any executor. */
-export interface PoolQuery extends ShortQuery, Pick<ReadJob, "pages"> {
+export interface PoolQuery extends ShortQuery, Pick<ReadJob, "pages" | "diff"> {
+  /** What it reads beside its own view. */
+  readonly otherViews?: readonly View[] | undefined;
   readonly isDescribed?: boolean | undefined;
   /** What it takes for the time; undefined: what the clock says. */
   readonly wallMs?: Milliseconds | undefined;
@@ -88,6 +90,7 @@ export interface QueryJob {
   readonly queuedMs: Milliseconds;
   readonly deadlineMs: Milliseconds;
   readonly view: View;
+  readonly otherViews: readonly View[] | undefined;
   readonly settle: (outcome: EncodedFields | NodeError) => void;
 }
 

@@ -8,6 +8,7 @@ import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
 import type { PageDamage } from "../pages/page_damage.ts";
 import type { Bundle } from "./bundle.ts";
+import type { DiffJob } from "./diff_job.ts";
 import type { PackedAnswers } from "./packed_answers.ts";
 import type { OwnTableNews } from "../sql/procedures/own_table_changes.ts";
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
@@ -26,6 +27,8 @@ export interface ReadJob {
   readonly runMsMax: Milliseconds;
   /** Whole pages instead of a query. The format of the answer means nothing then. */
   readonly pages?: PagesJob | undefined;
+  /** A comparison instead of a query. */
+  readonly diff?: DiffJob | undefined;
   /** Compile it and say what it takes and gives (`statement_description.ts`). */
   readonly isDescribed?: boolean | undefined;
   /** What it takes for the time; undefined: what the clock says. */

@@ -86,15 +86,21 @@ export class OpenReaders {
     }
   }
 
-  /** See `PagesWithCode`. */
-  async pagesWithCode(databaseId: DatabaseId, at: LogIndex, missing: readonly string[]): Promise<Uint8Array> {
+  /** The pages as of an index, for a session of another kind. */
+  pagesAt(databaseId: DatabaseId, at: LogIndex): PageSource {
     const { pageSize } = mustHave(this.#readers.get(databaseId), `database ${databaseId}`).source;
-    const source: PageSource = {
+    return {
       pageSize,
       pageCount: () => this.withPages(databaseId, at, (pages) => pages.pageCount()),
       readPage: (pageNumber, into) =>
         this.withPages(databaseId, at, (pages) => pages.readPage(pageNumber, into)),
     };
+  }
+
+  /** See `PagesWithCode`. */
+  async pagesWithCode(databaseId: DatabaseId, at: LogIndex, missing: readonly string[]): Promise<Uint8Array> {
+    const source = this.pagesAt(databaseId, at);
+    const { pageSize } = source;
     const module = await this.#options.engineFor(storesUtf16(source));
     return await pagesWithCode({ ...this.#options, module, pageSize, source }, missing);
   }

@@ -19,6 +19,7 @@ import type {
 } from "./messages.ts";
 import { CodeDelivery, type FindCode } from "./code_delivery.ts";
 import { QueryCosts } from "./costs.ts";
+import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
 import { FilePool } from "./file_pool.ts";
 import {
   type FileSize,
@@ -35,6 +36,7 @@ import { type PagesWithCode, withoutMissing } from "./pages_with_code.ts";
 import { ReaderPool } from "./reader_pool.ts";
 import type { ActiveStatement } from "./active_statement.ts";
 import { LocalExecutor, type LocalExecutorOptions, type ShortWorkOptions } from "./local_executor.ts";
+import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import { ExecutorShares } from "./executor_shares.ts";
 import type { SlowStatements } from "./slow_statements.ts";
@@ -175,6 +177,7 @@ export class SqlPool {
     } finally {
       // What a view that was given up shows, errors included, is void.
       view.mustBeKept();
+      query.otherViews?.forEach((other) => other.mustBeKept());
     }
   }
 
@@ -228,6 +231,25 @@ export class SqlPool {
   async pagesWithCode(view: View): Promise<PagesWithCode> {
     const read = (missing: readonly string[]) => this.#runPagesJob(view, { kind: "code", missing });
     return fromBytes(await withoutMissing(read)) as PagesWithCode;
+  }
+
+  /**
+   * Compares two databases, as a long query of the database of `owner`: `activity` shows it, and its quota holds.
+   *
+   * @throws NodeError as `read`
+   */
+  async diff(
+    owner: View,
+    [from, to]: readonly [from: View | DatabaseFile, to: View | DatabaseFile],
+    task: DiffTask,
+    options: Pick<PoolQuery, "format" | "deadlineMs" | "signal" | "tokenId">,
+  ): Promise<EncodedDiff> {
+    const toSide = (side: View | DatabaseFile): DiffJobSide =>
+      "file" in side ? side : { databaseId: side.database.id, viewIndex: side.index };
+    const diff = { sides: [toSide(from), toSide(to)], task } as const;
+    const otherViews = [from, to].flatMap((side) => "file" in side ? [] : [side]);
+    const query = { sql: "diff", parameters: [], rowShape: "arrays", diff, otherViews, ...options } as const;
+    return fromBytes((await this.read(owner, query)).bytes) as EncodedDiff;
   }
 
   async #runPagesJob(view: View, pages: PagesJob, sql = WHOLE_PAGES[pages.kind]): Promise<Uint8Array> {

@@ -57,7 +57,7 @@ export class ReaderPool {
         limit: { name: "readQueueLengthMax", value: LIMITS.readQueueLengthMax },
       });
     }
-    const { signal, deadlineMs, tokenId, ...rest } = query;
+    const { signal, deadlineMs, tokenId, otherViews, ...rest } = query;
     if (signal?.aborted) throw cancelled();
     const jobId = this.#deps.newJobId();
     const job = { jobId, databaseId: view.database.id, viewIndex: view.index, ...rest };
@@ -70,9 +70,19 @@ export class ReaderPool {
       };
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
-      const lane = isSuspect ? "long" : this.#costs.laneOf(query.sql);
+      const lane = isSuspect || query.diff !== undefined ? "long" : this.#costs.laneOf(query.sql);
       const queuedMs = this.#deps.clock.nowMs();
-      this.#waiting.push({ kind: "query", lane, job, tokenId, queuedMs, deadlineMs, view, settle });
+      this.#waiting.push({
+        kind: "query",
+        lane,
+        job,
+        tokenId,
+        queuedMs,
+        deadlineMs,
+        view,
+        otherViews,
+        settle,
+      });
       this.#dispatchSoon();
     });
   }
@@ -227,6 +237,7 @@ export class ReaderPool {
     const started = reads.map((job) => ({ job, jobId: job.job.jobId, runMsMax: job.deadlineMs - nowMs }));
     const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
     const databases = new Set(reads.map(({ view }) => view.database));
+    for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
     if (lane !== "short") this.#slots.startAnother();
@@ -253,9 +264,10 @@ function cancelled(): NodeError {
 }
 
 /** Refuses a query whose view was given up: a snapshot may have replaced the database, and the executor must follow the new one. */
-function isReadable({ view, settle }: QueryJob): boolean {
+function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   try {
     view.mustBeKept();
+    otherViews?.forEach((other) => other.mustBeKept());
     return true;
   } catch (error) {
     settle(error as NodeError);

@@ -15,6 +15,7 @@ import { RemoteTransaction } from "./calls/remote_transactions.ts";
 import { listInPieces } from "./database_list.ts";
 import type { Member } from "./member.ts";
 import { clusterStatus } from "./cluster_status.ts";
+import { diffDatabases } from "./diffs.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
 import type {
@@ -32,6 +33,8 @@ import type {
   CheckpointAnswer,
   CheckpointMode,
   DatabaseDescription,
+  DiffAnswer,
+  DiffOptions,
   PastChange,
   RestoreAsOfAnswer,
   RestoreAsOfOptions,
@@ -279,6 +282,12 @@ export class Node implements NodeService {
     this.#mustHaveDatabases("tell when a database has changed");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return await pastChanges({ ...this.member.options, ...this.#group.options }, name, untilMs);
+  }
+
+  async diff(name: string, options: DiffOptions): Promise<DiffAnswer> {
+    this.#mustHaveDatabases("compare databases");
+    const { past, pool, options: { clock } } = this.member;
+    return await diffDatabases({ clock, reads: this.#group.reads, past, pool }, name, options);
   }
 
   async openPages(name: string, at: LogIndex | undefined, timeoutMs: Milliseconds): Promise<PageView> {

@@ -3,11 +3,13 @@ import { restoreDatabase, type RestoredDatabase } from "../archive/restore_datab
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
+import type { DatabaseFile } from "../executor/diff_job.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
 import type { Uploads } from "../group/storage/uploads.ts";
+import type { View } from "../pages/database.ts";
 import type { PastMoment, RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
 import type { AsOf } from "../service/sql.ts";
@@ -24,6 +26,13 @@ export interface PastPages {
   /** That the moment stands for. */
   readonly index: LogIndex;
   readonly pages: PageView;
+}
+
+/** A database at a moment, for an executor to read. */
+export interface PastState {
+  readonly source: View | DatabaseFile;
+  readonly shows: PastMoment;
+  close(): void;
 }
 
 /** Databases as they were: from the log of this node where that reaches back so far, else from the archive. */
@@ -44,6 +53,35 @@ export class Past {
     return { index: pages.index, pages };
   }
 
+  /** Whoever holds a state closes it. @param asOf undefined: what is published */
+  async hold(name: string, asOf: AsOf | undefined, deadlineMs: Milliseconds): Promise<PastState> {
+    const { disk, reads, uploads } = this.#deps;
+    if (asOf === undefined) return this.#loggedState(reads.openView(name));
+    const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openView(name, index));
+    if (!(found instanceof NodeError)) return this.#loggedState(found.pages);
+    const file = uploads.newPath();
+    const restored = await this.#fetch(name, asOf, file, found).catch((error) => {
+      // Who only wants to look must not fear that something was to be replaced.
+      if (error instanceof NodeError) error.message = error.message.replace(/^Cannot restore/, "Cannot read");
+      throw error;
+    });
+    const { pageSize, pageCount } = restored;
+    return {
+      source: { file, pageSize, pageCount },
+      shows: archivedMoment(restored),
+      close: () => disk.remove(file),
+    };
+  }
+
+  #loggedState(view: View): PastState {
+    const index = Math.max(view.index, view.database.visibleFrom ?? 0);
+    return { source: view, shows: this.#loggedMoment(index), close: () => view.close() };
+  }
+
+  #loggedMoment(index: LogIndex): PastMoment {
+    return { index, wallMs: this.#deps.store.times.notBefore(index), source: "log", damaged: [] };
+  }
+
   /** See `Databases.restoreAsOf`. */
   async restore(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
     const { clock, reads, store, uploads } = this.#deps;
@@ -61,17 +99,13 @@ export class Past {
     if (!(found instanceof NodeError)) {
       const { pages, pages: { index } } = found;
       const restored = await uploads.restore(name, fileChunks(pages), timeoutMs, unchangedSince);
-      return {
-        ...restored,
-        shows: { index, wallMs: store.times.notBefore(index), source: "log", damaged: [] },
-      };
+      return { ...restored, shows: this.#loggedMoment(index) };
     }
     let shows: PastMoment | undefined;
     const restored = await uploads.restoreFile(
       name,
       async (path) => {
-        const { index, timeMs, damaged } = await this.#fetch(from, asOf, path, found);
-        shows = { index, wallMs: timeMs, source: "archive", damaged: [...damaged.keys()] };
+        shows = archivedMoment(await this.#fetch(from, asOf, path, found));
       },
       timeoutMs,
       unchangedSince,
@@ -80,11 +114,11 @@ export class Past {
   }
 
   /** @returns the reason when the log does not reach back so far, or the database is gone */
-  async #openInLog(
+  async #openInLog<Pages>(
     asOf: AsOf,
     deadlineMs: Milliseconds,
-    open: (index: LogIndex) => PageView | Promise<PageView>,
-  ): Promise<PastPages | NodeError> {
+    open: (index: LogIndex) => Pages | Promise<Pages>,
+  ): Promise<{ readonly index: LogIndex; readonly pages: Pages } | NodeError> {
     try {
       const index = await this.#deps.reads.moment(asOf, deadlineMs);
       return { index, pages: await open(index) };
@@ -107,6 +141,10 @@ export class Past {
       });
     });
   }
+}
+
+function archivedMoment({ index, timeMs, damaged }: RestoredDatabase): PastMoment {
+  return { index, wallMs: timeMs, source: "archive", damaged: [...damaged.keys()] };
 }
 
 /** What an error says where a moment is not there: another source may have it. */

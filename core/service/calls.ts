@@ -136,6 +136,7 @@ const NODE: Members<NodeService> = {
   restoreAsOf: CHANGES,
   branch: CHANGES,
   changes: ASKS,
+  diff: { gives: { at: "rest", kind: STREAM } },
   checkpoint: ASKS,
   openPages: { gives: { kind: { members: PAGE_VIEW, end: "close" } } },
   openPageWriter: { gives: { kind: { members: PAGE_WRITER, end: "close", isOver } } },

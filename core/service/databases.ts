@@ -1,5 +1,7 @@
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { NameRange } from "../base/name_range.ts";
+import type { CancelSignal } from "../base/ports.ts";
+import type { AnswerFormat, EncodedFields } from "../sql/values.ts";
 import type { AsOf } from "./sql.ts";
 
 /** Databases as a whole: which there are, and their files. */
@@ -57,6 +59,8 @@ export interface Databases {
    * @param untilMs time of day up to which it is asked for; left out: now
    */
   changes(name: string, untilMs?: Milliseconds): Promise<PastChange[]>;
+  /** What has changed from another database, or another moment, to this one: the schema, and rows by their keys. */
+  diff(name: string, options: DiffOptions): Promise<DiffAnswer>;
   /** Brings the `.db` file of this node up to date. */
   checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer>;
 }
@@ -87,6 +91,33 @@ export interface RestoreAsOfAnswer {
   readonly pageSize: number;
   /** The moment that was found: the last change before the one asked for. */
   readonly shows: PastMoment;
+}
+
+export interface DiffOptions {
+  /** The database on the side before; left out: that of the same name. */
+  readonly from?: string | undefined;
+  /** Moments of both sides, as with `backup`; left out: the present. */
+  readonly fromAsOf?: AsOf | undefined;
+  readonly asOf?: AsOf | undefined;
+  /** Left out: all that users have made. */
+  readonly table?: string | undefined;
+  /** Of each table, in `fields`. */
+  readonly rowsMax: number;
+  /** `json` or `msgpack`. */
+  readonly format: AnswerFormat;
+  /** Until the answer, and again for each piece of the rest. */
+  readonly timeoutMs: Milliseconds;
+  readonly signal?: CancelSignal | undefined;
+  readonly tokenId?: string | undefined;
+}
+
+export interface DiffAnswer {
+  readonly from: PastMoment;
+  readonly to: PastMoment;
+  /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */
+  readonly fields: EncodedFields;
+  /** The rows that `fields` only counts, in pieces with `table` and `rows`. Both moments are held until the iteration ends or is ended. */
+  readonly rest: AsyncIterableIterator<EncodedFields>;
 }
 
 /** A state that a database was in. */

@@ -4,6 +4,7 @@ import type { Clock, Disk, Random } from "../base/ports.ts";
 import { LIMITS } from "../base/limits.ts";
 import { HEADER_BYTES, isUtf16, pageSizeOf } from "../pages/database_header.ts";
 import type { EngineFor, EngineName } from "./engine.ts";
+import { fileSource } from "./page_source.ts";
 import { FOREIGN_OWN_TABLES } from "./procedures/own_table_changes.ts";
 import { FOREIGN_KEY_TABLES } from "./writer/key_table.ts";
 import { ReaderSession } from "./reader_session.ts";
@@ -32,13 +33,7 @@ export async function checkDatabaseFile(
       throw invalid(`its ${size} bytes are not a multiple of its page size ${pageSize}`);
     }
     const pageCount = size / pageSize;
-    const source = {
-      pageSize,
-      pageCount: () => pageCount,
-      readPage: (pageNumber: number, into: Uint8Array): boolean =>
-        pageNumber <= pageCount && file.readAt(into, (pageNumber - 1) * pageSize) === pageSize,
-      at: 0,
-    };
+    const source = fileSource(file, pageSize, pageCount);
     const module = await options.engineFor(isUtf16(header));
     const session = await ReaderSession.open({
       ...options,

@@ -1,4 +1,5 @@
 import type { LogIndex, PageNumber } from "../base/ids.ts";
+import type { DiskFile } from "../base/ports.ts";
 import { isUtf16, sqliteVersionOf } from "../pages/database_header.ts";
 
 /**
@@ -30,4 +31,15 @@ export function sqliteVersionIn(source: PageSource): number | undefined {
 export interface ViewSource extends PageSource {
   /** `pageCount` and `readPage` answer as of this log index. */
   at: LogIndex;
+}
+
+/** The pages of a plain `.db` file, which are the same at every index. */
+export function fileSource(file: DiskFile, pageSize: number, pageCount: number): ViewSource {
+  return {
+    pageSize,
+    pageCount: () => pageCount,
+    readPage: (pageNumber, into) =>
+      pageNumber <= pageCount && file.readAt(into, (pageNumber - 1) * pageSize) === pageSize,
+    at: 0,
+  };
 }

@@ -155,6 +155,32 @@ export const RestoreAsOfAnswer = RestoreAnswer.extend({
   damaged_files: z.array(z.string()),
 });
 
+const DiffSide = RestoreAsOfAnswer.shape.shows.extend({ damaged_files: z.array(z.string()) });
+/** A REAL without a fraction is always tagged. Of a long text or blob, only the beginning is there. */
+const DiffRow = z.array(z.union([Value, z.strictObject({ begins: Value, bytes: Count })])).nullable();
+export const Diff = z.strictObject({
+  /** The last change that each side has. */
+  from: DiffSide,
+  to: DiffSide,
+  schema: z.array(z.strictObject({
+    type: z.enum(["table", "index", "view", "trigger", "pragma"]),
+    name: z.string(),
+    before: z.string().nullable(),
+    after: z.string().nullable(),
+  })),
+  /** Those with rows that differ. `key` and `differs` are positions in `columns`. */
+  tables: z.array(TableChanges.extend({
+    columns: Columns,
+    key: z.array(Count),
+    rows: z.array(z.strictObject({
+      change: z.enum(["added", "changed", "removed"]),
+      before: DiffRow,
+      after: DiffRow,
+      differs: z.array(Count),
+    })),
+  })),
+});
+
 /** A number of 64 bits: decimal digits where it is above 2^53 - 1. */
 const Unsigned = z.union([Count, z.string()]);
 
@@ -356,6 +382,7 @@ export const ANSWER_SCHEMAS = {
   Activity,
   CancelAnswer,
   History,
+  Diff,
   RestoreAnswer,
   RestoreAsOfAnswer,
   Member,

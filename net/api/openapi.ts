@@ -140,9 +140,7 @@ function requestBodyOf(route: Route): { readonly requestBody?: Json } {
 }
 
 function answerContent(route: Route): Json {
-  if (route.answer === "text/plain" || route.answer === "application/vnd.sqlite3") {
-    return { [route.answer]: {} };
-  }
+  if (route.answer.includes("/")) return { [route.answer]: {} };
   if (route.answer === "object") return { [JSON_TYPE]: { schema: { type: "object" } } };
   return bothTypes(route.answer);
 }

@@ -17,6 +17,8 @@ export type RouteId =
   | "restore_as_of"
   | "branch"
   | "history"
+  | "diff"
+  | "diff_all"
   | "backup"
   | "link_backup"
   | "open_link"
@@ -67,7 +69,7 @@ export interface Route {
   readonly mayQueue?: true;
   readonly status: 200 | 201;
   /** Name of a schema, or the media type of an answer that is neither JSON nor msgpack. */
-  readonly answer: SchemaName<typeof ANSWER_SCHEMAS> | "text/plain" | "application/vnd.sqlite3" | "object";
+  readonly answer: SchemaName<typeof ANSWER_SCHEMAS> | `${string}/${string}` | "object";
   /** Codes beside `COMMON_ERRORS`. */
   readonly errors: readonly ErrorCode[];
 }
@@ -132,6 +134,15 @@ const PAST: readonly ErrorCode[] = [
   "index_not_reached",
   "view_expired",
 ];
+
+/** What both routes of a diff have in common. */
+const DIFF = {
+  method: "POST",
+  needs: "read",
+  takes: "body",
+  status: 200,
+  errors: [...BODY, ...new Set([...LEADER, ...STATEMENT, ...PAST])],
+} as const;
 
 const DATABASE = "/v1/databases/{database}";
 
@@ -296,6 +307,24 @@ export const ROUTES: readonly Route[] = [
     status: 200,
     answer: "History",
     errors: ["not_leader", "archive_failed", "database_not_found"],
+  },
+  {
+    ...DIFF,
+    id: "diff",
+    path: `${DATABASE}/diff`,
+    summary:
+      "What has changed from another database, which the token has to read too, or from another moment",
+    request: "DiffRequest",
+    answer: "Diff",
+  },
+  {
+    ...DIFF,
+    id: "diff_all",
+    path: `${DATABASE}/diff-all`,
+    summary:
+      "The same as lines of JSON: a `Diff` without rows, then every row, in lines with `table` and `rows`",
+    request: "DiffAllRequest",
+    answer: "application/x-ndjson",
   },
   {
     id: "backup",

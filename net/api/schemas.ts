@@ -145,6 +145,22 @@ export const BranchRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
+export const DiffAllRequestBody = z.strictObject({
+  from: DatabaseName.optional().describe("The database on the side before; left out, that of the same name"),
+  from_as_of: Moment.optional().describe("The moment of the side before; left out, the present"),
+  as_of: Moment.optional().describe("The moment of the side after; left out, the present"),
+  table: z.string().max(LIMITS.statementBytesMax).optional().describe(
+    "Only this one, with its indexes and triggers",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
+export const DiffRequestBody = DiffAllRequestBody.extend({
+  limit: z.int().min(0).max(LIMITS.resultRowsMax).default(20).describe(
+    "Rows that are listed of each table, as far as they fit into the answer; all are counted",
+  ),
+});
+
 const UNSIGNED_HINT = "must be an integer from 0 to 2^64 - 1, as decimal digits in a string above 2^53 - 1";
 const UINT64_END = 1n << 64n;
 
@@ -271,6 +287,8 @@ export const REQUEST_SCHEMAS = {
   CreateDatabaseRequest: CreateDatabaseRequestBody,
   RestoreAsOfRequest: RestoreAsOfRequestBody,
   BranchRequest: BranchRequestBody,
+  DiffRequest: DiffRequestBody,
+  DiffAllRequest: DiffAllRequestBody,
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,

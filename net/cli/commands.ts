@@ -13,6 +13,7 @@ import { CERTS } from "./certs/certs.ts";
 import { CLUSTER } from "./cluster/cluster.ts";
 import type { Command } from "./command.ts";
 import { DEMO } from "./demo/demo.ts";
+import { DIFF } from "./diff/diff.ts";
 import { ALERTS } from "./monitoring/alerts.ts";
 import { DASHBOARD } from "./monitoring/dashboard.ts";
 import { RECOVER } from "./node/recover.ts";
@@ -45,6 +46,7 @@ export const COMMANDS: readonly Command[] = [
   BACKUP,
   RESTORE,
   BRANCH,
+  DIFF,
   DEMO,
   VERIFY,
   RECOVER,

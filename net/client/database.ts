@@ -13,6 +13,8 @@ import { type Cache, cacheOf } from "./jobs/cache.ts";
 import { type Jobs, jobsOf } from "./jobs/jobs.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
 import { decodeRowArrays, decodeValue, encodeParameters, toRowObjects } from "./values/json_values.ts";
+import { diff, diffAll } from "./diff_calls.ts";
+import type { Diff, DiffAllOptions, DiffOptions, WholeDiff } from "./values/diff.ts";
 import { databaseCalls, type ModuleCallOptions, type UnknownModule } from "./module_calls.ts";
 import {
   type BranchOptions,
@@ -540,6 +542,16 @@ export class Database {
       signal,
     });
     return toRestoreAsOfResult(answer);
+  }
+
+  /** What has changed from another database or moment to this one: `db.diff({ fromAsOf: yesterday })`, `test.diff({ from: "shop" })`. */
+  diff(options: DiffOptions): Promise<Diff> {
+    return diff(this.#runner, this.#path, options);
+  }
+
+  /** As `diff`, with every row: `for await (const { table, row } of (await db.diffAll(options)).rows) …`. */
+  diffAll(options: DiffAllOptions): Promise<WholeDiff> {
+    return diffAll(this.#runner, this.#path, options);
   }
 
   /**

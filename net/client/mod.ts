@@ -44,9 +44,21 @@ export type {
   BranchOptions,
   HistoryOptions,
   PastChange,
+  PastMoment,
   PastSource,
   RestoreAsOfOptions,
   RestoreAsOfResult,
 } from "./values/past.ts";
+export type {
+  Diff,
+  DiffAllOptions,
+  DiffOptions,
+  DiffSide,
+  DiffValue,
+  RowDiff,
+  SchemaDiff,
+  TableDiff,
+  WholeDiff,
+} from "./values/diff.ts";
 export type * from "./values/row_types.ts";
 export type { ErrorCode, ErrorDetails, Retry } from "../../core/base/errors.ts";

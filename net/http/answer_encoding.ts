@@ -11,7 +11,7 @@ const MSGPACK_TYPES = new Set(["application/msgpack", "application/vnd.msgpack",
 const utf8 = new TextEncoder();
 
 /** Fields beside the rows. Strings are ASCII names only, so that the JSON text is ASCII too. */
-export type AnswerFacts = Readonly<Record<string, number | boolean | string | undefined>>;
+export type AnswerFacts = Readonly<Record<string, number | boolean | string | object | undefined>>;
 
 export function mediaHeader(format: BodyFormat): string {
   return format === "json" ? JSON_HEADER : MSGPACK_HEADER;

@@ -25,6 +25,7 @@ import {
   openLink,
   restore,
 } from "./handlers/databases.ts";
+import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf } from "./handlers/past.ts";
 import { query } from "./handlers/query.ts";
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
@@ -88,6 +89,8 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   restore_as_of: restoreAsOf,
   branch,
   history,
+  diff,
+  diff_all: diffAll,
   backup,
   link_backup: linkBackup,
   open_link: openLink,

@@ -199,6 +199,7 @@ const bytes = async function* (): AsyncGenerator<Uint8Array> {
   yield new Uint8Array(1);
 };
 const PAST = { index: 1 };
+const DIFF = { rowsMax: 1, format: "json", timeoutMs: 1_000 };
 const MOUNT = { holder: "a test", holdMs: 1_000, timeoutMs: 1_000 };
 const CALLS: {
   readonly [K in keyof NodeService]: readonly [Need, (node: NodeService) => unknown];
@@ -239,6 +240,7 @@ const CALLS: {
   ],
   branch: ["schema", (node) => node.branch("shop", { name: "shop", timeoutMs: 1_000 })],
   changes: ["read", (node) => node.changes("shop")],
+  diff: ["read", async (node) => (await node.diff("shop", DIFF)).rest.return?.()],
   activity: ["monitor", (node) => node.activity("shop")],
   cancel: ["write", (node) => node.cancel("shop", "1-1")],
   checkpoint: ["admin", (node) => node.checkpoint("shop", "passive", 1_000)],
@@ -311,7 +313,7 @@ async function codeOf(cluster: NodeCluster, call: () => Promise<unknown>): Promi
   }
 }
 
-Deno.test("a client makes no database of one that it may not read", async () => {
+Deno.test("a client makes no database of one that it may not read, and compares none with it", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "blog" }));
@@ -321,6 +323,8 @@ Deno.test("a client makes no database of one that it may not read", async () => 
   equal(await codeOf(cluster, () => node.restoreAsOf("shop", options)), "forbidden");
   equal(await codeOf(cluster, () => node.branch("blog", { name: "shop", timeoutMs: 1_000 })), "forbidden");
   equal(await codeOf(cluster, () => node.branch("shop", { name: "copy", timeoutMs: 1_000 })), "forbidden");
+  equal(await codeOf(cluster, () => node.diff("shop", { ...DIFF, from: "blog" })), "forbidden");
+  equal(await codeOf(cluster, () => node.diff("blog", { ...DIFF, from: "shop" })), "forbidden");
   await cluster.close();
 });
 

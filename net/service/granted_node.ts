@@ -46,6 +46,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   backup: "read",
   changes: "read",
   branch: "read",
+  diff: "read",
   openPages: "read",
   writeOutcome: "write",
   // May undo what others write, as a write may.
@@ -133,6 +134,10 @@ const WAYS: {
   branch({ node, principal }, from, options) {
     mustMay(principal, "schema", options.name);
     return node.branch(from, options);
+  },
+  diff({ node, principal }, name, options) {
+    mustMay(principal, "read", options.from ?? name);
+    return node.diff(name, { ...options, tokenId: principal.id });
   },
   async openPageWriter({ node, checkToken }, name, options) {
     const writer = await node.openPageWriter(name, options);

@@ -15,6 +15,8 @@ import type {
   CheckpointAnswer,
   CheckpointMode,
   DatabaseDescription,
+  DiffAnswer,
+  DiffOptions,
   PastChange,
   RestoreAsOfAnswer,
   RestoreAsOfOptions,
@@ -215,6 +217,15 @@ export class FakeNodeService implements NodeService {
         { wallMs: 1_600_000_000_000, index: 0, bytes: 5_000, source: "archive" },
         { wallMs: 1_700_000_000_000, index: 9, bytes: 8_192, source: "log" },
       ];
+    });
+  }
+
+  diff(name: string, { format }: DiffOptions): Promise<DiffAnswer> {
+    return this.#answer(() => {
+      if (!this.databases.has(name)) throw notFound(name);
+      const shows = { wallMs: 1_700_000_000_000, index: 9, source: "log", damaged: [] } as const;
+      const fields = encodeFields(`"schema":[],"tables":[]`, format);
+      return { from: shows, to: shows, fields, rest: (async function* () {})() };
     });
   }
 

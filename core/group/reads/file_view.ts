@@ -67,10 +67,7 @@ async function* chunksOf(view: PageView): AsyncGenerator<Uint8Array> {
  * Closes the view when the iteration ends, however it ends: a generator that is given up before its first step runs no
  * `finally` of its own, and a view that is never closed stops the checkpoints of its database.
  */
-function closing(
-  chunks: AsyncGenerator<Uint8Array>,
-  view: PageView,
-): AsyncIterableIterator<Uint8Array> {
+export function closing<T>(chunks: AsyncGenerator<T>, view: Pick<View, "close">): AsyncIterableIterator<T> {
   let isOpen = true;
   const end = (): void => {
     if (isOpen) view.close();

@@ -9,8 +9,8 @@ export const URL_ARGUMENT = {
 
 export const DATABASE_ARGUMENT = { name: "<database>", help: "name of the database" } as const;
 
-/** With a scheme or a port: no name of a database looks so. */
-const URLS = /^(https?:\/\/[^\s,]+|[^\s,/]+:\d+\/?)(,|$)/i;
+/** With a scheme or a port: no name of a database looks so, and `shop@10:00` is one at a time. */
+const URLS = /^(https?:\/\/[^\s,]+|[^\s,/@]+:\d+\/?)(,|$)/i;
 
 /**
  * The words by the names of the command's arguments. The URL may be left out. Throws UsageError.

@@ -4,6 +4,15 @@ import type { AsOf, CallOptions } from "./row_types.ts";
 /** Where a state of the past comes from. */
 export type PastSource = "log" | "archive";
 
+/** A state that a database was in. */
+export interface PastMoment {
+  /** Undefined where the node that answers does not know it. */
+  readonly time: Date | undefined;
+  /** Undefined where another program has archived it. */
+  readonly index: number | undefined;
+  readonly source: PastSource;
+}
+
 export interface RestoreAsOfOptions extends CallOptions {
   /** The database whose past is meant, which may have been dropped. Left out: that of the same name. */
   readonly from?: string;
@@ -21,13 +30,7 @@ export interface RestoreAsOfResult {
   readonly index: number;
   readonly pages: number;
   /** The last change that it has: at or before the moment asked for. */
-  readonly shows: {
-    /** Undefined where the node that answers does not know it. */
-    readonly time: Date | undefined;
-    /** Undefined where another program has archived it. */
-    readonly index: number | undefined;
-    readonly source: PastSource;
-  };
+  readonly shows: PastMoment;
   /** Files of the archive that were damaged or gone: with them, later changes might be there. */
   readonly damagedFiles: readonly string[];
 }
@@ -47,7 +50,7 @@ export interface PastChange {
   readonly source: PastSource;
 }
 
-interface MomentAnswer {
+export interface MomentAnswer {
   readonly time: string | null;
   readonly index: number | null;
   readonly source: PastSource;
@@ -55,12 +58,15 @@ interface MomentAnswer {
 
 type Answer = Readonly<Record<string, unknown>>;
 
+export function toPastMoment({ time, index, source }: MomentAnswer): PastMoment {
+  return { time: time === null ? undefined : new Date(time), index: index ?? undefined, source };
+}
+
 export function toRestoreAsOfResult(answer: Answer): RestoreAsOfResult {
-  const { time, index, source } = answer.shows as MomentAnswer;
   return {
     index: answer.index as number,
     pages: answer.pages as number,
-    shows: { time: time === null ? undefined : new Date(time), index: index ?? undefined, source },
+    shows: toPastMoment(answer.shows as MomentAnswer),
     damagedFiles: answer.damaged_files as string[],
   };
 }

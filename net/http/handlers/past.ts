@@ -1,5 +1,5 @@
 /** Databases as they were. */
-import type { RestoreAsOfAnswer } from "../../../core/service/databases.ts";
+import type { PastMoment, RestoreAsOfAnswer } from "../../../core/service/databases.ts";
 import type { AnswerBody } from "../../api/answer_schemas.ts";
 import { BranchRequestBody, HistoryQuery, RestoreAsOfRequestBody, toAsOf } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
@@ -25,14 +25,16 @@ function answerMade(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnsw
     index,
     pages,
     page_size: pageSize,
-    shows: {
-      time: shows.wallMs === undefined ? null : new Date(shows.wallMs).toISOString(),
-      index: shows.index || null,
-      source: shows.source,
-    },
+    shows: describeMoment(shows),
     damaged_files: [...shows.damaged],
   };
   return exchange.answer(status, answer, index);
+}
+
+export function describeMoment(
+  { wallMs, index, source }: PastMoment,
+): AnswerBody<"RestoreAsOfAnswer">["shows"] {
+  return { time: wallMs === undefined ? null : new Date(wallMs).toISOString(), index: index || null, source };
 }
 
 /** `GET /v1/databases/{database}/history` */

@@ -1,0 +1,94 @@
+/** Reads a table on both sides in one order, side by side. It holds no rows but those that it lists. */
+import { type EngineStatement, type RowChange, StorageClass } from "../engine.ts";
+import { compareCells, isSameCell } from "./cell_order.ts";
+import type { ComparedDatabase, NextRow, TableShape } from "./compared_database.ts";
+import type { DiffPlace, RowDiff, TableDiff } from "./diff_types.ts";
+import type { RowCopies } from "./row_copies.ts";
+import { matchRows, type RowMatching } from "./row_matching.ts";
+
+export interface TableSide {
+  readonly database: ComparedDatabase;
+  /** Undefined: it lacks the table. */
+  readonly shape: TableShape | undefined;
+}
+
+export interface TableTask {
+  readonly start: DiffPlace;
+  readonly rowsMax: number;
+  readonly copies: RowCopies;
+  /** Goes on behind the rows that are listed. */
+  readonly countsAll: boolean;
+}
+
+export interface ComparedTable {
+  readonly diff: TableDiff;
+  /** The first row that differs and is not listed. */
+  readonly unlisted: DiffPlace | undefined;
+}
+
+/** The rows of one side. */
+class Cursor {
+  readonly row: EngineStatement;
+  readonly #next: NextRow;
+  hasRow: boolean;
+  /** Rows before the present one. */
+  passed: number;
+
+  constructor(row: EngineStatement, next: NextRow, passed: number) {
+    this.row = row;
+    this.#next = next;
+    this.passed = passed;
+    this.hasRow = next();
+  }
+
+  advance(): void {
+    this.passed++;
+    this.hasRow = this.#next();
+  }
+}
+
+export function compareTable(from: TableSide, to: TableSide, task: TableTask): ComparedTable {
+  const shapes = [from.shape, to.shape].filter((shape) => shape !== undefined);
+  const matching = matchRows(shapes, from.database.isUtf16 || to.database.isUtf16);
+  // OFFSET finds a place again whatever the key is, and passes a row many times faster than it is compared.
+  const read = <T>({ database, shape }: TableSide, passed: number, use: (cursor: Cursor) => T): T =>
+    database.read(
+      `${matching.select(shape)} LIMIT -1 OFFSET ${passed}`,
+      (row, next) => use(new Cursor(row, next, passed)),
+    );
+  return read(from, task.start.from, (a) => read(to, task.start.to, (b) => merge(a, b, matching, task)));
+}
+
+function merge(from: Cursor, to: Cursor, matching: RowMatching, task: TableTask): ComparedTable {
+  const { start: { table }, rowsMax, copies, countsAll } = task;
+  const columns = [...matching.columns.keys()];
+  const isOther = (column: number): boolean => !isSameCell(from.row, to.row, column);
+  const counts: Record<RowChange, number> = { added: 0, changed: 0, removed: 0 };
+  const rows: RowDiff[] = [];
+  let unlisted: DiffPlace | undefined;
+  while (from.hasRow || to.hasRow) {
+    const order = !from.hasRow ? 1 : !to.hasRow ? -1 : compareKeys(from.row, to.row, matching);
+    if (order !== 0 || columns.some(isOther)) {
+      const change = order < 0 ? "removed" : order > 0 ? "added" : "changed";
+      if (rows.length < rowsMax && !copies.isFull) {
+        rows.push(copies.copy(change, from.row, to.row, columns, order === 0 ? columns.filter(isOther) : []));
+      } else {
+        unlisted ??= { table, from: from.passed, to: to.passed };
+        if (!countsAll) break;
+      }
+      counts[change]++;
+    }
+    if (order <= 0) from.advance();
+    if (order >= 0) to.advance();
+  }
+  return { diff: { table, columns: matching.columns, key: matching.key, ...counts, rows }, unlisted };
+}
+
+function compareKeys(a: EngineStatement, b: EngineStatement, { order, key, rowid }: RowMatching): number {
+  for (const { column, collation, isDescending } of order) {
+    const result = compareCells(a, b, column, collation);
+    if (result !== 0) return isDescending ? -result : result;
+  }
+  const isTie = rowid !== undefined && key.some((column) => a.columnType(column) === StorageClass.null);
+  return isTie ? compareCells(a, b, rowid, "BINARY") : 0;
+}

@@ -1,0 +1,186 @@
+import type { Milliseconds } from "../../base/ids.ts";
+import type { Clock, Random } from "../../base/ports.ts";
+import type { EngineFor, EngineStatement } from "../engine.ts";
+import { type PageSource, storesUtf16 } from "../page_source.ts";
+import { isReservedName } from "../policy/statement_policy.ts";
+import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
+import { type CancelFlag, SqlSession } from "../sql_session.ts";
+import { ViewFiles } from "../view_files.ts";
+import { quoted } from "../writer/stored_table.ts";
+
+export interface ComparisonOptions {
+  readonly engineFor: EngineFor;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly cancel: CancelFlag;
+  readonly limits?: Partial<SessionLimits>;
+  /** On the clock. */
+  readonly deadlineMs: Milliseconds;
+}
+
+/** An entry of the schema. */
+export interface Definition {
+  readonly type: string;
+  readonly name: string;
+  /** The table that it belongs to. */
+  readonly table: string;
+  readonly sql: string;
+  /** Users did not make it, but SQLite, a virtual table or walraft. */
+  readonly isInternal: boolean;
+  /** A table whose rows are not those of another table, or computed. */
+  readonly storesRows: boolean;
+}
+
+/** A column in the order of rows. */
+export interface KeyColumn {
+  readonly name: string;
+  readonly collation: string;
+  readonly isDescending: boolean;
+}
+
+export interface TableShape {
+  readonly name: string;
+  /** As `SELECT *` gives them. */
+  readonly columns: readonly string[];
+  /** Empty: none is declared. */
+  readonly key: readonly KeyColumn[];
+  /** SQLite allows NULL in such a key, and in any number of rows. */
+  readonly keyMayBeNull: boolean;
+}
+
+/** Says whether there is a row. */
+export type NextRow = () => boolean;
+
+const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
+const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
+const integer = (row: EngineStatement, column: number): number => Number(row.columnInteger(column));
+
+/** `hidden` of `PRAGMA table_xinfo`; 2 and 3 are generated columns. */
+const HIDDEN_IN_VIRTUAL_TABLE = 1;
+/** An index of full texts that shows the rows of another table. */
+const EXTERNAL_CONTENT = /^CREATE VIRTUAL[^]*[(,]\s*content\s*=\s*(?!''|"")[^\s,)]/i;
+/** They lie in the header of the file, and programs keep the version of their schema there. */
+const PRAGMAS = ["user_version", "application_id"];
+
+/** Names are the same to SQLite when they differ in the case of ASCII letters only. */
+export function folded(name: string): string {
+  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+/** One side of a comparison: a connection of its own to pages that do not change. */
+export class ComparedDatabase {
+  readonly isUtf16: boolean;
+  readonly #session: SqlSession;
+  readonly #deadlineMs: Milliseconds;
+
+  static async open(source: PageSource, options: ComparisonOptions): Promise<ComparedDatabase> {
+    const isUtf16 = storesUtf16(source);
+    const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
+    const fileSystem = new ViewFiles({
+      pageSize: source.pageSize,
+      pageCount: () => source.pageCount(),
+      readPage: (pageNumber, into) => source.readPage(pageNumber, into),
+      at: 0,
+    }, limits.temporaryBytesMax);
+    const module = await options.engineFor(isUtf16);
+    const session = await SqlSession.open({ ...options, module, limits, fileSystem }, "read_only");
+    fileSystem.shouldStop = () => session.shouldStop();
+    session.guard(() => {
+      fileSystem.moveTo(1);
+      session.configure();
+    });
+    return new ComparedDatabase(session, isUtf16, options.deadlineMs);
+  }
+
+  constructor(session: SqlSession, isUtf16: boolean, deadlineMs: Milliseconds) {
+    this.#session = session;
+    this.isUtf16 = isUtf16;
+    this.#deadlineMs = deadlineMs;
+  }
+
+  definitions(): Definition[] {
+    const entries = this.#all(
+      "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql NOT NULL",
+      (row) => ({ type: text(row, 0), name: text(row, 1), table: text(row, 2), sql: text(row, 3) }),
+    );
+    const kinds = new Map(this.#all("PRAGMA main.table_list", (row) => [text(row, 1), text(row, 2)]));
+    const external = new Set(entries.filter(({ sql }) => EXTERNAL_CONTENT.test(sql)).map(({ name }) => name));
+    // SQLite goes by the name, and so takes the table of such an index for a part of it when it is called `INDEX_content`.
+    const isShadow = (name: string): boolean =>
+      kinds.get(name) === "shadow" && !external.has(name.replace(/_content$/, ""));
+    const owners = new Set(kinds.keys().filter(isShadow).map((name) => name.replace(/_[^_]*$/, "")));
+    const pragmas = PRAGMAS.flatMap((name) =>
+      this.#all(`PRAGMA ${name}`, (row) => integer(row, 0)).filter((value) => value !== 0)
+        .map((value) => ({ type: "pragma", name, table: "", sql: `PRAGMA ${name} = ${value}` }))
+    );
+    return [...entries, ...pragmas].map(({ type, name, table, sql }) => ({
+      type,
+      name,
+      table,
+      sql,
+      isInternal: /^sqlite_/i.test(table) || isReservedName(table) || (type === "table" && isShadow(name)),
+      storesRows: type === "table" &&
+        (kinds.get(name) !== "virtual" || (owners.has(name) && !external.has(name))),
+    }));
+  }
+
+  shape(table: string): TableShape {
+    const columns = this.#all(`PRAGMA table_xinfo(${quoted(table)})`, (row) => ({
+      name: text(row, 1),
+      isFilled: integer(row, 3) !== 0,
+      isKey: integer(row, 5) !== 0,
+      hidden: integer(row, 6),
+    })).filter(({ hidden }) => hidden !== HIDDEN_IN_VIRTUAL_TABLE);
+    const declared = columns.filter(({ isKey }) => isKey);
+    const indexed = this.#indexedKey(table);
+    return {
+      name: table,
+      columns: columns.map(({ name }) => name),
+      // An INTEGER PRIMARY KEY has no index: it is the rowid.
+      key: indexed ?? declared.map(({ name }) => ({ name, collation: "BINARY", isDescending: false })),
+      keyMayBeNull: indexed !== undefined && declared.some(({ isFilled }) => !isFilled),
+    };
+  }
+
+  #indexedKey(table: string): KeyColumn[] | undefined {
+    const [index] = this.#all(
+      `PRAGMA index_list(${quoted(table)})`,
+      (row) => text(row, 3) === "pk" ? [text(row, 1)] : [],
+    ).flat();
+    if (index === undefined) return undefined;
+    return this.#all(`PRAGMA index_xinfo(${quoted(index)})`, (row) => {
+      if (integer(row, 5) === 0) return [];
+      return [{
+        name: text(row, 2),
+        collation: text(row, 4).toUpperCase(),
+        isDescending: integer(row, 3) !== 0,
+      }];
+    }).flat();
+  }
+
+  /**
+   * Runs a query as one of a client, which may not read all tables of walraft's own.
+   *
+   * @throws NodeError
+   */
+  read<T>(sql: string, use: (row: EngineStatement, next: NextRow) => T): T {
+    const session = this.#session;
+    const run = (row: EngineStatement): T => {
+      const step = (): boolean => row.step();
+      // Both sides are read at once, and each has to word its own errors.
+      return use(row, () => session.guard(step));
+    };
+    return session.guard(() =>
+      session.withDeadline(this.#deadlineMs, () => session.use(sql, ({ engine }) => run(engine)))
+    );
+  }
+
+  #all<T>(sql: string, read: (row: EngineStatement) => T): T[] {
+    const session = this.#session;
+    return session.guard(() => session.withDeadline(this.#deadlineMs, () => session.examine(sql, [], read)));
+  }
+
+  close(): void {
+    this.#session.close();
+  }
+}

@@ -1,0 +1,124 @@
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { AsOf, Diff, DiffAllOptions, RowDiff, TableDiff } from "../../client/mod.ts";
+import { noteDamagedFiles } from "../backup/restore_past.ts";
+import { EXIT } from "../command.ts";
+import { clientCommand, UPLOAD } from "../connection/client_command.ts";
+import { URL_ARGUMENT } from "../connection/url_argument.ts";
+import { readMoment, TIME_EXAMPLE } from "../options/moment.ts";
+import { UsageError } from "../options/usage_error.ts";
+import type { Output } from "../terminal/output.ts";
+import { AS_JSON } from "./diff_json.ts";
+import { AS_TEXT, type DiffFormat } from "./diff_text.ts";
+
+/** With `--exit-code`. diff(1) has 1 for it, which all commands here end with when they fail. */
+const EXIT_DIFFERENT = 3;
+/** Rows are printed in pieces: one call of the system for each would take longer than the comparison. */
+const PRINTED_LENGTH_MAX = 64 * 1024;
+
+interface Side {
+  readonly database: string;
+  readonly asOf: AsOf | undefined;
+}
+
+export const DIFF = clientCommand({
+  name: "diff",
+  summary: "show what has changed between two databases, or two moments of one",
+  args: [
+    URL_ARGUMENT,
+    {
+      name: "<from>",
+      help:
+        `DATABASE, or DATABASE@TIME with a time such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
+    },
+    { name: "[to]", help: "the same; without it, the database of <from> as it is now" },
+  ],
+  options: [
+    { kind: "text", name: "table", value: "TABLE", help: "only this table, with its indexes and triggers" },
+    {
+      kind: "integer",
+      name: "limit",
+      value: "ROWS",
+      default: 20,
+      min: 0,
+      max: LIMITS.resultRowsMax,
+      help: "rows that are shown of each table; all are counted",
+    },
+    { kind: "boolean", name: "all-rows", default: false, help: "show every row that differs" },
+    { kind: "boolean", name: "json", default: false, help: "print one object of JSON a line" },
+    {
+      kind: "boolean",
+      name: "exit-code",
+      default: false,
+      help: `end with code ${EXIT_DIFFERENT} when something differs`,
+    },
+  ],
+  notes: `Rows are matched by their primary key, else by their rowid: + is added, - removed, ~ changed.
+
+  walraft diff shop shop-test
+  walraft diff shop@10m
+  walraft diff "shop@yesterday 14:30" shop@1h --table orders --all-rows`,
+  timeout: { ...UPLOAD, help: "time to count the differences" },
+  read({ from, to, ...given }) {
+    const before = readSide(from);
+    if (to !== undefined) return { ...given, from: before, to: readSide(to) };
+    if (before.asOf !== undefined) return { ...given, from: before, to: { ...before, asOf: undefined } };
+    throw new UsageError(
+      `Cannot compare ${from} with itself: name a second database, or a time: ${from}@10m`,
+    );
+  },
+  async run({ from, to, table, limit, allRows, json, exitCode, timeoutMs }, { client, output, signal }) {
+    const database = client.database(to.database);
+    const options: DiffAllOptions = {
+      from: from.database,
+      fromAsOf: from.asOf,
+      asOf: to.asOf,
+      table,
+      timeoutMs,
+      signal,
+    };
+    const whole = allRows ? await database.diffAll(options) : undefined;
+    const diff = whole ?? await database.diff({ ...options, limit });
+    const format = json ? AS_JSON : AS_TEXT;
+    output.stdout(format.head(diff, from.database, to.database));
+    if (whole === undefined) printListed(diff, format, output);
+    else await printAll(whole.rows, format, output);
+    noteDamagedFiles([...diff.from.damagedFiles, ...diff.to.damagedFiles], output);
+    return exitCode && diff.schema.length + diff.tables.length > 0 ? EXIT_DIFFERENT : EXIT.ok;
+  },
+});
+
+/** No name of a database has an `@`. Throws UsageError. */
+function readSide(word: string): Side {
+  const at = word.indexOf("@");
+  if (at === -1) return { database: word, asOf: undefined };
+  const asOf = readMoment(word.slice(at + 1));
+  if (at > 0 && asOf !== undefined) return { database: word.slice(0, at), asOf };
+  throw new UsageError(
+    `Cannot compare "${word}": write DATABASE@TIME, with a log index or a time such as ${TIME_EXAMPLE} or 10m`,
+  );
+}
+
+function printListed({ tables }: Diff, format: DiffFormat, output: Output): void {
+  for (const table of tables) {
+    const rows = table.rows.map((row) => format.row(table, row)).join("");
+    const more = table.added + table.changed + table.removed - table.rows.length;
+    output.stdout(format.table(table) + rows + (more > 0 && rows !== "" ? format.more(more) : ""));
+  }
+}
+
+async function printAll(
+  rows: AsyncIterable<{ table: TableDiff; row: RowDiff }>,
+  format: DiffFormat,
+  output: Output,
+): Promise<void> {
+  let last: TableDiff | undefined;
+  let text = "";
+  for await (const { table, row } of rows) {
+    text += (table === last ? "" : format.table(table)) + format.row(table, row);
+    last = table;
+    if (text.length < PRINTED_LENGTH_MAX) continue;
+    output.stdout(text);
+    text = "";
+  }
+  output.stdout(text);
+}

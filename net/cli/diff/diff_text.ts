@@ -1,0 +1,110 @@
+/** Differences for people: a line for each row, with values as SQL writes them. Pure. */
+import type { Diff, DiffSide, DiffValue, RowDiff, SchemaDiff, TableDiff } from "../../client/mod.ts";
+import { changedLines } from "../../client/values/changed_lines.ts";
+import { formatBytes, visible } from "../terminal/table_format.ts";
+
+/** Each gives whole lines. */
+export interface DiffFormat {
+  /** The sides, and what differs in their schemas. */
+  head(diff: Diff, from: string, to: string): string;
+  table(table: TableDiff): string;
+  row(table: TableDiff, row: RowDiff): string;
+  /** Stands for rows that are not shown. */
+  more(count: number): string;
+}
+
+/** Characters of a text, and hexadecimal digits of a blob. */
+const SHOWN_LENGTH_MAX = 80;
+/** Of what two long values have in common, so much stands before their first difference. */
+const CONTEXT_LENGTH = 20;
+
+export const AS_TEXT: DiffFormat = {
+  head({ from, to, schema, tables }, fromName, toName) {
+    const sides = `--- ${describeSide(fromName, from)}\n+++ ${describeSide(toName, to)}\n`;
+    return sides +
+      (schema.length + tables.length === 0 ? "No differences.\n" : schema.map(describeSchema).join(""));
+  },
+  table(table) {
+    const counts = (["added", "changed", "removed"] as const).filter((change) => table[change] > 0)
+      .map((change) => `${count(table[change])} ${change}`);
+    const note = table.key.length > 0 ? "" : " (no key in common: rows are matched by all their values)";
+    return `\nrows of ${name(table.table)}: ${counts.join(", ")}${note}\n`;
+  },
+  row({ columns, key }, { change, before, after, differs }) {
+    const values = (after ?? before)!;
+    const field = (column: number): string => `${name(columns[column]!)}=${literal(values[column]!)}`;
+    if (change !== "changed") {
+      return `${change === "added" ? "+" : "-"} ${columns.map((_, column) => field(column)).join(" ")}\n`;
+    }
+    const found = (key.length > 0 ? key : [...columns.keys()]).map(field).join(" ");
+    const changes = differs.map((column) => {
+      const start = startOfDifference(before![column]!, values[column]!);
+      return `${name(columns[column]!)}: ${literal(before![column]!, start)} → ${
+        literal(values[column]!, start)
+      }`;
+    });
+    return `~ ${found}  ${changes.join(", ")}\n`;
+  },
+  more: (more) => `… and ${count(more)} more; --all-rows shows them\n`,
+};
+
+function describeSide(database: string, { time, index, source }: DiffSide): string {
+  const facts = [
+    time && `last change at ${time.toISOString()}`,
+    index && `index ${index}`,
+    source === "archive" && "from the archive",
+  ];
+  return `${database}  ${facts.filter(Boolean).join(", ")}`.trimEnd();
+}
+
+function describeSchema({ type, name: what, before, after }: SchemaDiff): string {
+  const lines = changedLines(before, after).map(([sign, line]) =>
+    `${sign} ${visible(line.replaceAll("\t", "  "))}\n`
+  );
+  const change = before === null ? "added" : after === null ? "removed" : "changed";
+  return `\n${type} ${name(what)}: ${change}\n${lines.join("")}`;
+}
+
+function count(number: number): string {
+  return number.toLocaleString("en-US");
+}
+
+function name(text: string): string {
+  return /^[\p{L}_][\p{L}\d_]*$/u.test(text) ? text : visible(`"${text.replaceAll('"', '""')}"`);
+}
+
+/** The characters of a text, the digits of a blob; of other values nothing. */
+function spelled(value: DiffValue): string {
+  if (typeof value === "string") return value;
+  if (value instanceof Uint8Array) return value.toHex();
+  return typeof value === "object" && value !== null && "begins" in value ? spelled(value.begins) : "";
+}
+
+/** Where two values are shown from, so that one sees them differ. Even: a byte has two digits. */
+function startOfDifference(before: DiffValue, after: DiffValue): number {
+  const [a, b] = [spelled(before), spelled(after)];
+  let same = 0;
+  while (same < a.length && a[same] === b[same]) same++;
+  return same < SHOWN_LENGTH_MAX ? 0 : same - same % 2 - CONTEXT_LENGTH;
+}
+
+function literal(value: DiffValue, start = 0): string {
+  if (value === null) return "NULL";
+  if (typeof value === "number" || typeof value === "bigint") return String(value);
+  if (typeof value === "object" && "real" in value) {
+    return `${Object.is(value.real, -0) ? "-0" : value.real}.0`;
+  }
+  const [begins, bytes] = typeof value === "object" && "begins" in value
+    ? [value.begins, value.bytes]
+    : [value];
+  const whole = spelled(begins);
+  const end = start + SHOWN_LENGTH_MAX;
+  const isCut = bytes !== undefined || end < whole.length;
+  const shown = visible(whole.slice(start, end).toWellFormed().replaceAll("'", "''"));
+  const quoted = `${typeof begins === "string" ? "" : "x"}'${start > 0 ? "…" : ""}${shown}${
+    isCut ? "…" : ""
+  }'`;
+  if (!isCut) return quoted;
+  const size = bytes ?? (typeof begins === "string" ? new TextEncoder().encode(begins) : begins).length;
+  return `${quoted} (${formatBytes(size)})`;
+}

@@ -1,0 +1,19 @@
+/** `-`: only the text before has the line. `+`: only the one after. */
+export type MarkedLine = readonly [sign: " " | "-" | "+", line: string];
+
+/** Both statements of a `SchemaDiff` as one list. Lines that both begin or end with stand there once. */
+export function changedLines(before: string | null, after: string | null): MarkedLine[] {
+  const [old = [], now = []] = [before, after].map((sql) => sql?.split(/\r?\n/));
+  const shorter = Math.min(old.length, now.length);
+  let [head, tail] = [0, 0];
+  while (head < shorter && old[head] === now[head]) head++;
+  while (head + tail < shorter && old.at(-1 - tail) === now.at(-1 - tail)) tail++;
+  const marked = (sign: MarkedLine[0], lines: readonly string[]) =>
+    lines.map((line): MarkedLine => [sign, line]);
+  return [
+    ...marked(" ", old.slice(0, head)),
+    ...marked("-", old.slice(head, old.length - tail)),
+    ...marked("+", now.slice(head, now.length - tail)),
+    ...marked(" ", old.slice(old.length - tail)),
+  ];
+}

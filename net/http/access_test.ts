@@ -30,6 +30,8 @@ const BODIES: Readonly<Record<string, object>> = {
   query: { sql: "SELECT 1" },
   execute: { sql: "DELETE FROM t" },
   batch: { statements: [{ sql: "DELETE FROM t" }] },
+  restore_as_of: { as_of: 1 },
+  branch: { name: "shop" },
   add_member: { raft_address: "127.0.0.1:1", http_address: "127.0.0.1:2" },
   create_token: { role: "monitor" },
 };
@@ -51,7 +53,9 @@ Deno.test("every route is open to exactly those whose tokens give what it needs"
       const parts = { method, target, headers, ...(body === undefined ? {} : { body }) };
       const { status } = await cluster.finish(fixture.app(request(parts)));
       const who = `${method} ${path} by ${role} ${JSON.stringify(grants)}: ${status}`;
-      assert.equal(status === 403, !(given.includes(needs) || seesState(role, id)), who);
+      // A branch needs its new name, too.
+      const needed = id === "branch" ? "schema" : needs;
+      assert.equal(status === 403, !(given.includes(needed) || seesState(role, id)), who);
       assert.notEqual(status, 401, who);
     }
   }

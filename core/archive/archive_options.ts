@@ -10,4 +10,24 @@ export interface ArchiveOptions {
   readonly keepMs: Milliseconds;
   /** For all databases together. */
   readonly requestsPerSecond: number;
+  /** Left out: `PERIODS`. Tests have shorter ones. */
+  readonly periods?: ArchivePeriods;
 }
+
+export interface ArchivePeriods {
+  /** Levels 1 to 3: what changed within so long, in one file. A restore reads some dozens of files instead of thousands. */
+  readonly windowsMs: readonly Milliseconds[];
+  /** While the leader writes, it renews its claim so often. It stops when that has not succeeded for ten times as long. */
+  readonly claimMs: Milliseconds;
+  /** A file of level 0 stays so long after it was merged. Its name fences off a leader whose claim has not run out: far over ten `claimMs`. */
+  readonly mergedKeepMs: Milliseconds;
+  /** From the beginning of one check to that of the next. */
+  readonly checkMs: Milliseconds;
+}
+
+export const PERIODS: ArchivePeriods = {
+  windowsMs: [30_000, 300_000, 3_600_000],
+  claimMs: 60_000,
+  mergedKeepMs: 3_600_000,
+  checkMs: 86_400_000,
+};

@@ -1,5 +1,4 @@
 /** Names of the objects of an archive; README.md has the table. */
-import type { LogIndex } from "../base/ids.ts";
 import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 
 /** Snapshots; files of level 0 hold what changed in one interval, levels between them what changed in longer ones. */
@@ -14,6 +13,7 @@ export interface ArchiveFile {
 
 const FILE = /^([^/]+)\/000([0-9])\/([0-9a-f]{16})-([0-9a-f]{16})\.ltx$/;
 const DROPPED = /^([^/]+)\/dropped\/([0-9a-f]{16})$/;
+const PROGRESS = /^_walraft\/progress\/([0-9a-f]{16})$/;
 const OWNER = /^_walraft\/owners\/([0-9]{8})$/;
 
 /** All files of a level of a database, in the order of their first numbers. */
@@ -38,14 +38,26 @@ export function droppedPrefix(database: string): string {
   return `${database}/dropped/`;
 }
 
-export function droppedName(database: string, index: LogIndex): string {
-  return `${droppedPrefix(database)}${toHex(index)}`;
+/** @param last number of the last file of the database that was dropped */
+export function droppedName(database: string, last: number): string {
+  return `${droppedPrefix(database)}${toHex(last)}`;
 }
 
-/** The log index of the drop. */
-export function parseDroppedName(name: string): LogIndex | undefined {
-  const [, , index] = DROPPED.exec(name) ?? [];
-  return index === undefined ? undefined : fromHex(index);
+export function parseDroppedName(name: string): number | undefined {
+  const [, , last] = DROPPED.exec(name) ?? [];
+  return last === undefined ? undefined : fromHex(last);
+}
+
+/** The notes of how far the archive is, oldest first. */
+export const PROGRESS_PREFIX = "_walraft/progress/";
+
+export function progressName(number: number): string {
+  return `${PROGRESS_PREFIX}${toHex(number)}`;
+}
+
+export function parseProgressName(name: string): number | undefined {
+  const [, number] = PROGRESS.exec(name) ?? [];
+  return number === undefined ? undefined : fromHex(number);
 }
 
 /** The notes of which cluster writes here, oldest first. */

@@ -26,6 +26,8 @@ export interface RestoreDatabaseOptions {
   readonly clusterHash?: number | undefined;
   /** Path of the `.db` file. What lies there is replaced. */
   readonly into: string;
+  /** What lies there is the state of this number, and only later files are unpacked. */
+  readonly continues?: number;
   /** Hears of the bytes that have come from the store, and of all that will come. */
   readonly onBytes?: (done: number, total: number) => void;
 }
@@ -48,11 +50,11 @@ export async function restoreDatabase(
   const stored = new StoredFiles(store, database);
   const search = new StateSearch(stored, clusterHash);
   try {
-    for (;;) {
+    for (let { continues = 0 } = options;; continues = 0) {
       const { files, header } = await search.find(asOf);
       mustHaveRoom(disk, header);
-      if (disk.exists(into)) disk.remove(into);
-      const damage = await unpackAll(deps, options, files);
+      if (continues === 0 && disk.exists(into)) disk.remove(into);
+      const damage = await unpackAll(deps, options, files.filter(({ last }) => last > continues));
       if (damage === undefined) return { ...header, damaged: stored.damaged };
       // All begins anew: some of its pages may be in the file.
       stored.passOver(damage.name, damage.reason);

@@ -1,10 +1,9 @@
 import { NodeError } from "../base/errors.ts";
-import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { timeText } from "../base/time_text.ts";
 import type { AsOf } from "../service/sql.ts";
+import { decodeDropNote } from "./drop_note.ts";
 import type { LtxHeader } from "./ltx/header.ts";
 import { droppedPrefix, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
-import type { ObjectInfo } from "./object_store.ts";
 import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files.ts";
 import { filesUpTo, lastWhere, restorableNumbers } from "./restore_plan.ts";
 
@@ -14,12 +13,6 @@ export interface ArchivedState {
   readonly files: readonly StoredFile[];
   /** Of the last one. */
   readonly header: LtxHeader;
-}
-
-/** When a database was dropped. */
-interface DropNote {
-  readonly index: LogIndex;
-  readonly timeMs: Milliseconds;
 }
 
 /** No merged file stands for a longer time: what ends now has begun since. */
@@ -115,32 +108,16 @@ export class StateSearch {
   async #mustNotBeDropped(state: LtxHeader, asOf: AsOf | undefined): Promise<void> {
     const { store, database } = this.#files;
     const notes = await Array.fromAsync(store.list(droppedPrefix(database)));
-    notes.sort((a, b) => a.writtenMs - b.writtenMs);
-    const last = await lastWhere(notes, async (note) => {
-      if (asOf === undefined) return true;
-      const { timeMs, index } = await this.#dropNote(note);
-      return "wallMs" in asOf ? timeMs <= asOf.wallMs : index <= asOf.index;
-    });
-    if (last === undefined) return;
-    const { timeMs, index } = await this.#dropNote(last);
-    // Another one of the name has come since.
-    if (timeMs < state.timeMs || (timeMs === state.timeMs && index < state.index)) return;
+    // Earlier notes are of databases that had the name before.
+    const note = notes.find(({ name }) => (parseDroppedName(name) ?? 0) >= state.last);
+    if (note === undefined) return;
+    const { timeMs = note.writtenMs, index = 0 } = decodeDropNote(await store.get(note.name)) ?? {};
+    if (asOf !== undefined && ("wallMs" in asOf ? asOf.wallMs < timeMs : asOf.index < index)) return;
     throw new NodeError(
       "database_not_found",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is of ${timeText(state.timeMs)}`,
     );
-  }
-
-  async #dropNote({ name, writtenMs }: ObjectInfo): Promise<DropNote> {
-    const text = new TextDecoder().decode(await this.#files.store.get(name));
-    const index = parseDroppedName(name) ?? 0;
-    try {
-      const { timeMs } = JSON.parse(text);
-      return { index, timeMs: typeof timeMs === "number" ? timeMs : writtenMs };
-    } catch {
-      return { index, timeMs: writtenMs };
-    }
   }
 
   /** Why there is no state, with those that there are. */

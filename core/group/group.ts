@@ -1,9 +1,9 @@
-import { Archiver } from "../archive/archiver.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, NodeId } from "../base/ids.ts";
 import type { Message, SnapshotMetadata } from "../raft/message.ts";
 import type { Fork, ReadState } from "../raft/output.ts";
 import { isOnlyVoter } from "../raft/quorum.ts";
+import { ArchiveDuty } from "./archive_duty.ts";
 import { Driver, type DriverListener } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
 import { DiskRelief } from "./health/disk_relief.ts";
@@ -44,7 +44,7 @@ export class Group implements DriverListener {
   readonly reads: ReadPath;
   readonly writes: WritePath;
   readonly timers: TimerRunner;
-  readonly archiver: Archiver | undefined;
+  readonly archive: ArchiveDuty;
   readonly admin: MemberAdmin;
   readonly forks: ForkJudge;
   readonly #removal: RemovalCheck;
@@ -73,10 +73,7 @@ export class Group implements DriverListener {
     const writes = this.writes = new WritePath({ ...all, reads, quotas, ownTables });
     const timers = this.timers = new TimerRunner({ ...options, reads, writes });
     ownTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
-    const { archive, changed } = options;
-    if (archive !== undefined && changed !== undefined) {
-      this.archiver = new Archiver({ ...options, archive, changed });
-    }
+    this.archive = new ArchiveDuty(all);
     const admin = this.admin = new MemberAdmin({ ...all, writes });
     this.forks = new ForkJudge(options);
     this.#removal = new RemovalCheck(all);
@@ -107,7 +104,7 @@ export class Group implements DriverListener {
     this.newEntries.refresh();
     this.storage.sweep();
     this.timers.sweep();
-    this.archiver?.sweep();
+    this.archive.sweep();
     if (this.driver.role === "leader") this.ownTables.sweep();
   }
 
@@ -136,17 +133,20 @@ export class Group implements DriverListener {
 
   // How a node ends a group, in this order.
 
-  /** Hands leadership over where that is possible. */
+  /** Hands leadership over where that is possible. Else nobody else will archive the last changes. */
   async handOver(): Promise<void> {
     const { raft, clock, handOverMs } = this.options;
-    if (this.driver.role !== "leader" || raft.membership.voters.length === 1) return;
-    await this.admin.transfer(undefined, clock.nowMs() + handOverMs).catch(() => {});
+    if (this.driver.role !== "leader") return;
+    if (raft.membership.voters.length > 1) {
+      await this.admin.transfer(undefined, clock.nowMs() + handOverMs).catch(() => {});
+    }
+    await this.archive.flush();
   }
 
   /** Refuses what waits, and takes part no longer. */
   async stop(): Promise<void> {
     this.timers.onRole(false);
-    this.archiver?.onRole(false);
+    this.archive.stop();
     this.writes.stop();
     this.reads.stop();
     this.gate.rejectAll(new NodeError("stopping", "Cannot read: the node is stopping"));
@@ -156,6 +156,7 @@ export class Group implements DriverListener {
   /** Takes part no longer; after a fatal error, all that is left to do. */
   async halt(): Promise<void> {
     this.#leaderLost.stop();
+    this.archive.stop();
     await this.driver.stop();
   }
 
@@ -227,7 +228,7 @@ export class Group implements DriverListener {
     if (this.driver.role === "leader") this.writes.catalog.onLeadershipWon();
     else this.writes.onLeadershipLost();
     this.timers.onRole(this.driver.role === "leader");
-    this.archiver?.onRole(this.driver.role === "leader");
+    this.archive.onRole();
     this.#keepAge();
     this.#tellLeader();
   }

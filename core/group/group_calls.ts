@@ -9,6 +9,7 @@ import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
 import type { DatabaseDescription } from "../service/databases.ts";
 import type { QueryAnswer, QueryRequest, WriteAnswer, WriteRequest } from "../service/sql.ts";
+import type { ArchiveReport } from "./archive_duty.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
 import type {
   SnapshotOffer,
@@ -67,6 +68,8 @@ export interface GroupMethods {
   log_entry: { request: { index: LogIndex }; answer: Entry | null };
   /** A page as of an index, or as new as the member asked has it; null when it has no such page. */
   page: { request: PageRequest; answer: PageAnswer | null };
+  /** The leader tells how far the archive is; the member answers which archive it has. */
+  archive: { request: ArchiveReport; answer: string | null };
   snapshot_begin: { request: SnapshotRequest; answer: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; answer: SnapshotPages };
   snapshot_end: { request: { sessionId: number }; answer: null };

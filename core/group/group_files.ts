@@ -1,5 +1,5 @@
 import type { ArchiveOptions } from "../archive/archive_options.ts";
-import { ChangedPages } from "../archive/changed_pages.ts";
+import { ChangedPages } from "../archive/write/changed_pages.ts";
 import { NodeError } from "../base/errors.ts";
 import type { GroupId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -133,7 +133,6 @@ async function readLog(
   });
   if (restarted) {
     // A snapshot takes the place of what the log held.
-    changed?.clear();
     store = new PageStore(checkpoints, catalog, groupId, changed);
     membership = beginning;
   }

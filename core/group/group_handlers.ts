@@ -68,6 +68,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     ...readHandlers(group),
     log_entry: ({ index }) => Promise.try(() => readEntry(log, index, repair)),
     page: (request) => readPage(store, pool, request),
+    archive: (report) => Promise.resolve(group.archive.hear(report)),
     ...snapshotHandlers(group),
   };
 }

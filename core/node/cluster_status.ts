@@ -29,6 +29,7 @@ export async function clusterStatus(member: Member): Promise<ClusterStatus> {
     retainMs,
     changing: raft.status().membershipPending,
     refusedStatements: member.suspects.refused(),
+    archive: member.group.archive.status,
     members,
   };
 }

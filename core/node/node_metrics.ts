@@ -24,7 +24,7 @@ const counter = (name: string, help: string, value: number): Metric => ({
 
 /** What the node tells Prometheus about itself; `net/http/metrics.ts` adds its requests and writes the text. */
 export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[] {
-  const { driver, known: { current: membership }, storage, writes, options: { raft, log, store } } = group;
+  const { driver, known: { current: membership }, writes, options: { raft, log, store } } = group;
   const { reserve, transport: { traffic } } = options;
   return [
     gauge("is_leader", "1 when this node leads, else 0", driver.role === "leader" ? 1 : 0),
@@ -63,6 +63,34 @@ export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[
     ),
     counter("log_bytes_total", "Bytes written to the log since the start", log.writtenBytes),
     counter("log_syncs_total", "Syncs of the log since the start", log.syncCount),
+    ...storageMetrics(group),
+    ...poolMetrics(pool),
+    gauge(
+      "refused_statements",
+      "Statements that are refused for now because each has ended executors",
+      suspects.refused().length,
+    ),
+    ...timerMetrics(group),
+    ...archiveMetrics(group),
+    counter("peer_sent_bytes_total", "Bytes sent to other members", traffic.sentBytes),
+    counter("peer_received_bytes_total", "Bytes received from other members", traffic.receivedBytes),
+    ...writeMetrics(writes.commits.totals),
+  ].flatMap(withFormerName);
+}
+
+/** Dashboards and alerts that were made for an earlier version find their metrics. */
+const FORMER_NAMES: Readonly<Record<string, string>> = {
+  executors_replaced_total: "sql_workers_replaced_total",
+  write_sqlite_executor_seconds_total: "write_sqlite_worker_seconds_total",
+};
+
+function withFormerName(metric: Metric): Metric[] {
+  const name = FORMER_NAMES[metric.name];
+  return name === undefined ? [metric] : [metric, { ...metric, name, help: `Former name of ${metric.name}` }];
+}
+
+function storageMetrics({ storage }: Group): Metric[] {
+  return [
     counter("checkpoints_total", "Checkpoints since the start", storage.checkpoints.count),
     counter("log_trims_total", "Times the log was shortened at its front", storage.retention.trimCount),
     counter(
@@ -81,28 +109,7 @@ export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[
       "Attempts to repair that found no member to help",
       storage.repair.failedCount,
     ),
-    ...poolMetrics(pool),
-    gauge(
-      "refused_statements",
-      "Statements that are refused for now because each has ended executors",
-      suspects.refused().length,
-    ),
-    ...timerMetrics(group),
-    counter("peer_sent_bytes_total", "Bytes sent to other members", traffic.sentBytes),
-    counter("peer_received_bytes_total", "Bytes received from other members", traffic.receivedBytes),
-    ...writeMetrics(writes.commits.totals),
-  ].flatMap(withFormerName);
-}
-
-/** Dashboards and alerts that were made for an earlier version find their metrics. */
-const FORMER_NAMES: Readonly<Record<string, string>> = {
-  executors_replaced_total: "sql_workers_replaced_total",
-  write_sqlite_executor_seconds_total: "write_sqlite_worker_seconds_total",
-};
-
-function withFormerName(metric: Metric): Metric[] {
-  const name = FORMER_NAMES[metric.name];
-  return name === undefined ? [metric] : [metric, { ...metric, name, help: `Former name of ${metric.name}` }];
+  ];
 }
 
 function ageMetrics({ reads, quorum }: Group): Metric[] {
@@ -133,6 +140,33 @@ function timerMetrics({ timers }: Group): Metric[] {
       "On the leader: since when the timer of a module is due that has waited for longest",
       timers.lateMs / 1_000,
     ),
+  ];
+}
+
+function archiveMetrics({ archive: { status, archiver } }: Group): Metric[] {
+  if (status === undefined) return [];
+  const { count = 0, writtenBytes = 0 } = archiver?.requests ?? {};
+  return [
+    gauge("archive_behind_seconds", "The archive has every change that is older", status.behindMs / 1_000),
+    gauge("archive_interval_seconds", "How often a busy database is archived", status.intervalMs / 1_000),
+    gauge(
+      "archive_waiting_databases",
+      "Databases that are being archived, or wait for that",
+      status.waitingCount,
+    ),
+    gauge("archive_failing", "1 while changes cannot be archived", status.problem === undefined ? 0 : 1),
+    gauge(
+      "archive_flawed",
+      "1 when the last check of the archive found something wrong",
+      status.flaw === undefined ? 0 : 1,
+    ),
+    gauge(
+      "archive_proven_timestamp_seconds",
+      "When the last check began that restored all it was to restore; 0: none has",
+      (status.provenMs ?? 0) / 1_000,
+    ),
+    counter("archive_requests_total", "Requests to write and check the archive, without repetitions", count),
+    counter("archive_bytes_total", "Bytes that this node has written to the archive", writtenBytes),
   ];
 }
 

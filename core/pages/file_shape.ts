@@ -1,5 +1,5 @@
 import type { LogIndex } from "../base/ids.ts";
-import type { View } from "./database.ts";
+import type { Database, View } from "./database.ts";
 
 /** A view as a plain `.db` file: what its first page says, and how long it is. */
 export interface FileShape {
@@ -12,9 +12,13 @@ export interface FileShape {
 export function fileShapeOf({ database, index }: View): FileShape {
   const pageCount = database.pageCountAt(index);
   return {
-    // An upload gets its name later than its pages.
-    index: Math.max(index, database.visibleFrom ?? database.id),
+    index: changeIndexOf(database, index),
     pageCount: Math.max(1, pageCount),
     isEmpty: pageCount === 0,
   };
+}
+
+/** The last change of a database that a view at the index shows. An upload gets its name later than its pages. */
+export function changeIndexOf(database: Database, index: LogIndex = database.published): LogIndex {
+  return Math.max(index, database.visibleFrom ?? database.id);
 }

@@ -72,7 +72,29 @@ export interface ClusterStatus {
   readonly retainMs?: Milliseconds;
   /** Statements that no member runs for now, because each has ended executors. Missing in tests of protocols. */
   readonly refusedStatements?: readonly RefusedStatement[];
+  /** Missing where there is none. */
+  readonly archive?: ArchiveStatus | undefined;
   readonly members: readonly MemberStatus[];
+}
+
+/** As the leader has it, or has told it a second ago. */
+export interface ArchiveStatus {
+  /** As in `--archive`. */
+  readonly url: string;
+  /** The archive has every change that is older. */
+  readonly behindMs: Milliseconds;
+  /** Databases that are being written, or wait for that. */
+  readonly waitingCount: number;
+  /** As in `--archive-every`. */
+  readonly everyMs: Milliseconds;
+  /** How often a busy database is written. Longer than `everyMs` where the budget of requests, or the store, allows no more. */
+  readonly intervalMs: Milliseconds;
+  /** Time of day at which the last check began that restored all it was to restore; undefined while there is none. */
+  readonly provenMs: Milliseconds | undefined;
+  /** Why changes are not archived. */
+  readonly problem: string | undefined;
+  /** What the last check found wrong. */
+  readonly flaw: string | undefined;
 }
 
 /** A voter gets its vote when it has caught up. */

@@ -226,6 +226,24 @@ export const Cluster = z.strictObject({
     /** Time until it may be tried again. */
     again_in_ms: z.number(),
   })).optional(),
+  /** Missing where the nodes have none, and for tokens of single databases. */
+  archive: z.strictObject({
+    url: z.string(),
+    /** The archive has every change that is older. */
+    behind_ms: z.number(),
+    /** Databases that are being written, or wait for that. */
+    waiting_databases: Count,
+    /** As in `--archive-every`. */
+    every_ms: z.number(),
+    /** How often a busy database is written: longer where `--archive-requests`, or the store, allows no more. */
+    interval_ms: z.number(),
+    /** When the last check began that restored all it was to restore. */
+    proven_at: z.string().nullable(),
+    /** Why changes are not archived. */
+    problem: z.string().nullable(),
+    /** What the last check found wrong. */
+    flaw: z.string().nullable(),
+  }).optional(),
   members: z.array(Member),
 });
 

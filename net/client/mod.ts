@@ -29,6 +29,7 @@ export type { Activity, ActivityEntry, CancelOutcome } from "./cluster/activity_
 export type { CallSeries, DatabaseTraffic, MemberTraffic, Traffic } from "./cluster/traffic_types.ts";
 export type { Grant, Me, NewToken, TokenInfo } from "./cluster/token_types.ts";
 export type {
+  ArchiveInfo,
   ClusterInfo,
   DatabaseInfo,
   DatabaseQuota,

@@ -86,9 +86,14 @@ const WAYS: {
     return [...known.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
   },
   async cluster(client) {
-    const { refusedStatements = [], ...status } = await client.node.cluster();
+    const { refusedStatements = [], archive, ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));
-    return { ...status, refusedStatements: seen };
+    // What is wrong with the archive names any database.
+    return {
+      ...status,
+      refusedStatements: seen,
+      archive: client.principal.role === "client" ? undefined : archive,
+    };
   },
   /** Clients learn how busy the databases are that they may read. */
   async traffic(client) {

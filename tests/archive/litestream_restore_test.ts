@@ -1,7 +1,7 @@
 /** Stock `litestream restore` gives back what a cluster of real processes has archived, byte for byte. */
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { findNewest } from "../../core/archive/newest_file.ts";
+import { findNewest } from "../../core/archive/write/newest_file.ts";
 import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";

@@ -5,10 +5,12 @@
 import { Buffer } from "node:buffer";
 import { deepStrictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { decodeDropNote, encodeDropNote } from "../../core/archive/drop_note.ts";
 import { unpackFile } from "../../core/archive/files/unpack_file.ts";
 import { encodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
 import { PagePacker } from "../../core/archive/ltx/packed_pages.ts";
 import { LtxWriter } from "../../core/archive/ltx/writer.ts";
+import { decodeProgress, encodeProgress } from "../../core/archive/progress.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
 
 const FOLDER = new URL("./archive/", import.meta.url);
@@ -84,4 +86,21 @@ Deno.test("headers of files of an archive are written as they were", () => {
     const pageCount = new DataView(file.buffer).getUint32(12);
     deepStrictEqual(encodeHeader(headerOf(number, pageCount)), file.slice(0, 100));
   }
+});
+
+Deno.test("notes of an archive are written as they were, and read", () => {
+  const drop = { index: 4_713, timeMs: 1_798_106_400_003, last: 2 };
+  const running = { index: 4_712, after: 2, provenCount: 1, hasGap: false };
+  const check = {
+    count: 3,
+    beganMs: 1_798_106_400_000,
+    proven: { index: 17, wallMs: 1_798_020_000_000 },
+    running,
+  };
+  const progress = { clusterId: "0123456789abcdef", index: 4_712, check };
+  const golden = (name: string): Uint8Array => Deno.readFileSync(new URL(`walraft/${name}.note`, FOLDER));
+  deepStrictEqual(encodeDropNote(drop), golden("dropped"));
+  deepStrictEqual(decodeDropNote(golden("dropped")), drop);
+  deepStrictEqual(encodeProgress(progress), golden("progress"));
+  deepStrictEqual(decodeProgress(golden("progress")), progress);
 });

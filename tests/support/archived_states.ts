@@ -1,6 +1,7 @@
 import { LtxWriter } from "../../core/archive/ltx/writer.ts";
 import { PagePacker } from "../../core/archive/ltx/packed_pages.ts";
-import { droppedName, fileName } from "../../core/archive/names.ts";
+import { writeDropNote } from "../../core/archive/drop_note.ts";
+import { fileName } from "../../core/archive/names.ts";
 import type { ObjectStore } from "../../core/archive/object_store.ts";
 import type { SeededRandom } from "./seeded_random.ts";
 
@@ -67,8 +68,7 @@ export class ArchivedStates {
   }
 
   async drop(timeMs: number, index: number): Promise<void> {
-    const note = new TextEncoder().encode(JSON.stringify({ version: 1, index, timeMs }));
-    await this.#store.put(droppedName(this.#database, index), [note], timeMs);
+    await writeDropNote(this.#store, this.#database, { index, timeMs, last: this.states.length - 1 });
   }
 
   bytesOf(number: number): Uint8Array {

@@ -26,6 +26,7 @@ const SAYS_ADDRESS = 4;
 /** Time stands still until `advance`. */
 export class ManualClock implements Clock {
   #nowMs = 0;
+  #wallStartMs = 1_700_000_000_000;
   #timers: { readonly atMs: number; readonly order: number; readonly callback: () => void }[] = [];
   #order = 0;
 
@@ -34,7 +35,12 @@ export class ManualClock implements Clock {
   }
 
   wallMs(): Milliseconds {
-    return 1_700_000_000_000 + this.#nowMs;
+    return this.#wallStartMs + this.#nowMs;
+  }
+
+  /** The system sets its clock; nothing else notices. */
+  stepWall(byMs: Milliseconds): void {
+    this.#wallStartMs += byMs;
   }
 
   after(delayMs: Milliseconds, callback: () => void): () => void {

@@ -1,4 +1,5 @@
-import type { Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
+import { timeText } from "../../../core/base/time_text.ts";
+import type { ArchiveInfo, Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, newestView } from "../../client/cluster/health.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
@@ -37,7 +38,7 @@ export function formatStatus(
     `committed ${cluster.commitIndex}  tip ${cluster.tip}${
       cluster.changing ? "  (members are changing)" : ""
     }\n` +
-    `answered by node ${cluster.nodeId} (${cluster.role})\n\n${
+    `answered by node ${cluster.nodeId} (${cluster.role})\n${formatArchive(cluster.archive)}\n${
       trouble.map((line) => `trouble: ${line}\n`).join("")
     }${trouble.length === 0 ? "" : "\n"}`;
   const members = alignTable(
@@ -61,6 +62,24 @@ export function formatStatus(
     ? ""
     : "and more: choose some with walraft status --prefix TEXT\n";
   return `${head}${members}\n${formatDatabases(shown, columns)}${more}`;
+}
+
+/** How far behind the archive is, how often it is written, and when it was last restored on trial. */
+function formatArchive(archive: ArchiveInfo | undefined): string {
+  if (archive === undefined) return "";
+  const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt } = archive;
+  const behind = behindMs === 0 ? "up to date" : `${roughDuration(behindMs)} behind`;
+  const proven = provenAt === undefined ? "not proven yet" : `proven ${timeText(provenAt.getTime())}`;
+  const stretched =
+    `  each database is written every ${roughDuration(intervalMs)}, not every ${roughDuration(everyMs)}: ` +
+    `${waitingDatabases} wait for their turn; --archive-requests allows more\n`;
+  return `archive ${url}  ${behind}  ${proven}\n${intervalMs > everyMs ? stretched : ""}`;
+}
+
+function roughDuration(milliseconds: number): string {
+  const seconds = milliseconds / 1_000;
+  if (seconds < 120) return `${seconds < 1 ? seconds.toFixed(1) : Math.round(seconds)} s`;
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
 }
 
 export function formatDatabases(

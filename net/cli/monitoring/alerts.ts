@@ -125,6 +125,41 @@ const RULES: readonly Alert[] = [
       "Look for timer_failed in the log of the leader: it names database and procedure. CALL timers.list() there shows the error.",
   },
   {
+    name: "WalraftArchiveBehind",
+    when:
+      "max by (job) (walraft_archive_behind_seconds) > 300 + max by (job) (walraft_archive_interval_seconds)",
+    lasts: "0s",
+    severity: "critical",
+    summary: "The archive lacks the changes of the last {{ $value | humanizeDuration }}",
+    whatToDo: "Run walraft status: it says what the store answers, or which member has another --archive.",
+  },
+  {
+    name: "WalraftArchiveSlow",
+    when: "max by (job) (walraft_archive_interval_seconds) > 900",
+    lasts: "30m",
+    severity: "warning",
+    summary: "Busy databases are archived every {{ $value | humanizeDuration }}",
+    whatToDo: "Raise --archive-requests, or see why the store is slow.",
+  },
+  {
+    name: "WalraftArchiveUnproven",
+    when: "time() - max by (job) (walraft_archive_proven_timestamp_seconds) > 2 * 86400",
+    lasts: "6h",
+    severity: "warning",
+    summary: "No check has restored the archive for two days",
+    whatToDo:
+      "Run walraft status: it names what could not be checked. With many databases, raise --archive-requests.",
+  },
+  {
+    name: "WalraftArchiveFlaw",
+    when: "max by (job) (walraft_archive_flawed) > 0",
+    lasts: "0s",
+    severity: "critical",
+    summary: "The check of the archive has found a database that could not be restored",
+    whatToDo:
+      "Run walraft status: it names the database and the file. See who else changes or removes objects there.",
+  },
+  {
     name: "WalraftReadsWait",
     when: "min_over_time(walraft_waiting_reads[5m]) > 0",
     lasts: "0s",

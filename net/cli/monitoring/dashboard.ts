@@ -86,6 +86,12 @@ const PANELS: readonly Panel[] = [
     lines: { "{{instance}}": "scalar(max(walraft_commit_index)) - walraft_commit_index" },
   },
   {
+    title: "Archive behind",
+    help: "What would be lost with all machines. Nodes without --archive show nothing.",
+    unit: "s",
+    lines: { "behind": "max(walraft_archive_behind_seconds)" },
+  },
+  {
     title: "Full disks",
     help: "1 while a node refuses writes because its disk has no room.",
     unit: "none",

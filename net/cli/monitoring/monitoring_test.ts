@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
+import { ArchivingCluster } from "../../../tests/support/archiving_cluster.ts";
 import { bodyText, request } from "../../../tests/support/http_fixture.ts";
-import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { createApp } from "../../http/app.ts";
 import { prometheusAlerts } from "./alerts.ts";
@@ -11,7 +11,7 @@ function metricsIn(text: string): Set<string> {
 }
 
 Deno.test("dashboard and alerts ask for metrics that a running node has", async () => {
-  const cluster = await NodeCluster.start(1);
+  const { cluster } = await ArchivingCluster.start(1);
   const { clock } = cluster.network;
   const app = createApp({ clock, version: "1.2.3", access: openAccess(cluster.node(1), clock) });
   const there = metricsIn(await bodyText(await app(request({ target: "/metrics" }))));

@@ -65,7 +65,27 @@ export interface ClusterInfo {
   readonly retainMs?: number | undefined;
   /** Of the databases that the client may read. Missing where the node is older. */
   readonly refusedStatements?: readonly RefusedStatement[];
+  /** Missing where the nodes have none, and for tokens of single databases. */
+  readonly archive?: ArchiveInfo;
   readonly members: readonly MemberInfo[];
+}
+
+export interface ArchiveInfo {
+  readonly url: string;
+  /** The archive has every change that is older. */
+  readonly behindMs: number;
+  /** Databases that are being written, or wait for that. */
+  readonly waitingDatabases: number;
+  /** As in `--archive-every`. */
+  readonly everyMs: number;
+  /** How often a busy database is written: longer where `--archive-requests`, or the store, allows no more. */
+  readonly intervalMs: number;
+  /** When the last check began that restored all it was to restore. */
+  readonly provenAt: Date | undefined;
+  /** Why changes are not archived. */
+  readonly problem: string | undefined;
+  /** What the last check found wrong. */
+  readonly flaw: string | undefined;
 }
 
 /** What is left out stays as it is. */
@@ -186,7 +206,22 @@ export function toClusterInfo(value: unknown): ClusterInfo {
     ...(json.refused_statements === undefined
       ? {}
       : { refusedStatements: asArray(json.refused_statements).map(toRefusedStatement) }),
+    ...(json.archive === undefined ? {} : { archive: toArchiveInfo(json.archive) }),
     members: asArray(json.members).map(toMemberInfo),
+  };
+}
+
+function toArchiveInfo(value: unknown): ArchiveInfo {
+  const json = asObject(value);
+  return {
+    url: asString(json.url),
+    behindMs: asNumber(json.behind_ms),
+    waitingDatabases: asNumber(json.waiting_databases),
+    everyMs: asNumber(json.every_ms),
+    intervalMs: asNumber(json.interval_ms),
+    provenAt: typeof json.proven_at === "string" ? new Date(json.proven_at) : undefined,
+    problem: asString(json.problem) || undefined,
+    flaw: asString(json.flaw) || undefined,
   };
 }
 

@@ -69,7 +69,17 @@ export function findTrouble(cluster: ClusterInfo, answers: MemberAnswers, url: s
       } min, because with its values it has ` +
       `ended ${endedExecutors} processes that run SQL: change it, or the program that sends it: ${sql}`,
   }));
-  return [...ofMembers, ...refused];
+  return [...ofMembers, ...refused, ...archiveTrouble(cluster, answers)];
+}
+
+/** A leader without an archive says nothing of one. */
+function archiveTrouble(cluster: ClusterInfo, answers: MemberAnswers): Trouble[] {
+  const views = [cluster, ...answers.values()].filter((answer) => typeof answer !== "string");
+  const { problem, flaw } = views.find(({ archive }) => archive !== undefined)?.archive ?? {};
+  return [
+    ...problem === undefined ? [] : [`changes are not archived: ${problem}`],
+    ...flaw === undefined ? [] : [`the check of the archive has found something: ${flaw}`],
+  ].map((text) => ({ memberId: undefined, text }));
 }
 
 /** The cause, not what follows from it: a member with another secret is silent as well. */

@@ -1,5 +1,6 @@
 import type { Milliseconds, Unsigned64 } from "../../../core/base/ids.ts";
 import type {
+  ArchiveStatus,
   CallSeries,
   ClusterStatus,
   MemberChange,
@@ -99,7 +100,21 @@ function toClusterBody(status: ClusterStatus): AnswerBody<"Cluster"> {
       ended_executors: refused.endedExecutors,
       again_in_ms: Math.round(refused.againInMs),
     })),
+    archive: status.archive && toArchiveBody(status.archive),
     members: status.members.map(toMemberBody),
+  };
+}
+
+function toArchiveBody(archive: ArchiveStatus): AnswerBody<"Cluster">["archive"] {
+  return {
+    url: archive.url,
+    behind_ms: archive.behindMs,
+    waiting_databases: archive.waitingCount,
+    every_ms: archive.everyMs,
+    interval_ms: archive.intervalMs,
+    proven_at: archive.provenMs === undefined ? null : new Date(archive.provenMs).toISOString(),
+    problem: archive.problem ?? null,
+    flaw: archive.flaw ?? null,
   };
 }
 

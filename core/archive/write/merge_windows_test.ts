@@ -1,9 +1,10 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { PERIODS } from "../archive_options.ts";
 import { MergeWindows, wholeSet } from "./merge_windows.ts";
 
 /** Files of level 0 at these seconds; the pages of file n are page n. */
 function merge(seconds: number[], from = 0): string[] {
-  const windows = new MergeWindows();
+  const windows = new MergeWindows(PERIODS.windowsMs);
   return seconds.slice(from + 1).flatMap((second, at) => {
     const number = from + at + 2;
     const pages = wholeSet(0);
@@ -36,4 +37,9 @@ Deno.test("MergeWindows: another leader chooses the same ranges from its first w
   const later = merge(seconds, 200);
   strictEqual(later.length > 50, true);
   deepStrictEqual(later.filter((file) => !all.includes(file)), []);
+});
+
+Deno.test("MergeWindows: the last file before a pause is in no merged one of its level, which would take its place", () => {
+  deepStrictEqual(merge([1, 31, 41, 51, 61]), ["1: 3-5"]);
+  deepStrictEqual(merge([1, 31, 41, 51, 100]), []);
 });

@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import type { Catalog } from "../pages/catalog.ts";
-import { encodeActivate, encodeCreate, encodeDrop, encodePages } from "../pages/entry_body.ts";
-import { PageStore, type StoredCheckpoint } from "../pages/page_store.ts";
+import type { Catalog } from "../../pages/catalog.ts";
+import { encodeActivate, encodeCreate, encodeDrop, encodePages } from "../../pages/entry_body.ts";
+import { PageStore, type StoredCheckpoint } from "../../pages/page_store.ts";
 import { ChangedPages } from "./changed_pages.ts";
 
 const PAGE_SIZE = 512;
@@ -48,7 +48,7 @@ Deno.test("ChangedPages: what changes while the archive is written stays noted",
   const first = bench.pages(id, [1, 2]);
   bench.since(id, 0);
   bench.changed.archived(id, first);
-  strictEqual(bench.changed.has(id), false);
+  strictEqual(bench.changed.count, 0);
 
   const second = bench.pages(id, [3]);
   deepStrictEqual(bench.since(id, first), [3]);
@@ -151,5 +151,7 @@ Deno.test("ChangedPages: an upload is new as a whole once it has its name, and d
   bench.changed.archived(staged, named);
   strictEqual(bench.changed.count, 0);
   const dropped = bench.append(encodeDrop({ databaseId: staged, wallMs: 1 }));
-  deepStrictEqual([...bench.changed.drops.values()], [{ name: "a", index: dropped }]);
+  deepStrictEqual([...bench.changed.drops.values()], [{ name: "a", index: dropped, timeMs: 1 }]);
+  bench.changed.archivedThrough(dropped);
+  deepStrictEqual([bench.changed.drops.size, bench.changed.dropsFrom], [0, dropped]);
 });

@@ -1,10 +1,12 @@
-import type { Milliseconds } from "../base/ids.ts";
-import type { Clock } from "../base/ports.ts";
-import { LIMITS } from "../base/limits.ts";
-import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "./object_store.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "../object_store.ts";
 
 /** S3 names so many objects in one answer, and removes as many with one request. */
 const OBJECTS_PER_REQUEST = 1_000;
+/** No timer keeps a node that stops for longer. */
+const WAIT_MS_MAX = 250;
 
 /**
  * An object store that counts what is asked of it. Nothing waits here: whoever has work that can wait begins it when `isFree`, and what
@@ -39,6 +41,23 @@ export class RequestBudget implements ObjectStore {
     this.#left = Math.min(this.#left + gained, Math.max(1, this.#perSecond));
     this.#countedMs = nowMs;
     return this.#left >= 1;
+  }
+
+  /** Counts work as one request while it runs, so that no more of it begins at once than the budget has room for. */
+  async begin(work: () => Promise<void>): Promise<void> {
+    this.#left--;
+    try {
+      await work();
+    } finally {
+      this.#left++;
+    }
+  }
+
+  async whenFree(): Promise<void> {
+    while (!this.isFree) {
+      const waitMs = Math.ceil((1 - this.#left) / this.#perSecond * 1_000);
+      await new Promise<void>((resolve) => void this.#clock.after(Math.min(waitMs, WAIT_MS_MAX), resolve));
+    }
   }
 
   #spend(count = 1): void {

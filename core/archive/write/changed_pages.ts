@@ -1,8 +1,9 @@
-import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
-import type { Database } from "../pages/database.ts";
-import type { PagesBody } from "../pages/entry_body.ts";
-import { Field, FIELDS } from "../pages/feed.ts";
-import type { PageChanges } from "../pages/page_store.ts";
+import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Database } from "../../pages/database.ts";
+import type { PagesBody } from "../../pages/entry_body.ts";
+import { Field, FIELDS } from "../../pages/feed.ts";
+import type { PageChanges } from "../../pages/page_store.ts";
 import { PageSet } from "./page_set.ts";
 
 /** What has changed in a database since some moment. */
@@ -22,14 +23,13 @@ interface Noted {
   last: LogIndex;
   /** When the last change was made; 0: that is not known. */
   timeMs: Milliseconds;
-  /** All changes up to here are in the archive, as far as is known. */
-  archived: LogIndex;
 }
 
 /** A database is gone, and no other one took its name in the same step. */
 export interface Drop {
   readonly name: string;
   readonly index: LogIndex;
+  readonly timeMs: Milliseconds;
 }
 
 const nothing = (): Changes => ({ pages: new PageSet(), leastCount: Infinity });
@@ -40,22 +40,18 @@ const nothing = (): Changes => ({ pages: new PageSet(), leastCount: Infinity });
  * it was being archived stay.
  */
 export class ChangedPages implements PageChanges {
-  /** In the order in which their first changes came. */
   readonly #databases = new Map<DatabaseId, Noted>();
   /** By name: the last one counts. */
   readonly drops = new Map<string, Drop>();
+  /** Drops up to here are forgotten, or were never heard of. */
+  dropsFrom: LogIndex = 0;
+  #archivedThrough: LogIndex = 0;
+  /** Hears of a database that is dropped or replaced while a view of it can still be opened. */
+  onGone: (database: Database) => void = () => {};
 
-  /** Databases whose changes are not all archived. */
-  get databases(): IterableIterator<DatabaseId> {
-    return this.#databases.keys();
-  }
-
+  /** Databases whose changes are not known to be archived. */
   get count(): number {
     return this.#databases.size;
-  }
-
-  has(id: DatabaseId): boolean {
-    return this.#databases.has(id);
   }
 
   read(id: DatabaseId, index: LogIndex, body: PagesBody): void {
@@ -83,31 +79,27 @@ export class ChangedPages implements PageChanges {
 
   /** All of the database is new under its name, or nobody knows what has changed in it up to the index. */
   unknown(id: DatabaseId, index: LogIndex): void {
-    this.#databases.delete(id);
-    this.#begin(id, index).archived = 0;
+    this.#begin(id, index);
   }
 
-  dropped({ id, name }: Database, index: LogIndex, isReplaced: boolean): void {
-    this.#databases.delete(id);
-    if (isReplaced) this.drops.delete(name);
-    else this.drops.set(name, { name, index });
+  dropped(database: Database, timeMs: Milliseconds, isReplaced: boolean): void {
+    const { name, visibleFrom, droppedAt: index = 0 } = database;
+    // An upload that was given up never had the name.
+    if (visibleFrom === undefined) return;
+    this.onGone(database);
+    if (isReplaced) return;
+    if (this.drops.size < LIMITS.databaseCountMax) this.drops.set(name, { name, index, timeMs });
+    else this.dropsFrom = index;
   }
 
-  clear(): void {
+  beginAt(index: LogIndex): void {
     this.#databases.clear();
     this.drops.clear();
+    this.dropsFrom = index;
   }
 
   #begin(id: DatabaseId, from: LogIndex): Noted {
-    const noted = {
-      from,
-      older: nothing(),
-      border: from,
-      newer: nothing(),
-      last: from,
-      timeMs: 0,
-      archived: from,
-    };
+    const noted = { from, older: nothing(), border: from, newer: nothing(), last: from, timeMs: 0 };
     this.#databases.set(id, noted);
     return noted;
   }
@@ -132,18 +124,23 @@ export class ChangedPages implements PageChanges {
     return this.#databases.get(id)?.timeMs || undefined;
   }
 
-  /** Everything up to the index is in the archive. */
+  /** Everything of the database up to the index is in the archive. */
   archived(id: DatabaseId, index: LogIndex): void {
     const noted = this.#databases.get(id);
-    if (noted === undefined) return;
-    noted.archived = Math.max(noted.archived, index);
-    if (index < noted.border) return;
+    if (noted === undefined || index < noted.border) return;
+    if (index >= noted.last) return void this.#databases.delete(id);
     noted.from = noted.border;
     noted.older = noted.newer;
     noted.newer = nothing();
     noted.border = noted.last;
-    this.#databases.delete(id);
-    // Others have waited for longer.
-    if (index < noted.last) this.#databases.set(id, noted);
+  }
+
+  /** The same of all databases. */
+  archivedThrough(index: LogIndex): void {
+    if (index <= this.#archivedThrough) return;
+    this.#archivedThrough = index;
+    for (const id of this.#databases.keys()) this.archived(id, index);
+    for (const [name, drop] of this.drops) if (drop.index <= index) this.drops.delete(name);
+    this.dropsFrom = Math.max(this.dropsFrom, index);
   }
 }

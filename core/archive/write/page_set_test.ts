@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { PageSet } from "./page_set.ts";
 
 const listed = (set: PageSet, last: number, countMax = 7): number[] =>

@@ -1,9 +1,9 @@
-import type { View } from "../pages/database.ts";
-import type { CrcState } from "./ltx/crc64.ts";
-import type { LtxHeader } from "./ltx/header.ts";
-import { type PackedPages, pagesPerPiece } from "./ltx/packed_pages.ts";
-import { LtxWriter } from "./ltx/writer.ts";
-import type { ObjectPieces } from "./object_store.ts";
+import type { View } from "../../pages/database.ts";
+import type { CrcState } from "../ltx/crc64.ts";
+import type { LtxHeader } from "../ltx/header.ts";
+import { type PackedPages, pagesPerPiece } from "../ltx/packed_pages.ts";
+import { LtxWriter } from "../ltx/writer.ts";
+import type { ObjectPieces } from "../object_store.ts";
 import type { PageSet } from "./page_set.ts";
 
 /** What the archive needs of the executors. */

@@ -1,4 +1,4 @@
-import type { PageNumber } from "../base/ids.ts";
+import type { PageNumber } from "../../base/ids.ts";
 
 const BYTES_MIN = 16;
 

@@ -1,9 +1,6 @@
-import type { Milliseconds, PageNumber } from "../base/ids.ts";
-import type { ArchiveFile } from "./names.ts";
+import type { Milliseconds, PageNumber } from "../../base/ids.ts";
+import type { ArchiveFile } from "../names.ts";
 import { PageSet } from "./page_set.ts";
-
-/** Levels 1 to 3: what changed within so long, in one file. A restore reads some dozens of files instead of thousands. */
-export const WINDOWS_MS: readonly Milliseconds[] = [30_000, 300_000, 3_600_000];
 
 interface Window {
   /** The number behind which it begins. */
@@ -22,6 +19,12 @@ export interface MergedFile extends ArchiveFile {
 export class MergeWindows {
   /** By level; a level whose window began before this member looked is left out until the next one. */
   readonly #windows = new Map<number, Window>();
+  readonly #windowsMs: readonly Milliseconds[];
+
+  /** @param windowsMs of level 1, 2 … */
+  constructor(windowsMs: readonly Milliseconds[]) {
+    this.#windowsMs = windowsMs;
+  }
 
   /**
    * Takes in a file of level 0.
@@ -32,7 +35,7 @@ export class MergeWindows {
   add(number: number, timeMs: Milliseconds, beforeMs: Milliseconds, pages: PageSet): MergedFile[] {
     const merged: MergedFile[] = [];
     let longest = 1;
-    WINDOWS_MS.forEach((windowMs, at) => {
+    this.#windowsMs.forEach((windowMs, at) => {
       const level = at + 1;
       const window = this.#windows.get(level);
       window?.pages.addAll(pages);
@@ -40,6 +43,8 @@ export class MergeWindows {
       this.#windows.set(level, { after: number, pages: new PageSet() });
       // The same range is in a file of a lower level already.
       if (window === undefined || number - window.after <= longest) return;
+      // The file before stands for a long time, and must not give way to a merged one.
+      if (timeMs - beforeMs > windowMs) return;
       longest = number - window.after;
       merged.push({ level, first: window.after + 1, last: number, pages: window.pages });
     });

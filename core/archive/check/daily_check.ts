@@ -1,0 +1,209 @@
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import type { Clock, EventSink } from "../../base/ports.ts";
+import { timeText } from "../../base/time_text.ts";
+import type { Database } from "../../pages/database.ts";
+import { changeIndexOf } from "../../pages/file_shape.ts";
+import type { PageStore } from "../../pages/page_store.ts";
+import type { ArchivePeriods } from "../archive_options.ts";
+import { parseDroppedName, parseFileName } from "../names.ts";
+import type { ObjectInfo } from "../object_store.ts";
+import type { CheckProgress, RunningCheck } from "../progress.ts";
+import { Backoff } from "../write/backoff.ts";
+import type { Claim } from "../write/claim.ts";
+import type { DatabaseArchive } from "../write/database_archive.ts";
+import { RequestBudget } from "../write/request_budget.ts";
+import {
+  expiredFiles,
+  type Keeping,
+  type ListedFile,
+  needsSnapshot,
+  newestOf,
+  oldestKept,
+} from "./expired_files.ts";
+import { findFlaw, type ProveDeps } from "./prove.ts";
+
+export interface DailyCheckDeps extends ProveDeps {
+  readonly pages: PageStore;
+  readonly claim: Pick<Claim, "storeMs" | "doubt" | "mustHold">;
+  readonly archiveOf: (name: string) => DatabaseArchive;
+  readonly periods: ArchivePeriods;
+  readonly keepMs: Milliseconds;
+  readonly requestsPerSecond: number;
+  readonly clock: Clock;
+  readonly events: EventSink;
+}
+
+/** Each check takes one of so many databases that have not changed. */
+const TURNS = 30;
+/** The check's part of the requests: the rest is for what has changed. */
+const BUDGET_SHARE = 1 / 4;
+/** After so many failures that were not the store's, a database waits for the next check. */
+const ATTEMPTS_MAX = 3;
+
+/** What the archive has of a name. */
+interface Folder {
+  readonly files: readonly ListedFile[];
+  /** Notes of drops, with the number of the last file before each. */
+  readonly drops: readonly (ObjectInfo & { readonly last: number })[];
+}
+
+/**
+ * Once a day: proves that the databases which have changed can be restored, and a thirtieth of the others. Only then it writes their
+ * snapshots and removes their old files. Another leader goes on where this one was.
+ */
+export class DailyCheck {
+  readonly #deps: DailyCheckDeps & { readonly store: RequestBudget };
+  readonly #backoff = new Backoff();
+  #isWorking = false;
+  progress: CheckProgress;
+
+  constructor(deps: DailyCheckDeps, progress: CheckProgress) {
+    const store = new RequestBudget(deps.store, deps.clock, deps.requestsPerSecond * BUDGET_SHARE);
+    this.#deps = { ...deps, store };
+    this.progress = progress;
+  }
+
+  /** A check is under way, or is to begin. A clock that was far ahead does not put it off. */
+  get isDue(): boolean {
+    const { running, beganMs } = this.progress;
+    return running !== undefined ||
+      Math.abs(this.#deps.clock.wallMs() - beganMs) >= this.#deps.periods.checkMs;
+  }
+
+  /** What the last check found wrong, or this one has so far. */
+  get flaw(): string | undefined {
+    return this.progress.running?.flaw ?? this.progress.flaw;
+  }
+
+  /** Goes on with the check that is due. */
+  work(): void {
+    const { clock, claim } = this.#deps;
+    if (this.#isWorking || !this.#backoff.isOver(clock.nowMs())) return;
+    this.#isWorking = true;
+    this.#run().catch((error) => {
+      if (isOfStore(error)) claim.doubt();
+      this.#backoff.failed(clock.nowMs(), error);
+    }).finally(() => this.#isWorking = false);
+  }
+
+  async #run(): Promise<void> {
+    const { pages, clock, events } = this.#deps;
+    if (this.progress.running === undefined) {
+      const running = { index: pages.publishedIndex, after: 0, provenCount: 0, hasGap: false };
+      this.progress = { ...this.progress, beganMs: clock.wallMs(), running };
+    }
+    for (const database of pages.visible()) {
+      if (!this.#isToBeChecked(database)) continue;
+      await this.#visit(database.name);
+      this.#advance({ after: database.id });
+    }
+    await this.#removeDropped();
+    const { count, beganMs, proven } = this.progress;
+    const { index, provenCount, hasGap, flaw } = this.#running;
+    this.progress = { count: count + 1, beganMs, proven: hasGap ? proven : { index, wallMs: beganMs }, flaw };
+    events.event("archive_checked", { databases: provenCount, ms: clock.wallMs() - beganMs });
+  }
+
+  get #running(): RunningCheck {
+    return this.progress.running as RunningCheck;
+  }
+
+  #advance(change: Partial<RunningCheck>): void {
+    this.progress = { ...this.progress, running: { ...this.#running, ...change } };
+  }
+
+  #isToBeChecked(database: Database): boolean {
+    const { count, proven } = this.progress;
+    const { after, index } = this.#running;
+    if (database.id <= after || database.id > index) return false;
+    // Ids have regular distances, which a remainder alone would not spread.
+    const turn = (Math.imul(database.id, 0x9e37_79b1) >>> 8) % TURNS;
+    return changeIndexOf(database) > (proven?.index ?? 0) || turn === count % TURNS;
+  }
+
+  async #visit(name: string): Promise<void> {
+    await this.#deps.store.whenFree();
+    try {
+      await this.#prove(name);
+      await this.#tidy(name);
+      this.#advance({ provenCount: this.#running.provenCount + 1 });
+    } catch (error) {
+      if (isOfStore(error) || this.#backoff.count + 1 < ATTEMPTS_MAX) throw error;
+      this.#found(name, `could not be checked: ${error instanceof Error ? error.message : error}`);
+      this.#advance({ hasGap: true });
+    }
+    this.#backoff.succeeded();
+  }
+
+  /** Where the proof fails, the database is archived anew, and that is proven. */
+  async #prove(name: string): Promise<void> {
+    const { pages, archiveOf } = this.#deps;
+    const flaw = await findFlaw(this.#deps, archiveOf(name), name);
+    if (flaw === undefined) return;
+    const { files, drops } = await this.#list(name);
+    const highest = Math.max(newestOf(files)?.last ?? 0, drops.at(-1)?.last ?? 0);
+    await archiveOf(name).beginAnew(() => pages.find(name), highest);
+    this.#found(name, `was archived anew, and moments before that may be lost: ${flaw}`);
+    const again = await findFlaw(this.#deps, archiveOf(name), name);
+    if (again !== undefined) throw new Error(again);
+  }
+
+  #found(database: string, what: string): void {
+    const { clock, events, claim } = this.#deps;
+    // What a deposed leader sees proves nothing.
+    claim.mustHold();
+    events.event("archive_flaw", { database, problem: what });
+    this.#advance({ flaw: `at ${timeText(clock.wallMs())} database ${database} ${what}` });
+  }
+
+  async #tidy(name: string): Promise<void> {
+    const { pages, archiveOf } = this.#deps;
+    const { files, drops } = await this.#list(name);
+    const keeping = this.#keeping;
+    if (needsSnapshot(files, keeping)) {
+      const state = await archiveOf(name).updateAndOpen(() => pages.find(name));
+      if (state !== undefined) await archiveOf(name).writeSnapshot(state).finally(() => state.view.close());
+    }
+    const oldest = oldestKept(files, keeping);
+    const expired = [...expiredFiles(files, keeping), ...drops.filter(({ last }) => last < oldest)];
+    await archiveOf(name).remove(expired.map((object) => object.name), false);
+  }
+
+  /** Removes all files of databases that were dropped before the window. What another cluster has left is not this one's to remove. */
+  async #removeDropped(): Promise<void> {
+    const { store, pages, archiveOf, keepMs } = this.#deps;
+    for await (const name of store.listFolders("")) {
+      if (pages.find(name) !== undefined) continue;
+      await store.whenFree();
+      this.#deps.claim.mustHold();
+      const { files, drops } = await this.#list(name);
+      const drop = drops.at(-1);
+      if (drop === undefined || drop.last < (newestOf(files)?.last ?? 0)) continue;
+      if (drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined) continue;
+      // Should it be broken off, what is left is still noted as dropped; a new database of the name finds no snapshot to build on.
+      const snapshotsFirst = files.toSorted((a, b) => a.first - b.first);
+      await archiveOf(name).remove([...snapshotsFirst, ...drops].map((object) => object.name), true);
+    }
+  }
+
+  /** A clock that is far ahead, here or at the store, removes nothing by itself. */
+  get #keeping(): Keeping {
+    const { clock, claim, keepMs, periods: { mergedKeepMs } } = this.#deps;
+    return { nowMs: Math.min(clock.wallMs(), claim.storeMs), keepMs, mergedKeepMs };
+  }
+
+  async #list(name: string): Promise<Folder> {
+    const folder = { files: [] as ListedFile[], drops: [] as Folder["drops"][number][] };
+    for await (const object of this.#deps.store.list(`${name}/`)) {
+      const [file, last] = [parseFileName(object.name), parseDroppedName(object.name)];
+      if (file !== undefined) folder.files.push({ ...object, ...file });
+      if (last !== undefined) folder.drops.push({ ...object, last });
+    }
+    return folder;
+  }
+}
+
+function isOfStore(error: unknown): boolean {
+  return error instanceof NodeError && error.code === "archive_failed";
+}

@@ -1,0 +1,165 @@
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { addRows, ArchivingCluster, TABLE } from "../../../tests/support/archiving_cluster.ts";
+import { metric } from "../../../tests/support/node_cluster.ts";
+import { PageSet } from "../write/page_set.ts";
+
+const DAY_MS = 86_400_000;
+
+async function checked(...options: Parameters<typeof ArchivingCluster.start>): Promise<ArchivingCluster> {
+  const archiving = await ArchivingCluster.start(...options);
+  await archiving.write(TABLE);
+  await archiving.write(addRows(400));
+  await archiving.check(0);
+  return archiving;
+}
+
+async function change(archiving: ArchivingCluster, sql = addRows()): Promise<void> {
+  await archiving.write(sql);
+  await archiving.settle();
+}
+
+Deno.test("DailyCheck: takes what has changed, and each of the other databases once in thirty days", async () => {
+  await using archiving = await ArchivingCluster.start(1, { requestsPerSecond: 10_000 });
+  const names = Array.from({ length: 40 }, (_, i) => `d${i}`);
+  await archiving.cluster.finish(
+    Promise.all(names.map((database) => archiving.cluster.write(1, TABLE, { database }))),
+  );
+  await archiving.settle();
+  await archiving.until(() => archiving.status.provenMs !== undefined);
+  await archiving.check();
+  const turns = new Map<string, number>();
+  for (let day = 0; day < 30; day++) {
+    await archiving.write(addRows(1), "d0");
+    archiving.store.requests.length = 0;
+    const { databases } = await archiving.check();
+    ok(databases as number <= 6, `${databases} in one day`);
+    ok(archiving.wallMs - archiving.status.provenMs! < 60_000);
+    const restored = names.filter((name) =>
+      archiving.store.requests.some((request) => request.startsWith(`get ${name}/0009/`))
+    );
+    for (const name of restored) turns.set(name, (turns.get(name) ?? 0) + 1);
+  }
+  deepStrictEqual(names.map((name) => turns.get(name)), [30, ...Array(39).fill(1)]);
+  strictEqual(archiving.status.flaw, undefined);
+  deepStrictEqual(archiving.cluster.member(1).disk.list("tmp"), []);
+});
+
+const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<void>, RegExp]> = {
+  "a snapshot with a wrong bit": [({ store }) => {
+    const { bytes } = [...store.objects].find(([name]) => name.startsWith("main/0009/"))![1];
+    bytes[bytes.length >> 1]! ^= 1;
+  }, /main/],
+  "a file that is gone": [
+    (archiving) => void archiving.store.objects.delete(archiving.files()[1]!.name),
+    /end at number 1, and not at 3/,
+  ],
+  "the newest file gone": [
+    (archiving) => void archiving.store.objects.delete(archiving.files().at(-1)!.name),
+    /end at number 2/,
+  ],
+  "a sound file that lacks a page": [async (archiving) => {
+    const changed = archiving.leader.member.group.options.changed!;
+    const { since } = changed;
+    changed.since = () => ({ pages: new PageSet(), leastCount: Infinity });
+    await change(archiving, "UPDATE t SET name = lower(name) WHERE id = 7");
+    changed.since = since;
+  }, /page \d+ has other bytes than at index/],
+};
+
+for (const [harm, [cause, words]] of Object.entries(HARMS)) {
+  Deno.test(`DailyCheck: finds ${harm}, says so, and archives the database anew`, async () => {
+    await using archiving = await checked(1, {
+      periods: { windowsMs: [], claimMs: 2_000, mergedKeepMs: 30_000, checkMs: DAY_MS },
+    });
+    await change(archiving);
+    await change(archiving);
+    await cause(archiving);
+    await archiving.check();
+    match(
+      archiving.status.flaw ?? "",
+      /database main was archived anew, and moments before that may be lost: /,
+    );
+    match(archiving.status.flaw ?? "", words);
+    strictEqual(metric(archiving.leader, "archive_flawed"), 1);
+    await archiving.mustEqual();
+    await change(archiving);
+    await archiving.check();
+    strictEqual(archiving.status.flaw, undefined);
+  });
+}
+
+Deno.test("DailyCheck: proves a database that is written to all the while", async () => {
+  await using archiving = await checked(3, { everyMs: 50 });
+  const { store } = archiving;
+  const get = store.get.bind(store);
+  store.get = async (name, range) => {
+    await new Promise<void>((resolve) => void archiving.cluster.network.clock.after(100, resolve));
+    return get(name, range);
+  };
+  await change(archiving);
+  const { provenMs } = archiving.status;
+  archiving.cluster.network.clock.stepWall(DAY_MS);
+  while (archiving.status.provenMs === provenMs) await archiving.write(addRows(2));
+  strictEqual(archiving.status.flaw, undefined);
+  strictEqual(archiving.events("archive_checked").at(-1)?.databases, 1);
+  store.get = get;
+});
+
+Deno.test("DailyCheck: a database that cannot be restored on trial is named, and the archive is not called proven", async () => {
+  await using archiving = await checked(1);
+  await change(archiving);
+  const { provenMs } = archiving.status;
+  const { disk } = archiving.leader.member.group.options;
+  disk.freeBytes = () => 100_000;
+  await archiving.check();
+  match(
+    archiving.status.flaw ?? "",
+    /database main could not be checked: .* free bytes, and the leader has 100000/,
+  );
+  strictEqual(archiving.status.provenMs, provenMs);
+  disk.freeBytes = () => Infinity;
+  strictEqual((await archiving.check()).databases, 1);
+  ok(archiving.status.provenMs! > provenMs!);
+});
+
+Deno.test("DailyCheck: every moment of the window stays, what is older goes, and so does a database that was dropped", async () => {
+  await using archiving = await checked(1, { keepMs: 4 * DAY_MS });
+  await archiving.write(TABLE, "gone");
+  await archiving.settle();
+  await archiving.cluster.finish(archiving.leader.dropDatabase("gone", 10_000));
+  const moments: [number, Uint8Array][] = [];
+  for (let day = 0; day < 12; day++) {
+    for (let file = 0; file < 8; file++) {
+      await change(archiving, `UPDATE t SET name = hex(randomblob(500)) WHERE id = ${day + 1}`);
+    }
+    // The state that the database keeps for the rest of the day.
+    moments.push([archiving.wallMs + DAY_MS / 2, await archiving.live()]);
+    await archiving.wait(3_000);
+    await archiving.check();
+    for (const [wallMs, bytes] of moments.slice(-5)) {
+      deepStrictEqual(await archiving.restored("main", { wallMs }), bytes);
+    }
+    if (day < 4) strictEqual(archiving.files("gone").length, 1);
+  }
+  await rejects(archiving.restored("main", { wallMs: moments[3]![0] }), { code: "view_expired" });
+  deepStrictEqual([...archiving.store.objects.keys()].filter((name) => name.startsWith("gone/")), []);
+  const files = archiving.files();
+  ok(files.filter(({ level }) => level === 0).length < 5 * 8, "merged files of level 0 are gone");
+  strictEqual(archiving.status.flaw, undefined);
+});
+
+Deno.test("DailyCheck: a clock that is years ahead for a moment removes nothing", async () => {
+  await using archiving = await checked(1, { keepMs: 4 * DAY_MS });
+  const { store, cluster: { network: { clock } } } = archiving;
+  const { wallMs } = archiving;
+  const first = await archiving.live();
+  await change(archiving, "UPDATE t SET name = hex(randomblob(500))");
+  await archiving.check();
+  const put = store.put.bind(store);
+  store.put = (name, pieces, timeMs) => put(name, pieces, Math.min(timeMs, wallMs + 2 * DAY_MS));
+  await change(archiving);
+  await archiving.check(3_000 * DAY_MS);
+  await archiving.check();
+  clock.stepWall(-3_000 * DAY_MS);
+  deepStrictEqual(await archiving.restored("main", { wallMs }), first);
+});

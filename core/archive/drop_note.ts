@@ -1,0 +1,32 @@
+/** That a database was dropped: its files stay, but it has no state from then on. README.md has the format. */
+import type { LogIndex, Milliseconds } from "../base/ids.ts";
+import { droppedName } from "./names.ts";
+import type { ObjectStore } from "./object_store.ts";
+
+export interface DropNote {
+  readonly index: LogIndex;
+  readonly timeMs: Milliseconds;
+  /** Number of its last file. Those behind it are of another database of the name. */
+  readonly last: number;
+}
+
+const VERSION = 1;
+
+export function encodeDropNote(note: DropNote): Uint8Array {
+  return new TextEncoder().encode(`${JSON.stringify({ version: VERSION, ...note })}\n`);
+}
+
+/** Undefined: it is damaged, or of a later version. */
+export function decodeDropNote(bytes: Uint8Array | undefined): DropNote | undefined {
+  try {
+    const { version, index, timeMs, last } = JSON.parse(new TextDecoder().decode(bytes));
+    const isWhole = version === VERSION && [index, timeMs, last].every(Number.isFinite);
+    return isWhole ? { index, timeMs, last } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export async function writeDropNote(store: ObjectStore, database: string, note: DropNote): Promise<void> {
+  await store.put(droppedName(database, note.last), [encodeDropNote(note)], note.timeMs);
+}

@@ -1,0 +1,288 @@
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import {
+  addRows,
+  ArchivingCluster,
+  DisturbedStore,
+  failStore,
+  TABLE,
+} from "../../../tests/support/archiving_cluster.ts";
+import { metric } from "../../../tests/support/node_cluster.ts";
+import { ownerName, PROGRESS_PREFIX } from "../names.ts";
+
+/** Three nodes with a database of some 100 pages, archived and checked. */
+async function withData(...options: Parameters<typeof ArchivingCluster.start>): Promise<ArchivingCluster> {
+  const archiving = await ArchivingCluster.start(...options);
+  await archiving.write(TABLE);
+  await archiving.write(addRows(400));
+  await archiving.settle();
+  await archiving.until(() => archiving.status.provenMs !== undefined);
+  await archiving.wait(5_000);
+  return archiving;
+}
+
+const isSmall = (archiving: ArchivingCluster): boolean =>
+  archiving.files().findLast(({ level }) => level === 0)!.bytes < archiving.files()[0]!.bytes / 4;
+
+async function killLeader(archiving: ArchivingCluster): Promise<number> {
+  const { nodeId } = archiving.leader;
+  await archiving.cluster.restart(nodeId);
+  await archiving.until(() => archiving.cluster.leader?.node.isReady() === true);
+  return nodeId;
+}
+
+Deno.test("Archiver: what the leader has written is restored with the same bytes, at each of its moments", async () => {
+  await using archiving = await withData(3);
+  const moments: [number, Uint8Array][] = [];
+  for (
+    const sql of [addRows(), "DELETE FROM t WHERE id > 50", "VACUUM", addRows(200), "UPDATE t SET name = 'x'"]
+  ) {
+    await archiving.write(sql);
+    await archiving.mustEqual();
+    moments.push([archiving.wallMs, await archiving.live()]);
+  }
+  for (const [wallMs, bytes] of moments) deepStrictEqual(await archiving.restored("main", { wallMs }), bytes);
+  ok(archiving.files().some(({ level }) => level === 1));
+});
+
+Deno.test("Archiver: idle databases cost no request, also after a restart of all nodes", async () => {
+  await using archiving = await withData(3);
+  const { store, cluster } = archiving;
+  store.requests.length = 0;
+  await archiving.wait(30_000);
+  deepStrictEqual([...store.requests], []);
+  strictEqual(archiving.status.behindMs, 0);
+
+  for (const id of [1, 2, 3]) await cluster.restart(id);
+  await archiving.settle();
+  await archiving.wait(10_000);
+  deepStrictEqual(store.requests.filter((request) => !request.includes(" _walraft/")), []);
+  strictEqual([...store.objects.keys()].filter((name) => name.startsWith(PROGRESS_PREFIX)).length, 1);
+  ok(archiving.status.provenMs !== undefined, "the time of the last check is in the archive");
+});
+
+Deno.test("Archiver: a new leader writes what the one before had not, and only the pages that have changed", async () => {
+  await using archiving = await withData(3);
+  for (let round = 0; round < 3; round++) {
+    await archiving.write(addRows());
+    await killLeader(archiving);
+    await archiving.mustEqual();
+    ok(isSmall(archiving));
+    await archiving.wait(5_000);
+  }
+  for (const { node } of archiving.cluster.members) strictEqual(node.member.group.options.changed?.count, 0);
+});
+
+Deno.test("Archiver: databases that were there before --archive are archived, whatever the log still has", async () => {
+  const archiving = new ArchivingCluster({}, {});
+  const { archive } = archiving.tuning;
+  await using plain = await ArchivingCluster.start(1, {}, { logBytesMax: 2 ** 20 });
+  delete plain.tuning.archive;
+  await plain.cluster.restart(1);
+  await plain.until(() => plain.cluster.leader !== undefined);
+  for (const name of ["a", "b"]) await plain.write(TABLE, name);
+  for (let round = 0; round < 12; round++) await plain.write(addRows(100), "b");
+  await plain.until(() => metric(plain.leader, "log_first_index") > 6);
+
+  plain.tuning.archive = { ...archive!, store: plain.store };
+  await plain.cluster.restart(1);
+  for (const name of ["a", "b"]) await plain.mustEqual(name);
+});
+
+Deno.test("Archiver: while the store fails, writes go on, the log is cut and status says why; then all is made up for", async () => {
+  await using archiving = await withData(3, {}, { logBytesMax: 2 ** 21 });
+  const { store, cluster } = archiving;
+  store.beforePut = () => failStore("it answers 503");
+  const first = metric(archiving.leader, "log_first_index");
+  for (let round = 0; round < 40; round++) {
+    await archiving.write("UPDATE t SET name = hex(randomblob(500)) WHERE id < 60");
+  }
+  await archiving.wait(20_000);
+  ok(metric(archiving.leader, "log_first_index") > first + 20);
+  for (const { node } of cluster.members) {
+    const { archive } = await cluster.finish(node.cluster());
+    match(archive?.problem ?? "", /it answers 503/);
+    ok(metric(node, "archive_behind_seconds") >= 18);
+    strictEqual(metric(node, "archive_failing"), 1);
+  }
+  // An hour later, under another leader.
+  cluster.network.clock.stepWall(3_600_000);
+  const { nodeId } = archiving.leader;
+  await cluster.finish(archiving.leader.transferLeadership(nodeId % 3 + 1, 10_000));
+  await archiving.wait(3_000);
+  ok(archiving.status.behindMs >= 20_000, "the new leader knows how far behind the archive is");
+  store.beforePut = () => {};
+  await archiving.mustEqual();
+  ok(isSmall(archiving));
+  await archiving.wait(2_000);
+  deepStrictEqual(archiving.events("archive_failed").length, 2, "once for each leader");
+  strictEqual(archiving.events("archive_resumed").length, 1);
+});
+
+Deno.test("Archiver: a file whose answer was lost is not written twice, and the next one follows it", async () => {
+  await using archiving = await withData(1);
+  const { store } = archiving;
+  store.afterPut = (name) => {
+    if (!name.startsWith("main/")) return;
+    store.afterPut = () => {};
+    failStore("the connection was lost");
+  };
+  await archiving.write(addRows());
+  await archiving.mustEqual();
+  await archiving.write(addRows());
+  await archiving.mustEqual();
+  deepStrictEqual(archiving.files().filter(({ level }) => level === 0).map(({ last }) => last), [2, 3]);
+});
+
+Deno.test("Archiver: a slow upload holds up neither writes nor other databases, and a deposed leader's does no harm", async () => {
+  await using archiving = await withData(3);
+  const { store, cluster } = archiving;
+  const late = Promise.withResolvers<void>();
+  let isHeld = false;
+  store.beforePut = (name) => {
+    if (isHeld || !name.startsWith("main/")) return;
+    isHeld = true;
+    return late.promise;
+  };
+  await archiving.write(addRows());
+  await archiving.until(() => isHeld);
+  await archiving.write(TABLE, "other");
+  await archiving.until(() => archiving.files("other").length > 0);
+
+  await cluster.finish(archiving.leader.transferLeadership(archiving.leader.nodeId % 3 + 1, 10_000));
+  await archiving.write(addRows());
+  await archiving.mustEqual();
+  const before = archiving.files();
+  late.resolve();
+  await archiving.wait(3_000);
+  deepStrictEqual(archiving.files(), before);
+});
+
+Deno.test("Archiver: the last changes of a database that is dropped or replaced are archived", async () => {
+  await using archiving = await withData(3, { everyMs: 5_000 });
+  const { cluster } = archiving;
+  const first = await archiving.live();
+  for (const end of ["replace", "drop"]) {
+    await archiving.write(addRows());
+    const last = await archiving.live();
+    await archiving.wait(100);
+    const { wallMs } = archiving;
+    await archiving.wait(100);
+    const { leader } = archiving;
+    await cluster.finish(
+      end === "drop"
+        ? leader.dropDatabase("main", 10_000)
+        : leader.restore("main", ReadableStream.from([first]), 10_000),
+    );
+    await archiving.settle();
+    deepStrictEqual(await archiving.restored("main", { wallMs }), last, end);
+  }
+  await rejects(archiving.restored(), /it was dropped at/);
+  strictEqual(archiving.leader.member.group.options.store.gone.size, 0);
+  await archiving.write(TABLE);
+  await archiving.mustEqual();
+});
+
+Deno.test("Archiver: a drop that no member remembers is found out", async () => {
+  await using archiving = await withData(1, {}, { logBytesMax: 2 ** 21 });
+  const { store, cluster } = archiving;
+  store.beforePut = () => failStore("it is full");
+  const { index } = await cluster.finish(archiving.leader.dropDatabase("main", 10_000));
+  await archiving.write(TABLE, "other");
+  while (metric(archiving.leader, "log_first_index") <= index) await archiving.write(addRows(100), "other");
+  await cluster.restart(1);
+  store.beforePut = () => {};
+  await archiving.mustEqual("other");
+  await rejects(archiving.restored(), /it was dropped at/);
+});
+
+Deno.test("Archiver: with more busy databases than requests, the interval stretches and says so", async () => {
+  await using archiving = await ArchivingCluster.start(1, { requestsPerSecond: 8 });
+  const names = Array.from({ length: 24 }, (_, i) => `d${i}`);
+  const writeAll = (sql: string) =>
+    archiving.cluster.finish(
+      Promise.all(names.map((database) => archiving.cluster.write(1, sql, { database }))),
+    );
+  await writeAll(TABLE);
+  const [sinceMs, before] = [archiving.wallMs, archiving.store.requests.length];
+  for (let second = 0; second < 20; second++) {
+    await writeAll("INSERT INTO t (name) VALUES ('x')");
+    await archiving.wait(1_000);
+  }
+  const perSecond = (archiving.store.requests.length - before) / (archiving.wallMs - sinceMs) * 1_000;
+  ok(perSecond > 6 && perSecond < 10, `${perSecond} requests a second`);
+  ok(archiving.status.intervalMs >= 3_000, `every ${archiving.status.intervalMs} ms`);
+  ok(names.every((name) => archiving.files(name).length >= 2), "each has had its turns");
+  await archiving.settle();
+  await archiving.wait(1_100);
+  strictEqual(archiving.status.intervalMs, 1_000);
+});
+
+Deno.test("Archiver: a store that writes over objects stops the archive, not the node", async () => {
+  const store = new DisturbedStore();
+  store.beforePut = (name) => void store.objects.delete(name);
+  await using archiving = await ArchivingCluster.start(1, { store });
+  await archiving.write(TABLE);
+  await archiving.wait(5_000);
+  match(archiving.status.problem ?? "", /writes over objects that are there/);
+  deepStrictEqual(archiving.files(), []);
+});
+
+Deno.test("Archiver: members with another archive, or none, stop it until they have the same", async () => {
+  await using archiving = await withData(3);
+  const { cluster, tuning } = archiving;
+  const { archive } = tuning;
+  const other = Object.assign(new DisturbedStore(), { name: "elsewhere" });
+  const problemAt = async (id: number) =>
+    (await cluster.finish(cluster.node(id).cluster())).archive?.problem ?? "";
+  const count = archiving.files().length;
+
+  tuning.archive = { ...archive!, store: other };
+  await cluster.restart(3);
+  await archiving.wait(3_000);
+  await archiving.write(addRows());
+  await archiving.wait(3_000);
+  for (const id of [1, 2, 3]) {
+    match(await problemAt(id), /^member 3 has the archive elsewhere, and others have memory; start all/);
+  }
+
+  delete tuning.archive;
+  await cluster.restart(3);
+  await archiving.wait(3_000);
+  match(await problemAt(2), /^member 3 has no archive/);
+  await cluster.finish(archiving.leader.transferLeadership(3, 10_000));
+  await archiving.wait(12_000);
+  match(await problemAt(2), /^member 3 has no archive/);
+  ok(metric(cluster.node(2), "archive_behind_seconds") > 15);
+  deepStrictEqual([archiving.files().length, other.objects.size], [count, 0]);
+
+  tuning.archive = archive!;
+  await cluster.restart(3);
+  await archiving.mustEqual();
+});
+
+Deno.test("Archiver: a cluster whose archive was taken over writes no more", async () => {
+  await using archiving = await withData(1);
+  const note = JSON.stringify({ version: 1, clusterId: "successor", timeMs: archiving.wallMs });
+  await archiving.store.put(ownerName(2), [new TextEncoder().encode(note)], archiving.wallMs);
+  const before = archiving.files();
+  await archiving.write(addRows());
+  await archiving.wait(5_000);
+  match(archiving.status.problem ?? "", /is the archive of cluster successor/);
+  deepStrictEqual(archiving.files(), before);
+});
+
+Deno.test("Archiver: an archive that was emptied gets all databases again", async () => {
+  await using archiving = await withData(1);
+  archiving.store.objects.clear();
+  await archiving.write(TABLE, "other");
+  await archiving.wait(6_000);
+  for (const name of ["main", "other"]) await archiving.mustEqual(name);
+});
+
+Deno.test("Archiver: a node that stops, and has nobody to hand over to, archives its last changes", async () => {
+  const archiving = await withData(1, { everyMs: 60_000 });
+  await archiving.write(addRows());
+  const last = await archiving.live();
+  await archiving.cluster.close();
+  deepStrictEqual(await archiving.restored(), last);
+});

@@ -1,0 +1,157 @@
+/** A cluster that archives, in one thread: what it has written is restored and compared with the databases, byte by byte. */
+import { deepStrictEqual } from "node:assert/strict";
+import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
+import { unpackFile } from "../../core/archive/files/unpack_file.ts";
+import { decodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
+import { parseFileName } from "../../core/archive/names.ts";
+import type { ObjectPieces, ObjectStore } from "../../core/archive/object_store.ts";
+import { restoreDatabase } from "../../core/archive/restore_database.ts";
+import { NodeError } from "../../core/base/errors.ts";
+import { readWholeFile } from "../../core/log/replace_file.ts";
+import type { Node } from "../../core/node/node.ts";
+import type { ArchiveStatus } from "../../core/service/cluster.ts";
+import type { AsOf } from "../../core/service/sql.ts";
+import { MemoryObjectStore } from "./memory_object_store.ts";
+import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
+import { SimDisk } from "./sim_disk.ts";
+
+export const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)";
+
+/** Some 5 pages for each 20 rows. */
+export const addRows = (count = 20): string =>
+  `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count}) INSERT INTO t (name) SELECT hex(randomblob(500)) FROM n`;
+
+export const SHORT_PERIODS = {
+  windowsMs: [3_000, 12_000],
+  claimMs: 2_000,
+  mergedKeepMs: 30_000,
+  checkMs: 86_400_000,
+};
+const STEP_MS = 25;
+
+/** A store whose writes a test can hold up, or let fail before or after they have happened. */
+export class DisturbedStore extends MemoryObjectStore {
+  beforePut: (name: string) => void | Promise<void> = () => {};
+  afterPut: (name: string) => void = () => {};
+
+  override async put(name: string, pieces: ObjectPieces, timeMs: number): Promise<boolean> {
+    await this.beforePut(name);
+    const isWritten = await super.put(name, pieces, timeMs);
+    this.afterPut(name);
+    return isWritten;
+  }
+}
+
+export function failStore(reason: string): never {
+  throw new NodeError("archive_failed", `Cannot write to memory: ${reason}`);
+}
+
+export class ArchivingCluster implements AsyncDisposable {
+  readonly store: DisturbedStore;
+  /** Of nodes that start from now on. */
+  readonly tuning: { -readonly [Key in keyof NodeTuning]: NodeTuning[Key] };
+  cluster!: NodeCluster;
+
+  constructor(archive: Partial<ArchiveOptions>, tuning: NodeTuning) {
+    this.store = archive.store as DisturbedStore ?? new DisturbedStore();
+    const options = {
+      everyMs: 1_000,
+      keepMs: 30 * 86_400_000,
+      requestsPerSecond: 200,
+      periods: SHORT_PERIODS,
+    };
+    this.tuning = { ...tuning, archive: { ...options, ...archive, store: this.store as ObjectStore } };
+  }
+
+  static async start(
+    size: number,
+    archive: Partial<ArchiveOptions> = {},
+    tuning: NodeTuning = {},
+    seed = 1,
+  ): Promise<ArchivingCluster> {
+    const archiving = new ArchivingCluster(archive, tuning);
+    archiving.cluster = await NodeCluster.start(size, archiving.tuning, seed);
+    return archiving;
+  }
+
+  get leader(): Node {
+    return this.cluster.leader!.node;
+  }
+
+  get status(): ArchiveStatus {
+    return this.leader.member.group.archive.status!;
+  }
+
+  get wallMs(): number {
+    return this.cluster.network.clock.wallMs();
+  }
+
+  /** The files of a database, and what they say of themselves. */
+  files(
+    database = "main",
+  ): (LtxHeader & { readonly name: string; readonly level: number; readonly bytes: number })[] {
+    return [...this.store.objects].flatMap(([name, { bytes }]) => {
+      const file = parseFileName(name);
+      return file?.database === database
+        ? [{ ...decodeHeader(bytes), name, level: file.level, bytes: bytes.length }]
+        : [];
+    }).sort((a, b) => a.last - b.last || a.level - b.level);
+  }
+
+  /** The bytes that a restore gives; of the newest state where the moment is left out. */
+  async restored(database = "main", asOf?: AsOf): Promise<Uint8Array> {
+    const disk = new SimDisk({ seed: 1 });
+    const unpack = ({ ltx, into }: { ltx: string; into: string }) =>
+      Promise.try(() => unpackFile(disk, ltx, into));
+    const { length } = this.store.requests;
+    await restoreDatabase({ store: this.store, disk, unpack }, { database, asOf, into: "db" });
+    this.store.requests.length = length;
+    return readWholeFile(disk, "db") as Uint8Array;
+  }
+
+  async live(database = "main"): Promise<Uint8Array> {
+    const { chunks } = await this.cluster.finish(this.leader.backup(database, 10_000));
+    return new Uint8Array(Buffer.concat(await this.cluster.finish(Array.fromAsync(chunks))));
+  }
+
+  write(sql: string, database = "main"): Promise<unknown> {
+    return this.cluster.finish(this.cluster.write(this.leader.nodeId, sql, { database }));
+  }
+
+  wait(milliseconds: number): Promise<void> {
+    return this.cluster.advance(milliseconds, STEP_MS);
+  }
+
+  until(condition: () => boolean): Promise<void> {
+    return this.cluster.until(condition, STEP_MS);
+  }
+
+  /** Waits until the leader says that the archive has all that is published now. */
+  async settle(): Promise<void> {
+    await this.until(() => this.cluster.leader?.node.isReady() === true);
+    const sinceMs = this.wallMs;
+    await this.wait(STEP_MS);
+    await this.until(() => this.status.problem === undefined && this.wallMs - this.status.behindMs > sinceMs);
+  }
+
+  async mustEqual(database = "main"): Promise<void> {
+    await this.settle();
+    deepStrictEqual(await this.restored(database), await this.live(database));
+  }
+
+  events(name: string): Record<string, unknown>[] {
+    return this.cluster.events.filter((event) => event.name === name).map(({ facts }) => facts);
+  }
+
+  /** Waits for the end of the next check. With `checkMs` of a day, the wall clock is set a day ahead. */
+  async check(aheadMs = SHORT_PERIODS.checkMs): Promise<Record<string, unknown>> {
+    const { length } = this.events("archive_checked");
+    this.cluster.network.clock.stepWall(aheadMs);
+    await this.until(() => this.events("archive_checked").length > length);
+    return this.events("archive_checked").at(-1)!;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.cluster.close();
+  }
+}

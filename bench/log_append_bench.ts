@@ -93,6 +93,7 @@ class NoDisk implements Disk {
   makeDirectory(): void {}
   remove(): void {}
   rename(): void {}
+  copyFile(): void {}
   syncDirectory(): Promise<void> {
     return Promise.resolve();
   }

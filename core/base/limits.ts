@@ -318,6 +318,8 @@ export const LIMITS = {
   tokenGrantsMax: 100,
   tokenNoteLengthMax: 200,
 
+  /** Branches of the present between their entry and their name. A member copies one after the other. */
+  branchesAtOnceMax: 64,
   databaseNameLengthMax: 64,
   /** A snapshot names all of them in one frame between members: at most 150 bytes each. */
   databaseCountMax: 150_000,

@@ -36,6 +36,8 @@ export interface Disk {
   makeDirectory(path: string): void;
   remove(path: string): void;
   rename(from: string, to: string): void;
+  /** Replaces the content of `to`, which is not durable yet. Both files share their blocks where the file system can. */
+  copyFile(from: string, to: string): void;
   /** Makes creations, renames and removals in the folder durable. */
   syncDirectory(path: string): Promise<void>;
   /** Room for new bytes, as far as the system tells; Infinity when it does not. */

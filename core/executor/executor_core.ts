@@ -5,11 +5,12 @@ import { type ErrorCode, NodeError, toErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random } from "../base/ports.ts";
 import { SegmentReader } from "../log/segment_reader.ts";
-import { copyPages } from "../pages/checkpoint_file.ts";
+import { copyBranch, copyPages } from "../pages/checkpoint_file.ts";
 import { planCheckpoint } from "../pages/checkpoint_plan.ts";
 import { type PageDamage, PageDamageError } from "../pages/page_damage.ts";
 import { checkDatabaseFile } from "../sql/check_file.ts";
 import type {
+  BranchMessage,
   CheckFileMessage,
   CheckpointMessage,
   JobDone,
@@ -173,6 +174,7 @@ export class ExecutorCore {
       case "close":
         return (message.session === "writer" ? group.writers : group.readers).close(message.databaseId);
       case "checkpoint":
+      case "branch":
         return this.#checkpoint(group, message);
       case "check_file":
         return this.#checkFile(group, message);
@@ -420,10 +422,14 @@ export class ExecutorCore {
     this.#options.post({ kind: "job_done", jobId, outcome });
   }
 
-  async #checkpoint({ disk, segments }: OpenGroup, message: CheckpointMessage): Promise<void> {
+  async #checkpoint(
+    { disk, segments }: OpenGroup,
+    message: CheckpointMessage | BranchMessage,
+  ): Promise<void> {
     try {
       const copy = planCheckpoint(message);
-      await copyPages(disk, segments, copy);
+      if (message.kind === "branch") await copyBranch(disk, segments, copy, message.into);
+      else await copyPages(disk, segments, copy);
       const { jobId } = message;
       const { pageSize, pageCount } = copy;
       this.#options.post({ kind: "job_done", jobId, outcome: { ok: true, value: { pageSize, pageCount } } });
@@ -432,7 +438,10 @@ export class ExecutorCore {
       if (error instanceof PageDamageError) {
         this.#options.post({ kind: "page_damaged", groupId, databaseId, damage: error.damage });
       }
-      if (error instanceof NodeError && REPEATABLE_COPY_ERRORS.has(error.code)) {
+      // The next attempt at a branch writes new files. Its source may have been removed on purpose.
+      if (
+        message.kind === "branch" || (error instanceof NodeError && REPEATABLE_COPY_ERRORS.has(error.code))
+      ) {
         const outcome = { ok: false, error: toErrorRecord(error) } as const;
         this.#options.post({ kind: "job_done", jobId, outcome });
         return;

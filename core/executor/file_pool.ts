@@ -2,7 +2,7 @@ import { NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock } from "../base/ports.ts";
 import type { FileSize } from "./job.ts";
-import type { CheckFileMessage, CheckpointMessage, UnpackMessage } from "./messages.ts";
+import type { BranchMessage, CheckFileMessage, CheckpointMessage, UnpackMessage } from "./messages.ts";
 import type { ExecutorSlot } from "./slots.ts";
 
 export interface FilePoolDeps {
@@ -10,12 +10,13 @@ export interface FilePoolDeps {
   readonly makeSlot: (name: string, mayWrite: boolean) => ExecutorSlot;
 }
 
-type FileMessage = CheckpointMessage | CheckFileMessage | UnpackMessage;
+type FileMessage = CheckpointMessage | BranchMessage | CheckFileMessage | UnpackMessage;
 type FileJobKind = FileMessage["kind"];
 
-/** No executor that runs SQL may write files. What works on files from outside is given up when the node stops. */
+/** No executor that runs SQL may write files. A node that stops waits for checkpoints only. */
 const EXECUTORS = {
   checkpoint: { name: "copier", mayWrite: true, runMsMax: Infinity, isGivenUp: false },
+  branch: { name: "brancher", mayWrite: true, runMsMax: Infinity, isGivenUp: true },
   check_file: { name: "checker", mayWrite: false, runMsMax: LIMITS.requestMsMax, isGivenUp: true },
   unpack: { name: "unpacker", mayWrite: true, runMsMax: Infinity, isGivenUp: true },
 } as const satisfies Record<FileJobKind, unknown>;

@@ -3,7 +3,7 @@ import type { ErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import type { CrcState } from "../archive/ltx/crc64.ts";
 import type { SegmentInfo } from "../log/segment_table.ts";
-import type { CheckpointOrder } from "../pages/checkpoint_plan.ts";
+import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
 import type { PageDamage } from "../pages/page_damage.ts";
@@ -141,6 +141,12 @@ export interface CheckpointMessage extends GroupMessage, CheckpointOrder {
   readonly jobId: number;
 }
 
+/** Make the first files of a branch from those of its source and the log, and make them durable. */
+export interface BranchMessage extends GroupMessage, BranchOrder {
+  readonly kind: "branch";
+  readonly jobId: number;
+}
+
 /** Check an uploaded file below the data folder: header, size, `integrity_check`. */
 export interface CheckFileMessage extends GroupMessage {
   readonly kind: "check_file";
@@ -168,6 +174,7 @@ export type MessageToExecutor =
   | TransactionMessage
   | CloseMessage
   | CheckpointMessage
+  | BranchMessage
   | CheckFileMessage
   | UnpackMessage
   | ModuleCodeMessage;

@@ -6,7 +6,7 @@ import type { GroupId, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, EndOfTurn, EventSink } from "../base/ports.ts";
 import { fromBytes } from "../codec/frames.ts";
-import type { CheckpointOrder } from "../pages/checkpoint_plan.ts";
+import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { Database, View } from "../pages/database.ts";
 import { fileShapeOf } from "../pages/file_shape.ts";
 import type {
@@ -311,6 +311,12 @@ export class SqlPool {
   checkpoint(order: CheckpointOrder): Promise<FileSize> {
     if (this.#stopped) return Promise.reject(stopping());
     return this.#files.run({ kind: "checkpoint", ...order, jobId: this.#newJobId() });
+  }
+
+  /** Makes the first files of a branch. */
+  copyBranch(order: BranchOrder): Promise<FileSize> {
+    if (this.#refusesQueries) return Promise.reject(stopping());
+    return this.#files.run({ kind: "branch", ...order, jobId: this.#newJobId() });
   }
 
   checkFile(groupId: GroupId, file: string): Promise<FileSize> {

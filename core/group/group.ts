@@ -4,6 +4,7 @@ import type { Message, SnapshotMetadata } from "../raft/message.ts";
 import type { Fork, ReadState } from "../raft/output.ts";
 import { isOnlyVoter } from "../raft/quorum.ts";
 import { ArchiveDuty } from "./archive_duty.ts";
+import { BranchMaker } from "./branches/branch_maker.ts";
 import { Driver, type DriverListener } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
 import { DiskRelief } from "./health/disk_relief.ts";
@@ -43,6 +44,7 @@ export class Group implements DriverListener {
   readonly storage: Storage;
   readonly reads: ReadPath;
   readonly writes: WritePath;
+  readonly branches: BranchMaker;
   readonly timers: TimerRunner;
   readonly archive: ArchiveDuty;
   readonly admin: MemberAdmin;
@@ -71,6 +73,7 @@ export class Group implements DriverListener {
     const storage = this.storage = new Storage({ ...all, onPublished: (index) => this.onPublished(index) });
     const reads = this.reads = new ReadPath({ ...options, gate, install: storage.install });
     const writes = this.writes = new WritePath({ ...all, reads, quotas, ownTables });
+    this.branches = new BranchMaker({ ...all, writes, copies: storage.branches });
     const timers = this.timers = new TimerRunner({ ...options, reads, writes });
     ownTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
     this.archive = new ArchiveDuty(all);
@@ -147,6 +150,7 @@ export class Group implements DriverListener {
   async stop(): Promise<void> {
     this.timers.onRole(false);
     this.archive.stop();
+    this.branches.stop();
     this.writes.stop();
     this.reads.stop();
     this.gate.rejectAll(new NodeError("stopping", "Cannot read: the node is stopping"));
@@ -178,6 +182,7 @@ export class Group implements DriverListener {
 
   onMessage(message: Message): void {
     this.quorum.heard(message.from);
+    if (message.kind === "append" && message.entries.length > 0 && this.storage.branches.holdsFullLog) return;
     this.driver.step(message);
   }
 
@@ -214,6 +219,7 @@ export class Group implements DriverListener {
     this.#refreshSettings();
     this.writes.onPublished(index);
     this.reads.onPublished(index);
+    this.storage.branches.sweep();
   }
 
   onReadState(state: ReadState): void {

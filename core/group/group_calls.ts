@@ -7,9 +7,11 @@ import type { NameRange } from "../base/name_range.ts";
 import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
-import type { DatabaseDescription } from "../service/databases.ts";
+import type { DatabaseDescription, RestoreAsOfAnswer } from "../service/databases.ts";
 import type { QueryAnswer, QueryRequest, WriteAnswer, WriteRequest } from "../service/sql.ts";
 import type { ArchiveReport } from "./archive_duty.ts";
+import type { CopyState } from "./branches/branch_copies.ts";
+import type { BranchRequest } from "./branches/branch_maker.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
 import type {
   SnapshotOffer,
@@ -44,6 +46,9 @@ export interface GroupMethods {
   /** Refused when the database to be replaced has changed after the index. Older members, which would not look, refuse this name. */
   import_finish_unchanged: { request: { databaseId: DatabaseId; since: LogIndex }; answer: LogIndex };
   import_abort: { request: { databaseId: DatabaseId }; answer: LogIndex };
+  /** Null: a member may not read the entry of a branch, and nothing was logged. */
+  branch: { request: BranchRequest; answer: RestoreAsOfAnswer | null };
+  branch_state: { request: { databaseId: DatabaseId }; answer: CopyState };
   members: { request: Record<string, never>; answer: MemberStatus[] };
   add_member: { request: NewMember; answer: { id: NodeId } };
   remove_member: { request: { id: NodeId }; answer: null };

@@ -34,6 +34,8 @@ export function groupHandlers(group: Group): GroupHandlers {
     import_finish_unchanged: (request, timeoutMs) =>
       catalog.finishImport(request.databaseId, until(timeoutMs), request.since),
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
+    branch: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
+    branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
     members: () => Promise.resolve(admin.members()),
     add_member: async (request, timeoutMs) => ({ id: (await admin.add(request, until(timeoutMs))).id }),
     remove_member: async (request, timeoutMs) => {

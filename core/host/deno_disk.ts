@@ -151,6 +151,15 @@ export class DenoDisk implements Disk {
     }
   }
 
+  /** Deno uses `copy_file_range` and `clonefile`, which share blocks on XFS, btrfs, ZFS and APFS. */
+  copyFile(from: string, to: string): void {
+    try {
+      Deno.copyFileSync(this.#at(from), this.#at(to));
+    } catch (error) {
+      throw whenFull(error, to);
+    }
+  }
+
   async syncDirectory(path: string): Promise<void> {
     using folder = await Deno.open(this.#at(path), { read: true });
     try {

@@ -1,15 +1,22 @@
 import { NodeError } from "../base/errors.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
+import { nameTaken } from "../group/branches/branch_maker.ts";
+import type { LeaderCalls } from "../group/group_calls.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
 import type { BranchOptions, RestoreAsOfAnswer } from "../service/databases.ts";
+import { isUnknownCall } from "./calls/peer_calls.ts";
 import type { Past } from "./past.ts";
 
-export interface BranchesDeps extends Pick<GroupOptions, "clock" | "store"> {
+export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
   readonly reads: ReadPath;
+  readonly calls: LeaderCalls;
   readonly past: Past;
 }
 
-/** Writable copies of databases, as clients ask for them. */
+const KEY_BYTES = 16;
+
+/** Writable copies of databases, as clients ask for them: the members copy their own files where they can, else the pages are restored. */
 export class Branches {
   readonly #deps: BranchesDeps;
 
@@ -18,18 +25,33 @@ export class Branches {
   }
 
   /** See `Databases.branch`. */
-  async make(from: string, { name, asOf, timeoutMs }: BranchOptions): Promise<RestoreAsOfAnswer> {
+  async make(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
+    // Every member reads the settings as soon as they are published, and cannot wait for a copy.
+    const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
+    return (mayCopy ? await this.#copy(from, options) : null) ?? await this.#restore(from, options);
+  }
+
+  /** @returns null when a member is too old for that */
+  async #copy(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer | null> {
+    const { calls, clock, random } = this.#deps;
+    // With a key, the call is repeated when the leader dies.
+    const { name, timeoutMs, idempotencyKey = random.bytes(KEY_BYTES).toHex() } = options;
+    try {
+      return await calls.atLeader("branch", { from, name, idempotencyKey }, clock.nowMs() + timeoutMs);
+    } catch (error) {
+      if (isUnknownCall(error)) return null;
+      throw error;
+    }
+  }
+
+  async #restore(from: string, { name, asOf, timeoutMs }: BranchOptions): Promise<RestoreAsOfAnswer> {
     const { clock, past, reads, store } = this.#deps;
     await reads.catchUp(clock.nowMs() + timeoutMs);
-    if (store.find(name) !== undefined) {
-      throw new NodeError(
-        "database_exists",
-        `Cannot branch ${from} as ${name}: a database of that name exists; drop it, or choose another name`,
-      );
-    }
     // The archive has databases that were dropped, but they have no present.
     if (asOf === undefined) reads.find(from);
     const moment = asOf ?? { index: store.publishedIndex };
-    return await past.restore(name, { from, asOf: moment, replace: false, timeoutMs });
+    return await past.restore(name, { from, asOf: moment, replace: false, timeoutMs }).catch((error) => {
+      throw error instanceof NodeError && error.code === "database_exists" ? nameTaken(from, name) : error;
+    });
   }
 }

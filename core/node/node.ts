@@ -293,7 +293,9 @@ export class Node implements NodeService {
   async openPages(name: string, at: LogIndex | undefined, timeoutMs: Milliseconds): Promise<PageView> {
     const { reads } = this.#group;
     this.#mustHaveDatabases("read pages");
-    await reads.reach(at === undefined ? "linearizable" : "index", at, undefined, this.#deadline(timeoutMs));
+    const deadlineMs = this.#deadline(timeoutMs);
+    await reads.reach(at === undefined ? "linearizable" : "index", at, undefined, deadlineMs);
+    await reads.copied(name, deadlineMs);
     return reads.openPages(name, at);
   }
 

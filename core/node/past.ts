@@ -95,6 +95,7 @@ export class Past {
       );
     }
     const unchangedSince = replace ? undefined : 0;
+    await reads.copied(from, deadlineMs);
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) {
       const { pages, pages: { index } } = found;

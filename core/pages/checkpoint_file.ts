@@ -3,7 +3,12 @@ import { isDiskFull } from "../base/errors.ts";
 import type { DatabaseId, LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
 import { crc32 } from "../codec/crc32.ts";
-import { type CheckpointMeta, nameOfDatabaseFile, writeCheckpointMeta } from "./checkpoint_meta.ts";
+import {
+  type CheckpointMeta,
+  databaseFile,
+  nameOfDatabaseFile,
+  writeCheckpointMeta,
+} from "./checkpoint_meta.ts";
 import { PageDamageError } from "./page_damage.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
 
@@ -47,10 +52,28 @@ export async function copyPages(disk: Disk, log: LogBytes, copy: CheckpointCopy)
     // Before the first page changes: after a crash nothing older may be shown from the file.
     await writeCheckpointMeta(disk, name, { ...copy.record, copiedThrough: copy.index });
   }
-  const file = disk.openFile(copy.file, "write");
+  await writePages(disk, log, copy, name);
+}
+
+/**
+ * The same into new files, which begin as a copy of the `.db` file. That file is not read here, so that both may share their blocks: a
+ * damaged page comes along with the checksum that it should have, and is found and repaired as in any other file.
+ */
+export async function copyBranch(
+  disk: Disk,
+  log: LogBytes,
+  copy: CheckpointCopy,
+  into: string,
+): Promise<void> {
+  if (copy.record !== undefined) disk.copyFile(copy.file, databaseFile(into));
+  await writePages(disk, log, copy, into);
+}
+
+async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name: string): Promise<void> {
+  const file = disk.openFile(databaseFile(name), "write");
   let sums: SumsCopy | undefined;
   try {
-    sums = new SumsCopy(disk, name, copy.pageSize, copy.record);
+    sums = new SumsCopy(disk, copy, name);
     new PageCopy(file, log, copy, sums).run();
     await file.sync();
     await sums.writer.finish();
@@ -77,9 +100,9 @@ class SumsCopy {
   readonly kept: PageSumReader | undefined;
   readonly writer: PageSumWriter;
 
-  constructor(disk: Disk, name: string, pageSize: number, record: CheckpointMeta | undefined) {
-    this.kept = record?.hasSums === true ? new PageSumReader(disk, name) : undefined;
-    this.writer = new PageSumWriter(disk, sumFile(name), pageSize);
+  constructor(disk: Disk, { file, pageSize, record }: CheckpointCopy, into: string) {
+    this.kept = record?.hasSums === true ? new PageSumReader(disk, nameOfDatabaseFile(file)) : undefined;
+    this.writer = new PageSumWriter(disk, sumFile(into), pageSize);
   }
 
   close(): void {

@@ -17,6 +17,12 @@ export interface CheckpointOrder {
   readonly versions: readonly Float64Array[];
 }
 
+/** Asks for the same in new files, which leave those of the database as they are. */
+export interface BranchOrder extends CheckpointOrder {
+  /** Name of the new files. */
+  readonly into: string;
+}
+
 /** @param index not above the published index, nor above what any view may still be opened at */
 export function orderCheckpoint(database: Database, index: LogIndex): CheckpointOrder {
   const { groupId, id: databaseId, fileName, pageSize, checkpoint, feed } = database;

@@ -50,7 +50,7 @@ Deno.test("Database refuses a checkpoint that goes back, and a view that is clos
 });
 
 Deno.test("Database keeps the past that is retained, and refuses what is gone", () => {
-  const shared = { groupId: 0, historyFrom: 3, held: new Set<Database>() };
+  const shared = { groupId: 0, historyFrom: 3, held: new Set<Database>(), uncopied: new Map() };
   const database = new Database(1, "main", PAGE, true, undefined, shared);
   for (let index = 2; index <= 6; index++) append(database, index);
   database.publish(6);

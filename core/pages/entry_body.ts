@@ -9,11 +9,12 @@ import { crc32 } from "../codec/crc32.ts";
 /** Version of the layouts below; a reader refuses newer ones. */
 export const ENTRY_BODY_VERSION = 1;
 
-const Kind = { create: 1, drop: 2, pages: 3, activate: 4 } as const;
+const Kind = { create: 1, drop: 2, pages: 3, activate: 4, branch: 6 } as const;
 
 const COMMON_BYTES = 16;
 const PAGES_HEADER_BYTES = 40;
 const FRAME_HEADER_BYTES = 16;
+const BRANCH_HEADER_BYTES = 40;
 const FLAG_FIRST = 1;
 const FLAG_LAST = 2;
 const FLAG_STAGED = 1;
@@ -40,6 +41,18 @@ export interface ActivateBody {
   readonly databaseId: DatabaseId;
 }
 
+/** Creates a staged database with the pages that another one has at this entry; its id is the index of this entry. */
+export interface BranchBody {
+  readonly kind: "branch";
+  readonly wallMs: Milliseconds;
+  readonly name: string;
+  readonly sourceId: DatabaseId;
+  readonly pageSize: number;
+  readonly pageCount: number;
+  /** Tells a repetition of the request from another one for the same name. */
+  readonly key: string;
+}
+
 /** Page versions. A transaction too large for one entry spans several; it takes effect with the last one. */
 export interface PagesBody {
   readonly kind: "pages";
@@ -59,7 +72,7 @@ export interface PagesBody {
   readonly checksums: Uint32Array;
 }
 
-export type EntryBody = CreateBody | DropBody | ActivateBody | PagesBody;
+export type EntryBody = CreateBody | DropBody | ActivateBody | PagesBody | BranchBody;
 
 /** One page version on its way into an entry. */
 export interface Frame {
@@ -93,6 +106,21 @@ export function encodeDrop(body: Omit<DropBody, "kind">): Uint8Array {
 
 export function encodeActivate(body: Omit<ActivateBody, "kind">): Uint8Array {
   return encodeReference(Kind.activate, body.databaseId, body.wallMs);
+}
+
+export function encodeBranch(body: Omit<BranchBody, "kind">): Uint8Array {
+  const name = new TextEncoder().encode(body.name);
+  const key = new TextEncoder().encode(body.key);
+  const bytes = new Uint8Array(BRANCH_HEADER_BYTES + name.length + key.length);
+  const view = writeCommon(bytes, Kind.branch, 0, body.wallMs);
+  writeUint64(view, COMMON_BYTES, body.sourceId);
+  view.setUint32(24, body.pageSize, true);
+  view.setUint32(28, body.pageCount, true);
+  view.setUint32(32, name.length, true);
+  view.setUint32(36, key.length, true);
+  bytes.set(name, BRANCH_HEADER_BYTES);
+  bytes.set(key, BRANCH_HEADER_BYTES + name.length);
+  return bytes;
 }
 
 export interface PagesBodyOptions {
@@ -185,9 +213,27 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
       };
     case Kind.pages:
       return decodePages(bytes, view, flags, wallMs);
+    case Kind.branch:
+      return decodeBranch(bytes, view, wallMs);
     default:
       throw new EntryBodyError(`Cannot read entry body: unknown kind ${kind}`);
   }
+}
+
+function decodeBranch(bytes: Uint8Array, view: DataView, wallMs: number): BranchBody {
+  mustHold(bytes, BRANCH_HEADER_BYTES);
+  const nameEnd = BRANCH_HEADER_BYTES + view.getUint32(32, true);
+  const keyEnd = nameEnd + view.getUint32(36, true);
+  mustHold(bytes, keyEnd);
+  return {
+    kind: "branch",
+    wallMs,
+    name: new TextDecoder().decode(bytes.subarray(BRANCH_HEADER_BYTES, nameEnd)),
+    sourceId: readUint64(view, COMMON_BYTES),
+    pageSize: view.getUint32(24, true),
+    pageCount: view.getUint32(28, true),
+    key: new TextDecoder().decode(bytes.subarray(nameEnd, keyEnd)),
+  };
 }
 
 function decodePages(bytes: Uint8Array, view: DataView, flags: number, wallMs: number): PagesBody {

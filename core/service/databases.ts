@@ -82,6 +82,8 @@ export interface BranchOptions {
   readonly name: string;
   /** Left out: the present. */
   readonly asOf?: AsOf | undefined;
+  /** A repetition for the present gets the first answer, as long as the log has the entry of the branch; else `database_exists`. */
+  readonly idempotencyKey?: string | undefined;
   readonly timeoutMs: Milliseconds;
 }
 

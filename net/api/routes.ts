@@ -292,6 +292,7 @@ export const ROUTES: readonly Route[] = [
       "Make a writable copy of the database, as it is or as it was. The right to change the schema of the new name is needed, too",
     takes: "body",
     request: "BranchRequest",
+    idempotencyKey: true,
     status: 201,
     answer: "RestoreAsOfAnswer",
     errors: [...BODY, ...new Set([...CHANGE, ...PAST]), "database_exists", "database_full"],

@@ -523,11 +523,13 @@ export class Database {
    */
   async branch(name: string, { asOf, ...rest }: BranchOptions = {}): Promise<BranchResult> {
     const moment = asOf === undefined ? undefined : toMoment(asOf);
-    const made = await this.#make("branches", { name, as_of: moment }, rest);
+    const hasKey = asOf === undefined && this.#defaults.idempotencyKeys;
+    const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
+    const made = await this.#make("branches", { name, as_of: moment }, rest, key);
     return { ...made, database: new Database(name, this.#runner, this.#defaults) };
   }
 
-  async #make(route: string, request: Json, options: CallOptions): Promise<RestoreAsOfResult> {
+  async #make(route: string, request: Json, options: CallOptions, key?: string): Promise<RestoreAsOfResult> {
     const { timeoutMs = TRANSFER_MS_DEFAULT, signal } = options;
     const fields = { ...request, timeout_ms: toNodeTimeoutMs(timeoutMs) };
     const answer = await this.#runner.run({
@@ -535,8 +537,9 @@ export class Database {
       path: `${this.#path}/${route}`,
       body: () => JSON.stringify(fields),
       isWrite: true,
-      // A repeat could undo a write made in between.
-      repeat: "if_refused",
+      idempotencyKey: key,
+      // Without a key, a repeat could undo a write made in between.
+      repeat: key === undefined ? "if_refused" : "always",
       purpose: "leader",
       timeoutMs,
       signal,

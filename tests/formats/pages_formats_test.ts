@@ -5,6 +5,7 @@ import { decodeCheckpointMeta, encodeCheckpointMeta } from "../../core/pages/che
 import {
   decodeEntryBody,
   encodeActivate,
+  encodeBranch,
   encodeCreate,
   encodeDrop,
   encodePages,
@@ -121,4 +122,18 @@ Deno.test("page checksums of version 1 are written as ever and can be read", asy
   strictEqual(decodeSumsHeader(kept), 512);
   const sums = new PageSumReader(disk, "main");
   deepStrictEqual([1, 2, 3, 4].map((pageNumber) => sums.get(pageNumber)), [...CHECKSUMS, undefined]);
+});
+
+Deno.test("the entry of a branch has the bytes that it always had", () => {
+  const bytes = Uint8Array.fromHex(Deno.readTextFileSync(new URL("branch_body.hex", FOLDER)).trim());
+  const body = {
+    wallMs: WALL_MS,
+    name: "test",
+    sourceId: 2 ** 40,
+    pageSize: 4_096,
+    pageCount: 17,
+    key: "main k1",
+  };
+  deepStrictEqual(encodeBranch(body), bytes);
+  deepStrictEqual(decodeEntryBody(bytes), { kind: "branch", ...body });
 });

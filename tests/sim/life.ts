@@ -89,6 +89,10 @@ export class LifeDisk implements Disk {
     this.#alive().rename(from, to);
   }
 
+  copyFile(from: string, to: string): void {
+    this.#alive().copyFile(from, to);
+  }
+
   async syncDirectory(path: string): Promise<void> {
     await this.#alive().syncDirectory(path);
   }

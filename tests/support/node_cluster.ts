@@ -66,6 +66,8 @@ export interface Member {
   node: Node;
   readonly writerGate: Gate;
   readonly readerGate: Gate;
+  /** For the copies of branches. A process keeps the one that it was started with. */
+  branchGate: Gate;
   readonly fatal: Error[];
   /** Ends what runs now: from then on it reaches nobody. */
   kill: () => void;
@@ -79,6 +81,7 @@ interface ExecutorSite {
   readonly groupDisks?: ReadonlyMap<GroupId, Disk>;
   readonly writerGate: Pick<Gate, "opened">;
   readonly readerGate: Pick<Gate, "opened">;
+  readonly branchGate?: Pick<Gate, "opened">;
   /** Called before and after each message: an executor may have to wait, or dies when this throws. */
   readonly disturb?: (() => Promise<void> | void) | undefined;
   /** Runs procedures. Missing: it is loaded with the first of them, which takes time of this machine. */
@@ -152,7 +155,7 @@ export class NodeCluster {
   async add(id: NodeId, wanted: Partial<NewMember> = {}): Promise<Member> {
     this.wanted.set(id, wanted);
     const disk = new SimDisk({ seed: this.#random.word() });
-    const gates = { writerGate: new Gate(), readerGate: new Gate() };
+    const gates = { writerGate: new Gate(), readerGate: new Gate(), branchGate: new Gate() };
     const shell: Shell = { id, disk, groupDisks: new Map(), ...gates, fatal: [], kill: () => {} };
     const member = Object.assign(shell, { node: await this.finish(this.#open(shell)) });
     this.members.push(member);
@@ -316,10 +319,11 @@ export function metric(node: Node, name: string): number {
 }
 
 function gateFor(
-  { writerGate, readerGate }: ExecutorSite,
+  { writerGate, readerGate, branchGate }: ExecutorSite,
   { kind }: MessageToExecutor,
 ): Promise<void> | void {
   if (kind === "write" || kind === "transaction") return writerGate.opened;
+  if (kind === "branch") return branchGate?.opened;
   if (kind !== "close") return readerGate.opened;
 }
 

@@ -242,6 +242,23 @@ export class SimDisk implements Disk {
     this.#count("rename", to);
   }
 
+  copyFile(from: string, to: string): void {
+    const source = this.openFile(from, "read");
+    const bytes = new Uint8Array(source.size());
+    try {
+      source.readAt(bytes, 0);
+    } finally {
+      source.close();
+    }
+    const copy = this.openFile(to, "write");
+    try {
+      copy.truncate(0);
+      copy.writeAt(bytes, 0);
+    } finally {
+      copy.close();
+    }
+  }
+
   async syncDirectory(path: string): Promise<void> {
     if (!this.#folders.has(path)) throw new Error(`Cannot sync ${path}: no such folder`);
     const changes = this.#changes.filter(({ folder }) => folder === path);

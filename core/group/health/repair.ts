@@ -220,7 +220,7 @@ export async function readPage(
   { databaseId, pageNumber, at }: PageRequest,
 ): Promise<PageAnswer | null> {
   const database = store.get(databaseId);
-  if (database === undefined || database.published === 0) return null;
+  if (database === undefined || database.published === 0 || database.origin !== undefined) return null;
   const isKept = at >= database.historyFrom && at <= store.publishedIndex;
   const view = isKept ? database.openView(at) : database.openView();
   try {

@@ -37,6 +37,10 @@ export class NewEntries {
     return store.lastNewKindIndex >= log.firstIndex();
   }
 
+  get areReadByAll(): boolean {
+    return this.#deps.versions.newEntriesRefusal(this.areInLog) === undefined;
+  }
+
   /**
    * To be called on the leader before such an entry is proposed, in the same turn.
    *

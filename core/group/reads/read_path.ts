@@ -3,7 +3,7 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { AS_ROWS, toRows } from "../../base/settings.ts";
 import type { Log } from "../../log/log.ts";
-import { Database, type View } from "../../pages/database.ts";
+import { Database, notCopied, type View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
@@ -68,7 +68,8 @@ export class ReadPath {
     const { install, store, pool } = this.#deps;
     if (request.isDescribed || request.signal?.aborted || install.isChangingOver) return undefined;
     const database = store.find(request.database);
-    if (database === undefined || (!hasWaited && !this.#isReached(request))) return undefined;
+    if (database === undefined || database.origin !== undefined) return undefined;
+    if (!hasWaited && !this.#isReached(request)) return undefined;
     const fields = pool.readShort(database, request);
     return fields && { fields, index: store.publishedIndex, ageMs: this.#ageMs(request.level) };
   }
@@ -80,6 +81,7 @@ export class ReadPath {
   ): Promise<QueryAnswer> {
     const { database, sql, parameters, level, format, rowShape, signal, tokenId, isDescribed } = request;
     const { pool, store } = this.#deps;
+    if (store.uncopied.size > 0) await this.copied(database, deadlineMs);
     const view = this.openView(database, at, request.mayBeMissing);
     const index = at ?? store.publishedIndex;
     const ageMs = this.#ageMs(level);
@@ -121,6 +123,15 @@ export class ReadPath {
         return maxAgeMs === undefined ? undefined : this.age.limit(maxAgeMs, deadlineMs);
       case "as_of":
         return;
+    }
+  }
+
+  /** Waits until the database can be read here: a branch gets its name when a majority has copied it. */
+  async copied(name: string, deadlineMs: Milliseconds): Promise<void> {
+    const { store, watch } = this.#deps;
+    while (store.find(name)?.origin !== undefined) {
+      watch();
+      await this.#waiters.wait(0, deadlineMs, () => notCopied(name));
     }
   }
 
@@ -169,6 +180,7 @@ export class ReadPath {
   /** As `openPages`, for a file that may go to another cluster: it has the code that databases of this one share. */
   async openFile(name: string, at: LogIndex | undefined, deadlineMs: Milliseconds): Promise<FileView> {
     const { pool } = this.#deps;
+    await this.copied(name, deadlineMs);
     const view = this.openView(name, at);
     try {
       const { bytes } = await pool.read(view, { sql: HAS_MODULES, parameters: [], deadlineMs, ...AS_ROWS });

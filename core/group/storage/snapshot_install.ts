@@ -108,9 +108,9 @@ export class SnapshotInstall {
     return snapshot.fetch(atLeast, false);
   }
 
-  #own({ id }: SnapshotDatabase): Database | undefined {
+  #own({ id }: Pick<SnapshotDatabase, "id">): Database | undefined {
     const database = this.#deps.store.get(id);
-    return database?.published === 0 ? undefined : database;
+    return database?.published === 0 || database?.origin !== undefined ? undefined : database;
   }
 
   /** The log of this node goes, so what is only there has to be in the `.db` file. */
@@ -121,7 +121,8 @@ export class SnapshotInstall {
   }
 
   #ownPages(database: SnapshotDatabase): OwnPages | undefined {
-    const own = this.#own(database);
+    // A branch has most pages in common with its source.
+    const own = this.#own(this.#deps.store.get(database.id)?.origin?.source ?? database);
     if (own === undefined) return undefined;
     const view = own.openView();
     return {

@@ -1,4 +1,5 @@
 import type { LogIndex } from "../../base/ids.ts";
+import { BranchCopies } from "../branches/branch_copies.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import { Repair } from "../health/repair.ts";
@@ -14,7 +15,7 @@ export interface StorageDeps extends GroupOptions {
   readonly driver: Driver;
   readonly known: KnownMembers;
   readonly newEntries: NewEntries;
-  /** A snapshot has taken the place of what was published. */
+  /** A snapshot has taken the place of what was published, or a branch has got its files. */
   readonly onPublished: (index: LogIndex) => void;
 }
 
@@ -22,6 +23,7 @@ export interface StorageDeps extends GroupOptions {
 export class Storage {
   readonly checkpoints: Checkpoints;
   readonly retention: Retention;
+  readonly branches: BranchCopies;
   readonly snapshots: SnapshotSource;
   readonly install: SnapshotInstall;
   readonly repair: Repair;
@@ -29,6 +31,7 @@ export class Storage {
 
   constructor(deps: StorageDeps) {
     const checkpoints = this.checkpoints = new Checkpoints(deps);
+    this.branches = new BranchCopies({ ...deps, checkpoints });
     const snapshots = this.snapshots = new SnapshotSource(deps);
     const snapshotIndexFor = snapshots.indexFor.bind(snapshots);
     const retention = this.retention = new Retention({ ...deps, checkpoints, snapshotIndexFor });
@@ -42,6 +45,7 @@ export class Storage {
     if (this.install.isSettling) return;
     this.retention.sweep();
     this.checkpoints.sweep();
+    this.branches.sweep();
     this.snapshots.sweep();
     this.scrubber.sweep();
   }
@@ -50,6 +54,7 @@ export class Storage {
   async stop(): Promise<void> {
     this.install.stop();
     this.snapshots.stop();
+    await this.branches.stop();
     await this.retention.stop();
   }
 }

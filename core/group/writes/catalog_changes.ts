@@ -4,7 +4,13 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
-import { decodeEntryBody, encodeActivate, encodeCreate, encodeDrop } from "../../pages/entry_body.ts";
+import {
+  decodeEntryBody,
+  encodeActivate,
+  encodeBranch,
+  encodeCreate,
+  encodeDrop,
+} from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { mustBeName } from "../database_name.ts";
 import type { OwnTableList } from "../own_tables/own_table_list.ts";
@@ -48,7 +54,7 @@ export class CatalogChanges {
     const existing = this.#deps.store.findAtTip(name);
     if (existing !== undefined) {
       this.#madeForWrites.delete(existing.id);
-      const index = await this.#log.confirmed(this.#log.tip(), deadlineMs);
+      const index = await this.confirmTip(deadlineMs);
       if (mustBeNew) throw new NodeError("database_exists", `Cannot create database ${name}: it exists`);
       return { index, created: false };
     }
@@ -85,7 +91,7 @@ export class CatalogChanges {
 
   /** Throws `database_not_found`, once it is certain that there is no newer leader that has the database. */
   async notFound(name: string, deadlineMs: Milliseconds): Promise<never> {
-    await this.#log.confirmed(this.#log.tip(), deadlineMs);
+    await this.confirmTip(deadlineMs);
     throw new NodeError("database_not_found", `There is no database ${name}`);
   }
 
@@ -109,6 +115,26 @@ export class CatalogChanges {
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
     this.#log.mustLead();
     return await this.#log.committed(this.#create(name, true, pageSize), deadlineMs);
+  }
+
+  /** Proposes a database with the pages that the source has at the end of the log. Nobody sees it until `finishImport`. */
+  beginBranch(from: string, name: string, key: string): Database | undefined {
+    const { store, clock, quotas } = this.#deps;
+    // The entry tells the size of the source with everything that was proposed before.
+    const problem = this.#log.appendProposed();
+    if (problem !== undefined) throw problem;
+    this.#log.mustLead();
+    const source = store.findAtTip(from);
+    if (source === undefined) return undefined;
+    const { id: sourceId, pageSize, tipPageCount: pageCount } = source;
+    quotas.mustFit(name, pageCount * pageSize);
+    const body = encodeBranch({ name, sourceId, pageSize, pageCount, key, wallMs: clock.wallMs() });
+    return this.#add(name, body).database;
+  }
+
+  /** Resolves when all that the log holds now is committed, and no newer leader had taken over by then. */
+  confirmTip(deadlineMs: Milliseconds): Promise<LogIndex> {
+    return this.#log.confirmed(this.#log.tip(), deadlineMs);
   }
 
   /** Adds pages to a database that is being imported. @param body made by `encodePages` */
@@ -216,9 +242,13 @@ export class CatalogChanges {
     this.#madeForWrites.clear();
   }
 
-  /** Proposes the entry and carries it into the log at once, so that the database is there for what follows. */
   #create(name: string, staged: boolean, pageSize: number): EntryAt & { readonly database: Database } {
-    const { store, clock } = this.#deps;
+    return this.#add(name, encodeCreate({ name, staged, pageSize, wallMs: this.#deps.clock.wallMs() }));
+  }
+
+  /** Proposes the entry and carries it into the log at once, so that the database is there for what follows. */
+  #add(name: string, body: Uint8Array): EntryAt & { readonly database: Database } {
+    const { store } = this.#deps;
     mustBeName(name);
     if (store.databaseCount >= LIMITS.databaseCountMax) {
       throw new NodeError(
@@ -227,7 +257,7 @@ export class CatalogChanges {
         { limit: { name: "databaseCountMax", value: LIMITS.databaseCountMax } },
       );
     }
-    const at = this.#log.propose(encodeCreate({ name, staged, pageSize, wallMs: clock.wallMs() }));
+    const at = this.#log.propose(body);
     this.#log.appendProposed();
     const database = store.get(at.index);
     if (database === undefined) {

@@ -133,11 +133,11 @@ export class DatabaseWriter implements HeldWriter {
     });
   }
 
-  /** Gives the writer to whoever is next in line, if it is free. */
+  /** Gives the writer to whoever is next in line, if it is free. A branch needs its files first. */
   pump(): void {
     const { log, clock } = this.deps;
     const isFree = this.#end === undefined && this.#tenant === undefined;
-    if (!isFree || this.#queue.length === 0 || !log.hasRoom) return;
+    if (!isFree || this.#queue.length === 0 || !log.hasRoom || this.database.origin !== undefined) return;
     this.expire(clock.nowMs());
     const tenant = this.#tenant = nextTenant(this.#queue, this);
     const refusal = tenant?.refusal?.();

@@ -127,6 +127,7 @@ export class DeferredTransaction implements Transaction {
   async #pin(deadlineMs: Milliseconds): Promise<Moment> {
     const { reads, clock } = this.#deps;
     await reads.reach("linearizable", undefined, undefined, deadlineMs);
+    await reads.copied(this.#name, deadlineMs);
     const { database, index } = this.#view = reads.openView(
       this.#name,
       undefined,

@@ -14,7 +14,7 @@ import { LOG_BEGIN, LOG_FOLDER } from "../../log/segment_header.ts";
 import { SegmentReader } from "../../log/segment_reader.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
 import { type CatalogDatabase, readCatalog, writeCatalog } from "../../pages/catalog.ts";
-import { copyPages } from "../../pages/checkpoint_file.ts";
+import { copyBranch, copyPages } from "../../pages/checkpoint_file.ts";
 import { planCheckpoint } from "../../pages/checkpoint_plan.ts";
 import type { Database } from "../../pages/database.ts";
 import { decodeEntryBody } from "../../pages/entry_body.ts";
@@ -29,6 +29,7 @@ import {
   roleOf,
 } from "../../raft/membership.ts";
 import { type Entry, EntryType, type SnapshotMetadata } from "../../raft/message.ts";
+import { orderBranch, placeBranch } from "../../group/branches/branch_files.ts";
 import {
   copyInto,
   finishRenames,
@@ -59,8 +60,11 @@ export interface RecoveredDatabase {
   readonly name: string;
   /** Its last change that is kept. */
   readonly index: LogIndex;
-  /** `cut`: later changes are lost, or may be. `torn`: its file holds a part of them, so SQLite may find it malformed. */
-  readonly state: "complete" | "cut" | "torn";
+  /**
+   * `cut`: later changes are lost, or may be. `torn`: its file holds a part of them, so SQLite may find it malformed. `lost`: a branch
+   * that was not copied yet, whose source is cut before it.
+   */
+  readonly state: "complete" | "cut" | "torn" | "lost";
 }
 
 /** The data folder of a stopped node, read. */
@@ -71,6 +75,8 @@ export interface Remains {
   readonly store: PageStore;
   readonly catalog: readonly CatalogDatabase[];
   readonly segments: readonly SegmentInfo[];
+  /** Branches that cannot be copied. */
+  readonly lost: ReadonlySet<Database>;
 }
 
 /**
@@ -97,7 +103,8 @@ export async function readRemains(disk: Disk): Promise<Remains> {
   store.publish(lastIndex);
   const { membership, lastTerm } = salvage;
   if (state !== undefined && damaged.length === 0) mustNeedOthers(identity, membership);
-  const kept = store.list();
+  const lost = store.list().filter((database) => salvage.lost.has(database));
+  const kept = store.list().filter((database) => !salvage.lost.has(database));
   const unknown = damaged.length === 0 ? [] : checkpoints.filter(({ databaseId }) => !store.get(databaseId));
   const adopted = unknown.map((checkpoint) => ({ ...adopt(checkpoint, store), index: checkpoint.index }));
   const { nodeId } = identity;
@@ -111,11 +118,12 @@ export async function readRemains(disk: Disk): Promise<Remains> {
     databases: [
       ...kept.map((database) => describe(database, damaged)),
       ...adopted.map(({ name, index }): RecoveredDatabase => ({ name, index, state: "cut" })),
+      ...lost.map(({ name, id }): RecoveredDatabase => ({ name, index: id, state: "lost" })),
     ],
     cutOff: membership.members.filter(({ id }) => id !== nodeId),
   };
   const databases = [...kept, ...adopted].map(toCatalog);
-  return { plan, identity, membership, store, catalog: databases, segments };
+  return { plan, identity, membership, store, catalog: databases, segments, lost: salvage.lost };
 }
 
 /**
@@ -132,8 +140,15 @@ export async function recoverData(disk: Disk, remains: Remains, random: Random):
   await writeNodeIdentity(disk, { ...identity, state: "recovering" });
   const log = new SegmentReader(disk, segments);
   try {
+    // Oldest first, and before their sources move on. One that was dropped may be the source of a later one.
+    for (const [branch, { source }] of [...store.uncopied]) {
+      if (source === undefined || branch.isStaged || remains.lost.has(branch)) continue;
+      const order = orderBranch(branch, source);
+      await copyBranch(disk, log, planCheckpoint(order), order.into);
+      await placeBranch(disk, store, branch);
+    }
     for (const database of store.list()) {
-      if (database.published <= database.checkpoint.index) continue;
+      if (database.origin !== undefined || database.published <= database.checkpoint.index) continue;
       await copyInto(disk, store, database, database.published, async (order) => {
         const copy = planCheckpoint(order);
         await copyPages(disk, log, copy);
@@ -214,6 +229,7 @@ const DATABASE_STATES: Record<RecoveredDatabase["state"], string> = {
   complete: "complete, last changed by",
   cut: "later changes are lost, or may be; it is as of",
   torn: "its file holds a part of later changes and may be malformed (PRAGMA integrity_check tells); as of",
+  lost: "is lost: this node had not copied the branch, and cannot read its source as of",
 };
 
 /** Follows the sound entries of a log in which others are missing. */
@@ -221,6 +237,8 @@ class Salvage {
   membership: Membership;
   lastTerm: Term;
   readonly #store: PageStore;
+  /** Branches without files whose first pages cannot be had. */
+  readonly lost = new Set<Database>();
   readonly #breaks: readonly DamagedRange[];
 
   constructor(store: PageStore, breaks: readonly DamagedRange[], base: SnapshotMetadata | undefined) {
@@ -228,6 +246,11 @@ class Salvage {
     this.#breaks = breaks;
     this.membership = base === undefined ? EMPTY_MEMBERSHIP : decodeMembership(base.membership);
     this.lastTerm = base?.term ?? 0;
+    // Only the entry that has staged a database tells whether it is a branch.
+    for (const database of store.visible()) {
+      const { id, visibleFrom, checkpoint } = database;
+      if (visibleFrom !== id && checkpoint.index === 0 && lacks(breaks, id - 1, id)) this.lost.add(database);
+    }
   }
 
   take({ index, term, type, data }: Entry, bodyPosition: LogPosition): void {
@@ -244,6 +267,12 @@ class Salvage {
       return;
     }
     this.#store.append({ index, body: data, bodyPosition });
+    const branch = body.kind === "branch" ? this.#store.get(index) : undefined;
+    if (branch?.origin === undefined) return;
+    const { source } = branch.origin;
+    if (source === undefined || this.lost.has(source) || lacks(this.#breaks, inFile(source), index)) {
+      this.lost.add(branch);
+    }
   }
 }
 

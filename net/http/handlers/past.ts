@@ -15,7 +15,8 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
 /** `POST /v1/databases/{database}/branches` */
 export async function branch(exchange: Exchange): Promise<HttpResponse> {
   const { name, as_of: moment, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
-  const options = { name, asOf: moment === undefined ? undefined : toAsOf(moment), timeoutMs };
+  const asOf = moment === undefined ? undefined : toAsOf(moment);
+  const options = { name, asOf, idempotencyKey: exchange.idempotencyKey, timeoutMs };
   return answerMade(exchange, 201, await exchange.node.branch(exchange.database, options));
 }
 

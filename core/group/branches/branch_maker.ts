@@ -1,0 +1,203 @@
+import { NodeError } from "../../base/errors.ts";
+import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Database } from "../../pages/database.ts";
+import { quorumValue } from "../../raft/quorum.ts";
+import type { RestoreAsOfAnswer } from "../../service/databases.ts";
+import type { Driver } from "../driver.ts";
+import type { GroupOptions } from "../group_options.ts";
+import type { NewEntries } from "../members/new_entries.ts";
+import type { WritePath } from "../writes/write_path.ts";
+import type { BranchCopies, CopyState } from "./branch_copies.ts";
+
+export interface BranchRequest {
+  readonly from: string;
+  readonly name: string;
+  readonly idempotencyKey: string;
+}
+
+export interface BranchMakerDeps
+  extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax"> {
+  readonly driver: Driver;
+  readonly writes: Pick<WritePath, "catalog">;
+  readonly newEntries: Pick<NewEntries, "areReadByAll">;
+  readonly copies: Pick<BranchCopies, "stateOf">;
+}
+
+/** A branch between its entry and its name. */
+interface Making {
+  readonly key: string;
+  readonly term: number;
+  readonly answer: Promise<RestoreAsOfAnswer>;
+}
+
+/** Share of the log's limit that may come in before a majority has the copy. Below that at which followers take no more entries. */
+const HELD_SHARE_MAX = 1 / 2;
+/** Voters are asked for their copy after a tenth of the time that it has taken so far, within these bounds. */
+const ASK_MS_MIN = 5;
+const ASK_MS_MAX = 250;
+
+/** Makes branches of the present, on the leader: proposes the entry, waits for a majority of copies, gives the branch its name. */
+export class BranchMaker {
+  readonly #deps: BranchMakerDeps;
+  /** By the name of the branch. */
+  readonly #making = new Map<string, Making>();
+  #isStopped = false;
+
+  constructor(deps: BranchMakerDeps) {
+    this.#deps = deps;
+  }
+
+  /** @returns null when a member may not read the entry; nothing was logged then */
+  async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfAnswer | null> {
+    const { driver, newEntries, store, writes: { catalog } } = this.#deps;
+    const { from, name, idempotencyKey } = request;
+    const { term } = driver;
+    this.#mustLead(term);
+    const key = `${from} ${idempotencyKey}`;
+    const existing = store.findAtTip(name);
+    if (existing !== undefined) {
+      await catalog.confirmTip(deadlineMs);
+      if (existing.branchedWith?.key !== key) throw nameTaken(from, name);
+      return this.#answer(existing);
+    }
+    const making = this.#making.get(name);
+    if (making?.term === term) {
+      if (making.key !== key) throw nameTaken(from, name);
+      return await making.answer;
+    }
+    if (!newEntries.areReadByAll) return null;
+    this.#mustHaveRoom(request);
+    const answer = this.#run(request, key, term, deadlineMs);
+    this.#making.set(name, { key, term, answer });
+    try {
+      return await answer;
+    } finally {
+      if (this.#making.get(name)?.answer === answer) this.#making.delete(name);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #run(request: BranchRequest, key: string, term: number, deadlineMs: Milliseconds) {
+    const { catalog } = this.#deps.writes;
+    const { from, name } = request;
+    const branch = catalog.beginBranch(from, name, key) ?? await catalog.notFound(from, deadlineMs);
+    try {
+      await this.#untilCopied(branch, request, term, deadlineMs);
+      await catalog.finishImport(branch.id, deadlineMs, 0);
+      return this.#answer(branch);
+    } catch (error) {
+      void this.#abort(branch.id, term);
+      // A write may have created a database of that name meanwhile.
+      if (error instanceof NodeError && error.code === "database_exists") throw nameTaken(from, name);
+      throw error;
+    }
+  }
+
+  /** Resolves when this member and a majority of the voters have their copies. */
+  async #untilCopied(
+    branch: Database,
+    { from, name }: BranchRequest,
+    term: number,
+    deadlineMs: Milliseconds,
+  ): Promise<void> {
+    const { clock, copies, driver, log, logBytesMax, nodeId } = this.#deps;
+    const [startMs, startPosition] = [clock.nowMs(), log.endPosition];
+    const states = new Map<NodeId, CopyState | "asked">();
+    const failure = (code: NodeError["code"], reason: string) =>
+      new NodeError(code, `Cannot branch ${from} as ${name}: ${reason}`);
+    for (;;) {
+      this.#mustLead(term);
+      const { membership } = driver.raft;
+      states.set(nodeId, copies.stateOf(branch.id));
+      const [full] = states.entries().find(([, state]) => state === "no_room") ?? [];
+      if (full !== undefined) {
+        const bytes = branch.pageCount * branch.pageSize;
+        throw failure(
+          "disk_full",
+          `the disk of member ${full} has no room for ${bytes} bytes; free some space there`,
+        );
+      }
+      const hasCopy = (id: NodeId): number => states.get(id) === "copied" ? 1 : 0;
+      if (hasCopy(nodeId) === 1 && quorumValue(membership, hasCopy) === 1) return;
+      const heldBytes = log.endPosition - startPosition;
+      if (heldBytes > logBytesMax * HELD_SHARE_MAX) {
+        throw failure(
+          "view_expired",
+          `the log grew by ${heldBytes} bytes during the copy; try again when less is written, or allow more with --log-bytes`,
+        );
+      }
+      if (clock.nowMs() >= deadlineMs) {
+        throw failure("timeout", "the members did not copy it in time; allow more time");
+      }
+      for (const id of [...membership.voters, ...membership.votersOutgoing]) this.#ask(id, branch.id, states);
+      await this.#sleep(Math.min(Math.max((clock.nowMs() - startMs) / 10, ASK_MS_MIN), ASK_MS_MAX));
+    }
+  }
+
+  #ask(member: NodeId, databaseId: DatabaseId, states: Map<NodeId, CopyState | "asked">): void {
+    const { calls, nodeId } = this.#deps;
+    if (member === nodeId || (states.get(member) ?? "copying") !== "copying") return;
+    states.set(member, "asked");
+    calls.to(member, "branch_state", { databaseId }).then(
+      (state) => states.set(member, state),
+      () => states.delete(member),
+    );
+  }
+
+  /** Drops the staged branch, as soon as the log takes the entry. The next leader does it where this one cannot. */
+  async #abort(id: DatabaseId, term: number): Promise<void> {
+    const { clock, store, writes: { catalog } } = this.#deps;
+    while (this.#leads(term) && store.get(id)?.isStaged === true) {
+      await catalog.abortImport(id, clock.nowMs() + LIMITS.requestMsDefault).catch(() =>
+        this.#sleep(ASK_MS_MAX)
+      );
+    }
+  }
+
+  #answer({ id, visibleFrom, branchedWith, pageSize }: Database): RestoreAsOfAnswer {
+    const wallMs = this.#deps.store.times.notBefore(id);
+    return {
+      index: visibleFrom as LogIndex,
+      pages: branchedWith?.pageCount ?? 0,
+      pageSize,
+      shows: { index: id, wallMs, source: "log", damaged: [] },
+    };
+  }
+
+  #mustHaveRoom({ from, name }: BranchRequest): void {
+    const { size } = this.#making;
+    if (size < LIMITS.branchesAtOnceMax) return;
+    throw new NodeError(
+      "queue_full",
+      `Cannot branch ${from} as ${name}: ${size} are being made; try again later`,
+      {
+        limit: { name: "branchesAtOnceMax", value: LIMITS.branchesAtOnceMax },
+      },
+    );
+  }
+
+  #leads(term: number): boolean {
+    const { driver } = this.#deps;
+    return !this.#isStopped && driver.role === "leader" && driver.term === term;
+  }
+
+  #mustLead(term: number): void {
+    if (this.#leads(term)) return;
+    throw new NodeError("not_leader", "Cannot make the branch: this node does not lead; nothing was made");
+  }
+
+  #sleep(delayMs: Milliseconds): Promise<void> {
+    return new Promise((resolve) => void this.#deps.clock.after(delayMs, resolve));
+  }
+}
+
+export function nameTaken(from: string, name: string): NodeError {
+  return new NodeError(
+    "database_exists",
+    `Cannot branch ${from} as ${name}: a database of that name exists; drop it, or choose another name`,
+  );
+}

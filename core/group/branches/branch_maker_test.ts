@@ -1,0 +1,128 @@
+import { deepStrictEqual, notDeepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { BranchCluster, ROW_COUNT } from "../../../tests/support/branch_cluster.ts";
+
+const MIB = 1024 * 1024;
+
+Deno.test("a branch has the pages of its source on every member, and none of them enters the log (promise 4)", async () => {
+  const bench = await BranchCluster.start();
+  const pages = await bench.pages(1, "main");
+  const bytesBefore = bench.logBytes(1);
+  const made = await bench.branch("main", "test", 2);
+  ok(bench.logBytes(1) - bytesBefore < 4_096);
+  deepStrictEqual([made.pages, made.index], [pages.length, bench.cluster.node(1).changeIndex("test")]);
+  await bench.mustHave("test", pages);
+  await bench.insert("test", 1);
+  await bench.write("main", "DELETE FROM t WHERE id > 1");
+  deepStrictEqual(await bench.cluster.rows(3, "SELECT count(*) FROM t", { database: "test" }), [[
+    ROW_COUNT + 1,
+  ]]);
+  deepStrictEqual(await bench.cluster.rows(3, "SELECT count(*) FROM t"), [[1]]);
+  await bench.close();
+});
+
+Deno.test("a branch has what was written before its entry and nothing later, also of a source that has shrunk or is empty", async () => {
+  const bench = await BranchCluster.start();
+  await bench.write("main", "DELETE FROM t WHERE id > 5");
+  await bench.write("main", "VACUUM");
+  await bench.insert("main", 3);
+  const pages = await bench.pages(1, "main");
+  bench.holdCopies(1, 2, 3);
+  const made = bench.begin("main", "test");
+  await bench.churn("main", 1);
+  notDeepStrictEqual(await bench.pages(1, "main"), pages);
+  bench.releaseCopies(1, 2, 3);
+  await bench.cluster.finish(made);
+  await bench.mustHave("test", pages);
+  await bench.cluster.finish(bench.cluster.node(1).createDatabase("empty", true, 1_000));
+  strictEqual((await bench.branch("empty", "other")).pages, 0);
+  await bench.write("other", "CREATE TABLE t (a)");
+  await bench.close();
+});
+
+Deno.test("a branch gets its name when a majority has copied it, and replaces no database that came meanwhile", async () => {
+  const bench = await BranchCluster.start();
+  bench.holdCopies(2, 3);
+  const [first, second] = [bench.begin("main", "first"), bench.begin("main", "second")];
+  await bench.cluster.advance(2_000);
+  deepStrictEqual([bench.store(1).uncopied.size, bench.store(1).find("first")], [0, undefined]);
+  await rejects(bench.branch("main", "first"), { code: "database_exists" });
+  await bench.write("second", "CREATE TABLE mine (a)");
+  bench.releaseCopies(2);
+  await bench.cluster.finish(first);
+  await rejects(bench.cluster.finish(second), {
+    code: "database_exists",
+    message: /^Cannot branch main as second/,
+  });
+  deepStrictEqual(await bench.cluster.rows(1, "SELECT count(*) FROM mine", { database: "second" }), [[0]]);
+  await rejects(bench.branch("none", "third"), { code: "database_not_found" });
+  await rejects(bench.branch("main", "main"), { code: "database_exists" });
+  bench.releaseCopies(3);
+  await bench.close();
+});
+
+Deno.test("a branch is made although the leader dies, and a repetition with its key gets the first answer (promise 5)", async () => {
+  const bench = await BranchCluster.start();
+  const pages = await bench.pages(1, "main");
+  bench.holdCopies(1);
+  const options = { idempotencyKey: "once" };
+  const attempts = [bench.begin("main", "test", 2, options), bench.begin("main", "test", 3, options)];
+  await bench.cluster.advance(200);
+  strictEqual(bench.store(2).staged().length, 1);
+  bench.crash(1);
+  const [made, again] = await bench.cluster.finish(Promise.all(attempts));
+  deepStrictEqual(again, made);
+  await bench.cluster.boot(1);
+  await bench.mustHave("test", pages);
+  await bench.insert("test", 5);
+  await bench.cluster.finish(bench.cluster.node(2).transferLeadership(1, 10_000));
+  deepStrictEqual(await bench.branch("main", "test", 2, options), made);
+  await rejects(bench.branch("main", "test", 2, { idempotencyKey: "other" }), { code: "database_exists" });
+  await bench.close();
+});
+
+Deno.test("a branch is given up when its time is over, and when it holds half of the log", async () => {
+  const bench = await BranchCluster.start(3, { logBytesMax: 2 * MIB });
+  bench.holdCopies(1);
+  await rejects(bench.branch("main", "late", 2, { timeoutMs: 1_000 }), { code: "timeout" });
+  bench.releaseCopies(1);
+  await bench.cluster.advance(500);
+  bench.holdCopies(2, 3);
+  const made = bench.begin("main", "test");
+  await bench.churn("main", 1.2 * MIB);
+  await rejects(bench.cluster.finish(made), { code: "view_expired", message: /--log-bytes/ });
+  bench.releaseCopies(2, 3);
+  await bench.churn("main", 2 * MIB);
+  for (const { id, disk } of bench.cluster.members) {
+    ok(bench.logBytes(id) <= 2 * MIB);
+    deepStrictEqual(disk.list("db").filter((name) => !name.startsWith("main.")), ["catalog"]);
+  }
+  await bench.close();
+});
+
+Deno.test("a branch is refused when a voter has no room for it", async () => {
+  const bench = await BranchCluster.start();
+  const { disk } = bench.cluster.member(3);
+  disk.capacityBytes = disk.usedBytes + ROW_COUNT * 2_048;
+  bench.holdCopies(2);
+  await rejects(bench.branch("main", "test"), { code: "disk_full", message: /member 3 has no room/ });
+  bench.releaseCopies(2);
+  disk.capacityBytes = Infinity;
+  await bench.branch("main", "test");
+  await bench.close();
+});
+
+Deno.test("a branch goes through restore while a member is too old for its entry, and when it is of the past", async () => {
+  const bench = await BranchCluster.start(3, { retainMs: 60_000 });
+  const pages = await bench.pages(1, "main");
+  const asOf = { index: bench.store(1).publishedIndex };
+  const { versions } = bench.cluster.node(1).member.group;
+  versions.heard(3, 5);
+  await bench.branch("main", "present", 2);
+  versions.heard(3, 6);
+  await bench.insert("main", 1);
+  await bench.branch("main", "past", 2, { asOf });
+  await rejects(bench.branch("main", "past", 2, { asOf }), { message: /^Cannot branch main as past/ });
+  strictEqual(bench.store(1).lastNewKindIndex, 0);
+  for (const name of ["present", "past"]) await bench.mustHave(name, pages);
+  await bench.close();
+});

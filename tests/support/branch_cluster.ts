@@ -1,0 +1,119 @@
+import { deepStrictEqual, ok } from "node:assert/strict";
+import type { NodeId } from "../../core/base/ids.ts";
+import { crc32 } from "../../core/codec/crc32.ts";
+import type { PageStore } from "../../core/pages/page_store.ts";
+import type { BranchOptions, RestoreAsOfAnswer } from "../../core/service/databases.ts";
+import { Gate, NodeCluster, type NodeTuning } from "./node_cluster.ts";
+
+/** Rows of `main` at the start: half of them in its file, and half in the log. Each takes a page. */
+export const ROW_COUNT = 40;
+
+/** Members with a database to make branches of. */
+export class BranchCluster {
+  constructor(readonly cluster: NodeCluster) {}
+
+  static async start(size = 3, tuning: NodeTuning = {}): Promise<BranchCluster> {
+    const bench = new BranchCluster(await NodeCluster.start(size, tuning));
+    await bench.write("main", "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)");
+    await bench.insert("main", ROW_COUNT / 2);
+    for (const { id } of bench.cluster.members) await bench.checkpoint(id, "main");
+    await bench.insert("main", ROW_COUNT / 2);
+    return bench;
+  }
+
+  get leader(): NodeId {
+    return this.cluster.leader?.id ?? 1;
+  }
+
+  store(id: NodeId): PageStore {
+    return this.cluster.node(id).member.group.options.store;
+  }
+
+  logBytes(id: NodeId): number {
+    return this.cluster.node(id).member.group.options.log.bytes;
+  }
+
+  write(database: string, sql: string, via = this.leader) {
+    return this.cluster.finish(this.cluster.write(via, sql, { database }));
+  }
+
+  insert(database: string, count: number, via = this.leader) {
+    const numbers = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
+    return this.write(database, `${numbers} INSERT INTO t (bytes) SELECT randomblob(3000) FROM n`, via);
+  }
+
+  /** Writes about so much to the log, and leaves the database as large as it is. */
+  async churn(database: string, bytes: number, via = this.leader): Promise<void> {
+    for (let done = 0; done < bytes; done += ROW_COUNT * 4_096) {
+      await this.write(database, "UPDATE t SET bytes = randomblob(3000)", via);
+      await this.cluster.advance(100);
+    }
+  }
+
+  checkpoint(id: NodeId, database: string) {
+    return this.cluster.finish(this.cluster.node(id).checkpoint(database, "full", 10_000));
+  }
+
+  /** Does not move the clock. */
+  begin(from: string, name: string, via = this.leader, options: Partial<BranchOptions> = {}) {
+    const made = this.cluster.node(via).branch(from, { name, timeoutMs: 60_000, ...options });
+    made.catch(() => {});
+    return made;
+  }
+
+  branch(...given: Parameters<BranchCluster["begin"]>): Promise<RestoreAsOfAnswer> {
+    return this.cluster.finish(this.begin(...given));
+  }
+
+  holdCopies(...ids: NodeId[]): void {
+    for (const id of ids) this.cluster.member(id).branchGate.hold();
+  }
+
+  releaseCopies(...ids: NodeId[]): void {
+    for (const id of ids) this.cluster.member(id).branchGate.release();
+  }
+
+  /** The power fails. No copy of that process goes on. */
+  crash(id: NodeId): void {
+    const member = this.cluster.member(id);
+    member.branchGate.hold();
+    this.cluster.crash(id);
+    member.branchGate = new Gate();
+  }
+
+  /** Resolves when the member has published all that is committed. */
+  async catchUp(id: NodeId): Promise<void> {
+    const { publishedIndex } = this.store(this.leader);
+    await this.cluster.until(() => this.store(id).publishedIndex >= publishedIndex);
+  }
+
+  /** The checksum of each page as the member has it, but for the header, which names the index. */
+  async pages(id: NodeId, database: string): Promise<number[]> {
+    const view = await this.cluster.finish(this.cluster.node(id).openPages(database, undefined, 60_000));
+    try {
+      const { pageCount, pageSize } = view;
+      const bytes = await this.cluster.finish(view.read(1, pageCount));
+      const sumOf = (i: number) => crc32(bytes.subarray(Math.max(100, i * pageSize), (i + 1) * pageSize));
+      return Array.from({ length: pageCount }, (_, i) => sumOf(i));
+    } finally {
+      view.close();
+    }
+  }
+
+  async mustHave(database: string, pages: readonly number[], ids = this.cluster.members.map(({ id }) => id)) {
+    for (const id of ids) {
+      deepStrictEqual(await this.pages(id, database), pages, `${database} on member ${id}`);
+    }
+  }
+
+  /** No member keeps anything for a branch that is not made yet. */
+  async close(): Promise<void> {
+    const { cluster } = this;
+    const isSettled = (id: NodeId) => this.store(id).uncopied.size + this.store(id).staged().length === 0;
+    await cluster.until(() => cluster.members.every(({ id }) => isSettled(id)));
+    await cluster.close();
+    for (const { id, disk } of cluster.members) {
+      ok(!disk.list("db").some((name) => name.startsWith("~")), `${disk.list("db")} on member ${id}`);
+    }
+  }
+}

@@ -19,6 +19,7 @@ import type {
   SnapshotPagesRequest,
   SnapshotRequest,
 } from "./storage/snapshot_source.ts";
+import type { RollbackNames } from "./writes/rollback_entries.ts";
 
 /** Requests and answers by method. Every request carries the time that is left for it. */
 export interface GroupMethods {
@@ -49,6 +50,10 @@ export interface GroupMethods {
   /** Null: a member may not read the entry of a branch, and nothing was logged. */
   branch: { request: BranchRequest; answer: RestoreAsOfAnswer | null };
   branch_state: { request: { databaseId: DatabaseId }; answer: CopyState };
+  /** Refused where `rollback` would be now. */
+  rollback_check: { request: RollbackNames; answer: null };
+  /** To the database `to`, or else to the import `databaseId`, which it finishes. */
+  rollback: { request: RollbackNames & { databaseId?: DatabaseId }; answer: LogIndex };
   members: { request: Record<string, never>; answer: MemberStatus[] };
   add_member: { request: NewMember; answer: { id: NodeId } };
   remove_member: { request: { id: NodeId }; answer: null };

@@ -36,6 +36,11 @@ export function groupHandlers(group: Group): GroupHandlers {
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
     branch: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
     branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
+    rollback_check: (names, timeoutMs) => writes.rollbacks.check(names, until(timeoutMs)).then(() => null),
+    rollback: ({ databaseId, ...names }, timeoutMs) => {
+      const findStaged = databaseId === undefined ? undefined : () => catalog.stagedOrThrow(databaseId);
+      return writes.rollbacks.swap(names, until(timeoutMs), findStaged);
+    },
     members: () => Promise.resolve(admin.members()),
     add_member: async (request, timeoutMs) => ({ id: (await admin.add(request, until(timeoutMs))).id }),
     remove_member: async (request, timeoutMs) => {
@@ -112,24 +117,26 @@ function mustLeadToRead(driver: Driver): void {
 }
 
 function snapshotHandlers(
-  { driver, gate, storage: { snapshots }, options: { clock, store } }: Group,
+  { driver, gate, versions, storage: { snapshots }, options: { clock, store } }: Group,
 ): Pick<GroupHandlers, "snapshot_begin" | "snapshot_pages" | "snapshot_end"> {
   return {
-    snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs) => {
+    snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs, { version }) => {
+      const begin = (index: LogIndex) =>
+        snapshots.begin(member, index, versions.lacksNewEntries(member, version));
       if (hasForgotten) mustKnow(driver, member);
       if (hasForgotten && driver.leader === 0) {
         // Perhaps nobody can lead without this member. README.md says why it may go on from what is published here.
         mustHavePublished(store, atLeast);
-        return snapshots.begin(member, atLeast);
+        return begin(atLeast);
       }
       mustLead(driver, "send a snapshot");
       // A member that takes part must not wait for this: a leader may need its acknowledgement to confirm anything.
       // Nor for the end of a large transaction: if its leader has died, only this member's acknowledgement may end it.
-      if (!hasForgotten) return snapshots.begin(member, 0);
+      if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
       mustLead(driver, "send a snapshot");
       // What this log does not hold was never committed: what the member has forgotten above it is gone for good.
-      return snapshots.begin(member, Math.max(confirmed, Math.min(atLeast, driver.raft.lastIndex)));
+      return begin(Math.max(confirmed, Math.min(atLeast, driver.raft.lastIndex)));
     },
     snapshot_pages: (request) => snapshots.pages(request),
     snapshot_end: ({ sessionId }) => {

@@ -18,6 +18,7 @@ import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
+import { rollBack } from "./rollbacks.ts";
 import type {
   AnswerPassed,
   ClusterStatus,
@@ -38,6 +39,8 @@ import type {
   PastChange,
   RestoreAsOfAnswer,
   RestoreAsOfOptions,
+  RollbackAnswer,
+  RollbackOptions,
 } from "../service/databases.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
@@ -276,6 +279,12 @@ export class Node implements NodeService {
     mustBeName(options.name);
     this.#mustHaveDatabases("make a branch");
     return await this.member.branches.make(from, options);
+  }
+
+  async rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
+    this.#mustHaveDatabases("roll a database back");
+    const { calls, past, options: { clock } } = this.member;
+    return await rollBack({ clock, calls, past }, name, options);
   }
 
   async changes(name: string, untilMs?: Milliseconds): Promise<PastChange[]> {

@@ -8,7 +8,7 @@ import type { SqlPool } from "../executor/pool.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
-import type { Uploads } from "../group/storage/uploads.ts";
+import type { Replacing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
 import type { PastMoment, RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
@@ -74,7 +74,7 @@ export class Past {
   }
 
   #loggedState(view: View): PastState {
-    const index = Math.max(view.index, view.database.visibleFrom ?? 0);
+    const index = Math.max(view.index, view.namedAt);
     return { source: view, shows: this.#loggedMoment(index), close: () => view.close() };
   }
 
@@ -83,7 +83,11 @@ export class Past {
   }
 
   /** See `Databases.restoreAsOf`. */
-  async restore(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
+  async restore(
+    name: string,
+    options: RestoreAsOfOptions,
+    replacing: Replacing | undefined = options.replace ? undefined : 0,
+  ): Promise<RestoreAsOfAnswer> {
     const { clock, reads, store, uploads } = this.#deps;
     const { from = name, asOf, replace, timeoutMs } = options;
     const deadlineMs = clock.nowMs() + timeoutMs;
@@ -94,12 +98,11 @@ export class Past {
         `Cannot restore database ${name}: it exists, and \`replace\` is not set`,
       );
     }
-    const unchangedSince = replace ? undefined : 0;
     await reads.copied(from, deadlineMs);
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) {
       const { pages, pages: { index } } = found;
-      const restored = await uploads.restore(name, fileChunks(pages), timeoutMs, unchangedSince);
+      const restored = await uploads.restore(name, fileChunks(pages), timeoutMs, replacing);
       return { ...restored, shows: this.#loggedMoment(index) };
     }
     let shows: PastMoment | undefined;
@@ -109,7 +112,7 @@ export class Past {
         shows = archivedMoment(await this.#fetch(from, asOf, path, found));
       },
       timeoutMs,
-      unchangedSince,
+      replacing,
     );
     return { ...restored, shows: shows as PastMoment };
   }

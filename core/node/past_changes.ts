@@ -4,6 +4,7 @@ import { archivedChanges } from "../archive/restore_history.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { notFound } from "../group/reads/read_path.ts";
+import type { Database } from "../pages/database.ts";
 import type { PastChange } from "../service/databases.ts";
 
 export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock"> {
@@ -56,24 +57,25 @@ function loggedChanges(
   name: string,
   steps: readonly Milliseconds[],
 ): PastChange[] {
-  const database = store.find(name);
-  if (database === undefined) return [];
   const changes: PastChange[] = [];
-  let before = 0;
+  /** Page versions that are told already, by database: a rollback gives the name to another one. */
+  const told = new Map<Database, number>();
   for (const endMs of steps) {
     const around = store.times.around(endMs);
     if (around === undefined) continue;
-    const last = Math.min((around.to ?? Infinity) - 1, database.published);
-    const change = database.isVisibleAt(last) ? database.feed.lastChange(last) : undefined;
-    if (change === undefined || change.versionCount === before) continue;
-    const index = Math.max(change.index, database.visibleFrom ?? 0);
+    const last = Math.min((around.to ?? Infinity) - 1, store.publishedIndex);
+    const database = store.findAt(name, last);
+    const change = database?.feed.lastChange(Math.min(last, database.published));
+    if (database === undefined || change === undefined) continue;
+    const index = Math.max(change.index, database.namedAt(last));
+    if (index === changes.at(-1)?.index) continue;
     changes.push({
       index,
       wallMs: store.times.notBefore(index) ?? endMs,
-      bytes: (change.versionCount - before) * database.pageSize,
+      bytes: (change.versionCount - (told.get(database) ?? 0)) * database.pageSize,
       source: "log",
     });
-    before = change.versionCount;
+    told.set(database, change.versionCount);
   }
   return changes;
 }

@@ -15,6 +15,21 @@ export interface CatalogDatabase {
   readonly pageSize: number;
   /** Undefined: staged, an upload that is not complete. */
   readonly visibleFrom: LogIndex | undefined;
+  /** Where a rollback has renamed it: the names that its history has, the present one last. */
+  readonly names?: readonly Naming[] | undefined;
+}
+
+/** The name of a database from an index on. */
+export interface Naming {
+  readonly name: string;
+  readonly from: LogIndex;
+  /** A rollback has put another database in its place. */
+  readonly isUndone?: true;
+}
+
+/** What the catalog says of a database, without further fields that the value may have. */
+export function toCatalog({ id, name, pageSize, visibleFrom, names }: CatalogDatabase): CatalogDatabase {
+  return { id, name, pageSize, visibleFrom, ...names && { names } };
 }
 
 /** Version of the file; see core/pages/README.md. */
@@ -30,13 +45,12 @@ export function decodeCatalog(bytes: Uint8Array): Catalog {
   const { version, index, databases } = decodeCheckedJson(bytes) as {
     version: number;
     index: LogIndex;
-    databases: (Omit<CatalogDatabase, "visibleFrom"> & { visibleFrom?: LogIndex })[];
+    databases: CatalogDatabase[];
   };
   if (version !== CATALOG_VERSION) {
     throw new Error(`version ${version} is not known to this program, which knows ${CATALOG_VERSION}`);
   }
-  const known = databases.map(({ id, name, pageSize, visibleFrom }) => ({ id, name, pageSize, visibleFrom }));
-  return { index, databases: known };
+  return { index, databases: databases.map(toCatalog) };
 }
 
 /** Undefined while the log still begins with entry 1. */

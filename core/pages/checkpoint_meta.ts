@@ -35,6 +35,11 @@ export function nameOfDatabaseFile(databaseFile: string): string {
   return databaseFile.slice("db/".length, -".db".length);
 }
 
+/** The name of a database in that of its files, which is `NAME` or `NAME~ID`. */
+export function nameInFile(fileName: string): string {
+  return fileName.replace(/~.*/, "");
+}
+
 export function metaFile(name: string): string {
   return `db/${name}.meta`;
 }

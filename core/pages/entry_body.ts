@@ -9,10 +9,11 @@ import { crc32 } from "../codec/crc32.ts";
 /** Version of the layouts below; a reader refuses newer ones. */
 export const ENTRY_BODY_VERSION = 1;
 
-const Kind = { create: 1, drop: 2, pages: 3, activate: 4, branch: 6 } as const;
+const Kind = { create: 1, drop: 2, pages: 3, activate: 4, rollback: 5, branch: 6 } as const;
 
 const COMMON_BYTES = 16;
 const PAGES_HEADER_BYTES = 40;
+const ROLLBACK_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 16;
 const BRANCH_HEADER_BYTES = 40;
 const FLAG_FIRST = 1;
@@ -39,6 +40,15 @@ export interface ActivateBody {
   readonly kind: "activate";
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
+}
+
+/** Gives a name to a database, staged or visible. The one that had the name lives on as `keepAs`. */
+export interface RollbackBody {
+  readonly kind: "rollback";
+  readonly wallMs: Milliseconds;
+  readonly databaseId: DatabaseId;
+  readonly name: string;
+  readonly keepAs: string;
 }
 
 /** Creates a staged database with the pages that another one has at this entry; its id is the index of this entry. */
@@ -72,7 +82,7 @@ export interface PagesBody {
   readonly checksums: Uint32Array;
 }
 
-export type EntryBody = CreateBody | DropBody | ActivateBody | PagesBody | BranchBody;
+export type EntryBody = CreateBody | DropBody | ActivateBody | RollbackBody | PagesBody | BranchBody;
 
 /** One page version on its way into an entry. */
 export interface Frame {
@@ -106,6 +116,19 @@ export function encodeDrop(body: Omit<DropBody, "kind">): Uint8Array {
 
 export function encodeActivate(body: Omit<ActivateBody, "kind">): Uint8Array {
   return encodeReference(Kind.activate, body.databaseId, body.wallMs);
+}
+
+export function encodeRollback(body: Omit<RollbackBody, "kind">): Uint8Array {
+  const name = new TextEncoder().encode(body.name);
+  const keepAs = new TextEncoder().encode(body.keepAs);
+  const bytes = new Uint8Array(ROLLBACK_HEADER_BYTES + name.length + keepAs.length);
+  const view = writeCommon(bytes, Kind.rollback, 0, body.wallMs);
+  writeUint64(view, COMMON_BYTES, body.databaseId);
+  view.setUint32(24, name.length, true);
+  view.setUint32(28, keepAs.length, true);
+  bytes.set(name, ROLLBACK_HEADER_BYTES);
+  bytes.set(keepAs, ROLLBACK_HEADER_BYTES + name.length);
+  return bytes;
 }
 
 export function encodeBranch(body: Omit<BranchBody, "kind">): Uint8Array {
@@ -211,6 +234,8 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
         wallMs,
         databaseId: readUint64(view, COMMON_BYTES),
       };
+    case Kind.rollback:
+      return decodeRollback(bytes, view, wallMs);
     case Kind.pages:
       return decodePages(bytes, view, flags, wallMs);
     case Kind.branch:
@@ -218,6 +243,16 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
     default:
       throw new EntryBodyError(`Cannot read entry body: unknown kind ${kind}`);
   }
+}
+
+function decodeRollback(bytes: Uint8Array, view: DataView, wallMs: number): RollbackBody {
+  mustHold(bytes, ROLLBACK_HEADER_BYTES);
+  const middle = ROLLBACK_HEADER_BYTES + view.getUint32(24, true);
+  const end = middle + view.getUint32(28, true);
+  mustHold(bytes, end);
+  const name = new TextDecoder().decode(bytes.subarray(ROLLBACK_HEADER_BYTES, middle));
+  const keepAs = new TextDecoder().decode(bytes.subarray(middle, end));
+  return { kind: "rollback", wallMs, databaseId: readUint64(view, COMMON_BYTES), name, keepAs };
 }
 
 function decodeBranch(bytes: Uint8Array, view: DataView, wallMs: number): BranchBody {

@@ -9,16 +9,17 @@ export interface FileShape {
   readonly isEmpty: boolean;
 }
 
-export function fileShapeOf({ database, index }: View): FileShape {
+export function fileShapeOf({ database, index, namedAt }: View): FileShape {
   const pageCount = database.pageCountAt(index);
   return {
-    index: changeIndexOf(database, index),
+    // An upload gets its name later than its pages.
+    index: Math.max(index, namedAt),
     pageCount: Math.max(1, pageCount),
     isEmpty: pageCount === 0,
   };
 }
 
-/** The last change of a database that a view at the index shows. An upload gets its name later than its pages. */
-export function changeIndexOf(database: Database, index: LogIndex = database.published): LogIndex {
-  return Math.max(index, database.visibleFrom ?? database.id);
+/** The last change of a database that is published, of its pages or of its name. */
+export function changeIndexOf(database: Database): LogIndex {
+  return Math.max(database.published, database.namedAt());
 }

@@ -135,6 +135,7 @@ const NODE: Members<NodeService> = {
   restore: { changes: true, takes: { at: 1, kind: STREAM } },
   restoreAsOf: CHANGES,
   branch: CHANGES,
+  rollback: CHANGES,
   changes: ASKS,
   diff: { gives: { at: "rest", kind: STREAM } },
   checkpoint: ASKS,

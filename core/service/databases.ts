@@ -54,6 +54,11 @@ export interface Databases {
   /** Makes a writable copy of a database, in one step; `database_exists` when the new name is taken. */
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
   /**
+   * Gives the name of a database to what it was at a moment, or to another database. In the same step the database as it is gets
+   * another name, with every write that was acknowledged.
+   */
+  rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer>;
+  /**
    * When a database has changed, the oldest change first. The longer ago, the fewer changes are told apart: some 300 in all.
    *
    * @param untilMs time of day up to which it is asked for; left out: now
@@ -85,6 +90,20 @@ export interface BranchOptions {
   /** A repetition for the present gets the first answer, as long as the log has the entry of the branch; else `database_exists`. */
   readonly idempotencyKey?: string | undefined;
   readonly timeoutMs: Milliseconds;
+}
+
+export interface RollbackOptions {
+  readonly target: AsOf | { readonly database: string };
+  /** For the database as it is. `database_exists` when the name is taken, unless by the target. */
+  readonly keepAs: string;
+  /** For each step, as with `restore`. */
+  readonly timeoutMs: Milliseconds;
+}
+
+export interface RollbackAnswer {
+  readonly index: LogIndex;
+  /** The moment that was found; missing where the target is a database. */
+  readonly shows?: PastMoment;
 }
 
 export interface RestoreAsOfAnswer {

@@ -154,6 +154,14 @@ export const RestoreAsOfAnswer = RestoreAnswer.extend({
   /** Files of the archive that were damaged or gone: with them, later changes might be there. */
   damaged_files: z.array(z.string()),
 });
+export const RollbackAnswer = z.strictObject({
+  index: Index,
+  /** The name that the database has now which had the name until this index. */
+  kept_as: z.string(),
+  /** Null after a rollback `to` another database. */
+  shows: RestoreAsOfAnswer.shape.shows.nullable(),
+  damaged_files: RestoreAsOfAnswer.shape.damaged_files,
+});
 
 const DiffSide = RestoreAsOfAnswer.shape.shows.extend({ damaged_files: z.array(z.string()) });
 /** A REAL without a fraction is always tagged. Of a long text or blob, only the beginning is there. */
@@ -403,6 +411,7 @@ export const ANSWER_SCHEMAS = {
   Diff,
   RestoreAnswer,
   RestoreAsOfAnswer,
+  RollbackAnswer,
   Member,
   Cluster,
   Traffic,

@@ -16,6 +16,7 @@ export type RouteId =
   | "restore"
   | "restore_as_of"
   | "branch"
+  | "rollback"
   | "history"
   | "diff"
   | "diff_all"
@@ -296,6 +297,26 @@ export const ROUTES: readonly Route[] = [
     status: 201,
     answer: "RestoreAsOfAnswer",
     errors: [...BODY, ...new Set([...CHANGE, ...PAST]), "database_exists", "database_full"],
+  },
+  {
+    id: "rollback",
+    method: "POST",
+    path: `${DATABASE}/rollback`,
+    needs: "schema",
+    summary:
+      "Take the database back to a moment, or put another one in its place. In the same step the database as it is gets another name. The same right to the other names is needed, too",
+    takes: "body",
+    request: "RollbackRequest",
+    status: 200,
+    answer: "RollbackAnswer",
+    errors: [
+      ...BODY,
+      ...new Set([...CHANGE, ...PAST]),
+      "database_exists",
+      "database_file_invalid",
+      "database_full",
+      "statement_refused",
+    ],
   },
   {
     id: "history",

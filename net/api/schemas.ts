@@ -145,6 +145,15 @@ export const BranchRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
+export const RollbackRequestBody = z.strictObject({
+  as_of: Moment.optional().describe("The moment to go back to; or else `to`"),
+  to: DatabaseName.optional().describe("The database that takes over the name, and gives up its own"),
+  keep_as: DatabaseName.optional().describe(
+    "Name for the database as it is now; left out, NAME-undone-DATE-TIME",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
 export const DiffAllRequestBody = z.strictObject({
   from: DatabaseName.optional().describe("The database on the side before; left out, that of the same name"),
   from_as_of: Moment.optional().describe("The moment of the side before; left out, the present"),
@@ -289,6 +298,7 @@ export const REQUEST_SCHEMAS = {
   BranchRequest: BranchRequestBody,
   DiffRequest: DiffRequestBody,
   DiffAllRequest: DiffAllRequestBody,
+  RollbackRequest: RollbackRequestBody,
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,

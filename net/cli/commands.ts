@@ -7,8 +7,10 @@ import { STATUS } from "./admin/status.ts";
 import { TOKEN } from "./admin/token.ts";
 import { BACKUP } from "./backup/backup.ts";
 import { BRANCH } from "./backup/branch.ts";
+import { DROP } from "./backup/drop.ts";
 import { LOAD } from "./backup/load.ts";
 import { RESTORE } from "./backup/restore.ts";
+import { ROLLBACK } from "./backup/rollback.ts";
 import { CERTS } from "./certs/certs.ts";
 import { CLUSTER } from "./cluster/cluster.ts";
 import type { Command } from "./command.ts";
@@ -47,6 +49,8 @@ export const COMMANDS: readonly Command[] = [
   RESTORE,
   BRANCH,
   DIFF,
+  ROLLBACK,
+  DROP,
   DEMO,
   VERIFY,
   RECOVER,

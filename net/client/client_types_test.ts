@@ -32,6 +32,7 @@ import {
   type ReadLevel,
   type RestoreAsOfResult,
   type Retry,
+  type RollbackResult,
   type Sql,
   sql,
   type SqlClientOptions,
@@ -83,6 +84,7 @@ export function answersOfNodes(): void {
   type Restored = AnswerBody<"RestoreAsOfAnswer">;
   same<InJson<keyof RestoreAsOfResult> | "page_size", keyof Restored>();
   same<keyof RestoreAsOfResult["shows"], keyof Restored["shows"]>();
+  same<InJson<keyof RollbackResult>, keyof AnswerBody<"RollbackAnswer">>();
   same<keyof PastChange, keyof AnswerBody<"History">["changes"][number]>();
   same<PastSource, Restored["shows"]["source"]>();
   same<DatabaseTraffic, Readonly<AnswerBody<"Traffic">["databases"][number]>>();

@@ -22,8 +22,11 @@ import {
   type PastChange,
   type RestoreAsOfOptions,
   type RestoreAsOfResult,
+  type RollbackOptions,
+  type RollbackResult,
   toPastChanges,
   toRestoreAsOfResult,
+  toRollbackResult,
 } from "./values/past.ts";
 import type { ModuleCalls } from "./procedures/procedure_types.ts";
 import { migrate, type Migration, toSteps } from "./migrate.ts";
@@ -514,7 +517,7 @@ export class Database {
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
     const { from, replace = false, ...rest } = options;
-    return await this.#make("restore", { as_of: toMoment(asOf), from, replace }, rest);
+    return toRestoreAsOfResult(await this.#make("restore", { as_of: toMoment(asOf), from, replace }, rest));
   }
 
   /**
@@ -525,14 +528,23 @@ export class Database {
     const moment = asOf === undefined ? undefined : toMoment(asOf);
     const hasKey = asOf === undefined && this.#defaults.idempotencyKeys;
     const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
-    const made = await this.#make("branches", { name, as_of: moment }, rest, key);
+    const made = toRestoreAsOfResult(await this.#make("branches", { name, as_of: moment }, rest, key));
     return { ...made, database: new Database(name, this.#runner, this.#defaults) };
   }
 
-  async #make(route: string, request: Json, options: CallOptions, key?: string): Promise<RestoreAsOfResult> {
+  /**
+   * Takes the database back to a moment: `const { keptAs } = await db.rollback({ asOf: "2026-12-20T10:00:00Z" })`. In the same step
+   * the database as it is gets the name `keptAs`, so no write is lost. `db.rollback({ to: keptAs })` undoes that.
+   */
+  async rollback({ asOf, to, keepAs, ...rest }: RollbackOptions): Promise<RollbackResult> {
+    const moment = asOf === undefined ? undefined : toMoment(asOf);
+    return toRollbackResult(await this.#make("rollback", { as_of: moment, to, keep_as: keepAs }, rest));
+  }
+
+  async #make(route: string, request: Json, options: CallOptions, key?: string): Promise<Json> {
     const { timeoutMs = TRANSFER_MS_DEFAULT, signal } = options;
     const fields = { ...request, timeout_ms: toNodeTimeoutMs(timeoutMs) };
-    const answer = await this.#runner.run({
+    return await this.#runner.run({
       method: "POST",
       path: `${this.#path}/${route}`,
       body: () => JSON.stringify(fields),
@@ -544,7 +556,6 @@ export class Database {
       timeoutMs,
       signal,
     });
-    return toRestoreAsOfResult(answer);
   }
 
   /** What has changed from another database or moment to this one: `db.diff({ fromAsOf: yesterday })`, `test.diff({ from: "shop" })`. */

@@ -49,6 +49,9 @@ export type {
   PastSource,
   RestoreAsOfOptions,
   RestoreAsOfResult,
+  RollbackOptions,
+  RollbackResult,
+  RollbackTarget,
 } from "./values/past.ts";
 export type {
   Diff,

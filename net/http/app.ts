@@ -26,7 +26,7 @@ import {
   restore,
 } from "./handlers/databases.ts";
 import { diff, diffAll } from "./handlers/diff.ts";
-import { branch, history, restoreAsOf } from "./handlers/past.ts";
+import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
 import { query } from "./handlers/query.ts";
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
 import { live, metrics, openapi, ready, root } from "./handlers/system.ts";
@@ -88,6 +88,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   restore,
   restore_as_of: restoreAsOf,
   branch,
+  rollback,
   history,
   diff,
   diff_all: diffAll,

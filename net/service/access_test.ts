@@ -239,6 +239,7 @@ const CALLS: {
     (node) => node.restoreAsOf("shop", { asOf: PAST, replace: true, timeoutMs: 1_000 }),
   ],
   branch: ["schema", (node) => node.branch("shop", { name: "shop", timeoutMs: 1_000 })],
+  rollback: ["schema", (node) => node.rollback("shop", { target: PAST, keepAs: "shop", timeoutMs: 1_000 })],
   changes: ["read", (node) => node.changes("shop")],
   diff: ["read", async (node) => (await node.diff("shop", DIFF)).rest.return?.()],
   activity: ["monitor", (node) => node.activity("shop")],
@@ -321,6 +322,12 @@ Deno.test("a client makes no database of one that it may not read, and compares 
   const node = access.nodeFor({ id: undefined, role: "client", grants });
   const options = { from: "blog", asOf: { wallMs: Infinity }, replace: true, timeoutMs: 1_000 };
   equal(await codeOf(cluster, () => node.restoreAsOf("shop", options)), "forbidden");
+  for (const [target, keepAs] of [[PAST, "copy"], [{ database: "blog" }, "shop"]] as const) {
+    equal(
+      await codeOf(cluster, () => node.rollback("shop", { target, keepAs, timeoutMs: 1_000 })),
+      "forbidden",
+    );
+  }
   equal(await codeOf(cluster, () => node.branch("blog", { name: "shop", timeoutMs: 1_000 })), "forbidden");
   equal(await codeOf(cluster, () => node.branch("shop", { name: "copy", timeoutMs: 1_000 })), "forbidden");
   equal(await codeOf(cluster, () => node.diff("shop", { ...DIFF, from: "blog" })), "forbidden");

@@ -55,6 +55,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   dropDatabase: "schema",
   restore: "schema",
   restoreAsOf: "schema",
+  rollback: "schema",
   // Pages can hold anything, a new schema included.
   openPageWriter: "schema",
   metrics: ["monitor", "show the metrics"],
@@ -143,6 +144,16 @@ const WAYS: {
   diff({ node, principal }, name, options) {
     mustMay(principal, "read", options.from ?? name);
     return node.diff(name, { ...options, tokenId: principal.id });
+  },
+  /** It makes a database, and may take the name from a third one. */
+  rollback({ node, principal }, name, options) {
+    const { keepAs, target } = options;
+    if (!may(principal, "schema", keepAs)) {
+      const way = "name a database that it may create, or restore with replace, which keeps nothing";
+      throw forbidden(`keep what is undone as database ${keepAs}`, `the right to schema there; ${way}`);
+    }
+    if ("database" in target) mustMay(principal, "schema", target.database);
+    return node.rollback(name, options);
   },
   async openPageWriter({ node, checkToken }, name, options) {
     const writer = await node.openPageWriter(name, options);

@@ -9,6 +9,7 @@ import {
   encodeCreate,
   encodeDrop,
   encodePages,
+  encodeRollback,
 } from "../../core/pages/entry_body.ts";
 import { decodeSumsHeader, PageSumReader } from "../../core/pages/page_sums.ts";
 import { SimDisk } from "../support/sim_disk.ts";
@@ -102,6 +103,13 @@ Deno.test("entry bodies of version 1 can be read", () => {
   deepStrictEqual([[...body.pageNumbers], body.pageCount, body.first, body.last], [[1, 7, 9], 9, true, true]);
   const bytes = kept.get("pages")!;
   deepStrictEqual(bytes.subarray(body.offsets[1]!, body.offsets[1]! + 512), frame(7).bytes);
+});
+
+Deno.test("the entry of a rollback is written as ever and can be read", () => {
+  const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("rollback_body.hex", FOLDER)).trim());
+  const body = { wallMs: WALL_MS, databaseId: 2 ** 40, name: "main", keepAs: "main-undone" };
+  deepStrictEqual(encodeRollback(body), kept);
+  deepStrictEqual(decodeEntryBody(kept), { kind: "rollback", ...body });
 });
 
 Deno.test("checkpoint records of version 1 can be read: no checksums lie beside their file", () => {

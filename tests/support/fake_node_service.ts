@@ -20,6 +20,8 @@ import type {
   PastChange,
   RestoreAsOfAnswer,
   RestoreAsOfOptions,
+  RollbackAnswer,
+  RollbackOptions,
 } from "../../core/service/databases.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { PageView, PageWriter } from "../../core/service/pages.ts";
@@ -206,6 +208,18 @@ export class FakeNodeService implements NodeService {
       this.databases.set(options.name, new Uint8Array(0));
       const shows = { wallMs: 1_700_000_000_000, index: 9, source: "log", damaged: [] } as const;
       return { index: 18, pages: 3, pageSize: 4096, shows };
+    });
+  }
+
+  rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
+    this.calls.push(`rollback(${name}, ${JSON.stringify(options)})`);
+    return this.#answer(() => {
+      const { target, keepAs } = options;
+      if (!this.databases.has(name)) throw notFound(name);
+      if (this.databases.has(keepAs)) throw new NodeError("database_exists", `Database ${keepAs} exists`);
+      this.databases.set(keepAs, new Uint8Array(0));
+      const shows = { wallMs: 1_700_000_000_000, index: 9, source: "log", damaged: [] } as const;
+      return "database" in target ? { index: 18 } : { index: 18, shows };
     });
   }
 

@@ -87,9 +87,12 @@ export class ChangedPages implements PageChanges {
     // An upload that was given up never had the name.
     if (visibleFrom === undefined) return;
     this.onGone(database);
-    if (isReplaced) return;
-    if (this.drops.size < LIMITS.databaseCountMax) this.drops.set(name, { name, index, timeMs });
-    else this.dropsFrom = index;
+    if (!isReplaced) this.freed({ name, index, timeMs });
+  }
+
+  freed(drop: Drop): void {
+    if (this.drops.size < LIMITS.databaseCountMax) this.drops.set(drop.name, drop);
+    else this.dropsFrom = drop.index;
   }
 
   beginAt(index: LogIndex): void {

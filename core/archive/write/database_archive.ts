@@ -269,6 +269,7 @@ function closedOnce(view: View): View {
   return {
     database: view.database,
     index: view.index,
+    namedAt: view.namedAt,
     mustBeKept: () => view.mustBeKept(),
     close: () => {
       if (isOpen) view.close();

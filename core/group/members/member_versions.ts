@@ -65,8 +65,9 @@ export class MemberVersions {
     return this.#refusal("rollbacks and branches", READS_NEW_ENTRIES, areThere);
   }
 
-  lacksNewEntries(id: NodeId): boolean {
-    return (this.#versions.get(id) ?? READS_NEW_ENTRIES) < READS_NEW_ENTRIES;
+  /** @param version of a member that asks before it takes part */
+  lacksNewEntries(id: NodeId, version = this.#versions.get(id)): boolean {
+    return (version ?? READS_NEW_ENTRIES) < READS_NEW_ENTRIES;
   }
 
   #refusal(feature: string, since: number, isInUse: boolean): string | undefined {

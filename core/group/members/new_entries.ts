@@ -93,7 +93,9 @@ export class NewEntries {
       events.event("log_readable_by_older_versions", {});
     }
     this.#wereInLog = areInLog;
-    if (areInLog !== this.#isMarked) onNewEntries(areInLog);
-    this.#isMarked = areInLog;
+    // An older version would take the files of an undone database for those of its successor.
+    const isMarked = areInLog || (this.#isMarked !== false && store.misnamed.length > 0);
+    if (isMarked !== this.#isMarked) onNewEntries(isMarked);
+    this.#isMarked = isMarked;
   }
 }

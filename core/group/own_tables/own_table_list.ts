@@ -177,15 +177,16 @@ export class OwnTableList {
   /**
    * Adds what the database has, after changes that no session of walraft has made.
    *
-   * @returns the names
+   * @param name under which it is listed
+   * @returns the names of the tables
    * @throws NodeError
    */
-  async addFrom(database: Database): Promise<readonly string[]> {
+  async addFrom(database: Database, name = database.name): Promise<readonly string[]> {
     const view = database.openView();
     try {
       const names = await this.#read(view);
-      await this.add(database.name, { names, code: [] });
-      this.onChanged(database.name, names);
+      await this.add(name, { names, code: [] });
+      this.onChanged(name, names);
       return names;
     } finally {
       view.close();

@@ -160,16 +160,14 @@ export class ReadPath {
     if (mayBeMissing && at === undefined && !install.isChangingOver && store.find(name) === undefined) {
       return NOTHING.openView();
     }
-    const database = this.find(name);
-    if (at === undefined) return database.openView();
-    if (!database.isVisibleAt(at)) {
-      throw new NodeError(
-        "database_not_found",
-        `There was no database ${name} at index ${at}, or another one of that name: ` +
-          `this one begins at index ${database.visibleFrom}`,
-      );
-    }
-    return database.openView(at);
+    if (at === undefined) return this.find(name).openView();
+    const database = install.isChangingOver ? undefined : store.findAt(name, at);
+    if (database !== undefined) return database.openView(Math.min(at, store.publishedIndex));
+    throw new NodeError(
+      "database_not_found",
+      `There was no database ${name} at index ${at}, or another one of that name: ` +
+        `this one begins at index ${this.find(name).visibleFrom}`,
+    );
   }
 
   /** Opens a view as the pages of a plain `.db` file. */

@@ -5,6 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Disk, DiskFile, EventSink } from "../../base/ports.ts";
 import { crc32 } from "../../codec/crc32.ts";
 import { pageDigests } from "../../codec/page_digest.ts";
+import { toCatalog } from "../../pages/catalog.ts";
 import { PageSumWriter } from "../../pages/page_sums.ts";
 import {
   type Manifest,
@@ -36,7 +37,7 @@ export interface SnapshotFetchDeps {
     method: M,
     request: GroupMethods[M]["request"],
   ) => Promise<GroupMethods[M]["answer"]>;
-  /** The `.db` file of this node is what the snapshot has, or could be made so. */
+  /** The `.db` file of this node is what the snapshot has, or could be made so; and no other database needs its name. */
   readonly isCurrent: (database: SnapshotDatabase) => Promise<boolean>;
   /** Pages that this node has of the database, if any; closed by the caller. */
   readonly ownPages: (database: SnapshotDatabase) => OwnPages | undefined;
@@ -101,15 +102,7 @@ export class SnapshotFetch {
       sentPages: this.sentPages,
       keptPages: this.keptPages,
     });
-    const catalog = {
-      index: metadata.index,
-      databases: databases.map(({ id, name, pageSize, visibleFrom }) => ({
-        id,
-        name,
-        pageSize,
-        visibleFrom,
-      })),
-    };
+    const catalog = { index: metadata.index, databases: databases.map(toCatalog) };
     return { metadata, catalog, staged, discardLog: hasForgotten };
   }
 

@@ -3,6 +3,7 @@ import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import type { Log } from "../../log/log.ts";
+import { nameInFile } from "../../pages/checkpoint_meta.ts";
 import type { Database } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SnapshotMetadata } from "../../raft/message.ts";
@@ -117,7 +118,7 @@ export class SnapshotInstall {
   async #isCurrent(database: SnapshotDatabase): Promise<boolean> {
     const own = this.#own(database);
     if (own === undefined || own.published !== database.index) return false;
-    return await this.#deps.checkpoints.now(own);
+    return await this.#deps.checkpoints.now(own) && nameInFile(own.fileName) === database.name;
   }
 
   #ownPages(database: SnapshotDatabase): OwnPages | undefined {

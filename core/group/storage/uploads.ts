@@ -24,6 +24,9 @@ export interface RestoredFile {
   readonly pageSize: number;
 }
 
+/** What an upload does with the database that has its name: drops it only if it is unchanged since an index, or renames it. */
+export type Replacing = LogIndex | { readonly keepAs: string };
+
 /** Entries of an upload on their way to a majority at once: hides the round trips, bounds the memory. */
 const IMPORTS_IN_FLIGHT_MAX = 4;
 const UPLOAD_FOLDER = "tmp";
@@ -45,19 +48,17 @@ export class Uploads {
   /**
    * Takes a file in, checks it, and replaces the database in one step; nothing changes when anything fails. The time
    * limit is for each step of the replication: a large file may take long to arrive and to check.
-   *
-   * @param unchangedSince see `NodeService`
    */
   async restore(
     name: string,
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: Milliseconds,
-    unchangedSince?: LogIndex,
+    replacing?: Replacing,
   ): Promise<RestoredFile> {
     const { disk, quotas } = this.#deps;
     const write = (path: string): Promise<void> =>
       writeChunks(disk.openFile(path, "write"), chunks, (bytes) => quotas.mustFit(name, bytes));
-    return await this.restoreFile(name, write, timeoutMs, unchangedSince);
+    return await this.restoreFile(name, write, timeoutMs, replacing);
   }
 
   /** The same of a file that is made here. @param make writes it to the path */
@@ -65,7 +66,7 @@ export class Uploads {
     name: string,
     make: (path: string) => Promise<void>,
     timeoutMs: Milliseconds,
-    unchangedSince?: LogIndex,
+    replacing?: Replacing,
   ): Promise<RestoredFile> {
     const { disk, pool, quotas, store } = this.#deps;
     if (this.#uploading.has(name) && quotas.of(name).sizeBytes !== undefined) throw oneAtATime(name);
@@ -74,7 +75,7 @@ export class Uploads {
     try {
       await make(path);
       const { pageSize, pageCount } = await pool.checkFile(store.groupId, path);
-      const index = await this.#import(name, path, pageSize, pageCount, timeoutMs, unchangedSince);
+      const index = await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing);
       return { index, pages: pageCount, pageSize };
     } finally {
       this.#uploading.delete(name);
@@ -94,7 +95,7 @@ export class Uploads {
     pageSize: number,
     pageCount: number,
     timeoutMs: Milliseconds,
-    since: LogIndex | undefined,
+    replacing: Replacing | undefined,
   ): Promise<LogIndex> {
     const { disk, calls, clock } = this.#deps;
     const deadline = (): Milliseconds => clock.nowMs() + timeoutMs;
@@ -102,8 +103,11 @@ export class Uploads {
     const file = disk.openFile(path, "read");
     try {
       await this.#sendPages(databaseId, file, pageSize, pageCount, deadline);
-      if (since === undefined) return await calls.atLeader("import_finish", { databaseId }, deadline());
-      return await calls.atLeader("import_finish_unchanged", { databaseId, since }, deadline())
+      if (replacing === undefined) return await calls.atLeader("import_finish", { databaseId }, deadline());
+      if (typeof replacing === "object") {
+        return await calls.atLeader("rollback", { databaseId, name, ...replacing }, deadline());
+      }
+      return await calls.atLeader("import_finish_unchanged", { databaseId, since: replacing }, deadline())
         .catch(explainOlderLeader);
     } catch (error) {
       await calls.atLeader("import_abort", { databaseId }, deadline()).catch(() => {});

@@ -164,13 +164,15 @@ export class TimerRunner {
   }
 
   async #run(timed: Timed, nowMs: Milliseconds): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, store } = this.#deps;
     const databases = this.#databases;
     timed.beganMs = nowMs;
     let waitMs: Milliseconds;
     let dueMs: Milliseconds | undefined;
     try {
-      waitMs = this.#waitAfter(timed.name, await this.due.run(timed.name));
+      // Its timers have gone on in the database that has taken its place.
+      const isUndone = store.find(timed.name)?.isUndone === true;
+      waitMs = isUndone ? Infinity : this.#waitAfter(timed.name, await this.due.run(timed.name));
       timed.failureCount = 0;
     } catch {
       waitMs = Math.min(RETRY_MS * 2 ** timed.failureCount, RETRY_MS_MAX);

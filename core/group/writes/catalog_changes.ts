@@ -83,6 +83,7 @@ export class CatalogChanges {
   forWrite(name: string, mayCreate = true): Database | undefined {
     const { store, createDatabases } = this.#deps;
     const existing = store.findAtTip(name);
+    if (existing !== undefined && existing.name !== name) throw beingRenamed(name);
     if (existing !== undefined || !createDatabases || !mayCreate) return existing;
     const { database } = this.#create(name, false, PAGE_SIZE_DEFAULT);
     this.#madeForWrites.add(database.id);
@@ -142,7 +143,7 @@ export class CatalogChanges {
     this.#log.mustLead();
     // What came before is in the log then, so that the order can be checked.
     this.#log.appendProposed();
-    const database = this.#stagedOrThrow(databaseId);
+    const database = this.stagedOrThrow(databaseId);
     const pages = decodeEntryBody(body);
     if (pages.kind === "pages") {
       this.#deps.quotas.mustFit(database.name, pages.pageCount * database.pageSize);
@@ -170,7 +171,7 @@ export class CatalogChanges {
   ): Promise<LogIndex> {
     this.#log.mustLead();
     const { ownTables } = this.#deps;
-    const upload = this.#stagedOrThrow(databaseId);
+    const upload = this.stagedOrThrow(databaseId);
     const own = await ownTables.addFrom(upload);
     const activate = () => this.#activate(databaseId, own, deadlineMs, unchangedSince);
     return await (upload.name === SETTINGS_DATABASE ? ownTables.carryOver(upload, activate) : activate());
@@ -178,7 +179,7 @@ export class CatalogChanges {
 
   /** @throws NodeError when the upload was given up */
   mustBeOpen(upload: Database): void {
-    this.#stagedOrThrow(upload.id);
+    this.stagedOrThrow(upload.id);
   }
 
   /** @param own the tables of walraft's own that the upload has */
@@ -189,7 +190,7 @@ export class CatalogChanges {
     unchangedSince?: LogIndex,
   ): Promise<LogIndex> {
     const { store, writers, clock, ownTables } = this.#deps;
-    const { name } = this.#stagedOrThrow(databaseId);
+    const { name } = this.stagedOrThrow(databaseId);
     if (unchangedSince !== undefined) this.#mustBeUnchanged(name, unchangedSince);
     const replaced = store.findAtTip(name);
     const activated = this.#log.propose(encodeActivate({ databaseId, wallMs: clock.wallMs() }));
@@ -219,7 +220,7 @@ export class CatalogChanges {
 
   async abortImport(databaseId: DatabaseId, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.mustLead();
-    const { name } = this.#stagedOrThrow(databaseId);
+    const { name } = this.stagedOrThrow(databaseId);
     // Settings may be on their way into it: no write may follow the drop.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was given up`));
     return await this.#log.committed(this.#proposeDrop(databaseId), deadlineMs);
@@ -270,7 +271,7 @@ export class CatalogChanges {
     return this.#log.proposeDrop(encodeDrop({ databaseId, wallMs: this.#deps.clock.wallMs() }));
   }
 
-  #stagedOrThrow(databaseId: DatabaseId): Database {
+  stagedOrThrow(databaseId: DatabaseId): Database {
     const database = this.#deps.store.get(databaseId);
     if (database === undefined || database.visibleFrom !== undefined || database.droppedAt !== undefined) {
       throw new NodeError(
@@ -280,6 +281,14 @@ export class CatalogChanges {
     }
     return database;
   }
+}
+
+/** Quotas and the list of own tables go by the name that is published. */
+function beingRenamed(name: string): NodeError {
+  return new NodeError(
+    "timeout",
+    `Cannot write to ${name}: a rollback is giving it this name; nothing was logged; try again`,
+  );
 }
 
 function settingsNeeded(): NodeError {

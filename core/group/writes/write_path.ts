@@ -22,6 +22,7 @@ import type { MemberVersions } from "../members/member_versions.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { OwnTableList } from "../own_tables/own_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
+import { RollbackEntries, type RollbackEntriesDeps } from "./rollback_entries.ts";
 import { LeaderLog } from "./leader_log.ts";
 import type { PageWriter, PageWriterOptions } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteAnswer } from "../../service/sql.ts";
@@ -34,7 +35,7 @@ import type {
   WriteResult,
 } from "./pending_write.ts";
 
-export interface WritePathDeps {
+export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "newEntries"> {
   readonly driver: Driver;
   readonly reads: ReadPath;
   readonly store: PageStore;
@@ -58,6 +59,7 @@ export interface WritePathDeps {
 export class WritePath {
   readonly commits: CommitQueue;
   readonly catalog: CatalogChanges;
+  readonly rollbacks: RollbackEntries;
   readonly #deps: WritePathDeps;
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
@@ -77,6 +79,7 @@ export class WritePath {
     const shared = { ...deps, log, commits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);
     this.catalog = new CatalogChanges({ ...deps, log, writers });
+    this.rollbacks = new RollbackEntries({ ...deps, log, writers });
   }
 
   get waitingCount(): number {

@@ -175,7 +175,13 @@ export class MemberCalls {
   }
 }
 
-const READS: ReadonlySet<PeerMethod> = new Set(["query", "list_databases", "describe_database", "members"]);
+const READS: ReadonlySet<PeerMethod> = new Set([
+  "query",
+  "list_databases",
+  "describe_database",
+  "members",
+  "rollback_check",
+]);
 
 /** Whatever became of it the first time. */
 function isRepeatable<M extends PeerMethod>(method: M, request: PeerMethods[M]["request"]): boolean {

@@ -12,7 +12,7 @@ import { clusterIdBytes } from "../../log/node_identity.ts";
 import { LogRepair } from "../../log/repair_log.ts";
 import { LOG_BEGIN } from "../../log/segment_header.ts";
 import { readCatalog } from "../../pages/catalog.ts";
-import { databaseFile } from "../../pages/checkpoint_meta.ts";
+import { databaseFile, nameInFile } from "../../pages/checkpoint_meta.ts";
 import type { StoredCheckpoint } from "../../pages/page_store.ts";
 import { newestPublished, readCheckpoints } from "../../group/storage/checkpoints.ts";
 import { decodeAnswer, encodeRequest } from "../calls/peer_calls.ts";
@@ -100,9 +100,11 @@ function fetchFrom(options: RebuildOptions, address: string, atLeast: number): P
     member: nodeId,
     call: async (method, request) =>
       decodeAnswer(await callOnce(address, method, encodeRequest(request, CALL_MS_MAX), CALL_MS_MAX)),
-    isCurrent: ({ id, index }) => {
+    isCurrent: ({ id, name, index }) => {
       const own = checkpoints.get(id);
-      return Promise.resolve(own?.index === index && own.copiedThrough === index);
+      return Promise.resolve(
+        own?.index === index && own.copiedThrough === index && nameInFile(own.name) === name,
+      );
     },
     ownPages: ({ id, pageSize }) => filePages(disk, checkpoints.get(id), pageSize),
   });

@@ -13,7 +13,7 @@ import { readWholeFile } from "../../log/replace_file.ts";
 import { LOG_BEGIN, LOG_FOLDER } from "../../log/segment_header.ts";
 import { SegmentReader } from "../../log/segment_reader.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
-import { type CatalogDatabase, readCatalog, writeCatalog } from "../../pages/catalog.ts";
+import { type CatalogDatabase, readCatalog, toCatalog, writeCatalog } from "../../pages/catalog.ts";
 import { copyBranch, copyPages } from "../../pages/checkpoint_file.ts";
 import { planCheckpoint } from "../../pages/checkpoint_plan.ts";
 import type { Database } from "../../pages/database.ts";
@@ -263,9 +263,8 @@ class Salvage {
     const body = decodeEntryBody(data);
     const database = "databaseId" in body ? this.#store.get(body.databaseId) : undefined;
     // What builds on a change that is missing would make a database that never was.
-    if (database !== undefined && body.kind !== "drop" && lacks(this.#breaks, inFile(database), index)) {
-      return;
-    }
+    const needsPages = body.kind === "rollback" ? database?.visibleFrom === undefined : body.kind !== "drop";
+    if (database !== undefined && needsPages && lacks(this.#breaks, inFile(database), index)) return;
     this.#store.append({ index, body: data, bodyPosition });
     const branch = body.kind === "branch" ? this.#store.get(index) : undefined;
     if (branch?.origin === undefined) return;
@@ -291,10 +290,6 @@ function describe(database: Database, damaged: readonly DamagedRange[]): Recover
   const isTorn = copiedThrough > index && lacks(damaged, index, copiedThrough);
   const isCut = lacks(damaged, inFile(database), Infinity);
   return { name, index: published, state: isTorn ? "torn" : isCut ? "cut" : "complete" };
-}
-
-function toCatalog({ id, name, pageSize, visibleFrom }: CatalogDatabase): CatalogDatabase {
-  return { id, name, pageSize, visibleFrom };
 }
 
 /** @param known what the `.db` files hold: a log that ends before has lost its end without a trace */

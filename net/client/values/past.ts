@@ -35,6 +35,24 @@ export interface RestoreAsOfResult {
   readonly damagedFiles: readonly string[];
 }
 
+/** Where a rollback goes: to a moment, or to another database, which gives up its own name. */
+export type RollbackTarget = { readonly asOf: AsOf; readonly to?: never } | {
+  readonly to: string;
+  readonly asOf?: never;
+};
+
+export type RollbackOptions = RollbackTarget & CallOptions & {
+  /** Name for the database as it is now. Default: `NAME-undone-20261220-101500`, with the time in UTC. */
+  readonly keepAs?: string;
+};
+
+export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damagedFiles"> {
+  /** The name of what was undone: `rollback({ to: keptAs })` brings it back. */
+  readonly keptAs: string;
+  /** The last change that the database has now; undefined after a rollback `to` another one. */
+  readonly shows: RestoreAsOfResult["shows"] | undefined;
+}
+
 export interface HistoryOptions extends CallOptions {
   /** Changes before that time; the ones shortly before it are told apart. Default: now. */
   readonly until?: Date | string;
@@ -67,6 +85,15 @@ export function toRestoreAsOfResult(answer: Answer): RestoreAsOfResult {
     index: answer.index as number,
     pages: answer.pages as number,
     shows: toPastMoment(answer.shows as MomentAnswer),
+    damagedFiles: answer.damaged_files as string[],
+  };
+}
+
+export function toRollbackResult(answer: Answer): RollbackResult {
+  return {
+    index: answer.index as number,
+    keptAs: answer.kept_as as string,
+    shows: answer.shows === null ? undefined : toPastMoment(answer.shows as MomentAnswer),
     damagedFiles: answer.damaged_files as string[],
   };
 }

@@ -1,7 +1,15 @@
 /** Databases as they were. */
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
 import type { PastMoment, RestoreAsOfAnswer } from "../../../core/service/databases.ts";
 import type { AnswerBody } from "../../api/answer_schemas.ts";
-import { BranchRequestBody, HistoryQuery, RestoreAsOfRequestBody, toAsOf } from "../../api/schemas.ts";
+import {
+  BranchRequestBody,
+  HistoryQuery,
+  RestoreAsOfRequestBody,
+  RollbackRequestBody,
+  toAsOf,
+} from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 
@@ -36,6 +44,46 @@ export function describeMoment(
   { wallMs, index, source }: PastMoment,
 ): AnswerBody<"RestoreAsOfAnswer">["shows"] {
   return { time: wallMs === undefined ? null : new Date(wallMs).toISOString(), index: index || null, source };
+}
+
+/** Rollbacks of one database within a second that get a name without asking for one. */
+const SAME_SECOND_MAX = 20;
+
+/** `POST /v1/databases/{database}/rollback` */
+export async function rollback(exchange: Exchange): Promise<HttpResponse> {
+  const { as_of: moment, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
+    RollbackRequestBody,
+  );
+  const { node, database, deps: { clock } } = exchange;
+  if ((moment === undefined) === (to === undefined)) {
+    const message =
+      `Cannot roll back ${database}: the body needs either \`as_of\`, a moment, or \`to\`, a database`;
+    throw new NodeError("bad_request", message, { field: "as_of" });
+  }
+  const target = to === undefined ? toAsOf(moment as number | string) : { database: to };
+  for (let count = 1;; count++) {
+    const keepAs = chosen ?? undoneName(database, clock.wallMs(), count);
+    try {
+      const { index, shows } = await node.rollback(database, { target, keepAs, timeoutMs });
+      const answer: AnswerBody<"RollbackAnswer"> = {
+        index,
+        kept_as: keepAs,
+        shows: shows === undefined ? null : describeMoment(shows),
+        damaged_files: [...shows?.damaged ?? []],
+      };
+      return exchange.answer(200, answer, index);
+    } catch (error) {
+      const isTaken = error instanceof NodeError && error.code === "database_exists";
+      if (!isTaken || chosen !== undefined || count === SAME_SECOND_MAX) throw error;
+    }
+  }
+}
+
+/** `shop-undone-20261220-101500`, in UTC; a long name loses its end. */
+function undoneName(name: string, wallMs: number, count: number): string {
+  const time = new Date(wallMs).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
+  const ending = `-undone-${time}${count === 1 ? "" : `-${count}`}`;
+  return name.slice(0, LIMITS.databaseNameLengthMax - ending.length) + ending;
 }
 
 /** `GET /v1/databases/{database}/history` */

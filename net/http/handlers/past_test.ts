@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { appFixture, errorOf, send } from "../../../tests/support/http_fixture.ts";
-import { History, RestoreAsOfAnswer } from "../../api/answer_schemas.ts";
+import { History, RestoreAsOfAnswer, RollbackAnswer } from "../../api/answer_schemas.ts";
 
 const RESTORE = { method: "POST", target: "/v1/databases/shop/restore" };
 
@@ -68,5 +68,29 @@ Deno.test("a branch is of the present, or of a moment, and needs a name", async 
   ]);
   for (const body of ["{}", '{"name":"../x"}']) {
     assert.equal((await errorOf(fixture, { ...request, body })).field, "name");
+  }
+});
+
+Deno.test("a rollback finds a free name for what it undoes, and goes to a moment or to a database", async () => {
+  const fixture = appFixture();
+  const long = "x".repeat(64);
+  fixture.node.databases.set(long, new Uint8Array(0));
+  const request = (body: string, name = "main") => ({
+    method: "POST",
+    target: `/v1/databases/${name}/rollback`,
+    body,
+  });
+  const rollBack = async (body: string, name?: string) =>
+    RollbackAnswer.parse(JSON.parse((await send(fixture, request(body, name))).text));
+  const first = await rollBack('{"as_of":7}');
+  assert.match(first.kept_as, /^main-undone-\d{8}-\d{6}$/);
+  assert.equal(first.shows?.index, 9);
+  assert.equal((await rollBack('{"as_of":7}')).kept_as, `${first.kept_as}-2`);
+  assert.match((await rollBack('{"as_of":7}', long)).kept_as, /^x{41}-undone-\d{8}-\d{6}$/);
+  const chosen = '{"to":"other","keep_as":"kept"}';
+  assert.deepEqual(await rollBack(chosen), { index: 18, kept_as: "kept", shows: null, damaged_files: [] });
+  assert.equal((await errorOf(fixture, request(chosen))).code, "database_exists");
+  for (const body of ["{}", '{"as_of":7,"to":"other"}']) {
+    assert.equal((await errorOf(fixture, request(body))).field, "as_of");
   }
 });

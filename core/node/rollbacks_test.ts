@@ -1,0 +1,326 @@
+/** Rollbacks in whole clusters: everything that goes by the name of a database. */
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
+import { deployment } from "../../tests/support/module_text.ts";
+import { metric } from "../../tests/support/node_cluster.ts";
+import { RollbackCluster } from "../../tests/support/rollback_cluster.ts";
+import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import { readRemains, recoverData } from "./start/recover_data.ts";
+import { verifyData } from "./start/verify_data.ts";
+
+const BEFORE = { main: [1, 2] };
+const AFTER = { main: [1], undone: [1, 2] };
+const UNDO = { target: { database: "undone" } };
+const SMALL_LOG = { logBytesMax: 2 * 1024 * 1024 };
+const RUN = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
+
+Deno.test("a rollback gives the name to the past, keeps the present without a copy, and can be undone", async () => {
+  const bench = await RollbackCluster.start(3);
+  const { cluster } = bench;
+  const idOf = async (name: string) => (await cluster.finish(cluster.node(3).describeDatabase(name))).id;
+  const id = await idOf("main");
+  const { index, shows } = await bench.rollBack({}, 2);
+  deepStrictEqual([shows?.index, shows?.source, await idOf("undone")], [bench.past, "log", id]);
+  deepStrictEqual(await cluster.rows(3, "SELECT a FROM t", { level: "index", index }), [[1]]);
+  await bench.insert(3);
+  await bench.insert(4, "undone");
+  await bench.expect({ main: [1, 3], undone: [1, 2, 4] });
+
+  const undo = await bench.rollBack({ ...UNDO, keepAs: "attempt" }, 3);
+  await bench.insert(5);
+  await bench.expect({ main: [1, 2, 4, 5], attempt: [1, 3] });
+  strictEqual(await idOf("main"), id);
+  // Whoever remembers the index of a name sees that it has changed.
+  strictEqual(cluster.node(1).changeIndex("attempt"), undo.index);
+  await cluster.close();
+});
+
+Deno.test("the past of a name is what had the name then, also after a restart without the entry", async () => {
+  const bench = await RollbackCluster.start(1, { ...SMALL_LOG, retainMs: 3_600_000 });
+  const { cluster } = bench;
+  // In an older file of the log than all that is read below.
+  await bench.fillLog();
+  bench.past = await bench.insert(3);
+  const late = await bench.insert(4);
+  const file = async () => {
+    const view = await cluster.finish(cluster.node(1).openPages("main", late, 10_000));
+    return await cluster.finish(view.read(1, view.pageCount).finally(() => view.close()));
+  };
+  const bytes = await file();
+  const { index } = await bench.rollBack();
+  const trims = metric(cluster.node(1), "log_trims_total");
+  await bench.write("CREATE TABLE t (a)", "later");
+  while (metric(cluster.node(1), "log_trims_total") === trims) {
+    await bench.write("REPLACE INTO t (rowid, a) VALUES (1, randomblob(20000))", "filler");
+    await cluster.advance(50);
+  }
+  await cluster.restart(1);
+  await cluster.until(() => cluster.node(1).isReady());
+  const rowsAt = async (index: number, database = "main") =>
+    (await cluster.rows(1, "SELECT a FROM t", { database, level: "as_of", asOf: { index } })).flat();
+  deepStrictEqual([await rowsAt(late), await rowsAt(index)], [[1, 2, 3, 4], [1, 2, 3]]);
+  deepStrictEqual(await file(), bytes);
+  await rejects(rowsAt(late, "undone"), { code: "database_not_found" });
+  const changes = await cluster.finish(cluster.node(1).changes("main"));
+  deepStrictEqual(changes.at(-1)?.index, index);
+  // That was too far back.
+  await bench.rollBack({ target: { index: late }, keepAs: "attempt" });
+  await bench.expect({ attempt: [1, 2, 3], later: [], main: [1, 2, 3, 4], undone: [1, 2, 3, 4] });
+  await cluster.close();
+});
+
+Deno.test("a rollback that cannot be says why, and copies nothing", async () => {
+  const bench = await RollbackCluster.start(2);
+  await bench.write("CREATE TABLE t (a)", "other");
+  const tip = bench.cluster.node(1).member.group.options.log.lastIndex();
+  for (
+    const [options, name, code, message] of [
+      [{ keepAs: "other" }, "main", "database_exists", /database other exists; choose another name/],
+      [{ keepAs: "main" }, "main", "bad_request", /needs another name/],
+      [{ keepAs: "a/b" }, "main", "bad_request", /Cannot use "a\/b"/],
+      [{ keepAs: "_walraft" }, "main", "bad_request", /tokens and settings/],
+      [{}, "_walraft", "bad_request", /tokens and settings/],
+      [{}, "none", "database_not_found", /a restore brings back/],
+      [{ target: { database: "main" } }, "main", "bad_request", /needs another name/],
+      [UNDO, "main", "database_not_found", /there is no database undone/],
+      [{ target: { index: bench.past - 1 } }, "main", "view_expired", /its history begins at/],
+    ] as const
+  ) await rejects(bench.rollBack(options, 2, name), { code, message });
+  strictEqual(bench.cluster.node(1).member.group.options.log.lastIndex(), tip);
+  await bench.cluster.close();
+});
+
+Deno.test("every write during a rollback is refused, or is in the database that had the name at its index (promise 5)", async () => {
+  const bench = await RollbackCluster.start(3);
+  const { cluster } = bench;
+  const written: { value: number; index: number }[] = [];
+  let [next, isOver] = [10, false];
+  const writers = [1, 1, 2, 3].map(async (id) => {
+    while (!isOver) {
+      const value = next++;
+      await cluster.write(id, `INSERT INTO t VALUES (${value})`).then(
+        ({ index }) => written.push({ value, index }),
+        (error) => strictEqual(error.retry, "safe"),
+      );
+    }
+  });
+  const { index } = await bench.rollBack({}, 2);
+  await cluster.until(() => written.some((write) => write.index > index));
+  isOver = true;
+  await cluster.finish(Promise.all(writers));
+  const values = (isBefore: boolean) =>
+    written.filter((write) => write.index < index === isBefore).map(({ value }) => value).sort((a, b) =>
+      a - b
+    );
+  ok(values(true).length > 0);
+  await bench.expect({ main: [1, ...values(false)], undone: [1, 2, ...values(true)] });
+  await cluster.close();
+});
+
+Deno.test("transactions and mounts from before a rollback write to neither database", async () => {
+  const bench = await RollbackCluster.start(2);
+  const { cluster } = bench;
+  const begin = (access: "write" | "deferred") =>
+    cluster.finish(cluster.node(1).beginTransaction("main", { access, timeoutMs: 10_000 }));
+  const insert = { sql: "INSERT INTO t VALUES (7)", parameters: [] };
+  const reader = await begin("deferred");
+  await cluster.finish(reader.run({ sql: "SELECT a FROM t", parameters: [] }, RUN));
+  const writer = await begin("write");
+  await cluster.finish(writer.run(insert, RUN));
+  await bench.rollBack();
+  await rejects(cluster.finish(writer.commit(10_000)));
+  await rejects(cluster.finish(reader.run(insert, { ...RUN, needsWriter: true })), {
+    code: "transaction_conflict",
+  });
+  await reader.rollback();
+
+  const mount = (name: string) =>
+    cluster.finish(
+      cluster.node(1).openPageWriter(name, { holder: "a program", holdMs: 60_000, timeoutMs: 10_000 }),
+    );
+  const mounts = [await mount("main"), await mount("undone")];
+  await bench.rollBack({ ...UNDO, keepAs: "undone" });
+  for (const each of mounts) {
+    await rejects(async () => await each.commit(each.index, [], 10_000), /was rolled back/);
+  }
+  await bench.expect({ main: [1, 2], undone: [1] });
+  await cluster.close();
+});
+
+Deno.test("a rollback whose entry no majority has is taken back, and nobody has seen it (promise 2)", async () => {
+  const bench = await RollbackCluster.start(3);
+  const { cluster } = bench;
+  await bench.rollBack();
+  const { group } = cluster.node(1).member;
+  const { raft, store } = group.options;
+  const propose = raft.propose.bind(raft);
+  raft.propose = (...bodies) => {
+    cluster.network.partition([1], [2, 3]);
+    return propose(...bodies);
+  };
+  const lost = bench.begin({ ...UNDO, keepAs: "attempt", timeoutMs: 200 }, 1).catch((error) => error);
+  await cluster.until(() => store.findAtTip("attempt") !== undefined);
+  deepStrictEqual(await cluster.rows(1, "SELECT a FROM t", { level: "stale" }), [[1]]);
+  await rejects(cluster.write(1, "INSERT INTO t VALUES (9)", { database: "attempt" }), { retry: "safe" });
+  await cluster.until(() => bench.leader !== 1);
+  await bench.insert(3);
+  cluster.network.partition([1], [2, 3], false);
+  strictEqual((await cluster.finish(lost)).code, "commit_unknown");
+  await bench.expect({ main: [1, 3], undone: [1, 2] });
+  deepStrictEqual(["main", "undone", "attempt"].map((name) => store.findAtTip(name)?.name), [
+    "main",
+    "undone",
+    undefined,
+  ]);
+  await cluster.close();
+});
+
+Deno.test("a leader that dies at any entry of a rollback leaves all of it, or nothing", async () => {
+  const outcomes = new Set<number>();
+  for (let entries = 1; entries <= 3; entries++) {
+    const bench = await RollbackCluster.start(3);
+    const { cluster } = bench;
+    const { log, store } = cluster.node(2).member.group.options;
+    const last = log.lastIndex() + entries;
+    const append = store.append.bind(store);
+    store.append = (entry) => {
+      append(entry);
+      if (entry.index === last) cluster.crash(1);
+    };
+    const error = await bench.rollBack({}, 2).then(() => undefined, (error) => error);
+    await cluster.boot(1);
+    const isDone = "undone" in await bench.contents(2);
+    ok(isDone ? error?.mayHaveCommitted ?? true : error !== undefined, String(error));
+    await bench.expect(isDone ? AFTER : BEFORE);
+    deepStrictEqual(store.staged(), []);
+    outcomes.add(Number(isDone));
+    await cluster.close();
+  }
+  strictEqual(outcomes.size, 2);
+});
+
+Deno.test("databases keep their own files through crashes, and the files get their names when the node stops", async () => {
+  const bench = await RollbackCluster.start(1, SMALL_LOG);
+  const { cluster } = bench;
+  await bench.rollBack();
+  await bench.checkpoint("main");
+  await cluster.restart(1);
+  await bench.expect(AFTER);
+  await bench.stop(1);
+  await cluster.boot(1);
+  deepStrictEqual(bench.files(1), ["main.db", "undone.db"]);
+
+  // Each has the files of the other one, and only the catalog says so.
+  await bench.rollBack({ ...UNDO, keepAs: "undone" });
+  await bench.fillLog();
+  cluster.crash(1);
+  deepStrictEqual((await verifyData(cluster.member(1).disk)).filter(({ state }) => state === "damaged"), []);
+  await cluster.boot(1);
+  await bench.expect({ main: [1, 2], undone: [1] });
+  await cluster.close();
+});
+
+Deno.test("a member that has missed a rollback gets both databases with a snapshot", async () => {
+  for (const hasEntry of [false, true]) {
+    const bench = await RollbackCluster.start(3, SMALL_LOG);
+    const { cluster } = bench;
+    await bench.checkpoint("main");
+    if (!hasEntry) cluster.network.partition([3], [1, 2]);
+    await bench.write("CREATE TABLE t AS SELECT 7 AS a", "other");
+    await bench.rollBack({ target: { database: "other" } });
+    if (hasEntry) await bench.expect({ main: [7], undone: [1, 2] });
+    cluster.network.partition([3], [1, 2]);
+    await bench.insert(8);
+    await bench.fillLog();
+    cluster.network.partition([3], [1, 2], false);
+    await cluster.until(() => metric(cluster.node(3), "snapshots_installed_total") === 1);
+    await bench.expect({ main: [7, 8], undone: [1, 2] });
+    await cluster.restart(3);
+    await bench.expect({ main: [7, 8], undone: [1, 2] });
+    ok(cluster.node(3).member.group.options.store.find("undone")?.isUndone);
+    await cluster.close();
+  }
+});
+
+Deno.test("recover keeps both databases of a rollback", async () => {
+  const bench = await RollbackCluster.start(3);
+  const { cluster } = bench;
+  await bench.rollBack();
+  await bench.expect(AFTER);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  const { disk } = cluster.member(2);
+  await recoverData(disk, await readRemains(disk), new SeededRandom(1));
+  await cluster.boot(2);
+  deepStrictEqual(await bench.contents(2), AFTER);
+  await bench.stop(2);
+  deepStrictEqual([bench.files(2), bench.isMarked(2)], [["main.db", "undone.db"], false]);
+});
+
+Deno.test("timers run in the database that has the name, and not in the one that is undone", async () => {
+  const bench = await RollbackCluster.start(2);
+  const { cluster } = bench;
+  const module = deployment("shop", `beat: () => ask("INSERT INTO t VALUES (0)")`, [], {
+    beat: { every_ms: 1_000 },
+  });
+  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [module] }];
+  bench.past = (await cluster.finish(cluster.write(1, "", { statements }))).index;
+  const beating = async () => {
+    const before = await bench.contents(1);
+    await cluster.advance(3_000, 50);
+    return Object.entries(await bench.contents(1)).filter(([name, rows]) =>
+      rows.length > before[name]!.length
+    ).map(([name]) => name);
+  };
+  const listed = async () =>
+    (await cluster.rows(1, "SELECT database FROM own_tables WHERE name = 'modules'", {
+      database: "_walraft",
+    })).flat();
+  await bench.rollBack();
+  deepStrictEqual([await beating(), await listed()], [["main"], ["main", "undone"]]);
+  await cluster.finish(cluster.node(1).transferLeadership(2, 5_000));
+  deepStrictEqual(await beating(), ["main"]);
+  await bench.rollBack({ ...UNDO, keepAs: "attempt" });
+  deepStrictEqual([await beating(), await listed()], [["main"], ["attempt", "main"]]);
+  await cluster.close();
+});
+
+Deno.test("the archive has each state under the name that it had", async () => {
+  const archive = {
+    store: new MemoryObjectStore(),
+    everyMs: 1_000,
+    keepMs: 86_400_000,
+    requestsPerSecond: 20,
+  };
+  const bench = await RollbackCluster.start(2, { archive });
+  const { cluster } = bench;
+  const archived = async () => {
+    await cluster.advance(5_000, 50);
+    return { wallMs: cluster.network.clock.wallMs() - 1 };
+  };
+  const first = await archived();
+  await bench.insert(3);
+  const second = await archived();
+  await bench.checkpoint("main");
+  strictEqual((await bench.rollBack({ target: first })).shows?.source, "archive");
+  const third = await archived();
+  await bench.insert(4, "undone");
+  await bench.rollBack({ ...UNDO, keepAs: "attempt" });
+  const fourth = await archived();
+  for (const name of ["main", "attempt"]) await cluster.finish(cluster.node(1).dropDatabase(name, 10_000));
+  const states = {
+    a: ["main", second],
+    b: ["main", third],
+    c: ["undone", third],
+    d: ["main", fourth],
+    e: ["attempt", fourth],
+  } as const;
+  for (const [name, [from, asOf]] of Object.entries(states)) {
+    await cluster.finish(
+      cluster.node(2).restoreAsOf(name, { from, asOf, replace: false, timeoutMs: 10_000 }),
+    );
+  }
+  const freed = cluster.node(2).restoreAsOf("undone", { asOf: fourth, replace: false, timeoutMs: 10_000 });
+  await rejects(cluster.finish(freed), { code: "database_not_found" });
+  await bench.expect({ a: [1, 2, 3], b: [1, 2], c: [1, 2, 3], d: [1, 2, 3, 4], e: [1, 2] });
+  await cluster.close();
+});

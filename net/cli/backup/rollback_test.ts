@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { capturedContext } from "../../../tests/support/captured_context.ts";
+import { answer } from "../../../tests/support/scripted_node.ts";
+import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
+import { runCommandLine } from "../command_line.ts";
+
+/** Runs a command against a node that does what it is asked for. */
+async function run(command: string, line: string) {
+  await using node = new SqliteNode();
+  const asked: unknown[] = [];
+  const whole = node.script;
+  node.script = (request, self) => {
+    if (!request.path.startsWith("/v1/databases/shop")) return whole(request, self);
+    asked.push(request.json ?? request.method);
+    const shows = request.json?.to ? null : { time: "2026-12-20T09:59:58.120Z", index: 7, source: "log" };
+    return answer({ index: 12, kept_as: request.json?.keep_as ?? "shop-undone", shows, damaged_files: [] });
+  };
+  const context = capturedContext({});
+  const code = await runCommandLine([command, node.url, ...line.split(" ")], context);
+  return { code, asked, out: context.output.out.replaceAll(node.url, "URL") };
+}
+
+Deno.test("rollback says what has happened, and how to compare, to undo and to drop", async () => {
+  assert.deepEqual(await run("rollback", "shop --as-of 2026-12-20T10:00Z"), {
+    code: 0,
+    asked: [{ as_of: "2026-12-20T10:00:00.000Z", timeout_ms: 600_000 }],
+    out:
+      `Rolled back: shop is as it was after its change of 2026-12-20T09:59:58.120Z (from the log; index 12).
+Nothing is lost: shop as it was until now is the database shop-undone.
+
+  compare them:  walraft diff URL shop shop-undone
+  undo this:     walraft rollback URL shop --to shop-undone
+  drop the rest: walraft drop URL shop-undone
+`,
+  });
+  const { asked, out } = await run("rollback", "shop --to shop-undone --keep-as attempt");
+  assert.deepEqual(asked, [{ to: "shop-undone", keep_as: "attempt", timeout_ms: 600_000 }]);
+  assert.match(out, /^Rolled back: shop is the database that was called shop-undone \(index 12\)/);
+  assert.deepEqual(await run("drop", "shop"), {
+    code: 0,
+    asked: ["DELETE"],
+    out: "shop: dropped, index 12\n",
+  });
+});
+
+Deno.test("rollback needs a time or a database, not both", async () => {
+  for (const line of ["shop", "shop --as-of 7 --to other", "shop --as-of soon"]) {
+    assert.deepEqual(await run("rollback", line), { code: 2, asked: [], out: "" }, line);
+  }
+});

@@ -1,0 +1,167 @@
+/**
+ * What does `--archive` cost a write, and how far behind is the archive? Two clusters of three, one with an archive, get the same writes
+ * in the same moments: whatever else the machine does hits both.
+ *
+ *   deno run -A bench/archive_bench.ts [--seconds 60] [--rate 500] [--databases 1,100] [--minio]
+ */
+import { parseArgs } from "node:util";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "../net/client/mod.ts";
+import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { NODE_FLAGS } from "./cluster_lines.ts";
+import { markdownTable } from "./report.ts";
+import { cpuMs, metricIn } from "./usage.ts";
+
+/** Each insert touches another page of the index, as in a database that has grown. */
+const ROWS = 100_000;
+const STEP_MS = 20;
+const SAMPLE_STEPS = 10;
+
+export interface ArchiveBenchOptions {
+  readonly seconds: number;
+  /** Writes a second, for all databases together. */
+  readonly rate: number;
+  readonly databases: number;
+  /** For `--archive`, with the variables that it needs. */
+  readonly url: string;
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+export interface ArchiveCost {
+  /** Of all nodes and their executors, for each write. */
+  readonly plainCpuMs: number;
+  readonly archivingCpuMs: number;
+  /** What would be lost with all machines, looked at five times a second. */
+  readonly medianBehindSeconds: number;
+  readonly longestBehindSeconds: number;
+  readonly requestsPerSecond: number;
+  readonly bytesPerWrite: number;
+}
+
+export async function benchArchive(options: ArchiveBenchOptions): Promise<ArchiveCost> {
+  const { seconds, databases, url, environment } = options;
+  await using plain = await ProcessCluster.start(3, NODE_FLAGS);
+  await using archiving = await ProcessCluster.start(
+    3,
+    [...NODE_FLAGS, "--archive", url],
+    undefined,
+    environment,
+  );
+  const clusters = [plain, archiving];
+  await Promise.all(clusters.map((cluster) => fill(cluster, databases)));
+  // V8 compiles what is hot; the first snapshots are written, and checked.
+  await load(clusters, { ...options, seconds: seconds / 2 });
+  const usage = async () => ({
+    cpu: clusters.map(({ nodes }) => cpuMs(nodes.map(({ processId }) => processId)) ?? NaN),
+    metrics: await metricsOf(archiving),
+  });
+  const before = await usage();
+  const { count, behind } = await load(clusters, options);
+  const after = await usage();
+  const cpuOf = (at: number): number => ((after.cpu[at] as number) - (before.cpu[at] as number)) / count;
+  const grown = (name: string): number =>
+    (metricIn(after.metrics, name) ?? NaN) - (metricIn(before.metrics, name) ?? NaN);
+  behind.sort((a, b) => a - b);
+  return {
+    plainCpuMs: cpuOf(0),
+    archivingCpuMs: cpuOf(1),
+    medianBehindSeconds: behind[behind.length >> 1] ?? NaN,
+    longestBehindSeconds: behind.at(-1) ?? NaN,
+    requestsPerSecond: grown("walraft_archive_requests_total") / seconds,
+    bytesPerWrite: grown("walraft_archive_bytes_total") / count,
+  };
+}
+
+async function fill(cluster: ProcessCluster, databases: number): Promise<void> {
+  const client = connect((await cluster.leader()).url, { timeoutMs: 60_000 });
+  for (let i = 0; i < databases; i++) {
+    await client.database(`d${i}`).batch([
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, k INTEGER, v TEXT)",
+      "CREATE INDEX t_k ON t (k)",
+      `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${ROWS / databases})
+        INSERT INTO t (k, v) SELECT random(), 'row ' || i FROM n`,
+    ]);
+  }
+}
+
+async function metricsOf(cluster: ProcessCluster): Promise<string> {
+  return (await (await cluster.leader()).request("GET", "/metrics")).body;
+}
+
+/** @returns the writes of each cluster, and how far behind the last one's archive was */
+async function load(
+  clusters: readonly ProcessCluster[],
+  { seconds, rate, databases }: ArchiveBenchOptions,
+): Promise<{ count: number; behind: number[] }> {
+  const leaders = await Promise.all(clusters.map((cluster) => cluster.leader()));
+  const behind: number[] = [];
+  const endMs = performance.now() + seconds * 1_000;
+  let count = 0;
+  for (let step = 0; performance.now() < endMs; step++) {
+    const writes = Array.from(
+      { length: Math.ceil(rate * STEP_MS / 1_000) },
+      () => `/v1/databases/d${count++ % databases}/execute`,
+    )
+      .flatMap((path) =>
+        leaders.map(async (leader) => {
+          const { status, body } = await leader.request("POST", path, {
+            sql: "INSERT INTO t (k, v) VALUES (random(), 'a new row')",
+          });
+          if (status !== 200) throw new Error(`Cannot write: ${JSON.stringify(body)}`);
+        })
+      );
+    await Promise.all([...writes, sleep(STEP_MS)]);
+    if (step % SAMPLE_STEPS > 0) continue;
+    // Both are asked, so that both pay for it.
+    const answers = await Promise.all(leaders.map((leader) => leader.request("GET", "/metrics")));
+    behind.push(metricIn(answers.at(-1)?.body, "walraft_archive_behind_seconds") ?? NaN);
+  }
+  return { count, behind };
+}
+
+if (import.meta.main) {
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: {
+      seconds: { type: "string", default: "60" },
+      rate: { type: "string", default: "500" },
+      databases: { type: "string", default: "1,100" },
+      minio: { type: "boolean", default: false },
+    },
+  });
+  using minio = values.minio ? await (await import("../tests/support/minio.ts")).Minio.start() : undefined;
+  const folder = await Deno.makeTempDir({ prefix: "walraft_archive_bench_" });
+  const rows: string[][] = [];
+  try {
+    for (const databases of values.databases.split(",").map(Number)) {
+      const place = { url: `${minio?.url ?? folder}/${databases}`, environment: minio?.environment ?? {} };
+      const cost = await benchArchive({
+        seconds: Number(values.seconds),
+        rate: Number(values.rate),
+        databases,
+        ...place,
+      });
+      rows.push([
+        String(databases),
+        cost.plainCpuMs.toFixed(3),
+        (cost.archivingCpuMs / cost.plainCpuMs).toFixed(3),
+        cost.medianBehindSeconds.toFixed(1),
+        cost.longestBehindSeconds.toFixed(1),
+        cost.requestsPerSecond.toFixed(1),
+        cost.bytesPerWrite.toFixed(0),
+      ]);
+    }
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+  const head = [
+    "busy databases",
+    "CPU ms a write",
+    "with --archive, as a ratio",
+    "behind, median s",
+    "longest s",
+    "requests/s",
+    "bytes a write",
+  ];
+  console.log(markdownTable(head, rows, 0));
+}

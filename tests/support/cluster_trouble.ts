@@ -23,14 +23,23 @@ export function fetchOf(cluster: NodeCluster, down: readonly number[]): Fetch {
   };
 }
 
-/** What `walraft status` names as trouble when it asks member `id`. */
+/** What `walraft status` prints when it asks member `id`. */
+export async function statusOf(
+  cluster: NodeCluster,
+  id: number,
+  down: readonly number[] = [],
+): Promise<string> {
+  const context = capturedContext();
+  const options = { urls: [`http://127.0.0.1:${8_000 + id}`], token: undefined, timeoutMs: 30_000 };
+  await cluster.finish(runStatus(options, context, { fetch: fetchOf(cluster, down) }));
+  return context.output.out;
+}
+
+/** The lines of it that name trouble. */
 export async function troubleOf(
   cluster: NodeCluster,
   id: number,
   down: readonly number[] = [],
 ): Promise<string[]> {
-  const context = capturedContext();
-  const options = { urls: [`http://127.0.0.1:${8_000 + id}`], token: undefined, timeoutMs: 30_000 };
-  await cluster.finish(runStatus(options, context, { fetch: fetchOf(cluster, down) }));
-  return context.output.out.split("\n").filter((line) => line.startsWith("trouble: "));
+  return (await statusOf(cluster, id, down)).split("\n").filter((line) => line.startsWith("trouble: "));
 }

@@ -1,6 +1,7 @@
 /** A fork and a wrong secret are in `core/group/health/fork_judge_test.ts` and `tests/cluster/members_test.ts`. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { fetchOf, troubleOf } from "../../../tests/support/cluster_trouble.ts";
+import { ArchivingCluster, failStore, TABLE } from "../../../tests/support/archiving_cluster.ts";
+import { fetchOf, statusOf, troubleOf } from "../../../tests/support/cluster_trouble.ts";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { connect } from "../client.ts";
 
@@ -99,4 +100,31 @@ Deno.test("status names a member that lags behind, whoever is asked", async () =
   await cluster.until(() => cluster.node(3).isReady());
   deepStrictEqual(await troubleOf(cluster, 3), []);
   await cluster.close();
+});
+
+Deno.test("status says how far the archive is, and names what is wrong with it", async () => {
+  await using archiving = await ArchivingCluster.start(3, { requestsPerSecond: 8 });
+  const { cluster, store } = archiving;
+  const lines = async () => (await statusOf(cluster, 2)).split("\n").slice(2, 4);
+  await archiving.write(TABLE);
+  await archiving.check(0);
+  await archiving.wait(1_500);
+  match((await lines()).join("\n"), /^archive memory {2}up to date {2}proven 2023-11-14T22:13:\S+Z\n$/);
+
+  await cluster.finish(
+    Promise.all(Array.from({ length: 20 }, (_, i) => cluster.write(1, TABLE, { database: `d${i}` }))),
+  );
+  await archiving.wait(8_000);
+  const [head = "", stretched = ""] = await lines();
+  match(head, /^archive memory {2}\d+ s behind {2}proven /);
+  match(
+    stretched,
+    /^ {2}each database is written every \d s, not every 1 s: \d+ wait for their turn; --archive-requests allows more$/,
+  );
+
+  store.beforePut = () => failStore("it is full");
+  await archiving.wait(5_000);
+  deepStrictEqual(await troubleOf(cluster, 2), [
+    "trouble: changes are not archived: Cannot write to memory: it is full",
+  ]);
 });

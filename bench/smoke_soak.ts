@@ -147,6 +147,7 @@ for (
     ["sql_bench.ts", "--smoke"],
     ["page_read_bench.ts", "--smoke"],
     ["mounted_bench.ts", "--smoke"],
+    ["branch_bench.ts", "4"],
   ] as const
 ) {
   Deno.test(`${script} runs`, async () => {

@@ -37,6 +37,10 @@ export class FilePool {
     return [...this.#slots.values()];
   }
 
+  slotOf(kind: FileJobKind): ExecutorSlot | undefined {
+    return this.#slots.get(kind);
+  }
+
   run<Size extends FileSize>(message: FileMessage): Promise<Size> {
     const { kind, jobId } = message;
     const { name, mayWrite, runMsMax } = EXECUTORS[kind];

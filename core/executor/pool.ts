@@ -319,6 +319,12 @@ export class SqlPool {
     return this.#files.run({ kind: "branch", ...order, jobId: this.#newJobId() });
   }
 
+  /** Ends the copy of a branch that runs, which fails. */
+  giveUpBranch(): void {
+    const slot = this.#files.slotOf("branch");
+    if (slot?.isBusy === true) this.#retire(slot);
+  }
+
   checkFile(groupId: GroupId, file: string): Promise<FileSize> {
     if (this.#refusesQueries) return Promise.reject(stopping());
     return this.#files.run({ kind: "check_file", groupId, file, jobId: this.#newJobId() });
@@ -443,7 +449,7 @@ export class SqlPool {
 
   /** Ends an executor that is not needed, unless it has to stay. */
   #retire(slot: ExecutorSlot): void {
-    if (!this.#files.leave(slot, "was idle") && !this.#executors.remove(slot)) return;
+    if (!this.#files.leave(slot, "was not needed any more") && !this.#executors.remove(slot)) return;
     slot.isLost = true;
     slot.terminate();
     this.#writers.onExecutorLost(slot);

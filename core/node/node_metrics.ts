@@ -34,6 +34,11 @@ export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[
     gauge("log_synced_index", "Last index that is durable on this node", log.syncedIndex),
     gauge("log_bytes", "Size of the log on disk", log.bytes),
     gauge(
+      "branches_uncopied",
+      "Branches that this node has not copied yet; they hold its log",
+      store.uncopied.size,
+    ),
+    gauge(
       "disk_full",
       "1 while new writes are refused because the disk has no room",
       reserve.isFull ? 1 : 0,

@@ -56,6 +56,7 @@ export class Past {
   /** Whoever holds a state closes it. @param asOf undefined: what is published */
   async hold(name: string, asOf: AsOf | undefined, deadlineMs: Milliseconds): Promise<PastState> {
     const { disk, reads, uploads } = this.#deps;
+    await reads.copied(name, deadlineMs);
     if (asOf === undefined) return this.#loggedState(reads.openView(name));
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openView(name, index));
     if (!(found instanceof NodeError)) return this.#loggedState(found.pages);

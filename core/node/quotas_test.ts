@@ -110,6 +110,18 @@ Deno.test("a transaction over several requests and an upload cannot make a datab
   await cluster.close();
 });
 
+Deno.test("a branch has to fit the quota of its own name", async () => {
+  const cluster = await NodeCluster.start(1);
+  await run(cluster, "main", "CREATE TABLE t AS SELECT randomblob(20000)");
+  await setQuota(cluster, "small", { size: 8_192 });
+  const branch = (name: string) =>
+    cluster.finish(cluster.node(1).branch("main", { name, timeoutMs: 10_000 }));
+  const { code, limit } = await refusal(branch("small"));
+  deepStrictEqual([code, limit], ["database_full", { name: "size_bytes", value: 8_192 }]);
+  await branch("other");
+  await cluster.close();
+});
+
 Deno.test("a database with a rate of writes has no more, whoever leads; a neighbour has, and a new rate holds at once (promise 5)", async () => {
   const cluster = await NodeCluster.start(3);
   for (const name of ["busy", "other"]) await run(cluster, name, "CREATE TABLE t (v)");

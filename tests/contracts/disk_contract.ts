@@ -127,6 +127,20 @@ export function diskContract(
     assert.throws(() => disk.rename("missing", "c"));
   });
 
+  test("copies a file over a longer one, and the copy changes alone", (disk) => {
+    put(disk, "a", 1);
+    const longer = disk.openFile("b", "write");
+    longer.writeAt(bytes(2, 3), 0);
+    longer.close();
+    disk.copyFile("a", "b");
+    put(disk, "a", 4);
+    const file = disk.openFile("b", "read");
+    const into = new Uint8Array(2);
+    assert.deepEqual([file.readAt(into, 0), into[0]], [1, 1]);
+    file.close();
+    assert.throws(() => disk.copyFile("missing", "c"));
+  });
+
   test("makes folders with their parents and lists names in order", async (disk) => {
     assert.deepEqual(disk.list(""), []);
     assert.deepEqual(disk.list("x/y"), []);

@@ -94,7 +94,10 @@ export class ArchiveWriter {
   /** A database was dropped or replaced with the entry that is being published. */
   onGone(database: Database): void {
     const isWorthKeeping = database.visibleFrom !== undefined && database.pageCount > 0;
-    if (!isWorthKeeping || changeIndexOf(database) <= this.claim.progress.index) return;
+    // A branch that this member has not copied yet cannot be read.
+    if (
+      !isWorthKeeping || database.origin !== undefined || changeIndexOf(database) <= this.claim.progress.index
+    ) return;
     this.#lastStates.hold(database);
     this.backlog.add(database.name);
   }

@@ -56,7 +56,9 @@ export class BranchCopies {
 
   /** Starts the next copy. To be called when entries were published, and with every tick. */
   sweep(): void {
-    const { store, clock, onFatal } = this.#deps;
+    const { store, pool, clock, onFatal } = this.#deps;
+    // It would hold the log, and the next copy, for nothing.
+    if (this.#running !== undefined && !this.#isWanted(this.#running.branch)) pool.giveUpBranch();
     if (this.#running !== undefined || this.#isStopped) return;
     for (const [branch, { source }] of store.uncopied) {
       if (source === undefined && branch.droppedAt === undefined) return onFatal(sourceLost(branch));

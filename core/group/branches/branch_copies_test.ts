@@ -120,6 +120,26 @@ Deno.test("a member copies the branch of a branch, although both sources were dr
   deepStrictEqual(cluster.member(3).disk.list("db"), ["last.db", "last.meta", "last.sum"]);
 });
 
+Deno.test("a member that has lost the files of a branch ends, where its source has moved on", async () => {
+  const bench = await BranchCluster.start(1);
+  const { cluster } = bench;
+  await bench.branch("main", "test");
+  await bench.insert("main", 1);
+  await bench.checkpoint(1, "main");
+  await cluster.finish(cluster.node(1).stop());
+  const { disk, fatal } = cluster.member(1);
+  disk.remove("db/test.meta");
+  deepStrictEqual(
+    (await verifyData(disk)).filter(({ state }) => state === "damaged").map(({ what }) => what),
+    [
+      "branch test",
+    ],
+  );
+  await cluster.boot(1);
+  await cluster.until(() => fatal.length > 0);
+  ok(String(fatal[0]).includes("Cannot copy branch test: its files are missing"));
+});
+
 Deno.test("a follower takes no more entries than its log may hold while it copies, and the others go on", async () => {
   const bench = await withSlowMember(SMALL_LOG);
   await bench.churn("main", 5 * MIB);

@@ -1,5 +1,7 @@
 import { deepStrictEqual, notDeepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { BranchCluster, ROW_COUNT } from "../../../tests/support/branch_cluster.ts";
+import { MemoryObjectStore } from "../../../tests/support/memory_object_store.ts";
+import { deployment } from "../../../tests/support/module_text.ts";
 
 const MIB = 1024 * 1024;
 
@@ -90,7 +92,7 @@ Deno.test("a branch is given up when its time is over, and when it holds half of
   const made = bench.begin("main", "test");
   await bench.churn("main", 1.2 * MIB);
   await rejects(bench.cluster.finish(made), { code: "view_expired", message: /--log-bytes/ });
-  bench.releaseCopies(2, 3);
+  // The copies are still held up.
   await bench.churn("main", 2 * MIB);
   for (const { id, disk } of bench.cluster.members) {
     ok(bench.logBytes(id) <= 2 * MIB);
@@ -119,10 +121,51 @@ Deno.test("a branch goes through restore while a member is too old for its entry
   versions.heard(3, 5);
   await bench.branch("main", "present", 2);
   versions.heard(3, 6);
+  Reflect.deleteProperty(bench.cluster.node(1).member.handlers, "branch");
+  await bench.branch("main", "older-leader", 2);
   await bench.insert("main", 1);
   await bench.branch("main", "past", 2, { asOf });
   await rejects(bench.branch("main", "past", 2, { asOf }), { message: /^Cannot branch main as past/ });
   strictEqual(bench.store(1).lastNewKindIndex, 0);
-  for (const name of ["present", "past"]) await bench.mustHave(name, pages);
+  for (const name of ["present", "older-leader", "past"]) await bench.mustHave(name, pages);
+  await bench.close();
+});
+
+Deno.test("a branch has the modules of its source, and its timers run", async () => {
+  const bench = await BranchCluster.start(1);
+  const { cluster } = bench;
+  const module = deployment("shop", 'tidy: () => ask("DELETE FROM t")', [], { tidy: { every_ms: 5_000 } });
+  const statements = [{ sql: "CALL modules.deploy(?)", parameters: [module] }];
+  await cluster.finish(cluster.write(1, "", { statements }));
+  await bench.branch("main", "test");
+  await cluster.finish(cluster.node(1).dropDatabase("main", 1_000));
+  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: "test" }), [[ROW_COUNT]]);
+  await cluster.advance(6_000, 100);
+  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: "test" }), [[0]]);
+  await bench.close();
+});
+
+Deno.test("a branch is archived, and a leader may drop one that it has not copied", async () => {
+  const archive = {
+    store: new MemoryObjectStore(),
+    everyMs: 1_000,
+    keepMs: 86_400_000,
+    requestsPerSecond: 100,
+  };
+  const bench = await BranchCluster.start(3, { archive });
+  const { cluster } = bench;
+  const pages = await bench.pages(1, "main");
+  bench.holdCopies(3);
+  for (const name of ["test", "dropped"]) await bench.branch("main", name);
+  await cluster.finish(cluster.node(1).transferLeadership(3, 10_000));
+  await cluster.advance(3_000, 50);
+  await cluster.finish(cluster.node(3).dropDatabase("dropped", 1_000));
+  bench.releaseCopies(3);
+  await bench.write("main", "DELETE FROM t");
+  await cluster.advance(20_000, 50);
+  const asOf = { wallMs: cluster.network.clock.wallMs() - 1_000 };
+  await cluster.finish(cluster.node(3).dropDatabase("test", 1_000));
+  strictEqual((await bench.branch("test", "back", 3, { asOf })).shows.source, "archive");
+  await bench.mustHave("back", pages);
   await bench.close();
 });

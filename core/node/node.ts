@@ -149,27 +149,24 @@ export class Node implements NodeService {
   }
 
   async writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome> {
-    const { database, idempotencyKey: key, timeoutMs, format, rowShape } = request;
-    const queued = await this.#atLeader("queued_write", { database, key }, timeoutMs).catch((error) => {
-      // An older leader queues nothing in this way, and keeps keys all the same.
-      if (isUnknownCall(error)) return { isWaiting: false, error: undefined };
-      throw error;
-    });
-    if (queued.isWaiting) return { state: "waiting" };
-    const stored = await this.#storedAnswer(database, key, timeoutMs);
-    if (stored !== undefined) {
-      const writer = new AnswerWriters().get(format, rowShape);
-      const outcome = writeStoredAnswer(stored.answer, writer);
-      return { state: "committed", fields: { format, ...writer.take(), outcome }, index: stored.index };
-    }
-    return queued.error === undefined ? { state: "unknown" } : { state: "failed", error: queued.error };
+    const { database, idempotencyKey: key, timeoutMs } = request;
+    const committed = await this.#firstAnswer(request);
+    if (committed !== undefined) return committed;
+    const { isWaiting, error } = await this.#atLeader("queued_write", { database, key }, timeoutMs).catch(
+      (error) => {
+        // An older leader queues nothing in this way, and keeps keys all the same.
+        if (isUnknownCall(error)) return { isWaiting: false, error: undefined };
+        throw error;
+      },
+    );
+    if (isWaiting) return { state: "waiting" };
+    // It may have been committed in between; from now on it cannot be.
+    return await this.#firstAnswer(request) ??
+      (error === undefined ? { state: "not_done" } : { state: "failed", error });
   }
 
-  async #storedAnswer(
-    database: string,
-    key: string,
-    timeoutMs: Milliseconds,
-  ): Promise<{ answer: Uint8Array; index: LogIndex } | undefined> {
+  async #firstAnswer(request: WriteOutcomeRequest): Promise<WriteOutcome | undefined> {
+    const { database, idempotencyKey: key, timeoutMs, format, rowShape } = request;
     const { fields, index } = await this.#query({
       database,
       sql: callText("writes", "answer"),
@@ -182,7 +179,10 @@ export class Node implements NodeService {
     });
     const { rows: [[result]] } = JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`);
     const { answer } = JSON.parse(result);
-    return answer === null ? undefined : { answer: Uint8Array.fromBase64(answer), index };
+    if (answer === null) return undefined;
+    const writer = new AnswerWriters().get(format, rowShape);
+    const outcome = writeStoredAnswer(Uint8Array.fromBase64(answer), writer);
+    return { state: "committed", fields: { format, ...writer.take(), outcome }, index };
   }
 
   async beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {

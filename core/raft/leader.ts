@@ -1,5 +1,5 @@
 import { assert } from "../base/assert.ts";
-import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import type { LogIndex, Milliseconds, NodeId, Term } from "../base/ids.ts";
 import { Lease } from "./lease.ts";
 import { encodeMembership, isJoint, isSpare, leaveJoint, type Membership } from "./membership.ts";
 import { type AppendReply, EntryType, type HeartbeatReply, type ReadIndexMessage } from "./message.ts";
@@ -47,6 +47,8 @@ export class Leader {
   #mayBeDue = false;
   /** Index of the empty entry that began the term. */
   readonly #termStart: LogIndex;
+  /** Of the entry before that one. */
+  readonly termBefore: Term;
   transferTarget: NodeId = 0;
   #transferElapsed = 0;
   #heartbeatElapsed = 0;
@@ -62,6 +64,7 @@ export class Leader {
     this.#uncommitted = new Uncommitted(state.options.uncommittedBytesMax);
     this.#lease = new Lease(state.options.lease);
     this.#termStart = state.log.lastIndex + 1;
+    this.termBefore = state.log.lastTerm;
   }
 
   /** The election is won. */

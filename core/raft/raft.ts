@@ -74,6 +74,11 @@ export class Raft {
     return this.#state.log.lastTerm;
   }
 
+  /** On the leader: no leader between this term and its own has committed anything. */
+  get termBefore(): Term {
+    return this.#state.leading?.termBefore ?? this.lastTerm;
+  }
+
   /** The one in force. */
   get membership(): Membership {
     return this.#state.membership;

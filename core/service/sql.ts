@@ -119,12 +119,12 @@ export interface WriteOutcomeRequest
  * - `committed`: with the first answer.
  * - `failed`: why it was not done, as long as the leader is the same and remembers it.
  * - `waiting`: in the queue, or in the log of the leader and not on a majority yet.
- * - `unknown`: nobody knows the key. To send the write again with it does no harm.
+ * - `not_done`: it has changed nothing, and never will unless it is sent again.
  */
 export type WriteOutcome =
   | { readonly state: "committed"; readonly fields: EncodedFields; readonly index: LogIndex }
   | { readonly state: "failed"; readonly error: ErrorRecord }
-  | { readonly state: "waiting" | "unknown" };
+  | { readonly state: "waiting" | "not_done" };
 
 /**
  * What a transaction may do, which also tells where it runs:

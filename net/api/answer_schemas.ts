@@ -385,7 +385,7 @@ export const QueuedAnswer = z.strictObject({
 /** What became of a write. `committed` comes with the fields of its first answer, `failed` with its error. */
 export const OutcomeAnswer = StatementResult.partial().extend({
   results: z.array(StatementResult).optional(),
-  outcome: z.enum(["committed", "failed", "waiting", "unknown"]),
+  outcome: z.enum(["committed", "failed", "waiting", "not_done"]),
   error: ErrorAnswer.shape.error.optional(),
   /** Log index at which the first answer was found: it may be later than that of the write. */
   index: Index.optional(),

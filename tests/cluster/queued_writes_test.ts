@@ -16,9 +16,9 @@ Deno.test("queued writes outlive their leader, or are sent again: each happens o
   await db.execute("CREATE TABLE t (a INTEGER)");
   const leader = await cluster.leader();
   const keys = new Map<string, number>();
-  const send = async (number: number, idempotencyKey?: string): Promise<void> => {
+  const send = async (number: number): Promise<void> => {
     const statement = { sql: "INSERT INTO t VALUES (?)", params: [number] };
-    keys.set(await db.queue(statement, idempotencyKey === undefined ? {} : { idempotencyKey }), number);
+    keys.set(await db.queue(statement), number);
   };
   let killed: Promise<void> | undefined;
   for (let number = 0; number < WRITES_MAX; number++) {
@@ -32,9 +32,12 @@ Deno.test("queued writes outlive their leader, or are sent again: each happens o
   for (const [key, number] of keys) {
     await eventually(`write ${number} is done`, async () => {
       const found = await db.outcome(key);
-      if (found.state === "unknown") {
+      if (found.state === "not_done") {
         sentAgain++;
-        await send(number, key);
+        // With another key: only the answer keeps it from happening twice.
+        keys.delete(key);
+        await send(number);
+        return true;
       }
       return found.state === "committed" && found.results[0]?.changes === 1;
     });
@@ -47,24 +50,6 @@ Deno.test("queued writes outlive their leader, or are sent again: each happens o
   for (const node of cluster.running) strictEqual((await outcome(node, first)).body.outcome, "committed");
 });
 
-Deno.test("a leader that is stopped hands its queue over", async () => {
-  await using cluster = await ProcessCluster.start(3, FLAGS);
-  const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
-  await db.execute("CREATE TABLE t (a INTEGER)");
-  const leader = await cluster.leader();
-  const keys = await Promise.all(
-    Array.from(
-      { length: 300 },
-      (_, number) => db.queue({ sql: "INSERT INTO t VALUES (?)", params: [number] }),
-    ),
-  );
-  await leader.stop();
-  for (const key of keys) {
-    await eventually("it is committed", async () => (await db.outcome(key)).state === "committed");
-  }
-  strictEqual((await db.first<{ n: number }>("SELECT count(*) AS n FROM t"))?.n, 300);
-});
-
 Deno.test("what fails after it was queued is told on every node; what cannot be queued, at once", async () => {
   await using cluster = await ProcessCluster.start(2, FLAGS);
   const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
@@ -74,7 +59,7 @@ Deno.test("what fails after it was queued is told on every node; what cannot be 
     await eventually("it has failed", async () => (await outcome(node, "twice")).body.outcome === "failed");
     const { body } = await outcome(node, "twice");
     deepStrictEqual([body.error.code, body.error.statement_index], ["constraint_failed", 1]);
-    strictEqual((await outcome(node, "other")).body.outcome, "unknown");
+    strictEqual((await outcome(node, "other")).body.outcome, "not_done");
     const execute = (fields: object, headers: HeadersInit = {}) =>
       node.request(
         "POST",

@@ -90,7 +90,7 @@ export class FakeNodeService implements NodeService {
       const isKnown = this.writes.some((write) => write.idempotencyKey === idempotencyKey);
       return isKnown
         ? { state: "committed", fields: encodeFields(this.writeFields, format), index: 13 }
-        : { state: "unknown" };
+        : { state: "not_done" };
     });
   }
 

@@ -228,6 +228,16 @@ export class WritePath {
     return await this.#log.committed(this.#log.tip(), deadlineMs);
   }
 
+  /** As `barrier`, and no newer leader had taken over by then. */
+  async confirmTip(deadlineMs: Milliseconds): Promise<LogIndex> {
+    return await this.#log.confirmed(this.#log.tip(), deadlineMs);
+  }
+
+  /** Whether a write with this idempotency key waits, runs, or is on its way to a majority. */
+  hasKey(database: string, key: string): boolean {
+    return this.active(database).some(({ subject }) => (subject as Pending).request?.idempotencyKey === key);
+  }
+
   onAppended(): void {
     this.commits.appended(this.#deps.log.lastIndex());
   }

@@ -181,6 +181,7 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "describe_database",
   "members",
   "rollback_check",
+  "queued_write",
 ]);
 
 /** Whatever became of it the first time. */

@@ -16,7 +16,7 @@ import type {
   WriteRequest,
 } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
-import type { QueuedWriteState } from "./queued_writes.ts";
+import type { QueuedWrite, QueuedWriteState } from "./queued_writes.ts";
 import type { Asker, SelfReport } from "../start/founding.ts";
 
 /** Requests and answers by method: those of the group, and those that concern the whole process. */
@@ -25,7 +25,7 @@ export interface PeerMethods extends GroupMethods {
   activity: { request: { database: string }; answer: readonly Activity[] | null };
   cancel: { request: { database: string; id: string }; answer: CancelOutcome };
   /** The leader answers when the write is in its queue. */
-  write_queued: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteAnswer };
+  write_queued: { request: Omit<QueuedWrite, "timeoutMs">; answer: WriteAnswer };
   /** What the leader knows of such a write. */
   queued_write: { request: { database: string; key: string }; answer: QueuedWriteState };
   /** How busy the member asked is. */

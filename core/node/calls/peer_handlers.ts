@@ -35,11 +35,10 @@ export function peerHandlers(
   return {
     ...groupHandlers(group),
     write_queued: (request, timeoutMs) => queued.add({ ...request, timeoutMs }, clock.nowMs() + timeoutMs),
-    queued_write: ({ database, key }) =>
-      Promise.try(() => {
-        mustLead(driver, "tell what became of a write");
-        return queued.stateOf(database, key);
-      }),
+    queued_write: async ({ database, key }, timeoutMs) => {
+      mustLead(driver, "tell what became of a write");
+      return await queued.stateOf(database, key, clock.nowMs() + timeoutMs);
+    },
     pass_on: (message, timeoutMs) => passed.answer(message, timeoutMs),
     transaction: async (call, timeoutMs, from) => {
       if (call.step === "begin") mustLead(driver, "begin a transaction");

@@ -1,23 +1,38 @@
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
-import type { Milliseconds } from "../../base/ids.ts";
+import type { Milliseconds, Term } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
+import type { Raft } from "../../raft/raft.ts";
 import type { WriteAnswer, WriteRequest } from "../../service/sql.ts";
 import { statementsSize } from "../../sql/statement_size.ts";
 import type { MemberCalls } from "./member_calls.ts";
 
 export interface QueuedWritesDeps {
   readonly clock: Clock;
-  readonly writes: Pick<WritePath, "write">;
+  readonly raft: Pick<Raft, "term" | "termBefore">;
+  readonly writes: Pick<WritePath, "write" | "hasKey" | "confirmTip">;
 }
 
-/** What a leader knows of a write that was answered when it was queued. */
+export interface QueuedWrite extends WriteRequest {
+  /** Of the leader that had it in its queue, and hands it over. Missing: it comes from a client. */
+  readonly fromTerm?: Term | undefined;
+}
+
+/** What a leader knows of a write with an idempotency key. */
 export interface QueuedWriteState {
+  /** False: if its database does not have the key by now, the write is never done. */
   readonly isWaiting: boolean;
   /** Of the last attempt with this key that failed. */
   readonly error?: ErrorRecord | undefined;
+}
+
+/** Writes of which the leader of a term has said that they do not wait. */
+interface Told {
+  readonly term: Term;
+  /** `all`: too many to remember. */
+  names: Set<string> | "all";
 }
 
 const NOTHING_YET = {
@@ -29,6 +44,9 @@ const NOTHING_YET = {
 /**
  * Writes whose clients got their answer when the write was in the queue of the leader. Each has an idempotency key: the database
  * itself says whether it was committed, and this leader why it was not.
+ *
+ * When a client has heard that a write is not done, it must stay so. A leader that says so has committed an entry. Therefore a leader
+ * takes a write over only if no other leader has committed anything in between, and if it was not asked for that key itself.
  */
 export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
@@ -36,6 +54,7 @@ export class QueuedWrites {
   readonly #waiting = new Map<string, number>();
   readonly #failed = new RecentMap<string, ErrorRecord>(LIMITS.queuedFailuresMax);
   readonly #moving = new Set<Promise<unknown>>();
+  #told: Told = { term: 0, names: new Set() };
   #count = 0;
   #bytes = 0;
   /** Set before the first write: it is made with the handlers, which need this. */
@@ -46,7 +65,9 @@ export class QueuedWrites {
   }
 
   /** Resolves when the write is in the queue. @throws NodeError what refuses it before, such as `queue_full` */
-  async add(request: WriteRequest, deadlineMs: Milliseconds): Promise<WriteAnswer> {
+  async add({ fromTerm, ...request }: QueuedWrite, deadlineMs: Milliseconds): Promise<WriteAnswer> {
+    const { term } = this.#deps.raft;
+    if (fromTerm !== undefined) this.#mustTakeOver(request, fromTerm);
     const bytes = statementsSize(request.statements);
     this.#mustHaveRoom(bytes);
     const { promise: isQueued, resolve } = Promise.withResolvers<void>();
@@ -55,8 +76,24 @@ export class QueuedWrites {
       resolve();
     });
     await Promise.race([isQueued, answer]);
-    void this.#follow(request, bytes, answer, deadlineMs);
+    void this.#follow({ ...request, fromTerm: term }, bytes, answer, deadlineMs);
     return NOTHING_YET;
+  }
+
+  #mustTakeOver({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
+    const { term, names } = this.#toldInTerm();
+    const isTold = names === "all" || names.has(nameOf(database, idempotencyKey));
+    // In the same term it comes from this node, whose leadership is about to move.
+    if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isTold)) return;
+    throw new NodeError(
+      "timeout",
+      "Cannot take the queued write over: its client may have heard that it is not done",
+    );
+  }
+
+  #toldInTerm(): Told {
+    const { term } = this.#deps.raft;
+    return this.#told = this.#told.term === term ? this.#told : { term, names: new Set() };
   }
 
   #mustHaveRoom(bytes: number): void {
@@ -80,47 +117,53 @@ export class QueuedWrites {
   }
 
   async #follow(
-    request: WriteRequest,
+    request: QueuedWrite,
     bytes: number,
     answer: Promise<WriteAnswer>,
     deadlineMs: Milliseconds,
   ): Promise<void> {
     const name = nameOf(request.database, request.idempotencyKey);
     try {
-      await answer.finally(() => this.#note(request, -1, bytes)).catch((error) =>
-        this.#moveOn(request, error, deadlineMs)
-      );
+      await answer;
       this.#failed.delete(name);
     } catch (error) {
-      this.#failed.set(name, toErrorRecord(error));
+      const isOpen = error instanceof NodeError && (error.code === "not_leader" || error.mayHaveCommitted);
+      if (isOpen) {
+        this.#failed.delete(name);
+        await this.#moveOn(request, deadlineMs);
+      } else this.#failed.set(name, toErrorRecord(error));
+    } finally {
+      this.#note(request, -1, bytes);
     }
   }
 
-  /** The next leader gets it when this one has lost its place. If it is done already, the key says so there. */
-  async #moveOn(request: WriteRequest, error: unknown, deadlineMs: Milliseconds): Promise<void> {
-    const mayBeElsewhere = error instanceof NodeError &&
-      (error.code === "not_leader" || error.code === "commit_unknown");
-    if (!mayBeElsewhere || this.calls === undefined) throw error;
-    const moved = this.calls.atLeader("write_queued", request, deadlineMs);
+  /** The next leader gets it when this one has lost its place. Whether it is done, here or there, its key says. */
+  async #moveOn(request: QueuedWrite, deadlineMs: Milliseconds): Promise<void> {
+    const moved = Promise.allSettled([this.calls?.atLeader("write_queued", request, deadlineMs)]);
     this.#moving.add(moved);
-    try {
-      await moved;
-    } finally {
-      this.#moving.delete(moved);
-    }
+    await moved;
+    this.#moving.delete(moved);
   }
 
   /** Resolves when the next leader has all that this one had; a node that stops waits for it. */
   async moved(): Promise<void> {
     const { promise: isLate, resolve } = Promise.withResolvers<void>();
     const cancel = this.#deps.clock.after(MOVE_MS_MAX, resolve);
-    await Promise.race([Promise.allSettled(this.#moving), isLate]);
+    await Promise.race([Promise.all(this.#moving), isLate]);
     cancel();
   }
 
-  stateOf(database: string, key: string): QueuedWriteState {
+  /** On the leader. @throws NodeError when it cannot make sure that it leads */
+  async stateOf(database: string, key: string, deadlineMs: Milliseconds): Promise<QueuedWriteState> {
+    const { writes } = this.#deps;
     const name = nameOf(database, key);
-    return { isWaiting: this.#waiting.has(name), error: this.#failed.get(name) };
+    if (this.#waiting.has(name) || writes.hasKey(database, key)) return { isWaiting: true };
+    const told = this.#toldInTerm();
+    if (told.names !== "all" && told.names.add(name).size > LIMITS.queuedFailuresMax) told.names = "all";
+    const error = this.#failed.get(name);
+    // The write may be in the log, though nobody waits for it any more.
+    await writes.confirmTip(deadlineMs);
+    return { isWaiting: false, error };
   }
 }
 

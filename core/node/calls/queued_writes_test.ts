@@ -1,9 +1,11 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../base/errors.ts";
+import type { NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { WriteAnswer, WriteRequest } from "../../service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { QueuedWrites } from "./queued_writes.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { type QueuedWrite, QueuedWrites } from "./queued_writes.ts";
 
 const ANSWER: WriteAnswer = {
   fields: { format: "json", count: 0, bytes: new Uint8Array(0) },
@@ -26,7 +28,9 @@ function slowWriter() {
     onQueued();
     return end.promise;
   };
-  return { ends, queued: new QueuedWrites({ clock: new ManualClock(), writes: { write } }) };
+  const writes = { write, hasKey: () => false, confirmTip: () => Promise.resolve(1) };
+  const raft = { term: 1, termBefore: 0 };
+  return { ends, raft, queued: new QueuedWrites({ clock: new ManualClock(), raft, writes }) };
 }
 
 Deno.test("QueuedWrites refuses what comes faster than it is written, until there is room again", async () => {
@@ -47,15 +51,15 @@ Deno.test("QueuedWrites tells why a write failed, until one with the same key su
   const { ends, queued } = slowWriter();
   const settled = () => new Promise((resolve) => setTimeout(resolve, 0));
   await queued.add(request("k"), 1);
-  deepStrictEqual(queued.stateOf("main", "k"), { isWaiting: true, error: undefined });
+  deepStrictEqual(await queued.stateOf("main", "k", 1), { isWaiting: true });
   ends[0]?.reject(new NodeError("sql_error", "no such table: t"));
   await settled();
-  const { isWaiting, error } = queued.stateOf("main", "k");
+  const { isWaiting, error } = await queued.stateOf("main", "k", 1);
   deepStrictEqual([isWaiting, error?.code], [false, "sql_error"]);
   await queued.add(request("k"), 1);
   ends[1]?.resolve(ANSWER);
   await settled();
-  strictEqual(queued.stateOf("main", "k").error, undefined);
+  strictEqual((await queued.stateOf("main", "k", 1)).error, undefined);
 });
 
 Deno.test("QueuedWrites hands what was not logged to the next leader", async () => {
@@ -63,7 +67,7 @@ Deno.test("QueuedWrites hands what was not logged to the next leader", async () 
   const passed: unknown[] = [];
   queued.calls = {
     atLeader: (method, sent) => {
-      passed.push([method, (sent as WriteRequest).idempotencyKey]);
+      passed.push([method, (sent as QueuedWrite).idempotencyKey, (sent as QueuedWrite).fromTerm]);
       return Promise.resolve(ANSWER as never);
     },
   };
@@ -71,6 +75,89 @@ Deno.test("QueuedWrites hands what was not logged to the next leader", async () 
   ends[0]?.reject(new NodeError("not_leader", "This node stopped leading"));
   await new Promise((resolve) => setTimeout(resolve, 0));
   await queued.moved();
-  deepStrictEqual(passed, [["write_queued", "k"]]);
-  deepStrictEqual(queued.stateOf("main", "k"), { isWaiting: false, error: undefined });
+  deepStrictEqual(passed, [["write_queued", "k", 1]]);
+  deepStrictEqual(await queued.stateOf("main", "k", 1), { isWaiting: false, error: undefined });
+});
+
+Deno.test("QueuedWrites takes over from the leader before only, and nothing that was reported as not done", async () => {
+  const { raft, queued } = slowWriter();
+  const handOver = (key: string, fromTerm: number) => queued.add({ ...request(key), fromTerm }, 1);
+  const refused = { message: /may have heard that it is not done/ };
+  Object.assign(raft, { term: 4, termBefore: 2 });
+  await queued.stateOf("main", "asked", 1);
+  await rejects(handOver("asked", 2), refused);
+  await rejects(handOver("other", 1), refused);
+  await handOver("other", 2);
+  // Its client may send it again.
+  await queued.add(request("asked"), 1);
+  for (let i = 0; i < LIMITS.queuedFailuresMax; i++) await queued.stateOf("main", `k${i}`, 1);
+  await rejects(handOver("third", 2), refused);
+  Object.assign(raft, { term: 5, termBefore: 4 });
+  await handOver("third", 4);
+});
+
+const INSERT = "INSERT INTO t VALUES (1)";
+
+async function outcome(cluster: NodeCluster, id: NodeId, idempotencyKey: string): Promise<string> {
+  const how = { database: "main", timeoutMs: 10_000, format: "json", rowShape: "arrays" } as const;
+  return (await cluster.finish(cluster.node(id).writeOutcome({ ...how, idempotencyKey }))).state;
+}
+
+Deno.test("a queued write that is reported as not done stays so when the former leader hands it over (promise 5)", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t(x)"));
+  cluster.member(1).writerGate.hold();
+  const queue = (idempotencyKey: string) =>
+    cluster.finish(cluster.write(1, INSERT, { idempotencyKey, isQueued: true, timeoutMs: 60_000 }));
+  await queue("asked");
+  await queue("not asked");
+  // The former leader hears late who leads now.
+  for (const id of [2, 3]) cluster.network.link(id, 1).delayMs = 200;
+  cluster.node(1).transferLeadership(2, 10_000).catch(() => {});
+  await cluster.until(() => cluster.node(2).leads());
+  strictEqual(await outcome(cluster, 2, "asked"), "not_done");
+  cluster.member(1).writerGate.release();
+  await cluster.advance(2_000);
+  for (const id of [1, 2, 3]) strictEqual(await outcome(cluster, id, "asked"), "not_done");
+  strictEqual(await outcome(cluster, 1, "not asked"), "committed");
+  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t"), [[1]]);
+  await cluster.close();
+});
+
+Deno.test("a write that may still be committed is never reported as failed or not done (promise 5)", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t(x)"));
+  const holding = await cluster.finish(
+    cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 10_000 }),
+  );
+  const waiting = cluster.write(2, INSERT, { idempotencyKey: "not queued" });
+  await cluster.advance(50);
+  strictEqual(await outcome(cluster, 3, "not queued"), "waiting");
+  await cluster.finish(holding.commit(10_000));
+  await cluster.finish(waiting);
+
+  // Reads are confirmed, but no entry arrives until the time of the write is up.
+  const links = [2, 3].map((id) => cluster.network.link(1, id));
+  for (const link of links) link.drop = (message) => "entries" in message && message.entries.length > 0;
+  await cluster.finish(cluster.write(1, INSERT, { idempotencyKey: "late", isQueued: true, timeoutMs: 100 }));
+  await cluster.advance(200);
+  cluster.network.clock.after(100, () => links.forEach((link) => link.drop = () => false));
+  strictEqual(await outcome(cluster, 1, "late"), "committed");
+  await cluster.close();
+});
+
+Deno.test("a leader that is stopped hands its queue over", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t(x)"));
+  const { writerGate } = cluster.member(1);
+  writerGate.hold();
+  const keys = ["a", "b", "c"];
+  for (const idempotencyKey of keys) {
+    await cluster.finish(cluster.write(2, INSERT, { idempotencyKey, isQueued: true }));
+  }
+  await cluster.finish(cluster.node(1).stop());
+  writerGate.release();
+  await cluster.advance(1_000);
+  for (const key of keys) strictEqual(await outcome(cluster, 3, key), "committed");
+  await cluster.close();
 });

@@ -92,6 +92,9 @@ Deno.test("types prints what the client gives for the rows of each table and vie
     `CREATE TABLE order_item (code TEXT, PRIMARY KEY (code)) WITHOUT ROWID`,
     `CREATE VIEW "2024" AS SELECT id FROM "order item"`,
     "CREATE VIRTUAL TABLE search USING fts5 (body)",
+    ...["applied_migration", "applied_migration_bank", "applied_migrations"].map((name) =>
+      `CREATE TABLE ${name} (a)`
+    ),
   ]);
   const { out } = await runCommand("types", node.url, "shop", "--integers", "bigint");
   equal(
@@ -119,6 +122,10 @@ export interface Table2024 {
 
 export interface Search {
   body: SqlValue;
+}
+
+export interface AppliedMigrations {
+  a: SqlValue;
 }
 `,
   );

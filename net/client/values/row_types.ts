@@ -133,8 +133,8 @@ export type WriteOutcome<Row extends object = SqlRow> =
   | { readonly state: "committed"; readonly results: StatementResult<Row>[]; readonly index: number }
   /** With its error, as long as the leader is the same. */
   | { readonly state: "failed"; readonly error: WalraftError }
-  /** `unknown`: no node knows the key. To send the write again with the same key does no harm. */
-  | { readonly state: "waiting" | "unknown" };
+  /** `not_done`: it has changed nothing, and never will unless it is sent again. */
+  | { readonly state: "waiting" | "not_done" };
 
 export interface ForeignKeyOptions {
   /**

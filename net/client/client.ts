@@ -228,7 +228,7 @@ export class Client {
 
   /** How busy members and databases are, and were in the last 15 minutes. Any member can answer. */
   async traffic(options: CallOptions = {}): Promise<Traffic> {
-    return toTraffic(await this.#runner.runLater(this.#readOf("/v1/cluster/traffic", options, "any")));
+    return toTraffic(await this.#runner.run(this.#readOf("/v1/cluster/traffic", options, "any")));
   }
 
   /** Adds a member. Nodes started with `--join` add themselves. */
@@ -260,7 +260,7 @@ export class Client {
 
   /** What the token of this client may do. */
   async me(options: CallOptions = {}): Promise<Me> {
-    return toMe(await this.#runner.runLater(this.#readOf("/v1/me", options, "any")));
+    return toMe(await this.#runner.run(this.#readOf("/v1/me", options, "any")));
   }
 
   /** Creates a token. The answer is the only place where it is ever shown. */

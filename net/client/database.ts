@@ -356,7 +356,7 @@ export class Database {
       case "failed":
         return { state, error: toWalraftError(200, answer) as WalraftError };
       default:
-        return { state: state === "waiting" ? "waiting" : "unknown" };
+        return { state: state === "waiting" ? "waiting" : "not_done" };
     }
   }
 
@@ -415,7 +415,7 @@ export class Database {
    */
   async backupLink(options: BackupOptions = {}): Promise<{ path: string; expires: Date }> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
-    const { path, expires } = await this.#runner.runLater({
+    const { path, expires } = await this.#runner.run({
       method: "POST",
       path: this.#backupPath(options, timeoutMs),
       isWrite: false,

@@ -1,5 +1,6 @@
 /** Options of a write in a cluster whose members have different versions: what one does not know, it must not do without. */
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { connect } from "../../net/client/client.ts";
 import { RELEASES, writeOlderProgram } from "./older_program.ts";
 import { walraft } from "./run_walraft.ts";
 import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
@@ -72,6 +73,16 @@ async function mustRespectOptions(
       for (const [status, code, message] of await deleteAll(present, { queued: true })) {
         match(`${status} ${code} ${message}`, /^400 statement_refused .*older version/);
       }
+    }
+    // The client goes to the leader first, whatever its version.
+    const db = connect(present.url, { database: "main" });
+    await rejects(db.execute("DELETE FROM t", [], { guard: true }), {
+      code: "statement_refused",
+      message: /WHERE/,
+    });
+    await rejects(db.module("shop").buy!(), { code: "not_found", message: /has no module of that name/ });
+    if (leader === older) {
+      await rejects(db.queue("DELETE FROM t"), { code: "statement_refused", message: /older version/ });
     }
     const { body } = await present.query("SELECT count(*) FROM t");
     deepStrictEqual(body.rows, [[2]]);

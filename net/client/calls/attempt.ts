@@ -2,7 +2,7 @@
 import { readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
-import { answersBlindly, type ProbeOptions, startProbe } from "./probe.ts";
+import { answersBlindly, type ProbeOptions, type Probes } from "./probe.ts";
 import type { Runtime } from "./runtime.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
 
@@ -47,6 +47,7 @@ export interface Attempt {
   readonly token: string | undefined;
   readonly cluster: KnownCluster;
   readonly answerBytesMax: number;
+  readonly probes: Probes;
   readonly isReplaced: ProbeOptions["isReplaced"];
 }
 
@@ -73,13 +74,14 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     const message = `No answer from ${attempt.url} within ${Math.round(attempt.timeoutMs)} ms`;
     controller.abort(new AttemptEnded("timeout", message));
   });
-  const { url, isReplaced } = attempt;
+  const { url, probes, isReplaced } = attempt;
   const onDead = () => controller.abort(new AttemptEnded("network_error", `${url} stopped answering`));
-  const stopProbe = startProbe(runtime, { url, isReplaced, onDead, patienceMs: attempt.call.patienceMs });
+  const stopProbe = probes.watch({ url, isReplaced, onDead, patienceMs: attempt.call.patienceMs });
   let response: Response;
   let text: string;
   try {
     response = await runtime.fetch(attempt.url + attempt.call.path, toInit(attempt, controller.signal));
+    probes.onAnswer(url);
     attempt.cluster.check(attempt.url, response);
     if (response.ok && attempt.wantsStream) return response;
     text = await readBoundedText(response, attempt.answerBytesMax);

@@ -2,7 +2,8 @@
 import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { KnownCluster } from "./known_cluster.ts";
-import { isHealthy, isOfOneNode, planRetry } from "./retry.ts";
+import { Probes } from "./probe.ts";
+import { isHealthy, isOfOlderNode, isOfOneNode, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
 import type { Topology } from "./topology.ts";
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
@@ -50,6 +51,7 @@ export class CallRunner {
   readonly #topology: Topology;
   readonly #options: CallRunnerOptions;
   readonly #cluster = new KnownCluster();
+  readonly #probes: Probes;
   #seenIndex = 0;
   #lastDiscoveryMs = Number.NEGATIVE_INFINITY;
 
@@ -57,6 +59,7 @@ export class CallRunner {
     this.#topology = topology;
     this.runtime = runtime;
     this.#options = options;
+    this.#probes = new Probes(runtime);
   }
 
   /** The highest log index in any answer so far. */
@@ -73,18 +76,6 @@ export class CallRunner {
     const answer = await this.#run(call, false) as Json;
     if (typeof answer.index === "number") this.sawIndex(answer.index);
     return answer;
-  }
-
-  /** For calls with purpose `any` that version 0.2 lacks: while a cluster is upgraded, the next node may know them. */
-  async runLater(call: Call): Promise<Json> {
-    for (let others = this.#topology.urls.length - 1;; others--) {
-      try {
-        return await this.run(call);
-      } catch (error) {
-        const isUnknown = isWalraftError(error, "not_found") || isWalraftError(error, "method_not_allowed");
-        if (others <= 0 || !isUnknown) throw error;
-      }
-    }
   }
 
   /** Resolves with the head of the answer. @throws WalraftError only */
@@ -131,8 +122,8 @@ export class CallRunner {
     const isReplaced = call !== DISCOVERY && this.#options.discover && this.#topology.leader === url
       ? (signal: AbortSignal) => this.#isReplaced(url, signal)
       : undefined;
-    const attempt = { url, call, token, cluster: this.#cluster, answerBytesMax, isReplaced, ...limits };
-    return sendAttempt(this.runtime, attempt);
+    const shared = { token, answerBytesMax, cluster: this.#cluster, probes: this.#probes };
+    return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 
   /** Whether another node names another leader than this one. */
@@ -153,7 +144,8 @@ export class CallRunner {
     if (signal.aborted) throw cancelled(progress);
     const namedNewLeader = this.#learnFrom(url, error);
     const nowMs = this.runtime.nowMs();
-    const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader }, {
+    const isOlder = isOfOlderNode(error);
+    const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader, isOlder }, {
       repeatable: call.repeat === "always",
       attempts: progress.attempts,
       attemptsMax: call.repeat === "never" ? 1 : this.#options.attemptsMax,
@@ -162,7 +154,7 @@ export class CallRunner {
       timeoutMs: call.timeoutMs,
       random: this.runtime.random(),
     });
-    if (!plan.again) throw finalError(error, progress);
+    if (!plan.again) throw finalError(error, progress, isOlder ? olderNode(url, error, call) : error.message);
     if (plan.pauseMs === 0) return;
     // A new round: every node may be asked again.
     progress.tried.clear();
@@ -247,13 +239,18 @@ function timedOut({ call, mayHaveCommitted }: Progress, urls: readonly string[])
   });
 }
 
+function olderNode(url: string, { details: { field } }: WalraftError, { method, path }: Call): string {
+  const what = field === undefined ? `${method} ${path.replace(/\?.*/, "")}` : `the option ${field}`;
+  return `Cannot use ${what}: ${url} does not know it; upgrade that node, which has an older version of walraft`;
+}
+
 /** The last error, with what all attempts together mean: one of them may have been executed. */
-function finalError(error: WalraftError, progress: Progress): WalraftError {
+function finalError(error: WalraftError, progress: Progress, message: string): WalraftError {
   const mayHaveCommitted = error.mayHaveCommitted || progress.mayHaveCommitted;
   const attempts = progress.attempts > 1 ? ` (after ${progress.attempts} attempts)` : "";
   return new WalraftError({
     code: error.code,
-    message: error.message + attempts,
+    message: message + attempts,
     retry: mayHaveCommitted && error.retry === "safe" ? "with_key" : error.retry,
     mayHaveCommitted,
     status: error.status,

@@ -306,6 +306,57 @@ Deno.test("a slow statement on a living node is waited for", async () => {
   assert.equal(b.requests.length, 0);
 });
 
+Deno.test("calls share one probe, and a node that answers any of them is not left", async () => {
+  await using s = scene();
+  const [a, b] = s.nodes;
+  const ends = Array.from({ length: 20 }, () => Promise.withResolvers<void>());
+  a.script = async (request) =>
+    request.path === QUERY ? (await ends[a.seen(QUERY).length - 1]?.promise, answer(READ)) : silence(request);
+  const db = s.client({ discover: false }, [a.url, b.url]).database("main");
+  const calls = [];
+  for (const _ of ends) {
+    const arrived = a.next(QUERY);
+    calls.push(db.query("SELECT 1"));
+    await arrived;
+  }
+  // Too busy for the probe, and for more than one call in 3 s.
+  for (const [i, { resolve }] of ends.slice(0, 3).entries()) {
+    const probed = a.next("/livez");
+    s.runtime.advance(1_000);
+    await probed;
+    s.runtime.advance(2_000);
+    resolve();
+    await calls[i];
+  }
+  for (const { resolve } of ends) resolve();
+  await Promise.all(calls);
+  assert.deepEqual([a.seen("/livez").length, b.requests.length], [3, 0]);
+});
+
+Deno.test("what an older node does not know goes to the next one, or the error names that node", async () => {
+  await using s = scene();
+  const [a, b] = s.nodes;
+  a.script = ({ path }) =>
+    path === EXECUTE
+      ? failure("bad_request", { message: 'Unknown field "guard"', field: "guard" }, 400)
+      : failure("not_found", { message: `There is no ${path}; see /v1/openapi.json for what there is` }, 404);
+  b.script = () => answer(WRITTEN);
+  const guarded = (urls: string[]) =>
+    s.client({ discover: false }, urls).database("main").execute("DELETE FROM t WHERE 1", [], {
+      guard: true,
+    });
+  await guarded([a.url, b.url]);
+  assert.deepEqual([a.requests.length, b.requests.length, s.runtime.pauses], [1, 1, []]);
+  const older = `: ${a.url} does not know it; upgrade that node, which has an older version of walraft`;
+  await assert.rejects(guarded([a.url]), {
+    code: "bad_request",
+    message: `Cannot use the option guard${older}`,
+  });
+  await assert.rejects(s.client({ discover: false }, [a.url]).database("main").module("shop").buy!(), {
+    message: `Cannot use POST /v1/databases/main/call/shop/buy${older}`,
+  });
+});
+
 Deno.test("a call without any answer ends with its time", async () => {
   await using s = scene();
   const [a] = s.nodes;

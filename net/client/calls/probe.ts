@@ -17,52 +17,88 @@ export interface ProbeOptions {
   readonly patienceMs?: number | undefined;
 }
 
+/** One question whether a node lives, for all requests that wait for it. */
+interface Probe {
+  readonly end: AbortController;
+  readonly listeners: Set<(isAlive: boolean) => void>;
+}
+
 /**
- * While a request is out, asks `/livez` from time to time. The node counts as dead when that is not answered either, and at once
- * when others have another leader by then.
- *
- * @returns ends it
+ * While requests are out, asks `/livez` from time to time. A node counts as dead when it answers neither that nor anything else, and at
+ * once when others have another leader by then. All requests of a client share a probe: a thousand probes would keep a busy node from
+ * answering any.
  */
-export function startProbe(runtime: Runtime, options: ProbeOptions): () => void {
-  const { url, isReplaced, onDead, patienceMs = PROBE_AFTER_MS } = options;
-  let isOver = false;
-  let asking = new AbortController();
-  let stopTimer = runtime.startTimer(patienceMs, probe);
+export class Probes {
+  readonly #runtime: Runtime;
+  /** By URL, as both below. */
+  readonly #running = new Map<string, Probe>();
+  readonly #answeredMs = new Map<string, number>();
 
-  async function probe(): Promise<void> {
-    const { signal } = asking = new AbortController();
-    const stopLimit = runtime.startTimer(PROBE_MS_MAX, () => asking.abort());
-    askOthers(signal);
-    let isAlive = true;
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  /** The node has answered some request. */
+  onAnswer(url: string): void {
+    this.#answeredMs.set(url, this.#runtime.nowMs());
+    this.#end(url, true);
+  }
+
+  /** Watches the node of one request. @returns ends it */
+  watch({ url, isReplaced, onDead, patienceMs = PROBE_AFTER_MS }: ProbeOptions): () => void {
+    const runtime = this.#runtime;
+    const listener = (isAlive: boolean): void => {
+      if (isAlive) stopTimer = runtime.startTimer(patienceMs, look);
+      else onDead();
+    };
+    const look = (): void => {
+      const silentMs = runtime.nowMs() - (this.#answeredMs.get(url) ?? -Infinity);
+      if (silentMs < PROBE_AFTER_MS) stopTimer = runtime.startTimer(PROBE_AFTER_MS - silentMs, look);
+      else (this.#running.get(url) ?? this.#start(url, isReplaced)).listeners.add(listener);
+    };
+    let stopTimer = runtime.startTimer(patienceMs, look);
+    return () => {
+      stopTimer();
+      const listeners = this.#running.get(url)?.listeners;
+      if (listeners?.delete(listener) && listeners.size === 0) this.#end(url, true);
+    };
+  }
+
+  #start(url: string, isReplaced: ProbeOptions["isReplaced"]): Probe {
+    const runtime = this.#runtime;
+    const probe: Probe = { end: new AbortController(), listeners: new Set() };
+    const { signal } = probe.end;
+    const end = (isAlive: boolean): void => void (signal.aborted || this.#end(url, isAlive));
+    const after = (ms: number, callback: () => void): void => {
+      if (!signal.aborted) signal.addEventListener("abort", runtime.startTimer(ms, callback));
+    };
+    const askOthers = async (): Promise<void> => {
+      if (await isReplaced?.(signal)) end(false);
+      else after(ASK_OTHERS_MS, askOthers);
+    };
+    this.#running.set(url, probe);
+    after(PROBE_MS_MAX, () => end(false));
+    if (isReplaced !== undefined) after(ASK_OTHERS_MS, askOthers);
+    void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onAnswer(url) : end(false));
+    return probe;
+  }
+
+  async #isAlive(url: string, signal: AbortSignal): Promise<boolean> {
     try {
-      const response = await runtime.fetch(`${url}/livez`, { signal, redirect: "error" });
+      const response = await this.#runtime.fetch(`${url}/livez`, { signal, redirect: "error" });
       await response.body?.cancel();
+      return true;
     } catch {
-      isAlive = false;
+      return false;
     }
-    stopLimit();
-    stopTimer();
-    asking.abort();
-    if (isOver) return;
-    if (isAlive) stopTimer = runtime.startTimer(patienceMs, probe);
-    else onDead();
   }
 
-  function askOthers(signal: AbortSignal): void {
-    if (isReplaced === undefined) return;
-    stopTimer = runtime.startTimer(ASK_OTHERS_MS, async () => {
-      const isDead = await isReplaced(signal);
-      if (signal.aborted) return;
-      if (isDead) asking.abort();
-      else askOthers(signal);
-    });
+  #end(url: string, isAlive: boolean): void {
+    const probe = this.#running.get(url);
+    this.#running.delete(url);
+    probe?.end.abort();
+    for (const listener of probe?.listeners ?? []) listener(isAlive);
   }
-
-  return () => {
-    isOver = true;
-    stopTimer();
-    asking.abort();
-  };
 }
 
 /** Whether a node answers a request whose answer nobody wants to read: browsers let pages send those anywhere. */

@@ -10,6 +10,8 @@ export interface FailedAttempt {
   readonly retry: Retry;
   /** The answer named another leader than the one known so far. */
   readonly namedNewLeader: boolean;
+  /** See `isOfOlderNode`. */
+  readonly isOlder?: boolean;
 }
 
 export interface RetryState {
@@ -55,6 +57,14 @@ export function isHealthy(code: string): boolean {
   return code === "not_leader" || code === "view_expired";
 }
 
+/** The client sends only routes and fields that exist. A node that refuses one is older, and during an upgrade the next may not be. */
+export function isOfOlderNode(
+  { code, message }: { readonly code: string; readonly message: string },
+): boolean {
+  return code === "method_not_allowed" || (code === "bad_request" && message.startsWith("Unknown field")) ||
+    (code === "not_found" && message.startsWith("There is no /v1/"));
+}
+
 /** Half of the pause is fixed, half is random, so that clients that failed together do not come back together. */
 function pauseMs(attempts: number, random: number): number {
   const whole = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(attempts - 1, 10));
@@ -65,11 +75,14 @@ function pauseMs(attempts: number, random: number): number {
 const IS_LASTING: ReadonlySet<string> = new Set(["view_expired", "tls_error", "origin_refused"]);
 
 export function planRetry(failed: FailedAttempt, state: RetryState): RetryPlan {
-  if (IS_LASTING.has(failed.code) && state.freshNodes === 0) return { again: false, reason: "not_safe" };
-  const safe = failed.retry === "safe" || (failed.retry === "with_key" && state.repeatable);
+  const { isOlder = false } = failed;
+  if ((isOlder || IS_LASTING.has(failed.code)) && state.freshNodes === 0) {
+    return { again: false, reason: "not_safe" };
+  }
+  const safe = isOlder || failed.retry === "safe" || (failed.retry === "with_key" && state.repeatable);
   if (!safe) return { again: false, reason: "not_safe" };
   if (state.attempts >= state.attemptsMax) return { again: false, reason: "attempts" };
-  const atOnce = state.freshNodes > 0 && (failed.namedNewLeader || isOfOneNode(failed.code));
+  const atOnce = state.freshNodes > 0 && (isOlder || failed.namedNewLeader || isOfOneNode(failed.code));
   const pause = atOnce ? 0 : pauseMs(state.attempts, state.random);
   if (state.elapsedMs + pause >= state.timeoutMs) return { again: false, reason: "time" };
   return { again: true, pauseMs: pause };

@@ -31,6 +31,7 @@ import { isAnswer, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
 import { packAnswers } from "./packed_answers.ts";
 import { runPagesJob } from "./pages_job.ts";
+import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { NotPrepared } from "../sql/procedures/loaded_modules.ts";
 import { needsScripts } from "../sql/procedures/procedures.ts";
 import type { ReaderSession } from "../sql/reader_session.ts";
@@ -101,6 +102,7 @@ export class ExecutorCore {
   readonly #groups = new Map<GroupId, OpenGroup>();
   readonly #held: HeldResults;
   readonly #code = new SharedCode();
+  readonly #counts = new CallCounts();
   #runningJobId = 0;
   /** Queries of the present message that were not begun, and when the one before them was. */
   #waiting: ReadJob[] = [];
@@ -117,8 +119,12 @@ export class ExecutorCore {
   };
 
   constructor(options: ExecutorCoreOptions) {
-    this.#options = options;
-    this.#held = new HeldResults(options.clock, options.post);
+    const post = (message: MessageFromExecutor): void => {
+      const calls = this.#counts.take();
+      options.post(calls === undefined ? message : { ...message, calls });
+    };
+    this.#options = { ...options, post };
+    this.#held = new HeldResults(options.clock, post);
   }
 
   #openGroup(groupId: GroupId): OpenGroup {
@@ -131,6 +137,7 @@ export class ExecutorCore {
     const options = {
       ...this.#options,
       code: this.#code,
+      counts: this.#counts,
       cancel,
       disk,
       segments,

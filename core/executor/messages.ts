@@ -10,6 +10,7 @@ import type { PageDamage } from "../pages/page_damage.ts";
 import type { Bundle } from "./bundle.ts";
 import type { DiffJob } from "./diff_job.ts";
 import type { PackedAnswers } from "./packed_answers.ts";
+import type { CallTotals } from "../sql/procedures/call_counts.ts";
 import type { OwnTableNews } from "../sql/procedures/own_table_changes.ts";
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { KeyTableName } from "../sql/writer/key_table.ts";
@@ -289,12 +290,16 @@ export interface ExecutorFatal {
   readonly message: string;
 }
 
+/** `calls`: what procedures have done since the message before. */
 export type MessageFromExecutor =
-  | ReadResults
-  | ReadsReturned
-  | WriteResults
-  | TransactionResults
-  | JobDone
-  | PageDamaged
-  | ExecutorReady
-  | ExecutorFatal;
+  & { readonly calls?: Partial<CallTotals> }
+  & (
+    | ReadResults
+    | ReadsReturned
+    | WriteResults
+    | TransactionResults
+    | JobDone
+    | PageDamaged
+    | ExecutorReady
+    | ExecutorFatal
+  );

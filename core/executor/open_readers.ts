@@ -1,7 +1,7 @@
 import type { AnswerFormats } from "../sql/answers/answer_formats.ts";
 import { mustHave } from "../base/assert.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
-import type { Clock, Disk, Random } from "../base/ports.ts";
+import type { Disk, Random } from "../base/ports.ts";
 import type { SegmentReader } from "../log/segment_reader.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import { LogPageSource } from "../pages/log_page_source.ts";
@@ -10,24 +10,19 @@ import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { type PageSource, storesUtf16 } from "../sql/page_source.ts";
 import { pagesWithCode } from "./pages_with_code.ts";
 import { ReaderSession } from "../sql/reader_session.ts";
-import type { ScriptEngine } from "../sql/procedures/script_engine.ts";
-import type { SharedCode } from "../sql/procedures/shared_code.ts";
+import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 
-export interface OpenReadersOptions {
+export interface OpenReadersOptions extends ProcedureOptions {
   readonly engineFor: EngineFor;
   readonly disk: Disk;
-  readonly clock: Clock;
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
   /** Beside those of the API. */
   readonly formats?: AnswerFormats | undefined;
   /** Beside SQLite's own. */
   readonly functions?: AddedFunctions | undefined;
-  /** Runs procedures; missing: there are none. */
-  readonly scripts?: ScriptEngine | undefined;
-  readonly code?: SharedCode | undefined;
   readonly cancel: CancelFlag;
   readonly segments: SegmentReader;
   /** Hears of each damaged page before the query that met it fails. */

@@ -3,7 +3,7 @@ import type { AnswerFormats } from "../sql/answers/answer_formats.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import { mustHave } from "../base/assert.ts";
 import { LIMITS } from "../base/limits.ts";
-import type { Clock, Random } from "../base/ports.ts";
+import type { Random } from "../base/ports.ts";
 import { encodePages } from "../pages/entry_body.ts";
 import { type FeedUpdate, Field, FIELDS } from "../pages/feed.ts";
 import type { LogPageSource } from "../pages/log_page_source.ts";
@@ -19,25 +19,20 @@ import type {
   WriteResults,
 } from "./messages.ts";
 import { packAnswers } from "./packed_answers.ts";
-import type { ScriptEngine } from "../sql/procedures/script_engine.ts";
-import type { SharedCode } from "../sql/procedures/shared_code.ts";
+import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 import { runTransactionStep, type StepResults } from "./transaction_step.ts";
 import { type WriteBatch, type WriteJob, WriterSession } from "../sql/writer/writer_session.ts";
 
-export interface OpenWritersOptions {
+export interface OpenWritersOptions extends ProcedureOptions {
   readonly engineFor: EngineFor;
-  readonly clock: Clock;
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
   /** Beside those of the API. */
   readonly formats?: AnswerFormats | undefined;
   /** Beside SQLite's own. */
   readonly functions?: AddedFunctions | undefined;
-  /** Runs procedures; missing: there are none. */
-  readonly scripts?: ScriptEngine | undefined;
-  readonly code?: SharedCode | undefined;
   readonly cancel: CancelFlag;
   /** See `WriterSessionOptions`. */
   readonly stopsAtPages?: boolean;

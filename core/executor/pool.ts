@@ -17,6 +17,7 @@ import type {
   UnpackMessage,
   WriteResults,
 } from "./messages.ts";
+import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { CodeDelivery, type FindCode } from "./code_delivery.ts";
 import { QueryCosts } from "./costs.ts";
 import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
@@ -97,6 +98,8 @@ export class SqlPool {
   readonly #readers: ReaderPool;
   readonly #writers: WriterPool;
   readonly code: CodeDelivery;
+  /** What procedures have done in all executors. */
+  readonly calls = new CallCounts();
   readonly #files: FilePool;
   readonly #local: LocalExecutor | undefined;
   #cancelLook: (() => void) | undefined;
@@ -409,6 +412,7 @@ export class SqlPool {
 
   #onMessage(slot: ExecutorSlot, message: MessageFromExecutor): void {
     if (this.#stopped || slot.isLost) return;
+    if (message.calls !== undefined) this.calls.addAll(message.calls);
     switch (message.kind) {
       case "ready":
         slot.ready(this.#options.clock.nowMs());

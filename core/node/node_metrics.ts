@@ -75,6 +75,7 @@ export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[
       "Statements that are refused for now because each has ended executors",
       suspects.refused().length,
     ),
+    ...callMetrics(pool),
     ...timerMetrics(group),
     ...archiveMetrics(group),
     counter("peer_sent_bytes_total", "Bytes sent to other members", traffic.sentBytes),
@@ -129,6 +130,32 @@ function ageMetrics({ reads, quorum }: Group): Metric[] {
       "Time since a leader was heard; 0 on the leader",
       quorum.leaderSilenceMs / 1_000,
     ),
+  ];
+}
+
+function callMetrics({ calls }: SqlPool): Metric[] {
+  return [
+    counter("procedure_calls_total", "Calls of procedures of modules run on this node", calls.get("calls")),
+    counter("procedure_calls_failed_total", "Those of them that have failed", calls.get("failedCalls")),
+    counter(
+      "procedure_seconds_total",
+      "Time of these calls, with their statements",
+      calls.get("callMs") / 1_000,
+    ),
+    counter("jobs_added_total", "Jobs added while this node led", calls.get("addedJobs")),
+    counter("jobs_taken_total", "Jobs given to workers", calls.get("takenJobs")),
+    counter(
+      "job_wait_seconds_total",
+      "Time from when these were due until then",
+      calls.get("jobWaitMs") / 1_000,
+    ),
+    counter("jobs_done_total", "Jobs that workers have done", calls.get("doneJobs")),
+    counter(
+      "jobs_failed_total",
+      "Attempts that have failed, or whose worker was lost",
+      calls.get("failedJobs"),
+    ),
+    counter("jobs_given_up_total", "Jobs whose last attempt has failed", calls.get("givenUpJobs")),
   ];
 }
 

@@ -1,15 +1,18 @@
 import { isCall } from "../base/call_statement.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
-import type { Clock, Random } from "../base/ports.ts";
+import type { Random } from "../base/ports.ts";
 import { type AnswerFormats, AnswerWriters } from "./answers/answer_formats.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 import type { AddedFunctions, EngineModule } from "./engine.ts";
 import type { ViewSource } from "./page_source.ts";
 import { bindParameters } from "./parameters.ts";
 import { type AnswerTarget, type ResultLimits, writeRows } from "./answers/result_encoder.ts";
-import { PROCEDURE_ANSWER, type ProcedureContext, Procedures } from "./procedures/procedures.ts";
-import type { ScriptEngine } from "./procedures/script_engine.ts";
-import type { SharedCode } from "./procedures/shared_code.ts";
+import {
+  PROCEDURE_ANSWER,
+  type ProcedureContext,
+  type ProcedureOptions,
+  Procedures,
+} from "./procedures/procedures.ts";
 import { isShortText } from "./policy/short_program.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "./session_limits.ts";
 import { readOnlyError, refused } from "./sql_errors.ts";
@@ -18,19 +21,14 @@ import { describeStatement } from "./statement_description.ts";
 import type { AnswerFormat, EncodedFields, RowShape, SqlParameters, Statement } from "./values.ts";
 import { ViewFiles } from "./view_files.ts";
 
-export interface ReaderSessionOptions {
+export interface ReaderSessionOptions extends ProcedureOptions {
   readonly module: EngineModule;
   readonly source: ViewSource;
-  readonly clock: Clock;
   readonly random: Random;
   readonly cancel: CancelFlag;
   readonly limits?: Partial<SessionLimits>;
   readonly formats?: AnswerFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
-  /** Runs procedures; missing: there are none. */
-  readonly scripts?: ScriptEngine | undefined;
-  /** What the executor knows of code that databases share. */
-  readonly code?: SharedCode | undefined;
 }
 
 export interface QueryJob {
@@ -71,10 +69,10 @@ export class ReaderSession {
     session: SqlSession,
     files: ViewFiles,
     limits: SessionLimits,
-    { formats, scripts, code, clock }: Pick<ReaderSessionOptions, "formats" | "scripts" | "code" | "clock">,
+    options: ProcedureOptions & Pick<ReaderSessionOptions, "formats">,
   ) {
-    this.#procedures = new Procedures(session, scripts, clock, code);
-    this.#writers = new AnswerWriters(formats);
+    this.#procedures = new Procedures(session, options);
+    this.#writers = new AnswerWriters(options.formats);
     this.#session = session;
     this.#files = files;
     files.shouldStop = () => session.shouldStop();

@@ -11,6 +11,7 @@ import type { SqlSession } from "../sql_session.ts";
 import type { AnswerTarget } from "../answers/result_encoder.ts";
 import type { EncodedFields, SqlParameters, SqlValue, Statement } from "../values.ts";
 import { BUILT_IN, type BuiltInModule, type OwnRow, type UserStatement } from "./built_in/built_in.ts";
+import { CallCounts, type JobCount } from "./call_counts.ts";
 import { LoadedModules } from "./loaded_modules.ts";
 import { ANSWER_LIMITS, type ProcedureAnswer, type RunStatement, toParameters } from "./procedure_run.ts";
 import type { ScriptEngine } from "./script_engine.ts";
@@ -26,6 +27,16 @@ export interface ProcedureContext {
   readonly onWrite?: OnOwnWrite;
   /** For procedures that are declared to read. Missing: this one. */
   readonly reading?: ProcedureContext;
+}
+
+/** What the sessions of an executor share. Where a part is missing, the session has its own. */
+export interface ProcedureOptions {
+  readonly clock: Clock;
+  /** Runs procedures; missing: there are none. */
+  readonly scripts?: ScriptEngine | undefined;
+  /** What the executor knows of code that databases share. */
+  readonly code?: SharedCode | undefined;
+  readonly counts?: CallCounts | undefined;
 }
 
 /** Whether a statement is a CALL that runs JavaScript, and needs `Procedures.prepare`. */
@@ -47,13 +58,19 @@ export class Procedures {
   readonly #clock: Clock;
   readonly #modules: LoadedModules;
   readonly #code: SharedCode;
+  readonly #counts: CallCounts;
   #deployed: SharedModule[] = [];
+  /** What the open transaction has done to jobs. */
+  readonly #uncommitted: (readonly [what: JobCount, amount: number])[] = [];
 
-  /** @param code what the executor knows; missing: the session is alone */
-  constructor(session: SqlSession, engine: ScriptEngine | undefined, clock: Clock, code = new SharedCode()) {
+  constructor(
+    session: SqlSession,
+    { clock, scripts: engine, code = new SharedCode(), counts = new CallCounts() }: ProcedureOptions,
+  ) {
     this.#session = session;
     this.#clock = clock;
     this.#code = code;
+    this.#counts = counts;
     this.#modules = new LoadedModules(
       { session, clock, writers: new AnswerWriters(), onPrinted: engine?.onPrinted },
       engine,
@@ -81,6 +98,25 @@ export class Procedures {
    * @throws NodeError, SqliteError, and whatever has ended the session
    */
   call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureAnswer {
+    const { length } = this.#uncommitted;
+    try {
+      return this.#call(sql, parameters, context);
+    } catch (error) {
+      this.#uncommitted.length = length;
+      throw error;
+    }
+  }
+
+  beginTransaction(): void {
+    if (this.#uncommitted.length > 0) this.#uncommitted.length = 0;
+  }
+
+  /** Counts what the transaction has done to jobs. */
+  countCommitted(): void {
+    for (const [what, amount] of this.#uncommitted) this.#counts.add(what, amount);
+  }
+
+  #call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureAnswer {
     const call = parseCall(sql);
     if (call === undefined) {
       throw refused("a call is written CALL module.procedure(input), where the input is a text of JSON");
@@ -101,7 +137,16 @@ export class Procedures {
     const title = `${module}.${procedure}`;
     const { run } = (reads.includes(procedure) ? context.reading : undefined) ?? context;
     const running = { title, limit: TIME_LIMIT, toSource, runStatement: run };
-    return this.#modules.run(running, () => script.run(procedure, input));
+    const beganMs = this.#clock.nowMs();
+    try {
+      return this.#modules.run(running, () => script.run(procedure, input));
+    } catch (error) {
+      this.#counts.add("failedCalls", 1);
+      throw error;
+    } finally {
+      this.#counts.add("calls", 1);
+      this.#counts.add("callMs", this.#clock.nowMs() - beganMs);
+    }
   }
 
   /** Code that the cluster has to have before it has what has run since the last call. */
@@ -176,7 +221,8 @@ export class Procedures {
     const found = Object.hasOwn(module, call.procedure) ? module[call.procedure] : undefined;
     if (found === undefined) throw noProcedure(call);
     if (onWrite === undefined && found.reads !== true) throw mayWrite(call);
-    const tables = new SessionTables(this.#session, this.#clock, onWrite);
+    const count = (what: JobCount, amount = 1) => void this.#uncommitted.push([what, amount]);
+    const tables = new SessionTables(this.#session, this.#clock, onWrite, count);
     const host = {
       pack: (code: string, name: string) => this.#pack(tables, code, name),
       unpack: (stored: SqlValue | undefined, name: string) => this.#code.unpack(stored, name),

@@ -18,8 +18,15 @@ export class SessionTables implements OwnTables {
   readonly #session: SqlSession;
   readonly #clock: Clock;
   readonly #onWrite: OnOwnWrite;
+  readonly count: OwnTables["count"];
 
-  constructor(session: SqlSession, clock: Clock, onWrite: OnOwnWrite = () => {}) {
+  constructor(
+    session: SqlSession,
+    clock: Clock,
+    onWrite: OnOwnWrite = () => {},
+    count: OwnTables["count"] = () => {},
+  ) {
+    this.count = count;
     this.#session = session;
     this.#clock = clock;
     this.#onWrite = onWrite;

@@ -137,6 +137,7 @@ export class WriteRunner {
   /** The connection is that of the client until the next request. */
   #takeOn(client: ClientState | undefined): void {
     const { connection } = this.#session;
+    this.procedures.beginTransaction();
     this.foreignKeys.enforce(client?.foreignKeys ?? true);
     connection.setLastInsertRowid(client?.lastInsertRowid ?? 0);
     connection.setChanges(client?.changes ?? 0);

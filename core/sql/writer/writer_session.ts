@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import type { Clock, Random } from "../../base/ports.ts";
+import type { Random } from "../../base/ports.ts";
 import type { AnswerFormats } from "../answers/answer_formats.ts";
 import { type AddedFunctions, type EngineModule, SqliteError } from "../engine.ts";
 import { IdempotencyStore } from "./idempotency.ts";
@@ -9,9 +9,7 @@ import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
 import { type PageSource, sqliteVersionIn } from "../page_source.ts";
 import type { OwnTableNews } from "../procedures/own_table_changes.ts";
-import { needsScripts, Procedures } from "../procedures/procedures.ts";
-import type { ScriptEngine } from "../procedures/script_engine.ts";
-import type { SharedCode } from "../procedures/shared_code.ts";
+import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
 import { isShortText } from "../policy/short_program.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
@@ -21,22 +19,17 @@ import type { PageImage } from "./wal_memory.ts";
 import { WriteRunner } from "./write_runner.ts";
 import { WriterFiles } from "./writer_files.ts";
 
-export interface WriterSessionOptions {
+export interface WriterSessionOptions extends ProcedureOptions {
   readonly module: EngineModule;
   /** Of a database without pages; else that of the source counts. */
   readonly pageSize: number;
   /** The database at the tip. */
   readonly source: PageSource;
-  readonly clock: Clock;
   readonly random: Random;
   readonly cancel: CancelFlag;
   readonly limits?: Partial<SessionLimits>;
   readonly formats?: AnswerFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
-  /** Runs procedures; missing: there are none. */
-  readonly scripts?: ScriptEngine | undefined;
-  /** What the executor knows of code that databases share. */
-  readonly code?: SharedCode | undefined;
   /**
    * A request may be stopped before each page that it reads, too. It is rolled back then. Such a session takes no time for indexes of
    * another build of SQLite: its first batch ends before the first request, which is another session's.
@@ -129,17 +122,15 @@ export class WriterSession {
     session: SqlSession,
     files: WriterFiles,
     limits: SessionLimits,
-    { clock, formats, scripts, code, stopsAtPages }: Pick<
-      WriterSessionOptions,
-      "clock" | "formats" | "scripts" | "code" | "stopsAtPages"
-    >,
+    options: ProcedureOptions & Pick<WriterSessionOptions, "formats" | "stopsAtPages">,
   ) {
+    const { clock, formats, stopsAtPages } = options;
     this.#session = session;
     this.#files = files;
     this.#limits = limits;
     this.#stopsAtPages = stopsAtPages === true;
     const keys = new IdempotencyStore(session, clock);
-    const procedures = new Procedures(session, scripts, clock, code);
+    const procedures = new Procedures(session, options);
     this.#runner = new WriteRunner(session, files.wal, keys, limits, clock, formats, procedures);
     session.exceededByWrite = () => this.#exceeded();
     files.onCommit = () => session.cannotStopAnyMore();
@@ -298,6 +289,7 @@ export class WriterSession {
   commitTransaction(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "ownTables"> {
     this.#files.wal.exceeded = undefined;
     this.#session.guard(() => this.#runner.commit());
+    this.#runner.procedures.countCommitted();
     this.#foreignVersion = undefined;
     return this.#takeChanges(batchNumber);
   }
@@ -328,7 +320,9 @@ export class WriterSession {
     const commits = wal.commits;
     try {
       const { fields, replayed } = this.#session.guard(() => this.#runner.run(job));
-      return { ok: true, fields, replayed, wrote: wal.commits > commits };
+      const wrote = wal.commits > commits;
+      if (wrote) this.#runner.procedures.countCommitted();
+      return { ok: true, fields, replayed, wrote };
     } catch (error) {
       return { ok: false, error: toErrorRecord(error) };
     }

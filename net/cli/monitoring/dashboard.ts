@@ -39,6 +39,18 @@ const PANELS: readonly Panel[] = [
     lines: { "writes": WRITES },
   },
   {
+    title: "Procedures and jobs",
+    help: "Calls of procedures, and jobs. When more jobs are added than done, start more workers.",
+    unit: "ops",
+    lines: {
+      "calls": "sum(rate(walraft_procedure_calls_total[$__rate_interval]))",
+      "failed calls": "sum(rate(walraft_procedure_calls_failed_total[$__rate_interval]))",
+      "jobs added": "sum(rate(walraft_jobs_added_total[$__rate_interval]))",
+      "jobs done": "sum(rate(walraft_jobs_done_total[$__rate_interval]))",
+      "jobs given up": "sum(rate(walraft_jobs_given_up_total[$__rate_interval]))",
+    },
+  },
+  {
     title: "Requests",
     help: "HTTP requests by call: query reads, execute and batch write.",
     unit: "reqps",

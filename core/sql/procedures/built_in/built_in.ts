@@ -1,4 +1,5 @@
 import type { SqlParameter, SqlValue } from "../../values.ts";
+import type { JobCount } from "../call_counts.ts";
 import { JOB_TABLE } from "./job_table.ts";
 import { CACHE, CACHE_TABLE } from "./cache.ts";
 import { JOBS } from "./jobs.ts";
@@ -35,6 +36,8 @@ export interface OwnTables {
   close(table: OwnTable): void;
   /** The leader is to look at these tables again, once what is in them now is committed. */
   tellLeader(): void;
+  /** For the metrics, if the transaction is committed. */
+  count(what: JobCount, amount?: number): void;
   /** The wall clock. */
   readonly nowMs: number;
 }

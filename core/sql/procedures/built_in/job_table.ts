@@ -61,7 +61,7 @@ interface ScopeQueries {
 }
 
 /** The columns of a job that its worker is given. */
-const TAKEN = "id, name, attempt, retries, lease, is_new, data";
+const TAKEN = "id, name, attempt, retries, lease, is_new, due_ms, taken_ms, data";
 /** Those that a list has. */
 const LISTED = "id, name, state, priority, due_ms, attempt, retries, added_ms, taken_ms, unique_key, error";
 

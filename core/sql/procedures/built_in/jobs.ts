@@ -40,6 +40,7 @@ export const JOBS: BuiltInModule = {
       const jobs = jobsOf(input).map((fields) => toNewJob(tables, fields));
       if (jobs.length > 0) tables.open(JOB_TABLE);
       const ids = jobs.map((job) => addJob(tables, job));
+      tables.count("addedJobs", jobs.length);
       return fieldsOf(input).jobs === undefined ? { id: ids[0] } : { ids };
     },
   },
@@ -74,11 +75,11 @@ export const JOBS: BuiltInModule = {
     run(tables, input) {
       const job = toHeldJob(fieldsOf(input));
       const { id, lease } = job;
-      if (tables.run(`DELETE FROM ${TABLE} WHERE id = ? AND lease = ? AND is_new = 0`, id, lease) > 0) {
-        return null;
-      }
-      if (changeHeld(tables, job, "taken_ms = NULL, error = NULL, due_ms = ?", tables.nowMs)) return null;
-      if (tables.all(`SELECT 1 FROM ${TABLE} WHERE id = ?`, id).length > 0) mustBeRepeated(tables, job);
+      const isDone =
+        tables.run(`DELETE FROM ${TABLE} WHERE id = ? AND lease = ? AND is_new = 0`, id, lease) > 0 ||
+        changeHeld(tables, job, "taken_ms = NULL, error = NULL, due_ms = ?", tables.nowMs);
+      if (isDone) tables.count("doneJobs");
+      else if (tables.all(`SELECT 1 FROM ${TABLE} WHERE id = ?`, id).length > 0) mustBeRepeated(tables, job);
       return null;
     },
   },
@@ -124,7 +125,7 @@ export const JOBS: BuiltInModule = {
 };
 
 /** By name. A job whose worker is lost waits for another one. */
-function countJobs(tables: OwnTables): readonly JobCount[] {
+function countJobs(tables: OwnTables): readonly JobsOfName[] {
   const running = new Map<string, number>();
   for (const priority of prioritiesOf(tables, scopeOf("*"))) {
     for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SOUGHT_MAX)) {
@@ -139,7 +140,7 @@ function countJobs(tables: OwnTables): readonly JobCount[] {
 }
 
 /** Jobs of one name. */
-interface JobCount {
+interface JobsOfName {
   readonly name: string;
   readonly waiting: number;
   readonly running: number;
@@ -192,7 +193,8 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
   let room: number = LIMITS.jobDataLengthMax;
   for (const scope of scopes) {
     for (const job of dueJobs(tables, scope, count - jobs.length)) {
-      const { id, name, is_new: isNew, attempt, retries, lease, data } = job as unknown as TakenRow;
+      const { id, name, is_new: isNew, attempt, retries, lease, data, due_ms: dueMs, taken_ms: takenMs } =
+        job as unknown as TakenRow;
       if (isNew === 0 && attempt > retries) {
         giveUp(tables, id, LOST_WORKER);
         continue;
@@ -215,6 +217,9 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
         id,
       );
       jobs.push(taken);
+      if (takenMs !== null) tables.count("failedJobs");
+      tables.count("takenJobs");
+      tables.count("jobWaitMs", tables.nowMs - dueMs);
     }
     if (jobs.length === count) return { jobs, next_ms: 0 };
   }
@@ -262,11 +267,16 @@ interface TakenRow {
   readonly attempt: number;
   readonly retries: number;
   readonly lease: number;
+  readonly due_ms: number;
+  /** Not null: the worker that had it is lost. */
+  readonly taken_ms: number | null;
   readonly data: string;
 }
 
 function giveUp(tables: OwnTables, id: number, error: string): void {
   tables.run(`UPDATE ${TABLE} SET due_ms = NULL, taken_ms = NULL, error = ? WHERE id = ?`, error, id);
+  tables.count("failedJobs");
+  tables.count("givenUpJobs");
 }
 
 /** @returns in how many milliseconds somebody may take a job that fits; null: there is none */
@@ -295,7 +305,9 @@ function failJob(tables: OwnTables, input: unknown): unknown {
   const dueMs = delayMs === null ? null : tables.nowMs + delayMs;
   const values = [dueMs, text?.slice(0, ERROR_LENGTH_MAX) ?? null];
   const isHeld = changeHeld(tables, job, "taken_ms = NULL, due_ms = ?, error = ?", ...values);
-  if (!isHeld) mustBeRepeated(tables, job);
+  if (isHeld) tables.count("failedJobs");
+  else mustBeRepeated(tables, job);
+  if (isHeld && isLast) tables.count("givenUpJobs");
   return { next_ms: delayMs };
 }
 

@@ -23,9 +23,15 @@ export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): obje
   return { migrations: steps, timers: Object.fromEntries(every) };
 }
 
+/** Of a text such as "30s"; undefined for others. */
+export function durationMs(text: unknown): number | undefined {
+  const [, count, unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(String(text)) ?? [];
+  return count === undefined ? undefined : Number(count) * UNITS[unit]!;
+}
+
 function toMs(name: string, every: unknown): number {
-  const [, count, unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(String(every)) ?? [];
-  if (count !== undefined) return Number(count) * UNITS[unit]!;
+  const ms = durationMs(every);
+  if (ms !== undefined) return ms;
   throw new TypeError(
     `Cannot run ${name} every ${
       JSON.stringify(every)

@@ -1,5 +1,7 @@
 import { clientDeps } from "../../client.ts";
 import { Database } from "../../database.ts";
+import { invalidArgument } from "../../walraft_error.ts";
+import { durationMs } from "../more_facts.ts";
 import type { Module, ModuleInDefault } from "../procedure_types.ts";
 import { LocalNode } from "./local_node.ts";
 
@@ -16,6 +18,24 @@ export class LocalDatabase extends Database {
     });
     super("local", runner, defaults);
     this.#node = node;
+  }
+
+  /**
+   * Lets time pass at once, such as `"90s"` or a number of milliseconds: timers run for each of their moments on the way, delayed jobs
+   * become due, and cached values expire.
+   *
+   * @throws WalraftError of the first timer that fails; the time stays at its moment
+   */
+  async advance(time: number | string): Promise<void> {
+    const ms = typeof time === "number" ? time : durationMs(time);
+    if (ms === undefined || !Number.isSafeInteger(ms) || ms < 0) {
+      throw invalidArgument(
+        `Cannot advance by ${
+          JSON.stringify(time)
+        }: write milliseconds, or a count and its unit, such as "5m"`,
+      );
+    }
+    await this.#node.advance(ms);
   }
 
   override close(): void {

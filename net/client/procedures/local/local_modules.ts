@@ -22,13 +22,19 @@ interface Thrown extends NonNullable<ErrorDetails["thrown"]> {
 /** Runs the procedures of a local database: those of modules in this very JavaScript, and those that every database has. */
 export class LocalModules {
   readonly #sqlite: LocalSqlite;
+  readonly #clock: { readonly nowMs: number };
   readonly #modules = new Map<string, LocalModule>();
   #errors: NodeError[] = [];
   /** Whether the procedure that runs may write; undefined: none runs. */
   #mayWrite: boolean | undefined;
 
   /** Applies the migrations of the modules. @throws NodeError */
-  constructor(sqlite: LocalSqlite, modules: { readonly [name: string]: Module }) {
+  constructor(
+    sqlite: LocalSqlite,
+    clock: { readonly nowMs: number },
+    modules: { readonly [name: string]: Module },
+  ) {
+    this.#clock = clock;
     this.#sqlite = sqlite;
     for (const [name, module] of Object.entries(modules)) {
       const call = answering(module, (sql, values) => this.#ask(sql, values), moreFacts);
@@ -79,7 +85,7 @@ export class LocalModules {
       throw new NodeError("read_only", `Cannot call ${title} as a query: it may write; use execute`);
     }
     if (procedure !== undefined) {
-      const tables = new LocalTables(this.#sqlite);
+      const tables = new LocalTables(this.#sqlite, this.#clock.nowMs);
       return JSON.stringify(procedure.run(tables, JSON.parse(input), this.#host) ?? null);
     }
     if (this.#mayWrite !== undefined) {

@@ -3,7 +3,9 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
 import { toErrorBody } from "../../../api/error_body.ts";
 import type { Fetch } from "../../calls/runtime.ts";
+import { toWalraftError } from "../../walraft_error.ts";
 import type { Module } from "../procedure_types.ts";
+import { LocalClock } from "./local_clock.ts";
 import { LocalModules } from "./local_modules.ts";
 import { LocalPipeline, type PipelineRequest } from "./local_pipeline.ts";
 import { type LocalResult, LocalSqlite, type LocalStatement, rowObjects } from "./sqlite.ts";
@@ -20,6 +22,7 @@ const WAIT_MS = 1_000;
 /** Answers the requests of a client as a node does, over SQLite in this process. */
 export class LocalNode {
   readonly #sqlite: LocalSqlite;
+  readonly #clock = new LocalClock();
   readonly #modules: LocalModules;
   readonly #pipeline: LocalPipeline;
   /** Counts what may have written, as the log of a node does. */
@@ -29,12 +32,24 @@ export class LocalNode {
 
   constructor(path: string, modules: { readonly [name: string]: Module }) {
     this.#sqlite = new LocalSqlite(path);
-    this.#modules = new LocalModules(this.#sqlite, modules);
+    this.#modules = new LocalModules(this.#sqlite, this.#clock, modules);
     this.#pipeline = new LocalPipeline(this.#sqlite, this.#modules);
   }
 
   close(): void {
     this.#sqlite.close();
+  }
+
+  /** See `LocalDatabase.advance`. */
+  async advance(ms: number): Promise<void> {
+    await this.#pipeline.ended();
+    try {
+      this.#clock.advance(ms, this.#sqlite, this.#modules);
+    } catch (error) {
+      throw error instanceof NodeError ? toWalraftError(400, toErrorBody(error)) : error;
+    } finally {
+      this.#wrote();
+    }
   }
 
   readonly fetch: Fetch = async (url, { body, signal }) => {

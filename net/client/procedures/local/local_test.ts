@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import orders from "../../../../tests/support/orders.ts";
 import { isWalraftError } from "../../walraft_error.ts";
-import { local, procedures, reads, sql } from "../mod.ts";
+import { local, type ProcedureDatabase, procedures, reads, sql } from "../mod.ts";
 
 Deno.test("local() runs a module in memory, with its migrations and its errors", async () => {
   const db = local({ orders, older: { default: procedures({ one: () => 1 }) } });
@@ -120,4 +120,43 @@ Deno.test("timers of a module that has none any more leave the file", async () =
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
+});
+
+Deno.test("advance() runs each timer for each of its moments, in their order, and time passes for jobs and the cache", async () => {
+  const note = (text: string) => (db: ProcedureDatabase) => void db.run("INSERT INTO run VALUES (?)", [text]);
+  const timers = { often: { every: "2h" }, seldom: { every: "5h" } };
+  const db = local({
+    m: procedures({ often: note("o"), seldom: note("s") }, { timers, migrations: ["CREATE TABLE run(x)"] }),
+  });
+  const runs = async () =>
+    (await db.query<{ x: string }>("SELECT x FROM run")).rows.map(({ x }) => x).join("");
+  await db.cache.set("key", 1, { ttlMs: 2 * 3_600_000 });
+  await db.jobs.add("later", null, { delayMs: 2 * 3_600_000 });
+  const worker = db.jobs("later")[Symbol.asyncIterator]();
+  const taken = worker.next();
+  await db.advance("1h");
+  assert.deepEqual([await runs(), await db.cache.get("key"), (await db.jobs.list())[0]?.state], [
+    "",
+    1,
+    "waiting",
+  ]);
+  await db.advance(6 * 3_600_000);
+  assert.deepEqual([await runs(), await db.cache.get("key")], ["ooso", undefined]);
+  await (await taken).value?.done();
+  await worker.return();
+  assert.deepEqual(await db.jobs.list(), []);
+  for (const time of ["soon", -1, NaN]) await assert.rejects(db.advance(time), { code: "invalid_argument" });
+  db.close();
+});
+
+Deno.test("advance() fails with the error of a timer, whose changes are undone and whose moment has passed", async () => {
+  const tick = (db: ProcedureDatabase) => {
+    db.jobs.add("never");
+    throw new Error("No");
+  };
+  const db = local({ m: procedures({ tick }, { timers: { tick: { every: "1h" } } }) });
+  await assert.rejects(db.advance("1d"), { code: "procedure_failed", message: "m.tick failed: No" });
+  assert.deepEqual(await db.jobs.list(), []);
+  await db.advance("1m");
+  db.close();
 });

@@ -10,13 +10,11 @@ const RENAME =
 /** Walraft's own tables in a local database. */
 export class LocalTables implements OwnTables {
   readonly #sqlite: LocalSqlite;
+  readonly nowMs: number;
 
-  constructor(sqlite: LocalSqlite) {
+  constructor(sqlite: LocalSqlite, nowMs: number) {
     this.#sqlite = sqlite;
-  }
-
-  get nowMs(): number {
-    return Date.now();
+    this.nowMs = nowMs;
   }
 
   all(sql: string, ...values: readonly SqlParameter[]): OwnRow[] {
@@ -49,8 +47,11 @@ export class LocalTables implements OwnTables {
     this.#sqlite.exec(`DROP TABLE ${plain}`);
   }
 
-  /** There is none: a program calls its timers itself. */
+  /** There is none: `advance` runs the timers. */
   tellLeader(): void {}
+
+  /** There are no metrics. */
+  count(): void {}
 
   #has(name: string): boolean {
     return this.all("SELECT 1 FROM sqlite_schema WHERE name = ?", name).length > 0;

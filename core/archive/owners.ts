@@ -1,6 +1,10 @@
+/** Which cluster writes into an archive. README.md, "Whose archive it is", has the rules. */
+import { isSuccessor } from "../base/cluster_lineage.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
+import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 import { crc32 } from "../codec/crc32.ts";
+import { HEADER_BYTES } from "./ltx/header.ts";
 import { ownerName, OWNERS_PREFIX, parseOwnerName } from "./names.ts";
 import type { ObjectStore } from "./object_store.ts";
 
@@ -14,16 +18,77 @@ export interface Owner {
 }
 
 const VERSION = 1;
+/** Folders, and objects in each, among which files of Litestream are looked for: the place may hold millions of other things. */
+const LOOKED_AT_MAX = 100;
 
 /** Stands for a cluster in the headers of files. */
 export function clusterHashOf(clusterId: string): number {
   return crc32(new TextEncoder().encode(clusterId));
 }
 
-/** Undefined: nobody has written here. */
+/**
+ * Makes the cluster the owner of an empty archive, or of that of the cluster from which it was recovered. Into any other archive that is
+ * not its own, nothing is written.
+ *
+ * @returns why the cluster must not write into it; undefined when it may
+ */
+export async function claimArchive(
+  store: ObjectStore,
+  clusterId: string,
+  timeMs: Milliseconds,
+): Promise<string | undefined> {
+  let owner = await readOwner(store);
+  if (owner === undefined ? await firstFile(store) === undefined : isSuccessor(clusterId, owner.clusterId)) {
+    owner = await follow(store, owner, clusterId, timeMs);
+  }
+  if (owner?.clusterId !== clusterId) {
+    const whose = owner === undefined ? "another program, such as Litestream" : `cluster ${owner.clusterId}`;
+    return `${store.name} is the archive of ${whose}; to bring its databases here and continue it, run ` +
+      `"walraft restore --all ${store.name}", or else give this cluster another --archive`;
+  }
+  if (await keepsNames(store, owner)) return undefined;
+  return `${store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
+    "two members that lead one after the other could destroy the archive";
+}
+
+/**
+ * Tells archives apart, which their addresses do not: one folder has other paths on other machines, and two stores may have buckets of one
+ * name. It changes with the owner. Undefined: the place is empty.
+ */
+export async function fingerprintOf(store: ObjectStore): Promise<string | undefined> {
+  return await fingerprint(store, await readOwner(store));
+}
+
+/**
+ * Makes the cluster the owner of the archive from which it was restored. May be repeated.
+ *
+ * @param restoredFrom what `fingerprintOf` said when the restore began
+ * @returns false when this is another archive, or a third cluster has taken it over since; nothing was written then
+ */
+export async function takeOverArchive(
+  store: ObjectStore,
+  restoredFrom: string,
+  clusterId: string,
+  timeMs: Milliseconds,
+): Promise<boolean> {
+  const owner = await readOwner(store);
+  if (await fingerprint(store, owner) !== restoredFrom) {
+    // The answer to an earlier call may have been lost.
+    return owner?.clusterId === clusterId &&
+      await fingerprint(store, await readNote(store, owner.number - 1)) === restoredFrom;
+  }
+  if (owner?.clusterId === clusterId) return true;
+  return (await follow(store, owner, clusterId, timeMs))?.clusterId === clusterId;
+}
+
+/** Undefined: no cluster has written here. */
 export async function readOwner(store: ObjectStore): Promise<Owner | undefined> {
   let number = 0;
   for await (const { name } of store.list(OWNERS_PREFIX)) number = parseOwnerName(name) ?? number;
+  return await readNote(store, number);
+}
+
+async function readNote(store: ObjectStore, number: number): Promise<Owner | undefined> {
   const bytes = number === 0 ? undefined : await store.get(ownerName(number));
   if (bytes === undefined) return undefined;
   const { version, clusterId, timeMs } = parse(number, bytes);
@@ -31,6 +96,50 @@ export async function readOwner(store: ObjectStore): Promise<Owner | undefined> 
     throw unreadable(number, `this program knows version ${VERSION}`);
   }
   return { number, clusterId, timeMs, bytes };
+}
+
+/** The name of the first LTX file at or below a folder of the archive. */
+export async function firstFileBelow(store: ObjectStore, folder: string): Promise<string | undefined> {
+  let count = 0;
+  for await (const { name } of store.list(`${folder}/`)) {
+    if (name.endsWith(".ltx")) return name;
+    if (++count === LOOKED_AT_MAX) break;
+  }
+}
+
+async function firstFile(store: ObjectStore): Promise<string | undefined> {
+  let count = 0;
+  for await (const folder of store.listFolders("")) {
+    // Such as lost+found, which only root may read.
+    if (!DATABASE_NAME_PATTERN.test(folder)) continue;
+    const name = await firstFileBelow(store, folder);
+    if (name !== undefined || ++count === LOOKED_AT_MAX) return name;
+  }
+}
+
+async function fingerprint(store: ObjectStore, owner: Owner | undefined): Promise<string | undefined> {
+  if (owner !== undefined) return `${owner.number}-${owner.clusterId}`;
+  const name = await firstFile(store);
+  // The header has the time of the file in milliseconds.
+  const header = name === undefined ? undefined : await store.get(name, { from: 0, length: HEADER_BYTES });
+  return header === undefined ? undefined : `0-${crc32(header).toString(16)}`;
+}
+
+/** Writes the note behind that of the last owner. @returns the owner afterwards: another cluster may have been faster */
+async function follow(
+  store: ObjectStore,
+  before: Owner | undefined,
+  clusterId: string,
+  timeMs: Milliseconds,
+): Promise<Owner | undefined> {
+  const note = new TextEncoder().encode(`${JSON.stringify({ version: VERSION, clusterId, timeMs })}\n`);
+  await store.put(ownerName((before?.number ?? 0) + 1), [note], timeMs);
+  return await readOwner(store);
+}
+
+/** Whether the store refuses a name that is taken. What it would write over the note is the note. */
+async function keepsNames(store: ObjectStore, { number, bytes, timeMs }: Owner): Promise<boolean> {
+  return !await store.put(ownerName(number), [bytes], timeMs);
 }
 
 function parse(number: number, bytes: Uint8Array): Record<string, unknown> {
@@ -46,52 +155,4 @@ function unreadable(number: number, reason: string): NodeError {
     "archive_failed",
     `Cannot tell whose archive it is: ${ownerName(number)} is not readable: ${reason}`,
   );
-}
-
-/**
- * From now on the cluster writes here, whoever did before.
- *
- * @param before the last owner
- * @returns false when another cluster was faster
- */
-export async function takeOver(
-  store: ObjectStore,
-  before: Owner | undefined,
-  clusterId: string,
-  timeMs: Milliseconds,
-): Promise<boolean> {
-  const note = JSON.stringify({ version: VERSION, clusterId, timeMs });
-  return await store.put(
-    ownerName((before?.number ?? 0) + 1),
-    [new TextEncoder().encode(`${note}\n`)],
-    timeMs,
-  );
-}
-
-/** Whether the store refuses a name that is taken. What it would write over the note is the note. */
-async function keepsNames(store: ObjectStore, { number, bytes, timeMs }: Owner): Promise<boolean> {
-  return !await store.put(ownerName(number), [bytes], timeMs);
-}
-
-/**
- * Makes an archive that nobody has written to that of the cluster.
- *
- * @returns why the cluster must not write into it; undefined when it may
- */
-export async function claimArchive(
-  store: ObjectStore,
-  clusterId: string,
-  timeMs: Milliseconds,
-): Promise<string | undefined> {
-  let owner = await readOwner(store);
-  if (owner === undefined) {
-    await takeOver(store, undefined, clusterId, timeMs);
-    owner = await readOwner(store);
-  }
-  if (owner?.clusterId !== clusterId) {
-    return `${store.name} is the archive of cluster ${owner?.clusterId}; use another place for this one`;
-  }
-  if (await keepsNames(store, owner)) return undefined;
-  return `${store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
-    "two members that lead one after the other could destroy the archive";
 }

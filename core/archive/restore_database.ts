@@ -28,13 +28,15 @@ export interface RestoreDatabaseOptions {
   readonly into: string;
   /** What lies there is the state of this number, and only later files are unpacked. */
   readonly continues?: number;
-  /** Hears of the bytes that have come from the store, and of all that will come. */
-  readonly onBytes?: (done: number, total: number) => void;
+  /** Hears of each piece that comes from the store. */
+  readonly onBytes?: (count: number) => void;
 }
 
 export interface RestoredDatabase extends LtxHeader {
-  /** Names of files that were damaged or gone, with the reason: the state may be older than it would be with them. */
+  /** Names of files that were damaged or gone, with the reason. */
   readonly damaged: ReadonlyMap<string, string>;
+  /** With those files, the state would be a later one, or might be. False: other files made up for them. */
+  readonly isOlder: boolean;
 }
 
 /** Files that are fetched while another one is unpacked: a restore has some dozens of them, most of them small. */
@@ -52,10 +54,13 @@ export async function restoreDatabase(
   try {
     for (let { continues = 0 } = options;; continues = 0) {
       const { files, header } = await search.find(asOf);
-      mustHaveRoom(disk, header);
       if (continues === 0 && disk.exists(into)) disk.remove(into);
-      const damage = await unpackAll(deps, options, files.filter(({ last }) => last > continues));
-      if (damage === undefined) return { ...header, damaged: stored.damaged };
+      const later = files.filter(({ last }) => last > continues);
+      mustHaveRoom(disk, header, later);
+      const damage = await unpackAll(deps, options, later);
+      if (damage === undefined) {
+        return { ...header, damaged: stored.damaged, isOlder: search.isOlder(header, asOf) };
+      }
       // All begins anew: some of its pages may be in the file.
       stored.passOver(damage.name, damage.reason);
     }
@@ -73,19 +78,17 @@ interface Damage {
 /** @returns the first file that could not be used; then the database is not whole */
 async function unpackAll(
   deps: RestoreDatabaseDeps,
-  { into, onBytes }: RestoreDatabaseOptions,
+  { into, onBytes = () => {} }: RestoreDatabaseOptions,
   files: readonly StoredFile[],
 ): Promise<Damage | undefined> {
   const { disk } = deps;
-  const total = files.reduce((sum, { bytes }) => sum + bytes, 0);
-  let done = 0;
   const fetches: Promise<boolean>[] = [];
   const pathOf = (at: number): string => `${into}.${at}.ltx`;
   const fetchNext = (): void => {
     const at = fetches.length;
     const file = files[at];
     if (file === undefined) return;
-    const fetched = fetchFile(deps, file, pathOf(at), (bytes) => onBytes?.(done += bytes, total));
+    const fetched = fetchFile(deps, file, pathOf(at), onBytes);
     // Who waits for an earlier one hears of it later.
     fetched.catch(() => {});
     fetches.push(fetched);
@@ -147,12 +150,13 @@ async function fetchFile(
   }
 }
 
-function mustHaveRoom(disk: Disk, { pageCount, pageSize }: LtxHeader): void {
-  const bytes = pageCount * pageSize;
+function mustHaveRoom(disk: Disk, { pageCount, pageSize }: LtxHeader, files: readonly StoredFile[]): void {
+  const fetched = files.slice(0, FETCHED_AHEAD_MAX).reduce((sum, { bytes }) => sum + bytes, 0);
+  const bytes = pageCount * pageSize + fetched;
   const free = disk.freeBytes();
   if (free >= bytes) return;
   throw new NodeError(
     "disk_full",
-    `Cannot restore: the database has ${bytes} bytes, and ${free} are free on the disk`,
+    `Cannot restore: the database and its files from the archive have ${bytes} bytes, and ${free} are free on the disk`,
   );
 }

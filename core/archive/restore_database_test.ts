@@ -90,11 +90,48 @@ Deno.test("restoreDatabase() goes the next older way around a damaged or lost fi
   bench.spoil(merged);
   deepStrictEqual([...(await bench.restore({ wallMs: 5000 })).damaged.keys()], [snapshot, merged]);
   deepStrictEqual(bench.restored, bench.shop.bytesOf(5));
+  strictEqual((await bench.restore()).isOlder, false, "other files make up for them");
   const fifth = fileName("shop", { level: 0, first: 5, last: 5 });
   bench.store.objects.set(fifth, { bytes: new Uint8Array(0), writtenMs: 0 });
-  const { last, damaged } = await bench.restore();
-  deepStrictEqual([last, [...damaged.keys()]], [4, [snapshot, merged, fifth]]);
+  const { last, damaged, isOlder } = await bench.restore();
+  deepStrictEqual([last, isOlder, [...damaged.keys()]], [4, true, [snapshot, merged, fifth]]);
   deepStrictEqual(bench.restored, bench.shop.bytesOf(4));
+});
+
+Deno.test("restoreDatabase() does not pass the state before a gap off as the newest one", async () => {
+  const bench = new Bench(7);
+  await bench.change(6);
+  const third = fileName("shop", { level: 0, first: 3, last: 3 });
+  bench.store.objects.delete(third);
+  const { last, isOlder, damaged } = await bench.restore();
+  deepStrictEqual([last, isOlder, [...damaged]], [2, true, [[third, "it is gone"]]]);
+  strictEqual((await bench.restore({ wallMs: 2000 })).isOlder, false);
+});
+
+Deno.test("restoreDatabase() tells a database that has no state for a reason from one that has lost it", async () => {
+  const bench = new Bench(8);
+  const { shop, store } = bench;
+  const nameOf = (number: number) => fileName("shop", { level: 0, first: number, last: number });
+  await rejects(bench.restore(), { reason: "never" });
+  await bench.change(2);
+  await rejects(bench.restore({ wallMs: 999 }), { reason: "later" });
+  await shop.drop(2500, 25);
+  await rejects(bench.restore(), { reason: "dropped" });
+  const first = store.objects.get(nameOf(1))!;
+  store.objects.delete(nameOf(1));
+  await rejects(bench.restore(), { reason: "dropped" }, "its files expire");
+  await bench.change(1);
+  await rejects(bench.restore(), { reason: "lost" }, "it was made again");
+  store.objects.set(nameOf(1), first);
+  bench.spoil(nameOf(3));
+  await rejects(bench.restore(), { reason: "lost" }, "only the one that was dropped can be read");
+});
+
+Deno.test("restoreDatabase() needs one list for a database with few files", async () => {
+  const bench = new Bench(9);
+  await bench.change(3);
+  await bench.restore();
+  deepStrictEqual(bench.store.requests.filter((request) => request.startsWith("list")), ["list shop/"]);
 });
 
 Deno.test("restoreDatabase() names the moments that there are", async () => {
@@ -167,6 +204,8 @@ Deno.test("restoreDatabase() finds the nearest whole state, whatever is merged, 
     });
     const nearest = restorableNumbers(whole).findLast((each) => each <= number);
     strictEqual(restored?.last, nearest, `seed ${seed}`);
+    const isBehindGap = whole.some(({ last }) => last > (nearest ?? Infinity) && last <= number);
+    if (isBehindGap) strictEqual(restored?.isOlder, true, `seed ${seed}`);
     if (nearest !== undefined) deepStrictEqual(bench.restored, shop.bytesOf(nearest), `seed ${seed}`);
   }
 });
@@ -174,7 +213,7 @@ Deno.test("restoreDatabase() finds the nearest whole state, whatever is merged, 
 Deno.test("restoreDatabase() lists the days around a moment only, and reads few headers", async () => {
   const bench = new Bench(6, 3_600_000);
   const { store, shop } = bench;
-  for (let day = 1; day <= 20; day++) {
+  for (let day = 1; day <= 50; day++) {
     await bench.change(24);
     await shop.write(9, 1, shop.last);
   }
@@ -182,6 +221,6 @@ Deno.test("restoreDatabase() lists the days around a moment only, and reads few 
   strictEqual((await bench.restore({ wallMs: 10.5 * 86_400_000 })).last, 252);
   const files = 1 + 12;
   const headers = store.requests.filter((request) => request.startsWith("get")).length - files;
-  strictEqual(headers <= 5 + 7, true, `${headers} headers`);
-  strictEqual(store.listedCount <= 20 + 3 * 24, true, `${store.listedCount} listed`);
+  strictEqual(headers <= 6 + 7, true, `${headers} headers`);
+  strictEqual(store.listedCount <= 1_000 + 50 + 3 * 24, true, `${store.listedCount} listed`);
 });

@@ -1,8 +1,11 @@
 import { decodeHeader, HEADER_BYTES, type LtxHeader } from "./ltx/header.ts";
-import { type ArchiveFile, fileName, levelPrefix, parseFileName } from "./names.ts";
+import { type ArchiveFile, droppedPrefix, fileName, levelPrefix, parseFileName } from "./names.ts";
 import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 
 export interface StoredFile extends ArchiveFile, ObjectInfo {}
+
+/** So many names come with one request. Most databases have fewer files, and then need no list for each level. */
+const LISTED_AT_ONCE_MAX = 1_000;
 
 /** The files of one database in an archive, without those that have proved to be damaged or gone. */
 export class StoredFiles {
@@ -10,6 +13,8 @@ export class StoredFiles {
   readonly database: string;
   readonly #headers = new Map<string, LtxHeader>();
   readonly #damaged = new Map<string, string>();
+  /** All objects of the database; undefined within: they are too many. */
+  #all: Promise<ObjectInfo[] | undefined> | undefined;
 
   constructor(store: ObjectStore, database: string) {
     this.store = store;
@@ -22,7 +27,22 @@ export class StoredFiles {
   }
 
   passOver(name: string, reason: string): void {
-    this.#damaged.set(name, reason);
+    if (!this.#damaged.has(name)) this.#damaged.set(name, reason);
+    // A file goes when a merged one has come.
+    this.#all = undefined;
+  }
+
+  /** The files that were passed over, with the time of their state where that is known. */
+  *passedOver(): Generator<ArchiveFile & { readonly header: LtxHeader | undefined }> {
+    for (const name of this.#damaged.keys()) {
+      const file = this.#parse(name);
+      if (file !== undefined) yield { ...file, header: this.#headers.get(name) };
+    }
+  }
+
+  /** The notes that the database was dropped, oldest first. */
+  dropNotes(): Promise<ObjectInfo[]> {
+    return Array.fromAsync(this.#objects(droppedPrefix(this.database)));
   }
 
   /**
@@ -34,8 +54,8 @@ export class StoredFiles {
   async list(level: number, from = 1, to = Infinity): Promise<StoredFile[]> {
     const files: StoredFile[] = [];
     const before = fileName(this.database, { level, first: from, last: 0 });
-    for await (const object of this.store.list(levelPrefix(this.database, level), before)) {
-      const file = parseFileName(object.name);
+    for await (const object of this.#objects(levelPrefix(this.database, level), before)) {
+      const file = this.#parse(object.name);
       if (file === undefined || this.#damaged.has(object.name)) continue;
       if (file.first > to) break;
       files.push({ ...object, ...file });
@@ -56,6 +76,25 @@ export class StoredFiles {
       this.passOver(name, bytes === undefined ? "it is gone" : (error as Error).message);
       throw error;
     }
+  }
+
+  /** Litestream's folders may have names that no database can have. */
+  #parse(name: string): ArchiveFile | undefined {
+    return parseFileName(`any${name.slice(this.database.length)}`);
+  }
+
+  async *#objects(prefix: string, after = ""): AsyncGenerator<ObjectInfo> {
+    const all = await (this.#all ??= this.#listAll());
+    if (all === undefined) yield* this.store.list(prefix, after === "" ? undefined : after);
+    else yield* all.filter(({ name }) => name.startsWith(prefix) && name > after);
+  }
+
+  async #listAll(): Promise<ObjectInfo[] | undefined> {
+    const all: ObjectInfo[] = [];
+    for await (const object of this.store.list(`${this.database}/`)) {
+      if (all.push(object) === LISTED_AT_ONCE_MAX) return undefined;
+    }
+    return all;
   }
 }
 

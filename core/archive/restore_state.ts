@@ -3,7 +3,7 @@ import { timeText } from "../base/time_text.ts";
 import type { AsOf } from "../service/sql.ts";
 import { decodeDropNote } from "./drop_note.ts";
 import type { LtxHeader } from "./ltx/header.ts";
-import { droppedPrefix, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
+import { fileName, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
 import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files.ts";
 import { filesUpTo, lastWhere, restorableNumbers } from "./restore_plan.ts";
 
@@ -13,6 +13,21 @@ export interface ArchivedState {
   readonly files: readonly StoredFile[];
   /** Of the last one. */
   readonly header: LtxHeader;
+}
+
+/** The archive has no state of a database for the moment. */
+export class NoState extends NodeError {
+  /**
+   * - `never`: it has no file of that database
+   * - `dropped`, `later`: the database had been dropped, or was made later
+   * - `lost`: there may have been such a state, but its files have expired, or are damaged or gone
+   */
+  readonly reason: "never" | "dropped" | "later" | "lost";
+
+  constructor(code: "database_not_found" | "view_expired", reason: NoState["reason"], message: string) {
+    super(code, message);
+    this.reason = reason;
+  }
 }
 
 /** No merged file stands for a longer time: what ends now has begun since. */
@@ -32,7 +47,7 @@ export class StateSearch {
   /**
    * The last state at or before a moment; without one, the newest.
    *
-   * @throws NodeError `view_expired` or `database_not_found`, which name the moments that there are
+   * @throws NoState, which names the moments that there are
    */
   async find(asOf?: AsOf): Promise<ArchivedState> {
     for (;;) {
@@ -44,6 +59,13 @@ export class StateSearch {
         if (this.#files.damaged.size === damagedCount) throw error;
       }
     }
+  }
+
+  /** Whether a file that was passed over has a later state that is not behind the moment, or may have. */
+  isOlder(state: LtxHeader, asOf: AsOf | undefined): boolean {
+    return [...this.#files.passedOver()].some(({ last, header }) =>
+      last > state.last && (header === undefined || this.#isUpTo(header, asOf))
+    );
   }
 
   async #find(asOf: AsOf | undefined): Promise<ArchivedState> {
@@ -74,18 +96,27 @@ export class StateSearch {
     const wanted = await this.#lastAsOf(onePerNumber(files), asOf);
     const number = restorableNumbers(files).findLast((each) => each <= (wanted?.last ?? 0));
     if (wanted === undefined || number === undefined || (isExact && number < wanted.last)) return undefined;
+    if (number < wanted.last) {
+      // No list shows a file that is gone.
+      const next = { level: 0, first: number + 1, last: number + 1 };
+      this.#files.passOver(fileName(this.#files.database, next), "it is gone");
+    }
     const chosen = filesUpTo(files, number);
     return { files: chosen, header: await this.#files.header(chosen.at(-1) as StoredFile) };
   }
 
   #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
-    return lastWhere(files, async (file) => {
-      if (asOf === undefined) return true;
-      const { timeMs, index, clusterHash } = await this.#files.header(file);
-      if ("wallMs" in asOf) return timeMs <= asOf.wallMs;
-      // What another cluster wrote is older: this one took its archive over.
-      return clusterHash !== this.#clusterHash || index <= asOf.index;
-    });
+    return lastWhere(
+      files,
+      async (file) => asOf === undefined || this.#isUpTo(await this.#files.header(file), asOf),
+    );
+  }
+
+  #isUpTo({ timeMs, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
+    if (asOf === undefined) return true;
+    if ("wallMs" in asOf) return timeMs <= asOf.wallMs;
+    // What another cluster wrote is older: this one took its archive over.
+    return clusterHash !== this.#clusterHash || index <= asOf.index;
   }
 
   async #listBelowSnapshots(from?: number, to?: number): Promise<StoredFile[]> {
@@ -97,8 +128,9 @@ export class StateSearch {
   #mustBeOfThisCluster(state: LtxHeader, asOf: AsOf | undefined): void {
     const { store, database } = this.#files;
     if (asOf === undefined || "wallMs" in asOf || state.clusterHash === this.#clusterHash) return;
-    throw new NodeError(
+    throw new NoState(
       "view_expired",
+      "lost",
       `Cannot restore ${database}${
         asOfText(asOf)
       }: ${store.name} has the log of this cluster from a later index on; ask for a time`,
@@ -107,36 +139,47 @@ export class StateSearch {
 
   async #mustNotBeDropped(state: LtxHeader, asOf: AsOf | undefined): Promise<void> {
     const { store, database } = this.#files;
-    const notes = await Array.fromAsync(store.list(droppedPrefix(database)));
+    const notes = await this.#files.dropNotes();
     // Earlier notes are of databases that had the name before.
     const note = notes.find(({ name }) => (parseDroppedName(name) ?? 0) >= state.last);
     if (note === undefined) return;
     const { timeMs = note.writtenMs, index = 0 } = decodeDropNote(await store.get(note.name)) ?? {};
     if (asOf !== undefined && ("wallMs" in asOf ? asOf.wallMs < timeMs : asOf.index < index)) return;
-    throw new NodeError(
+    throw new NoState(
       "database_not_found",
+      // A file that cannot be read may be that of another database of the name.
+      this.isOlder(state, asOf) ? "lost" : "dropped",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is of ${timeText(state.timeMs)}`,
     );
   }
 
   /** Why there is no state, with those that there are. */
-  async #nothingAt(asOf: AsOf | undefined, files: readonly StoredFile[]): Promise<NodeError> {
+  async #nothingAt(asOf: AsOf | undefined, files: readonly StoredFile[]): Promise<NoState> {
     const { store, database } = this.#files;
     const numbers = restorableNumbers(files);
     const ends = onePerNumber(files).filter(({ last }) => last === numbers[0] || last === numbers.at(-1));
     const [oldest, newest] = [ends[0], ends.at(-1)];
     if (oldest === undefined || newest === undefined) {
       const message = `Cannot restore ${database}: ${store.name} has no whole database of that name`;
-      return new NodeError("database_not_found", message);
+      return new NoState("database_not_found", await this.#whyNoWhole(files), message);
     }
     const [from, to] = [await this.#files.header(oldest), await this.#files.header(newest)];
-    return new NodeError(
+    return new NoState(
       "view_expired",
+      oldest.last === 1 ? "later" : "lost",
       `Cannot restore ${database}${asOfText(asOf)}: ${store.name} has it from ${timeText(from.timeMs)} to ${
         timeText(to.timeMs)
       }`,
     );
+  }
+
+  /** The files of a dropped database expire one by one. */
+  async #whyNoWhole(files: readonly StoredFile[]): Promise<NoState["reason"]> {
+    if (this.#files.damaged.size > 0) return "lost";
+    const dropped = (await this.#files.dropNotes()).at(-1);
+    if (dropped === undefined) return files.length === 0 ? "never" : "lost";
+    return files.every(({ last }) => last <= (parseDroppedName(dropped.name) ?? 0)) ? "dropped" : "lost";
   }
 }
 

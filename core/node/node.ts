@@ -1,3 +1,4 @@
+import { takeOverArchive } from "../archive/owners.ts";
 import { callText } from "../base/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
@@ -21,6 +22,7 @@ import { pastChanges } from "./past_changes.ts";
 import { rollBack } from "./rollbacks.ts";
 import type {
   AnswerPassed,
+  ArchiveTakeover,
   ClusterStatus,
   MemberChange,
   Metric,
@@ -372,6 +374,13 @@ export class Node implements NodeService {
 
   transferLeadership(to: NodeId | undefined, timeoutMs: Milliseconds): Promise<{ leaderId: NodeId }> {
     return this.#atLeader("transfer", to === undefined ? {} : { to }, timeoutMs);
+  }
+
+  async takeOverArchive(fingerprint: string): Promise<ArchiveTakeover> {
+    const { archive, clock } = this.#group.options;
+    const isContinued = archive !== undefined &&
+      await takeOverArchive(archive.store, fingerprint, this.clusterId, clock.wallMs());
+    return { archive: archive?.store.name, isContinued };
   }
 
   /** The only place that says where transactions run. */

@@ -145,6 +145,7 @@ const NODE: Members<NodeService> = {
   removeMember: CHANGES,
   changeMember: CHANGES,
   transferLeadership: CHANGES,
+  takeOverArchive: CHANGES,
   passOn: CHANGES,
   answerPassed: { takes: { at: 1, kind: FUNCTION } },
 };

@@ -26,6 +26,12 @@ export interface Cluster {
   /** Hands leadership over; without `to`, to a voter chosen by weight and failure domain (`succession.ts`). */
   transferLeadership(to: NodeId | undefined, timeoutMs: Milliseconds): Promise<{ leaderId: NodeId }>;
   /**
+   * Makes the cluster the owner of its archive, if that is the one from which it was restored. May be repeated.
+   *
+   * @param fingerprint of the archive that was restored (`core/archive/owners.ts`)
+   */
+  takeOverArchive(fingerprint: string): Promise<ArchiveTakeover>;
+  /**
    * Has a client's message answered by the member that holds the client's state, or by whoever leads; here, when that is this
    * node. An answerer that refuses with `not_leader` has done nothing: the next leader is asked.
    */
@@ -51,6 +57,13 @@ export interface MemberStatus extends MemberAddresses {
    * a majority contradicts its log, or its version cannot read the next entry.
    */
   readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
+}
+
+export interface ArchiveTakeover {
+  /** Name of the cluster's archive; undefined: it has none. */
+  readonly archive: string | undefined;
+  /** It is the restored one, and the cluster continues it. */
+  readonly isContinued: boolean;
 }
 
 export interface ClusterStatus {

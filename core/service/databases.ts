@@ -171,6 +171,8 @@ export interface DatabaseDescription {
   readonly tip: LogIndex;
   /** Everything up to here is in the `.db` file. */
   readonly checkpointIndex: LogIndex;
+  /** Log index at which it came as a whole, by an upload or a restore. Missing when it began empty. */
+  readonly uploadedIndex?: LogIndex;
   /** How far back reads of the past reach on the node that answers. Missing where a member of an older version does. */
   readonly history?: { readonly index: LogIndex; readonly wallMs: Milliseconds | undefined };
 }

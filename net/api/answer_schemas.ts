@@ -87,6 +87,8 @@ export const Database = z.strictObject({
   tip: Index,
   /** Everything up to here is in the `.db` file. */
   checkpoint_index: Index,
+  /** Log index at which it came as a whole, by an upload or a restore; left out when it began empty. */
+  uploaded_index: Index.optional(),
   /** The oldest log index that the answering node can show `as_of` now. */
   history_index: Index.optional(),
   /** The oldest time, ISO 8601; left out when nothing has happened since the node's start. */
@@ -292,6 +294,8 @@ export const Traffic = z.strictObject({
 });
 export const MemberId = z.strictObject({ id: z.int() });
 export const TransferAnswer = z.strictObject({ leader_id: z.int() });
+/** The cluster's own archive, if it has one, and whether that is the restored one. */
+export const TakeoverAnswer = z.strictObject({ archive: z.string().nullable(), continued: z.boolean() });
 /** The only answer that shows the token itself. */
 export const CreateTokenAnswer = z.strictObject({ id: z.string(), token: z.string() });
 const TokenRole = z.enum(["client", "monitor", "admin"]);
@@ -417,6 +421,7 @@ export const ANSWER_SCHEMAS = {
   Traffic,
   MemberId,
   TransferAnswer,
+  TakeoverAnswer,
   CreateTokenAnswer,
   Me,
   Token,

@@ -37,6 +37,7 @@ export type RouteId =
   | "change_member"
   | "remove_member"
   | "transfer"
+  | "take_over_archive"
   | "me"
   | "create_token"
   | "list_tokens"
@@ -547,6 +548,19 @@ export const ROUTES: readonly Route[] = [
     status: 200,
     answer: "TransferAnswer",
     errors: [...BODY, ...LEADER, "membership_change_refused", "member_not_found"],
+  },
+  {
+    id: "take_over_archive",
+    method: "POST",
+    path: "/v1/cluster/archive/takeover",
+    needs: "admin",
+    summary:
+      "Continue the archive from which the cluster was restored: the last step of `walraft restore --all`",
+    takes: "body",
+    request: "TakeoverRequest",
+    status: 200,
+    answer: "TakeoverAnswer",
+    errors: [...BODY, "archive_failed"],
   },
   {
     id: "me",

@@ -201,6 +201,11 @@ export const ChangeMemberRequestBody = z.strictObject(MEMBER_CHANGE);
 
 export const TransferRequestBody = z.strictObject({ to: z.int().min(1).optional(), timeout_ms: TimeoutMs });
 
+export const TakeoverRequestBody = z.strictObject({
+  fingerprint: z.string().max(100).describe("Of the archive that was restored; another one is left alone"),
+  timeout_ms: TimeoutMs,
+});
+
 const Grant = z.strictObject({
   database: z.string().regex(/^[A-Za-z0-9_.*-]{1,64}$/, {
     error: "must be the name of a database, or a pattern in which * stands for any text",
@@ -302,6 +307,7 @@ export const REQUEST_SCHEMAS = {
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,
+  TakeoverRequest: TakeoverRequestBody,
   CreateTokenRequest: CreateTokenRequestBody,
   SetQuotaRequest: SetQuotaRequestBody,
 } as const;

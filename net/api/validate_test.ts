@@ -123,6 +123,12 @@ const CASES: { readonly [name: string]: RequestCase } = {
     required: [],
     wrong: { to: [null, "3", 0, -1, 1.5], timeout_ms: TIMEOUT },
   },
+  takeOverArchive: {
+    schema: REQUEST_SCHEMAS.TakeoverRequest,
+    valid: { fingerprint: "1-a", timeout_ms: 1 },
+    required: ["fingerprint"],
+    wrong: { fingerprint: [null, 3, "a".repeat(101)], timeout_ms: TIMEOUT },
+  },
   setQuota: {
     schema: REQUEST_SCHEMAS.SetQuotaRequest,
     valid: { database: "*", size_bytes: 0, writes_per_second: null, executor_percent: 100, timeout_ms: 1 },

@@ -30,12 +30,5 @@ export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SY
 
 const SYSTEM: AwsSources = {
   variable: (name) => Deno.env.get(name),
-  readFile: (path) => {
-    try {
-      return readFileSync(path, "utf8");
-    } catch {
-      // Also where the program may not read it: then keys come from variables.
-      return undefined;
-    }
-  },
+  readFile: (path) => readFileSync(path, "utf8"),
 };

@@ -258,6 +258,19 @@ export class Client {
     return { leaderId: Number(answer.leader_id) };
   }
 
+  /**
+   * The last step of `walraft restore --all`: the cluster continues its archive, if that has the fingerprint of the restored one.
+   * `archive` is the name of the cluster's own, if it has one.
+   */
+  async takeOverArchive(
+    fingerprint: string,
+    options: CallOptions = {},
+  ): Promise<{ archive: string | undefined; continued: boolean }> {
+    const path = "/v1/cluster/archive/takeover";
+    const { archive, continued } = await this.#change("POST", path, { fingerprint }, options, "always");
+    return { archive: typeof archive === "string" ? archive : undefined, continued: continued === true };
+  }
+
   /** What the token of this client may do. */
   async me(options: CallOptions = {}): Promise<Me> {
     return toMe(await this.#runner.run(this.#readOf("/v1/me", options, "any")));

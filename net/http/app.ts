@@ -13,7 +13,15 @@ import { CrossOrigin } from "./cors.ts";
 import { errorResponse } from "./error_response.ts";
 import { activity, cancel } from "./handlers/activity.ts";
 import { call } from "./handlers/call.ts";
-import { addMember, changeMember, cluster, removeMember, traffic, transfer } from "./handlers/cluster.ts";
+import {
+  addMember,
+  changeMember,
+  cluster,
+  removeMember,
+  takeOverArchive,
+  traffic,
+  transfer,
+} from "./handlers/cluster.ts";
 import {
   backup,
   checkpoint,
@@ -109,6 +117,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   change_member: changeMember,
   remove_member: removeMember,
   transfer,
+  take_over_archive: takeOverArchive,
   me,
   create_token: createToken,
   list_tokens: listTokens,

@@ -253,6 +253,7 @@ const CALLS: {
   changeMember: ["admin", (node) => node.changeMember(9, {}, 1_000)],
   traits: ["nothing", (node) => node.traits()],
   transferLeadership: ["admin", (node) => node.transferLeadership(9, 1_000)],
+  takeOverArchive: ["admin", (node) => node.takeOverArchive("1-a")],
   runsHere: ["nothing", (node) => node.runsHere("read")],
   isReady: ["nothing", (node) => node.isReady()],
   metrics: ["monitor", (node) => node.metrics()],

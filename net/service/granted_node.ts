@@ -64,6 +64,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   removeMember: ["admin", "remove a member"],
   changeMember: ["admin", "change a member"],
   transferLeadership: ["admin", "hand leadership over"],
+  takeOverArchive: ["admin", "take an archive over"],
   passOn: ["member", "pass a message on"],
   answerPassed: ["member", "answer other members"],
 };

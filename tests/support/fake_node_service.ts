@@ -301,6 +301,11 @@ export class FakeNodeService implements NodeService {
     return this.#answer(() => ({ leaderId: to ?? 2 }));
   }
 
+  takeOverArchive(fingerprint: string): Promise<{ archive: string; isContinued: boolean }> {
+    this.calls.push(`takeOverArchive(${fingerprint})`);
+    return this.#answer(() => ({ archive: "s3://bucket", isContinued: true }));
+  }
+
   runsHere(): boolean {
     return true;
   }

@@ -385,6 +385,21 @@ const AREAS: readonly Area[] = [
     packages: ["node:*"],
   },
   {
+    // Reads archives; loaded only when the command line names one.
+    path: "net/cli/backup/archive/",
+    may: [
+      code("net/cli/"),
+      code("net/client/"),
+      code("net/archive/"),
+      code("core/archive/"),
+      BASE,
+      code("core/host/"),
+      types("core/service/"),
+      code("core/sql/procedures/shared_code.ts"),
+    ],
+    packages: ["node:*"],
+  },
+  {
     path: "net/cli/certs/",
     may: [code("net/cli/")],
     packages: ["node:*", "@peculiar/x509", "reflect-metadata"],

@@ -51,7 +51,7 @@ const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<voi
   }, /main/],
   "a file that is gone": [
     (archiving) => void archiving.store.objects.delete(archiving.files()[1]!.name),
-    /end at number 1, and not at 3/,
+    /0002\.ltx cannot be used: it is gone/,
   ],
   "the newest file gone": [
     (archiving) => void archiving.store.objects.delete(archiving.files().at(-1)!.name),

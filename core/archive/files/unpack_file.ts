@@ -6,6 +6,8 @@ import { LtxReader } from "../ltx/reader.ts";
 
 /** Pages that lie one behind the other are written at once, up to so many bytes. */
 const RUN_BYTES = 256 * 1024;
+/** Some milliseconds of work. */
+const STEP_PAGES = 128;
 
 /**
  * Brings a `.db` file to the state that a file of the archive stands for. The next file of the archive continues it. Nothing is synced.
@@ -15,12 +17,25 @@ const RUN_BYTES = 256 * 1024;
  * @throws NodeError `archive_failed` when that is damaged, or does not continue what `into` holds
  */
 export function unpackFile(disk: Pick<Disk, "openFile">, ltx: string, into: string): LtxHeader {
+  const steps = unpackSteps(disk, ltx, into);
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** `unpackFile` in steps of some pages, for a thread that has other things to do. */
+export function* unpackSteps(
+  disk: Pick<Disk, "openFile">,
+  ltx: string,
+  into: string,
+): Generator<void, LtxHeader> {
   const source = disk.openFile(ltx, "read");
   try {
     const reader = new LtxReader(source);
     const file = disk.openFile(into, "write");
     try {
-      writePages(reader, file);
+      yield* writePages(reader, file);
     } finally {
       file.close();
     }
@@ -30,7 +45,7 @@ export function unpackFile(disk: Pick<Disk, "openFile">, ltx: string, into: stri
   }
 }
 
-function writePages(reader: LtxReader, file: DiskFile): void {
+function* writePages(reader: LtxReader, file: DiskFile): Generator<void, void> {
   const { first, pageSize, pageCount } = reader.header;
   if (pageCount * pageSize > LIMITS.databaseUploadBytesMax) {
     throw damaged(`its database has ${pageCount} pages of ${pageSize} bytes, more than there may be`);
@@ -42,9 +57,10 @@ function writePages(reader: LtxReader, file: DiskFile): void {
   const newPages = countPages(pageSize, pageCountBefore + 1, pageCount);
   const run = new PageRun(file, pageSize);
   let newPagesFound = 0;
-  for (let pageNumber; (pageNumber = reader.next(run.nextPage())) !== undefined;) {
+  for (let count = 1, pageNumber; (pageNumber = reader.next(run.nextPage())) !== undefined; count++) {
     run.add(pageNumber);
     if (pageNumber > pageCountBefore) newPagesFound++;
+    if (count % STEP_PAGES === 0) yield;
   }
   run.write();
   if (newPagesFound !== newPages) {

@@ -266,6 +266,7 @@ export function describeDatabase(database: Database): DatabaseDescription {
     index: Math.max(published, visibleFrom ?? id),
     tip,
     checkpointIndex: checkpoint.index,
+    ...(visibleFrom === undefined || visibleFrom === id ? {} : { uploadedIndex: visibleFrom }),
   };
 }
 

@@ -2,12 +2,13 @@
  * `walraft recover`: when too many members are lost, one stopped node becomes a cluster of its own, with everything that
  * its data folder holds. README.md, "A lost majority", says what keeps the other members away from it.
  */
+import { drawSuccessorId } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, LogPosition, NodeId, Term } from "../../base/ids.ts";
 import type { Disk, Random } from "../../base/ports.ts";
 import { type DamagedRange, DamageError } from "../../log/damage.ts";
 import { decodeState, HARD_STATE_PATH, HardStateFile } from "../../log/hard_state.ts";
-import { drawId, type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
+import { type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
 import { recoverLog, type RecoveryReport } from "../../log/recovery.ts";
 import { readWholeFile } from "../../log/replace_file.ts";
 import { LOG_BEGIN, LOG_FOLDER } from "../../log/segment_header.ts";
@@ -133,7 +134,7 @@ export async function readRemains(disk: Disk): Promise<Remains> {
  */
 export async function recoverData(disk: Disk, remains: Remains, random: Random): Promise<string> {
   const { store, segments } = remains;
-  const clusterId = drawId(random);
+  const clusterId = drawSuccessorId(remains.identity.clusterId, random);
   const identity = { ...remains.identity, clusterId, peers: [] };
   DiskReserve.remove(disk);
   // First of all: what is copied below may never have been committed, and must not meet the old cluster.

@@ -6,6 +6,7 @@ import type { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { crc32 } from "../../codec/crc32.ts";
 import { type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
 import { encodeRequest } from "../calls/peer_calls.ts";
+import { isSuccessor } from "../../base/cluster_lineage.ts";
 import { readRemains, recoverData, type RecoveryPlan } from "./recover_data.ts";
 
 const INSERT = "INSERT INTO t (bytes) VALUES (randomblob(3000))";
@@ -39,6 +40,7 @@ Deno.test("recoverData() makes a cluster of one member that has lost the others,
   deepStrictEqual(remains.plan.cutOff.map(({ id }) => id), [1, 3]);
   const clusterId = await recoverData(disk, remains, new SeededRandom(1));
   notStrictEqual(clusterId, before?.clusterId);
+  ok(isSuccessor(clusterId, before!.clusterId), "it may continue the archive");
   const { birthId: _, ...identity } = mustHave(readNodeIdentity(disk), "identity");
   const { raftAddress } = mustHave(before, "identity before");
   deepStrictEqual(identity, { clusterId, nodeId: 2, state: "member", peers: [], raftAddress });

@@ -14,7 +14,7 @@ export interface AwsSettings {
 export interface AwsSources {
   /** A variable of the environment. */
   readonly variable: (name: string) => string | undefined;
-  /** Undefined: there is no such file. */
+  /** Throws, or gives undefined, when there is no such file, or the program may not read it. */
   readonly readFile: (path: string) => string | undefined;
 }
 
@@ -22,10 +22,17 @@ export interface AwsSources {
 type Section = ReadonlyMap<string, string>;
 
 /** Throws Error where there are no keys. What needs a program or a server to get them, such as SSO, is not asked. */
-export function readAwsSettings({ variable, readFile }: AwsSources): AwsSettings {
+export function readAwsSettings(sources: AwsSources): AwsSettings {
+  const readFile = (path: string): string | undefined => {
+    try {
+      return sources.readFile(path);
+    } catch {
+      return undefined;
+    }
+  };
   // An empty variable is how shells and container files leave something unset.
   const given = (...names: string[]) =>
-    names.map(variable).find((value) => value !== undefined && value !== "");
+    names.map(sources.variable).find((value) => value !== undefined && value !== "");
   const folder = `${given("HOME", "USERPROFILE") ?? "."}/.aws`;
   const read = (path: string) => readSections(readFile(path) ?? "");
   const profile = given("AWS_PROFILE", "AWS_DEFAULT_PROFILE") ?? "default";

@@ -14,7 +14,7 @@ export const PAST = [
     name: "as-of",
     value: "TIME",
     help:
-      `without a file: as the database was then, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
+      `without a file, or from an archive: as it was then, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
   },
   {
     kind: "text",
@@ -38,18 +38,17 @@ interface GivenPast extends OptionValues<typeof PAST> {
   readonly replace: boolean;
 }
 
-/** Undefined: a file, or a folder, is to be restored. Throws UsageError. */
+/** Undefined: a file, a folder or an archive is to be restored. Throws UsageError. */
 export function readPast(given: GivenPast, reader: OptionReader): PastOptions | undefined {
   const { database, file, all, from, replace } = given;
   const { asOf } = readState({ asOf: given.asOf, level: "linearizable" }, reader);
-  if (asOf === undefined) {
-    if (from === undefined) return undefined;
-    throw new UsageError("Cannot use --from without --as-of: name the time whose state is to come back");
+  const hasPath = file !== undefined || all !== undefined;
+  if (from !== undefined && (asOf === undefined || hasPath)) {
+    throw new UsageError("Name a time and no file with --from: [URL] NAME --from DATABASE --as-of TIME");
   }
-  if (database !== undefined && file === undefined && all === undefined) {
-    return { database, from, asOf, replace };
-  }
-  throw new UsageError("Name one database and no file with --as-of: [URL] NAME --as-of TIME");
+  if (asOf === undefined || hasPath) return undefined;
+  if (database !== undefined) return { database, from, asOf, replace };
+  throw new UsageError("Name a database, or an archive, with --as-of: [URL] NAME, or [URL] --all ARCHIVE");
 }
 
 export async function restorePast(

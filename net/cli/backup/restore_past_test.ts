@@ -60,6 +60,9 @@ Deno.test("restore takes a time or a file, not both", async () => {
       "shop a.db --as-of 7",
       "--all DIR --as-of 7",
       "shop --from other",
+      "shop a.db --from other --as-of 10m",
+      "shop a.db --as-of 10m",
+      "--as-of 10m",
       "shop --as-of soon",
       "shop",
     ]

@@ -12,6 +12,8 @@ export interface DatabaseInfo {
   readonly tip: number;
   /** Everything up to here is in the `.db` file of the answering node. */
   readonly checkpointIndex: number;
+  /** Log index at which it came as a whole, by an upload or a restore. Missing when it began empty. */
+  readonly uploadedIndex?: number | undefined;
   /** The oldest moment that the answering node can show with `asOf` now, where it says so. */
   readonly historyIndex?: number | undefined;
   readonly historyTime?: Date | undefined;
@@ -151,6 +153,7 @@ export function toDatabaseInfo(value: unknown): DatabaseInfo {
     index: asNumber(json.index),
     tip: asNumber(json.tip),
     checkpointIndex: asNumber(json.checkpoint_index),
+    ...(typeof json.uploaded_index === "number" ? { uploadedIndex: json.uploaded_index } : {}),
     ...(typeof json.history_index === "number" ? { historyIndex: json.history_index } : {}),
     ...(typeof json.history_time === "string" ? { historyTime: new Date(json.history_time) } : {}),
   };

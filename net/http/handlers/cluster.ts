@@ -8,7 +8,12 @@ import type {
   MemberTraffic,
 } from "../../../core/service/cluster.ts";
 import type { AnswerBody } from "../../api/answer_schemas.ts";
-import { AddMemberRequestBody, ChangeMemberRequestBody, TransferRequestBody } from "../../api/schemas.ts";
+import {
+  AddMemberRequestBody,
+  ChangeMemberRequestBody,
+  TakeoverRequestBody,
+  TransferRequestBody,
+} from "../../api/schemas.ts";
 import type { Output } from "../../api/validate.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
@@ -68,6 +73,13 @@ export async function transfer(exchange: Exchange): Promise<HttpResponse> {
   const body = await exchange.body(TransferRequestBody);
   const { leaderId } = await exchange.node.transferLeadership(body.to, body.timeout_ms);
   return exchange.answer(200, { leader_id: leaderId } satisfies AnswerBody<"TransferAnswer">);
+}
+
+/** `POST /v1/cluster/archive/takeover` */
+export async function takeOverArchive(exchange: Exchange): Promise<HttpResponse> {
+  const { fingerprint } = await exchange.body(TakeoverRequestBody);
+  const { archive = null, isContinued } = await exchange.node.takeOverArchive(fingerprint);
+  return exchange.answer(200, { archive, continued: isContinued } satisfies AnswerBody<"TakeoverAnswer">);
 }
 
 function toMemberChange(

@@ -137,6 +137,7 @@ function toDatabaseBody(description: DatabaseDescription): AnswerBody<"Database"
     index: description.index,
     tip: description.tip,
     checkpoint_index: description.checkpointIndex,
+    uploaded_index: description.uploadedIndex,
     history_index: description.history?.index,
     history_time: wallMs === undefined ? undefined : new Date(wallMs).toISOString(),
   };

@@ -1,0 +1,64 @@
+import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
+import { ArchivedStates } from "../../tests/support/archived_states.ts";
+import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
+import { SeededRandom } from "../../tests/support/seeded_random.ts";
+import { drawSuccessorId } from "../base/cluster_lineage.ts";
+import { claimArchive, fingerprintOf, takeOverArchive } from "./owners.ts";
+
+const [OLD, NEW, THIRD] = ["f", "5", "a"].map((digit) => digit.repeat(32)) as [string, string, string];
+
+async function archiveOf(clusterId: string): Promise<MemoryObjectStore> {
+  const store = new MemoryObjectStore();
+  strictEqual(await claimArchive(store, clusterId, 1), undefined);
+  return store;
+}
+
+/** Why the cluster is refused. It must not even try to write. */
+async function refusal(store: MemoryObjectStore, clusterId: string): Promise<string> {
+  store.requests.length = 0;
+  const reason = await claimArchive(store, clusterId, 2);
+  deepStrictEqual(store.requests.filter((request) => /^(put|remove)/.test(request)), []);
+  return reason ?? "not refused";
+}
+
+Deno.test("claimArchive() refuses a foreign archive until it is taken over, and the former owner from then on", async () => {
+  const store = await archiveOf(OLD);
+  match(await refusal(store, NEW), /^memory is the archive of cluster f{32}; .*walraft restore --all memory/);
+  strictEqual(await takeOverArchive(store, (await fingerprintOf(store))!, NEW, 3), true);
+  strictEqual(await claimArchive(store, NEW, 4), undefined);
+  match(await refusal(store, OLD), /cluster 5{32}/);
+});
+
+Deno.test("claimArchive() leaves Litestream's archive alone until it is taken over, but takes a place with other things", async () => {
+  const store = new MemoryObjectStore();
+  await new ArchivedStates(store, "shop.db").change(new SeededRandom(1), 1_000, 0);
+  match(await refusal(store, NEW), /another program, such as Litestream/);
+  strictEqual(await takeOverArchive(store, (await fingerprintOf(store))!, NEW, 3), true);
+  strictEqual(await claimArchive(store, NEW, 4), undefined);
+  const other = new MemoryObjectStore();
+  await other.put("photos/cat.jpg", [], 0);
+  strictEqual(await claimArchive(other, NEW, 4), undefined);
+});
+
+Deno.test("takeOverArchive() takes no other archive than the restored one, and none that has changed hands since", async () => {
+  const [source, other] = [await archiveOf(OLD), await archiveOf(THIRD)];
+  const fingerprint = (await fingerprintOf(source))!;
+  strictEqual(await takeOverArchive(other, fingerprint, NEW, 3), false);
+  strictEqual(other.objects.size, 1);
+  const both = await Promise.all([NEW, THIRD].map((id) => takeOverArchive(source, fingerprint, id, 3)));
+  deepStrictEqual(both, [true, false]);
+  strictEqual(await takeOverArchive(source, fingerprint, THIRD, 4), false);
+  strictEqual(await takeOverArchive(source, fingerprint, NEW, 4), true, "repeated after a lost answer");
+  strictEqual(source.objects.size, 2);
+});
+
+Deno.test("claimArchive() lets a recovered cluster go on, and neither the old one nor a second one that is recovered from it", async () => {
+  const random = new SeededRandom(1);
+  const store = await archiveOf(OLD);
+  const [recovered, sibling] = [drawSuccessorId(OLD, random), drawSuccessorId(OLD, random)];
+  notStrictEqual(recovered, sibling);
+  strictEqual(await claimArchive(store, recovered, 2), undefined);
+  for (const id of [OLD, sibling]) match(await refusal(store, id), /is the archive of cluster/);
+  const twiceMore = drawSuccessorId(drawSuccessorId(recovered, random), random);
+  strictEqual(await claimArchive(store, twiceMore, 3), undefined);
+});

@@ -1,0 +1,150 @@
+/** An archive as the command line reads it: which databases it has, and each as a file of this machine. */
+import { basename, dirname, resolve } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { fileURLToPath } from "node:url";
+import { unpackSteps } from "../../../../core/archive/files/unpack_file.ts";
+import type { LtxHeader } from "../../../../core/archive/ltx/header.ts";
+import type { ObjectStore } from "../../../../core/archive/object_store.ts";
+import { firstFileBelow } from "../../../../core/archive/owners.ts";
+import { restoreDatabase, type RestoredDatabase } from "../../../../core/archive/restore_database.ts";
+import { StoredFiles } from "../../../../core/archive/restore_files.ts";
+import { StateSearch } from "../../../../core/archive/restore_state.ts";
+import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
+import type { AsOf } from "../../../../core/service/sql.ts";
+import { DenoDisk } from "../../../../core/host/deno_disk.ts";
+import { SystemClock } from "../../../../core/host/system_clock.ts";
+import { SystemRandom } from "../../../../core/host/system_random.ts";
+import { openStore } from "../../../archive/open_store.ts";
+import type { CommandContext } from "../../command.ts";
+
+/** What Litestream adds to a database for its own use. */
+const LITESTREAM_TABLES = ["_litestream_seq", "_litestream_lock"];
+/** The folders of one database: in S3, and on a disk. */
+const LEVEL_FOLDER = /^(000\d|ltx)$/;
+/** So long a file is unpacked before other transfers, and Ctrl-C, have their turn. */
+const TURN_MS = 20;
+
+type Context = Pick<CommandContext, "environment" | "readFile" | "signal">;
+
+/** A database in a file that goes with this. */
+export interface FetchedDatabase extends RestoredDatabase, Disposable {
+  readonly path: string;
+}
+
+export class ArchiveSource implements Disposable {
+  readonly store: ObjectStore;
+  /** What lies in the store side by side: databases, unless `explainFolder` says otherwise. */
+  readonly folders: readonly string[];
+  /** The URL names a single database, and the store is the place above it. */
+  readonly isOfOne: boolean;
+  readonly #signal: AbortSignal;
+  readonly #folder = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
+  readonly #disk = new DenoDisk(this.#folder);
+  #fileCount = 0;
+
+  constructor(store: ObjectStore, folders: readonly string[], isOfOne: boolean, signal: AbortSignal) {
+    this.store = store;
+    this.folders = folders;
+    this.isOfOne = isOfOne;
+    this.#signal = signal;
+  }
+
+  /** @param url of an archive, or of one database in it */
+  static async open(url: string, context: Context): Promise<ArchiveSource> {
+    const store = storeAt(url, context);
+    const folders = await Array.fromAsync(store.listFolders(""));
+    if (!await isOneDatabase(store, folders)) return new ArchiveSource(store, folders, false, context.signal);
+    const [above, folder] = splitUrl(url);
+    return new ArchiveSource(storeAt(above, context), [folder], true, context.signal);
+  }
+
+  /** Rejects as `fetch` would when the archive has no such state, without fetching it. */
+  async mustHave(database: string, asOf: AsOf | undefined): Promise<void> {
+    await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf);
+  }
+
+  /** @param onBytes hears of each piece that arrives */
+  async fetch(
+    database: string,
+    asOf: AsOf | undefined,
+    onBytes: (count: number) => void = () => {},
+  ): Promise<FetchedDatabase> {
+    const into = `${++this.#fileCount}.db`;
+    const unpack = (files: { ltx: string; into: string }) => this.#unpack(files.ltx, files.into);
+    const deps = { store: this.store, disk: this.#disk, unpack };
+    const restored = await restoreDatabase(deps, {
+      database,
+      asOf,
+      into,
+      onBytes: (count) => {
+        this.#signal.throwIfAborted();
+        onBytes(count);
+      },
+    });
+    const path = `${this.#folder}/${into}`;
+    dropLitestreamTables(path);
+    return { ...restored, path, [Symbol.dispose]: () => this.#disk.remove(into) };
+  }
+
+  /** Of a folder without a state: why its files are not restored. Undefined: it has none, and is somebody else's. */
+  async explainFolder(folder: string): Promise<string | undefined> {
+    const place = `${this.store.name}/${folder}`;
+    const inner = await Array.fromAsync(this.store.listFolders(`${folder}/`));
+    if (inner.includes("generations")) {
+      return "it has the format of Litestream 0.3; restore it with that program, and load the file";
+    }
+    if (await firstFileBelow(this.store, folder) === undefined) return undefined;
+    if (!inner.some((name) => LEVEL_FOLDER.test(name))) {
+      return `it has databases further down; restore them with --all ${place}`;
+    }
+    return DATABASE_NAME_PATTERN.test(folder)
+      ? "the archive has no whole state of it"
+      : `no database can have this name; give it another one: walraft restore NAME "${place}"`;
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#folder, { recursive: true });
+  }
+
+  async #unpack(ltx: string, into: string): Promise<LtxHeader> {
+    const steps = unpackSteps(this.#disk, ltx, into);
+    for (let turnEndMs = performance.now() + TURN_MS;;) {
+      const step = this.#signal.aborted ? steps.throw(this.#signal.reason) : steps.next();
+      if (step.done === true) return step.value;
+      if (performance.now() < turnEndMs) continue;
+      await new Promise((resolve) => setTimeout(resolve));
+      turnEndMs = performance.now() + TURN_MS;
+    }
+  }
+}
+
+function storeAt(url: string, { environment, readFile, signal }: Context): ObjectStore {
+  const deps = { clock: new SystemClock(), random: new SystemRandom(), signal };
+  return openStore(url, deps, { variable: (name) => environment[name], readFile });
+}
+
+/** Not by the names of the folders alone: a database may be called `0001`. */
+async function isOneDatabase(store: ObjectStore, folders: readonly string[]): Promise<boolean> {
+  const level = folders.find((name) => LEVEL_FOLDER.test(name));
+  const file = level === undefined ? undefined : await firstFileBelow(store, level);
+  return /^(000\d|ltx\/\d)\/[^/]+$/.test(file ?? "");
+}
+
+/** The place above, and the last part. */
+function splitUrl(url: string): readonly [string, string] {
+  if (!/^s3:/i.test(url)) {
+    const path = resolve(/^file:/i.test(url) ? fileURLToPath(url) : url);
+    return [dirname(path), basename(path)];
+  }
+  const [, above, folder] = /^(s3:\/\/.+)\/([^/]+)\/*$/i.exec(url) ?? [];
+  if (above !== undefined && folder !== undefined) return [above, folder];
+  throw new Error(
+    `Cannot restore from ${url}: its files lie at the top of the bucket; move them below a prefix`,
+  );
+}
+
+function dropLitestreamTables(path: string): void {
+  using database = new DatabaseSync(path);
+  database.exec("PRAGMA synchronous = OFF");
+  for (const table of LITESTREAM_TABLES) database.exec(`DROP TABLE IF EXISTS ${table}`);
+}

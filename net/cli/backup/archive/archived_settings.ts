@@ -1,0 +1,62 @@
+/**
+ * The settings of an archived cluster go into the new one row by row, not as a file: the caller's own token stays, and so does all
+ * else that the new cluster has. The other tables of the settings name log indexes of the old cluster; the new one makes its own.
+ */
+import { DatabaseSync } from "node:sqlite";
+import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
+import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
+import type { ClientContext } from "../../connection/client_command.ts";
+
+/** Rows of one request. That of a module has up to some MiB, the others some hundred bytes. */
+const ROWS_AT_ONCE = { module_code: 1, tokens: 500, quotas: 500 } as const;
+
+interface CopyOptions {
+  /** Otherwise a row stays that the cluster has under the same key. */
+  readonly replace?: boolean;
+  /** Left out: all rows. */
+  readonly keys?: readonly string[];
+}
+
+/**
+ * Copies a table of the settings in a file into those of the cluster. May be repeated.
+ *
+ * @returns the number of rows
+ */
+export async function copySettings(
+  path: string,
+  table: keyof typeof ROWS_AT_ONCE,
+  { replace = false, keys }: CopyOptions,
+  { client, signal }: ClientContext,
+): Promise<number> {
+  using file = new DatabaseSync(path);
+  const found = file.prepare("SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?").get(table);
+  if (found === undefined) return 0;
+  const create = String(found.sql).replace(/^CREATE TABLE /, "CREATE TABLE IF NOT EXISTS ");
+  const send = async (rows: readonly SqlStatement[]): Promise<void> => {
+    await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
+    await client.database(SETTINGS_DATABASE).batch([{ sql: create }, ...rows], { signal });
+  };
+  const rows: SqlStatement[] = [];
+  let count = 0;
+  for (const row of file.prepare(`SELECT * FROM ${table}`).iterate()) {
+    const params = Object.values(row) as SqlParameter[];
+    if (keys?.includes(String(params[0])) === false) continue;
+    const [columns, values] = [Object.keys(row).join(), params.map(() => "?").join()];
+    rows.push({
+      sql: `INSERT OR ${replace ? "REPLACE" : "IGNORE"} INTO ${table} (${columns}) VALUES (${values})`,
+      params,
+    });
+    if (++count % ROWS_AT_ONCE[table] === 0) await send(rows.splice(0));
+  }
+  if (rows.length > 0) await send(rows);
+  return count;
+}
+
+/** The hashes of the modules of a database whose code lies in the settings. */
+export function sharedCodeOf(path: string): string[] {
+  using file = new DatabaseSync(path);
+  const modules = file.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_walraft_modules'").get();
+  if (modules === undefined) return [];
+  return JSON.parse(String(Object.values(file.prepare(SELECT_SHARED).get() ?? {})[0]));
+}

@@ -1,0 +1,212 @@
+/** All databases of an archive into a cluster, with tokens and quotas; then the cluster continues the archive. */
+import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
+import { NoState } from "../../../../core/archive/restore_state.ts";
+import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
+import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { timeText } from "../../../../core/base/time_text.ts";
+import { isWalraftError } from "../../../client/mod.ts";
+import { EXIT } from "../../command.ts";
+import type { ClientContext } from "../../connection/client_command.ts";
+import { UsageError } from "../../options/usage_error.ts";
+import { describeError } from "../../terminal/describe_error.ts";
+import { ProgressBar } from "../../terminal/progress_bar.ts";
+import { visible } from "../../terminal/table_format.ts";
+import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
+import { copySettings } from "./archived_settings.ts";
+import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from "./restore_one.ts";
+import { beginRestore, endRestore } from "./unfinished_restore.ts";
+
+export interface RestoreAllOptions extends RestoreOptions {
+  readonly asOf: { readonly wallMs: number } | undefined;
+  /** Names that are left out. */
+  readonly skip: readonly string[];
+  /** Databases at once. */
+  readonly concurrency: number;
+}
+
+/** After so many in a row the store or the cluster is to blame, and 100,000 further attempts would tell nothing new. */
+const FAILURES_IN_A_ROW_MAX = 20;
+/** In one message. */
+const NAMES_MAX = 10;
+
+/**
+ * The code of modules comes first, since a database may call it as soon as it is there. Tokens and quotas come last: no application
+ * creates an empty database in the place of one that is on its way, and no quota refuses a database that was larger before it was set.
+ */
+export async function runRestoreAll(
+  source: ArchiveSource,
+  options: RestoreAllOptions,
+  context: ClientContext,
+): Promise<number> {
+  const { client, output, signal } = context;
+  const { store } = source;
+  const { asOf, skip, replace } = options;
+  const fingerprint = await fingerprintOf(store);
+  if (fingerprint === undefined) throw await nothingIn(source);
+  const unknown = skip.filter((name) => !source.folders.includes(name));
+  if (unknown.length > 0) {
+    throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has nothing of that name`);
+  }
+  const isOwn = (await readOwner(store))?.clusterId === (await client.cluster({ signal })).clusterId;
+  // The settings that a cluster has are newer than those in its own archive.
+  using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
+  const time = asOf === undefined ? "" : timeText(asOf.wallMs);
+  const sinceIndex = await beginRestore(store.name, time, context);
+  if (time !== "") output.stdout(`If this is stopped, run it again with --as-of ${time}\n`);
+  if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);
+
+  const keepsPresent = isOwn && asOf === undefined && !replace;
+  const done = (await client.databases({ signal }))
+    .filter(({ uploadedIndex = 0 }) => keepsPresent || uploadedIndex > sinceIndex);
+  const run = new DatabasesRun(source, options, context);
+  await run.restore(new Set(done.map(({ name }) => name)));
+
+  if (settings !== undefined) {
+    const quotas = await copySettings(settings.path, "quotas", { replace }, context);
+    const tokens = await copySettings(settings.path, "tokens", { replace }, context);
+    output.stdout(`Tokens: ${tokens}, quotas: ${quotas}\n`);
+  }
+  output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
+  await endRestore(context);
+  if (run.older.length === 0) return EXIT.ok;
+  throw new Error(`The restore is complete, but damage has cost the last changes of ${listed(run.older)}`);
+}
+
+/** Always the newest ones: a token that was revoked must not come back with an earlier moment. */
+async function fetchSettings(source: ArchiveSource): Promise<FetchedDatabase | undefined> {
+  const advice = `--skip ${SETTINGS_DATABASE} goes on without tokens, quotas and the long code of modules`;
+  const settings = await source.fetch(SETTINGS_DATABASE, undefined).catch((cause) => {
+    if (!(cause instanceof NoState)) throw cause;
+    if (cause.reason === "lost") throw new Error(`${cause.message}; ${advice}`, { cause });
+  });
+  const loss = settings === undefined ? undefined : describeLoss(settings);
+  if (loss === undefined) return settings ?? undefined;
+  throw new Error(`Cannot restore the settings: ${loss}; ${advice}`);
+}
+
+async function nothingIn(source: ArchiveSource): Promise<Error> {
+  const [folder] = source.folders;
+  const reason = folder === undefined ? undefined : await source.explainFolder(folder);
+  const found = reason === undefined ? "" : `. ${visible(folder ?? "")}: ${reason}`;
+  return new Error(`Nothing to restore: ${source.store.name} has no file NAME.db, and no archive${found}`);
+}
+
+/** @returns what became of the archive, for people */
+async function takeOver(
+  name: string,
+  fingerprint: string,
+  { client, signal }: ClientContext,
+): Promise<string> {
+  const { archive, continued } = await client.takeOverArchive(fingerprint, { signal }).catch((error) => {
+    // Versions without archives.
+    if (isWalraftError(error, "not_found")) return { archive: undefined, continued: false };
+    throw error;
+  });
+  if (continued) return `The cluster continues the archive in ${archive}`;
+  if (archive === undefined) return `${name} is left as it is; this cluster has no archive (serve --archive)`;
+  return `${name} is left as it is; the archive of this cluster is another one, ${archive}`;
+}
+
+/** The databases of one run of the command. */
+class DatabasesRun {
+  /** Restored without their last changes. */
+  readonly older: string[] = [];
+  readonly #failed: string[] = [];
+  readonly #counts = { restored: 0, "there already": 0, dropped: 0, "made later": 0, skipped: 0 };
+  readonly #source: ArchiveSource;
+  readonly #options: RestoreAllOptions;
+  readonly #context: ClientContext;
+  readonly #bar: ProgressBar;
+  #bytes = 0;
+  #failuresInARow = 0;
+
+  constructor(source: ArchiveSource, options: RestoreAllOptions, context: ClientContext) {
+    this.#source = source;
+    this.#options = options;
+    this.#context = context;
+    this.#bar = new ProgressBar(context.output, "fetched and sent", undefined);
+  }
+
+  /** Resolves when every database is in the cluster, or has a reason not to be. */
+  async restore(done: ReadonlySet<string>): Promise<void> {
+    const { output, signal } = this.#context;
+    const { skip, concurrency } = this.#options;
+    const names = this.#source.folders.filter((name) => {
+      if (name === SETTINGS_DATABASE) return false;
+      const reason = done.has(name) ? "there already" : skip.includes(name) ? "skipped" : undefined;
+      if (reason !== undefined) this.#counts[reason]++;
+      return reason === undefined;
+    });
+    let [begun, ended] = [0, 0];
+    const place = () => `[${++ended}/${names.length}]`;
+    const work = async (): Promise<void> => {
+      while (begun < names.length && !signal.aborted && this.#failuresInARow < FAILURES_IN_A_ROW_MAX) {
+        await this.#tell(names[begun++] as string, place);
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
+    this.#bar.end();
+    signal.throwIfAborted();
+    const counts = Object.entries(this.#counts).filter(([what, count]) => count > 0 || what === "restored");
+    output.stdout(`Databases: ${counts.map(([what, count]) => `${count} ${what}`).join(", ")}\n`);
+    const { restored, "there already": there, "made later": later } = this.#counts;
+    if (this.#failed.length + restored + there === 0 && later > 0) {
+      throw new Error(`Nothing to restore: ${this.#source.store.name} begins after the time of --as-of`);
+    }
+    if (this.#failed.length === 0) return;
+    throw new Error(
+      `Not restored: ${listed(this.#failed)}${
+        begun < names.length ? `; ${names.length - begun} were not tried` : ""
+      }. ` +
+        "Tokens and quotas are not restored either, and the archive is not taken over. Run the command again to go on; " +
+        "--skip NAME leaves a database out",
+    );
+  }
+
+  async #tell(name: string, place: () => string): Promise<void> {
+    const { output, signal } = this.#context;
+    try {
+      const summary = await this.#restore(name);
+      this.#failuresInARow = 0;
+      this.#bar.end();
+      output.stdout(`${place()} ${visible(name)}: ${summary}\n`);
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof DatabaseExists || error instanceof NoState)) this.#failuresInARow++;
+      this.#failed.push(name);
+      this.#bar.end();
+      output.stderr(`${place()} ${visible(name)}: ${describeError(error)}\n`);
+    }
+  }
+
+  /** @returns what became of it, for people */
+  async #restore(name: string): Promise<string> {
+    if (!DATABASE_NAME_PATTERN.test(name)) return await this.#mustBeNoDatabase(name);
+    const onBytes = (count: number) => this.#bar.update(this.#bytes += count);
+    try {
+      const database = { folder: name, name, onBytes };
+      const { summary, loss } = await restoreOne(this.#source, database, this.#options, this.#context);
+      this.#counts.restored++;
+      if (loss === undefined) return summary;
+      this.older.push(name);
+      return `${summary}; ${loss}`;
+    } catch (error) {
+      if (!(error instanceof NoState) || error.reason === "lost") throw error;
+      if (error.reason === "never") return await this.#mustBeNoDatabase(name);
+      const reason = error.reason === "dropped" ? "dropped" : "made later";
+      this.#counts[reason]++;
+      return `${reason}, left out`;
+    }
+  }
+
+  async #mustBeNoDatabase(folder: string): Promise<string> {
+    const reason = folder === "lost+found" ? undefined : await this.#source.explainFolder(folder);
+    if (reason === undefined) return "no database, left out";
+    throw new Error(`Cannot restore it: ${reason}`);
+  }
+}
+
+function listed(names: readonly string[]): string {
+  const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";
+  return names.toSorted().slice(0, NAMES_MAX).map((name) => visible(name)).join(", ") + rest;
+}

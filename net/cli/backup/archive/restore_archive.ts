@@ -1,0 +1,20 @@
+import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
+import type { ClientContext, ConnectionOptions } from "../../connection/client_command.ts";
+import type { RestoreCopyOptions } from "../restore.ts";
+import { ArchiveSource } from "./archive_source.ts";
+import { runRestoreAll } from "./restore_all.ts";
+import { runRestoreOne } from "./restore_one.ts";
+
+/** `walraft restore` where the path is that of an archive. */
+export async function runRestoreArchive(
+  { database, path, timeMs, ...rest }: RestoreCopyOptions & Pick<ConnectionOptions, "timeoutMs">,
+  context: ClientContext,
+): Promise<number> {
+  const options = { ...rest, asOf: timeMs === undefined ? undefined : { wallMs: timeMs } };
+  using source = await ArchiveSource.open(path, context);
+  if (database === undefined && !source.isOfOne) return await runRestoreAll(source, options, context);
+  const folder = (source.isOfOne ? source.folders[0] : database) as string;
+  const name = database ?? folder;
+  if (DATABASE_NAME_PATTERN.test(name)) return await runRestoreOne(source, folder, name, options, context);
+  throw new Error(`Cannot call a database "${name}"; give it another name: walraft restore NAME "${path}"`);
+}

@@ -1,0 +1,117 @@
+/** One database from an archive into a cluster. */
+import { NoState } from "../../../../core/archive/restore_state.ts";
+import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import { timeText } from "../../../../core/base/time_text.ts";
+import type { AsOf } from "../../../../core/service/sql.ts";
+import { EXIT } from "../../command.ts";
+import type { ClientContext } from "../../connection/client_command.ts";
+import { ProgressBar } from "../../terminal/progress_bar.ts";
+import { formatBytes } from "../../terminal/table_format.ts";
+import { openStream } from "../file_stream.ts";
+import { findContent } from "../upload.ts";
+import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
+import { copySettings, sharedCodeOf } from "./archived_settings.ts";
+
+export interface RestoreOptions {
+  /** Undefined: the newest state. */
+  readonly asOf: AsOf | undefined;
+  readonly replace: boolean;
+  readonly timeoutMs: number;
+}
+
+/** The cluster has a database of the name, and may not replace it. */
+export class DatabaseExists extends Error {}
+
+export interface RestoredState {
+  /** For people. */
+  readonly summary: string;
+  /** Files of the archive were damaged or gone, so that the state is older than it should be. For people. */
+  readonly loss: string | undefined;
+}
+
+export interface OneDatabase {
+  /** In the archive, and in the cluster. */
+  readonly folder: string;
+  readonly name: string;
+  /** Hears of each piece that is fetched or sent. */
+  readonly onBytes: (count: number) => void;
+  /** What has to be in the cluster before the database is. */
+  readonly prepare?: (file: FetchedDatabase) => Promise<void>;
+}
+
+/** @throws NoState, DatabaseExists */
+export async function restoreOne(
+  source: ArchiveSource,
+  { folder, name, onBytes, prepare }: OneDatabase,
+  { asOf, replace, timeoutMs }: RestoreOptions,
+  { client, signal }: ClientContext,
+): Promise<RestoredState> {
+  const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
+  if (old !== undefined && !replace) {
+    // A database that the archive has dropped is in nobody's way.
+    await source.mustHave(folder, asOf);
+    throw new DatabaseExists(
+      `Cannot restore ${name}: it exists, with ${formatBytes(old)}; --replace replaces it`,
+    );
+  }
+  using file = await source.fetch(folder, asOf, onBytes);
+  await prepare?.(file);
+  const open = () => {
+    let before = 0;
+    return openStream(file.path, (sent) => {
+      onBytes(sent - before);
+      before = sent;
+    });
+  };
+  await client.database(name).restore(open, {
+    timeoutMs,
+    signal,
+    ...(replace ? {} : { ifUnchangedSince: index }),
+  });
+  const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;
+  const size = formatBytes(file.pageCount * file.pageSize);
+  return { summary: `restored as of ${timeText(file.timeMs)}, ${size}${replaced}`, loss: describeLoss(file) };
+}
+
+export function describeLoss({ isOlder, damaged }: FetchedDatabase): string | undefined {
+  if (!isOlder) return undefined;
+  const files = [...damaged].map(([name, reason]) => `${name} (${reason})`);
+  return `later changes are missing, because files of the archive cannot be used: ${files.join(", ")}`;
+}
+
+/** The whole command, where the URL names one database. Its archive is never taken over: others may lie beside it. */
+export async function runRestoreOne(
+  source: ArchiveSource,
+  folder: string,
+  name: string,
+  options: RestoreOptions,
+  context: ClientContext,
+): Promise<number> {
+  const { output } = context;
+  using bar = new ProgressBar(output, "fetched and sent", undefined);
+  let bytes = 0;
+  const onBytes = (count: number) => bar.update(bytes += count);
+  const prepare = ({ path }: FetchedDatabase) => copyCodeOf(source, sharedCodeOf(path), context);
+  const { summary, loss } = await restoreOne(source, { folder, name, onBytes, prepare }, options, context);
+  bar.end();
+  output.stdout(`${name}: ${summary}\n`);
+  if (loss === undefined) return EXIT.ok;
+  throw new Error(`${name} is restored, but ${loss}`);
+}
+
+async function copyCodeOf(
+  source: ArchiveSource,
+  keys: readonly string[],
+  context: ClientContext,
+): Promise<void> {
+  if (keys.length === 0) return;
+  try {
+    using settings = await source.fetch(SETTINGS_DATABASE, undefined);
+    await copySettings(settings.path, "module_code", { keys }, context);
+  } catch (error) {
+    if (!(error instanceof NoState)) throw error;
+    context.output.stderr(
+      `Note: the code of its modules is not in ${source.store.name}; deploy them again\n`,
+    );
+  }
+}

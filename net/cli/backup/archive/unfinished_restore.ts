@@ -1,0 +1,38 @@
+/**
+ * What a restore needs to go on after it was stopped: one row in the cluster, with the log index at which it began. A database that was
+ * uploaded behind that index is done. So nothing is noted for a database, and no moment lies between its upload and a note.
+ */
+import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
+import type { ClientContext } from "../../connection/client_command.ts";
+
+const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
+  archive TEXT, as_of TEXT, since_index INTEGER NOT NULL, PRIMARY KEY (archive, as_of)
+) STRICT, WITHOUT ROWID`;
+const ADD = "INSERT OR IGNORE INTO unfinished_restores VALUES (?, ?, ?)";
+const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
+/** What a restore of another moment or archive has uploaded must not pass for done. */
+const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
+
+/**
+ * @param asOf empty: the newest state
+ * @returns the log index at which this restore began, now or in an earlier run
+ */
+export async function beginRestore(
+  archive: string,
+  asOf: string,
+  { client, signal }: ClientContext,
+): Promise<number> {
+  await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
+  const settings = client.database(SETTINGS_DATABASE);
+  const key = [archive, asOf];
+  const { index } = await settings.batch([{ sql: CREATE }, { sql: REMOVE_OTHERS, params: key }], { signal });
+  await settings.execute(ADD, [...key, index], { signal });
+  const { rows } = await settings.query<{ since_index: number }>(SELECT, [archive], { signal });
+  return rows[0]?.since_index ?? index;
+}
+
+export async function endRestore({ client, signal }: ClientContext): Promise<void> {
+  await client.database(SETTINGS_DATABASE).execute("DROP TABLE IF EXISTS unfinished_restores", [], {
+    signal,
+  });
+}

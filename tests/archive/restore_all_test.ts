@@ -1,0 +1,203 @@
+/** All machines are lost, new ones start, and one command brings everything back. Real processes. */
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { fileName, parseDroppedName, parseFileName } from "../../core/archive/names.ts";
+import { findNewest } from "../../core/archive/write/newest_file.ts";
+import { readOwner } from "../../core/archive/owners.ts";
+import { runCommandLine } from "../../net/cli/command_line.ts";
+import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { capturedContext } from "../support/captured_context.ts";
+import { isLitestreamMissing, litestream } from "../support/litestream.ts";
+import { isMinioMissing, Minio } from "../support/minio.ts";
+import { moduleText } from "../support/module_text.ts";
+import { SeededRandom } from "../support/seeded_random.ts";
+import {
+  addItem,
+  archived,
+  clientOf,
+  items,
+  namesIn,
+  restore,
+  storeAt,
+  temporaryFolder,
+} from "./restore_command.ts";
+
+const TOKEN = "the-token-of-the-admin-of-both-clusters";
+/** So long that the settings have it, and its database the hash. */
+const MODULE = {
+  name: "shop",
+  hash: "1",
+  code: `${moduleText(`greet: () => "hello"`, [])} /* ${new SeededRandom(1).bytes(30_000).toHex()} */`,
+};
+
+const archiveFlags = (url: string) => ["--exit-with-parent", "--archive", url, "--archive-every", "1s"];
+
+Deno.test({
+  name:
+    "restore --all brings a lost cluster back from MinIO although it is stopped once, and the archive goes on",
+  ignore: isMinioMissing || isLitestreamMissing,
+  async fn() {
+    using minio = await Minio.start();
+    const url = `${minio.url}/all`;
+    const { environment } = minio;
+    const store = storeAt(url, environment);
+    const start = () =>
+      ProcessCluster.start(3, [...archiveFlags(url), "--token", TOKEN], undefined, environment);
+    const tenants = Array.from({ length: 6 }, (_, i) => `tenant-${i}`);
+    let shopToken: string;
+    {
+      await using lost = await start();
+      const client = clientOf(lost, TOKEN);
+      for (const name of ["shop", ...tenants]) await addItem(client, name, `of ${name}`);
+      await client.database("shop").execute("CALL modules.deploy(?)", [JSON.stringify(MODULE)]);
+      await client.database("tenant-5").execute("CREATE TABLE large AS SELECT randomblob(100000)");
+      await client.setQuota("tenant-5", { sizeBytes: 8_192 });
+      shopToken = (await client.createToken({ grants: [{ database: "shop", right: "schema" }] })).token;
+      await archived(client, store);
+    }
+    const before = new Date().toISOString();
+    const objects = await namesIn(store);
+
+    await using cluster = await start();
+    const { token } = await clientOf(cluster, TOKEN).createToken({ role: "admin" });
+    const words = ["--all", url, "--token", token];
+    const stopped = await restore(cluster, [...words, "--concurrency", "2"], environment, /\[2\/7\]/);
+    strictEqual(stopped.code, 130, stopped.err);
+    await rejects(items(clientOf(cluster, shopToken), "shop"), { code: "unauthorized" });
+    deepStrictEqual(await namesIn(store), objects);
+    const { code, out, err } = await restore(cluster, words, environment);
+    deepStrictEqual([code, err], [0, ""]);
+    match(
+      out,
+      /^Databases: [1-5] restored, [2-6] there already\nTokens: 1, quotas: 1\nThe cluster continues the archive/m,
+    );
+
+    const client = clientOf(cluster, token);
+    for (const name of tenants) deepStrictEqual(await items(client, name), [`of ${name}`]);
+    const shop = clientOf(cluster, shopToken);
+    const { rows } = await shop.database("shop").execute("CALL shop.greet()");
+    deepStrictEqual(rows, [{ result: '"hello"', printed: null }]);
+    await rejects(items(shop, "tenant-1"), { code: "forbidden" });
+    deepStrictEqual((await client.quotas()).map(({ database, sizeBytes }) => [database, sizeBytes]), [[
+      "tenant-5",
+      8_192,
+    ]]);
+
+    await addItem(shop, "shop", "after");
+    await archived(client, store);
+    const after = new Date().toISOString();
+    // Litestream knows no moment behind the last file.
+    await addItem(shop, "shop", "last");
+    await archived(client, store);
+    const replica =
+      `${url}/shop?endpoint=${environment.AWS_ENDPOINT_URL_S3}&region=us-east-1&forcePathStyle=true`;
+    for (const [time, expected] of [[before, ["of shop"]], [after, ["of shop", "after"]]] as const) {
+      const path = `${cluster.folder}/${time}.db`;
+      await litestream(["restore", "-timestamp", time, "-o", path, replica], environment);
+      using file = new DatabaseSync(path);
+      deepStrictEqual(file.prepare("SELECT value FROM item").all().map(({ value }) => value), expected);
+      await client.database("copy").restoreAsOf(time, { from: "shop", replace: true });
+      deepStrictEqual(await items(client, "copy"), expected);
+    }
+  },
+});
+
+Deno.test("restore from the folder of an archive", async (test) => {
+  using folder = temporaryFolder();
+  const url = `${folder.path}/archive`;
+  const store = storeAt(url);
+  let earlier: string;
+  {
+    await using lost = await ProcessCluster.start(1, archiveFlags(url));
+    const client = clientOf(lost);
+    for (const name of ["a", "b", "gone"]) await addItem(client, name, "first");
+    await client.database("a").execute("CALL modules.deploy(?)", [JSON.stringify(MODULE)]);
+    const { id } = await client.createToken({ role: "admin" });
+    await archived(client, store);
+    earlier = new Date().toISOString();
+    await client.revokeToken(id);
+    for (const name of ["a", "b", "late"]) await addItem(client, name, "second");
+    await client.dropDatabase("gone");
+    await archived(client, store);
+    await eventually("the drop is archived", async () => (await namesIn(store)).some(parseDroppedName));
+  }
+  const objects = await namesIn(store);
+
+  await test.step("a copy leaves the archive alone", async () => {
+    await using copy = await ProcessCluster.start(1, archiveFlags(`${folder.path}/other`));
+    const client = clientOf(copy);
+    const one = await restore(copy, ["single", `${url}/a`]);
+    match(one.out, /^single: restored as of 20/, one.err);
+    await client.database("single").execute("CALL shop.greet()");
+
+    const tooEarly = await restore(copy, ["--all", url, "--as-of", "2020-01-01"]);
+    match(tooEarly.err, /Nothing to restore: .* begins after/);
+    const past = await restore(copy, ["--all", url, "--as-of", earlier]);
+    match(past.out, /Databases: 3 restored, 1 made later\n.*\n.* is left as it is; .* another one/, past.err);
+    for (const name of ["a", "b", "gone"]) deepStrictEqual(await items(client, name), ["first"]);
+    deepStrictEqual(await client.tokens(), [], "a revoked token stays revoked");
+
+    const refused = await restore(copy, ["--all", url]);
+    strictEqual(refused.code, 1);
+    match(refused.err, /a: Cannot restore a: it exists[^]*Not restored: a, b\./);
+    deepStrictEqual(await items(client, "a"), ["first"]);
+    await client.dropDatabase("late");
+    await addItem(client, "late", "by an application");
+    match(
+      (await restore(copy, ["--all", url])).err,
+      /Not restored: a, b, late\./,
+      "it does not pass for done",
+    );
+    const replaced = await restore(copy, ["--all", url, "--replace"]);
+    match(replaced.out, /Databases: 3 restored, 1 dropped/, replaced.err);
+    deepStrictEqual(await items(client, "a"), ["first", "second"]);
+    deepStrictEqual(await namesIn(store), objects);
+  });
+
+  await test.step("a restore that is not complete takes nothing over", async () => {
+    await using cluster = await ProcessCluster.start(1, archiveFlags(url));
+    const client = clientOf(cluster);
+    const { number } = await findNewest(store, "b");
+    const newest = fileName("b", { level: 0, first: number, last: number });
+    await store.remove(
+      objects.filter((name) => name.startsWith("b/") && parseFileName(name)?.last === number),
+    );
+    await store.put(newest, [new Uint8Array(200)], Date.now());
+    await store.remove(objects.filter((name) => name.startsWith("late/")));
+    await store.put(fileName("late", { level: 0, first: 2, last: 2 }), [new Uint8Array(200)], Date.now());
+    const damaged = await namesIn(store);
+
+    const failed = await restore(cluster, ["--all", url, "--skip", "b"]);
+    match(failed.err, /Not restored: late\./);
+    deepStrictEqual(await namesIn(store), damaged);
+
+    const { code, out, err } = await restore(cluster, ["--all", url, "--skip", "late"]);
+    match(out, /b: restored .* later changes are missing[^]*The cluster continues the archive/);
+    match(err, /damage has cost the last changes of b$/m);
+    strictEqual(code, 1);
+    deepStrictEqual(await items(client, "b"), ["first"]);
+    await addItem(client, "late", "anew");
+    await archived(client, store);
+    const last = await restore(cluster, ["--all", url]);
+    match(last.out, /Databases: 0 restored, 3 there already, 1 dropped/, last.err);
+  });
+});
+
+Deno.test("a cluster that is made by recover continues the archive", async () => {
+  using folder = temporaryFolder();
+  const store = storeAt(folder.path);
+  await using cluster = await ProcessCluster.start(2, archiveFlags(folder.path));
+  await addItem(clientOf(cluster), "shop", "before");
+  await archived(clientOf(cluster), store);
+  const leader = await cluster.leader();
+  for (const node of cluster.nodes) await node.kill();
+  strictEqual(await runCommandLine(["recover", "--data", leader.dataFolder, "--yes"], capturedContext()), 0);
+  leader.start();
+  await cluster.ready();
+  const client = clientOf(cluster);
+  await addItem(client, "shop", "after");
+  await archived(client, store);
+  strictEqual((await readOwner(store))?.number, 2);
+  strictEqual((await restore(cluster, ["copy", `${folder.path}/shop`])).err, "");
+  deepStrictEqual(await items(client, "copy"), ["before", "after"]);
+});

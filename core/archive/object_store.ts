@@ -10,7 +10,7 @@ export interface ObjectStore {
   /**
    * Writes an object, unless the name is taken. Two that write the same name at once: one of them has written it.
    *
-   * @param pieces of at most `LIMITS.archivePieceBytesMax`; the object is there as a whole or not at all
+   * @param pieces of at most `LIMITS.archivePieceBytesMax`, not changed later; the object is there as a whole or not at all
    * @param timeMs the moment that the object shows, for stock Litestream
    * @returns false when the name was taken, by whomever
    */

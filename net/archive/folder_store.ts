@@ -1,30 +1,42 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import type { Clock } from "../../core/base/ports.ts";
 import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "../../core/archive/object_store.ts";
-import { archiveFailed } from "./store_deps.ts";
+import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
 
 /** Objects that are being written. Lists leave it out, since no name of an object begins with a dot. */
 const UNFINISHED = ".unfinished";
 const LEVELS = "ltx/";
-/** Of a process that was killed: nobody writes one object for so long. */
-const UNFINISHED_MS_MAX = 7 * 86_400_000;
+/** A write that has not moved for so long was suspended, and knows an old state of the archive. S3 has the same limit. */
+const STANDSTILL_MS_MAX = 15 * 60_000;
 
 /** An archive in a folder, where stock Litestream finds it, too. */
 export class FolderStore implements ObjectStore {
   readonly name: string;
+  readonly #clock: Pick<Clock, "wallMs">;
   #isPrepared = false;
 
-  constructor(folder: string) {
+  constructor(folder: string, clock: Pick<Clock, "wallMs">) {
+    this.#clock = clock;
     this.name = folder;
   }
 
   async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
+    let stepMs = this.#clock.wallMs();
+    const step = (): void => {
+      const nowMs = this.#clock.wallMs();
+      if (nowMs - stepMs > STANDSTILL_MS_MAX) {
+        throw archiveFailed(`write ${name} to ${this.name}`, "this process was suspended meanwhile");
+      }
+      stepMs = nowMs;
+    };
     return await this.#run(`write ${name} to`, async () => {
       if (!this.#isPrepared) await this.#prepare();
       const path = this.#pathOf(name);
       const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
       try {
-        await writeWhole(unfinished, pieces, timeMs);
+        await writeWhole(unfinished, pieces, timeMs, step);
+        step();
         return await this.#link(unfinished, path);
       } finally {
         await Deno.remove(unfinished).catch(() => {});
@@ -94,7 +106,7 @@ export class FolderStore implements ObjectStore {
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
     for await (const { name } of Deno.readDir(folder)) {
       const info = await unlessMissing(Deno.stat(`${folder}/${name}`));
-      const ageMs = Date.now() - (info?.ctime?.getTime() ?? Infinity);
+      const ageMs = this.#clock.wallMs() - (info?.ctime?.getTime() ?? Infinity);
       if (ageMs > UNFINISHED_MS_MAX) await unlessMissing(Deno.remove(`${folder}/${name}`));
     }
     this.#isPrepared = true;
@@ -114,8 +126,11 @@ export class FolderStore implements ObjectStore {
         if (isLast || !(error instanceof Deno.errors.NotFound)) throw error;
       }
     }
-    using opened = await Deno.open(folder);
-    await opened.sync();
+    // The folders may be new, too.
+    for (let end = folder.length; end >= this.name.length; end = folder.lastIndexOf("/", end - 1)) {
+      using opened = await Deno.open(folder.slice(0, end));
+      await opened.sync();
+    }
     return true;
   }
 
@@ -130,6 +145,7 @@ export class FolderStore implements ObjectStore {
       else if (whole > after) yield whole;
     }
   }
+
   /** What is in a folder of names, in their order; folders with a `/` at the end. */
   async #entries(folder: string): Promise<string[]> {
     const names: string[] = [];
@@ -166,9 +182,15 @@ async function addEntries(path: string, before: string, names: string[]): Promis
 }
 
 /** The time first: it must be right as soon as somebody sees the file. */
-async function writeWhole(path: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<void> {
+async function writeWhole(
+  path: string,
+  pieces: ObjectPieces,
+  timeMs: Milliseconds,
+  onPiece: () => void,
+): Promise<void> {
   using file = await Deno.open(path, { write: true, createNew: true, mode: 0o600 });
   for await (const piece of pieces) {
+    onPiece();
     for (let at = 0; at < piece.length;) at += await file.write(piece.subarray(at));
   }
   await file.utime(new Date(timeMs), new Date(timeMs));

@@ -13,8 +13,8 @@ import type { StoreDeps } from "./store_deps.ts";
  */
 export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM): ObjectStore {
   const [, scheme] = /^([a-z][a-z0-9+.-]+):\/\//i.exec(url) ?? [];
-  if (scheme === undefined) return new FolderStore(resolve(url));
-  if (scheme === "file") return new FolderStore(resolve(fileURLToPath(url)));
+  if (scheme === undefined) return new FolderStore(resolve(url), deps.clock);
+  if (scheme === "file") return new FolderStore(resolve(fileURLToPath(url)), deps.clock);
   const [, bucket, prefix = ""] = /^s3:\/\/([a-z0-9][a-z0-9._-]+)(?:\/+(.*?))?\/*$/i.exec(url) ?? [];
   if (bucket === undefined || /[?#%]/.test(prefix)) {
     throw new Error(`Cannot use "${url}" as an archive: it must be s3://BUCKET/PREFIX, or a folder`);

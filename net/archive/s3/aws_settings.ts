@@ -45,11 +45,15 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   if (bundle !== undefined && authority === undefined) {
     throw new Error(`Cannot read ${bundle}, which AWS_CA_BUNDLE names: there is no such file`);
   }
+  const endpoint = given("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? service?.get("s3.endpoint_url") ??
+    rest?.get("endpoint_url");
+  if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint))) {
+    throw new Error(`the endpoint "${endpoint}" is no URL; write it as https://HOST:PORT`);
+  }
   return {
     ...findKeys(given, [keys, rest], profile),
     region: given("AWS_REGION", "AWS_DEFAULT_REGION") ?? rest?.get("region") ?? keys?.get("region"),
-    endpoint: given("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? service?.get("s3.endpoint_url") ??
-      rest?.get("endpoint_url"),
+    endpoint,
     authority,
   };
 }

@@ -72,4 +72,5 @@ Deno.test("readAwsSettings() prefers variables, and never mixes keys of two plac
 Deno.test("readAwsSettings() says what is missing", () => {
   assert.throws(() => read({ AWS_PROFILE: "none" }), /there are no keys.*below \[none\]/);
   assert.throws(() => read({ AWS_CA_BUNDLE: "/none.pem" }), /\/none\.pem, which AWS_CA_BUNDLE names/);
+  assert.throws(() => read({ AWS_ENDPOINT_URL: "localhost:9000" }), /"localhost:9000" is no URL/);
 });

@@ -7,22 +7,33 @@ const LARGER = 26;
 
 /** The bytes of an object in parts as S3 takes them: of one size, but for the last one. */
 export async function* partsOf(pieces: ObjectPieces): AsyncGenerator<Uint8Array<ArrayBuffer>, undefined> {
-  const small = LIMITS.archivePieceBytesMax;
-  let part = new Uint8Array(small);
+  let partBytes: number = LIMITS.archivePieceBytesMax;
+  // Most objects have a few KiB: memory for a part is taken when its size is known.
+  let held: Uint8Array[] = [];
   let [length, count] = [0, 0];
   for await (const piece of pieces) {
     for (let at = 0; at < piece.length;) {
       // Only when there is more: an object that fills its last part has no empty one after it.
-      if (length === part.length) {
-        yield part;
-        part = new Uint8Array(++count < SMALL_PARTS ? small : small * LARGER);
-        length = 0;
+      if (length === partBytes) {
+        yield joined(held, length);
+        if (++count === SMALL_PARTS) partBytes *= LARGER;
+        [held, length] = [[], 0];
       }
-      const some = piece.subarray(at, at + part.length - length);
-      part.set(some, length);
+      const some = piece.subarray(at, at + partBytes - length);
+      held.push(some);
       length += some.length;
       at += some.length;
     }
   }
-  yield part.subarray(0, length);
+  yield joined(held, length);
+}
+
+function joined(pieces: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
+  const whole = new Uint8Array(length);
+  let at = 0;
+  for (const piece of pieces) {
+    whole.set(piece, at);
+    at += piece.length;
+  }
+  return whole;
 }

@@ -14,6 +14,10 @@ export function readList(text: string): ListPage {
   // Names may have characters that XML has not; stores that know the option say so.
   const isEncoded = textOf(text, "EncodingType") === "url";
   const nameOf = (name: string) => isEncoded ? decodeURIComponent(name.replaceAll("+", " ")) : name;
+  const isTruncated = textOf(text, "IsTruncated") === "true";
+  const token = isTruncated ? textOf(text, "NextContinuationToken") : undefined;
+  // Stores that only know the first version of lists. A list that seems to end here would hide databases.
+  if (isTruncated && token === undefined) throw new Error("the list does not say where it goes on");
   return {
     objects: elements(text, "Contents").map((each) => ({
       name: nameOf(textOf(each, "Key") ?? ""),
@@ -21,8 +25,23 @@ export function readList(text: string): ListPage {
       writtenMs: Date.parse(textOf(each, "LastModified") ?? ""),
     })),
     folders: elements(text, "CommonPrefixes").map((each) => nameOf(textOf(each, "Prefix") ?? "")),
-    token: textOf(text, "IsTruncated") === "true" ? textOf(text, "NextContinuationToken") : undefined,
+    token,
   };
+}
+
+/** An upload in parts that was begun and has not ended. */
+export interface OpenUpload {
+  readonly key: string;
+  readonly uploadId: string;
+  readonly begunMs: number;
+}
+
+export function readUploads(text: string): OpenUpload[] {
+  return elements(text, "Upload").map((each) => ({
+    key: textOf(each, "Key") ?? "",
+    uploadId: textOf(each, "UploadId") ?? "",
+    begunMs: Date.parse(textOf(each, "Initiated") ?? ""),
+  }));
 }
 
 /** `AccessDenied (Access Denied.)`; undefined where there is no error in it. */

@@ -73,11 +73,12 @@ export class S3Requests {
   }
 
   async #attempt(request: S3Request): Promise<S3Answer | Problem> {
+    const [{ accessKeyId }, signedRegion] = [this.#settings, this.#region];
     let answer: S3Answer;
     try {
       answer = await this.#exchange(request);
     } catch (cause) {
-      const reason = `${this.#endpoint().host} cannot be reached (${causeOf(cause)})`;
+      const reason = `${this.#urlOf(undefined).host} cannot be reached (${causeOf(cause)})`;
       return { reason, mayPass: true, cause };
     }
     const { status, body, headers } = answer;
@@ -89,20 +90,20 @@ export class S3Requests {
     const isExpected = request.accepts?.includes(status) && code !== "NoSuchBucket";
     if (status < 300 && error === undefined || isExpected) return answer;
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
-    if (status !== 403 && region !== undefined && region !== this.#region) {
+    if (status !== 403 && region !== undefined && region !== signedRegion) {
       this.#region = region;
       return { reason: `the bucket is in the region ${region}; set AWS_REGION`, mayPass: true };
     }
     const reason = `the store answers ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
     const mayPass = status < 300 || REPEATED_STATUSES.has(status) || REPEATED_CODES.has(code) ||
-      OLD_KEYS_CODES.has(code) && this.#hasNewKeys();
+      OLD_KEYS_CODES.has(code) && this.#hasOtherKeysThan(accessKeyId);
     return { reason: reason + adviceFor(code), mayPass };
   }
 
   async #exchange({ method, key, query = {}, headers = {}, body, signedMs }: S3Request): Promise<S3Answer> {
-    const url = this.#endpoint();
-    if (key !== undefined) url.pathname += `/${key.split("/").map(encodeURIComponent).join("/")}`;
-    for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
+    const url = this.#urlOf(key);
+    // Not `searchParams`, which writes a space as `+`: stores disagree on what that means.
+    url.search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
     const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", body ?? new Uint8Array()));
     const { accessKeyId, secretAccessKey, sessionToken } = this.#settings;
     const signed = await new AwsV4Signer({
@@ -139,20 +140,19 @@ export class S3Requests {
     }
   }
 
-  /** Amazon's buckets have hosts of their own, unless a dot in the name keeps it from being on a certificate. */
-  #endpoint(): URL {
-    const { endpoint } = this.#settings;
-    const bucket = this.#bucket;
-    if (endpoint !== undefined) return new URL(`${endpoint.replace(/\/+$/, "")}/${bucket}`);
-    if (bucket.includes(".")) return new URL(`https://s3.${this.#region}.amazonaws.com/${bucket}`);
-    return new URL(`https://${bucket}.s3.${this.#region}.amazonaws.com`);
+  #urlOf(key: string | undefined): URL {
+    return objectUrl({ endpoint: this.#settings.endpoint, region: this.#region }, this.#bucket, key);
   }
 
-  #hasNewKeys(): boolean {
-    const old = this.#settings.accessKeyId;
-    const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
-    this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
-    return accessKeyId !== old;
+  /** Another request may have read them already. */
+  #hasOtherKeysThan(refused: string): boolean {
+    try {
+      const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
+      this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
+    } catch {
+      // The file is being written anew. The refusal of the store says what is wrong.
+    }
+    return this.#settings.accessKeyId !== refused;
   }
 
   /** Random, so that all who were refused at once do not come back at once. */
@@ -171,6 +171,23 @@ export class S3Requests {
       signal?.addEventListener("abort", onAbort, { once: true });
     });
   }
+}
+
+/**
+ * Amazon's buckets have hosts of their own, unless a dot in the name keeps it from being on a certificate.
+ *
+ * @param key undefined: the bucket itself
+ */
+export function objectUrl(
+  { endpoint, region }: { readonly endpoint: string | undefined; readonly region: string },
+  bucket: string,
+  key: string | undefined,
+): URL {
+  const amazon = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+  const base = endpoint === undefined && !bucket.includes(".")
+    ? `https://${bucket}.${amazon}`
+    : `${endpoint?.replace(/\/+$/, "") ?? `https://${amazon}`}/${bucket}`;
+  return new URL(key === undefined ? base : `${base}/${key.split("/").map(encodeURIComponent).join("/")}`);
 }
 
 interface Problem {

@@ -1,20 +1,23 @@
 import { createHash } from "node:crypto";
 import type { Milliseconds } from "../../../core/base/ids.ts";
+import { parseFileName } from "../../../core/archive/names.ts";
 import type {
   ObjectInfo,
   ObjectPieces,
   ObjectRange,
   ObjectStore,
 } from "../../../core/archive/object_store.ts";
-import { archiveFailed, type StoreDeps } from "../store_deps.ts";
+import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
-import { escapeXml, type ListPage, readList, textOf } from "./s3_answers.ts";
+import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_answers.ts";
 import { partsOf } from "./parts.ts";
 import { type S3Answer, type S3Request, S3Requests } from "./s3_requests.ts";
 
 const NEW_ONLY = { "if-none-match": "*" };
 /** As many as S3 removes with one request. */
 const REMOVED_AT_ONCE = 1_000;
+/** How often parts are looked for that a killed process has left. */
+const SWEEP_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -25,6 +28,7 @@ export class S3Store implements ObjectStore {
   readonly #root: string;
   readonly #requests: S3Requests;
   readonly #deps: StoreDeps;
+  #sweptMs: Milliseconds = -Infinity;
 
   /** @param prefix without `/` at its ends */
   constructor(bucket: string, prefix: string, readSettings: () => AwsSettings, deps: StoreDeps) {
@@ -41,7 +45,7 @@ export class S3Store implements ObjectStore {
     const parts = partsOf(pieces);
     const { value: first = new Uint8Array() } = await parts.next();
     const second = await parts.next();
-    if (!second.done) return await this.#upload(name, [first, second.value], parts, headers);
+    if (!second.done) return await this.#upload(name, [first, second.value], parts, { headers, signedMs });
     const request = { headers: { ...NEW_ONLY, ...headers }, body: first, signedMs, accepts: [412] };
     return (await this.#send("write", name, { method: "PUT", ...request })).status !== 412;
   }
@@ -50,7 +54,12 @@ export class S3Store implements ObjectStore {
     const headers = range === undefined ? {} : { range: `bytes=${rangeText(range)}` };
     const { status, body } = await this.#send("read", name, { method: "GET", headers, accepts: [404, 416] });
     if (status === 404) return undefined;
-    return status === 416 ? new Uint8Array() : body;
+    if (status === 416) return new Uint8Array();
+    if (status === 206 || range === undefined) return body;
+    // A proxy may ignore the range.
+    return "last" in range
+      ? body.subarray(-range.last)
+      : body.subarray(range.from, range.from + range.length);
   }
 
   async *list(prefix: string, after?: string): AsyncGenerator<ObjectInfo> {
@@ -82,14 +91,23 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  /** In parts, which become an object with the last request. */
+  /**
+   * In parts, which become an object with the last request. That may take hours, so each request is signed with the time at which the one
+   * before began: wherever the process is suspended, the next request is too old.
+   */
   async #upload(
     name: string,
     first: readonly Uint8Array<ArrayBuffer>[],
     further: AsyncIterable<Uint8Array<ArrayBuffer>>,
-    headers: Readonly<Record<string, string>>,
+    { headers, signedMs }: Required<Pick<S3Request, "headers" | "signedMs">>,
   ): Promise<boolean> {
-    const begun = await this.#send("write", name, { method: "POST", query: { uploads: "" }, headers });
+    const send = (request: Omit<S3Request, "key">): Promise<S3Answer> => {
+      const signed = { ...request, signedMs };
+      signedMs = this.#deps.clock.wallMs();
+      return this.#send("write", name, signed);
+    };
+    await this.#sweep();
+    const begun = await send({ method: "POST", query: { uploads: "" }, headers });
     const uploadId = textOf(decoder.decode(begun.body), "UploadId");
     if (uploadId === undefined) {
       throw archiveFailed(`write ${name} to ${this.name}`, "the store gives no UploadId");
@@ -97,7 +115,7 @@ export class S3Store implements ObjectStore {
     const tags: string[] = [];
     const sendPart = async (body: Uint8Array<ArrayBuffer>) => {
       const query = { partNumber: String(tags.length + 1), uploadId };
-      const sent = await this.#send("write", name, { method: "PUT", query, body });
+      const sent = await send({ method: "PUT", query, body });
       tags.push(sent.headers.get("etag") ?? "");
     };
     let isDone = false;
@@ -109,7 +127,7 @@ export class S3Store implements ObjectStore {
       );
       const body = encoder.encode(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
       const query = { uploadId };
-      const ended = await this.#send("write", name, {
+      const ended = await send({
         method: "POST",
         query,
         headers: NEW_ONLY,
@@ -131,6 +149,21 @@ export class S3Store implements ObjectStore {
     const request = { method: "DELETE", query: { uploadId }, accepts: [404] } as const;
     // What made the upload fail is told already.
     await this.#send("write", name, request).catch(() => {});
+  }
+
+  /** Removes the parts of files whose process was killed. Keys without the right to that are no reason to stop. */
+  async #sweep(): Promise<void> {
+    const nowMs = this.#deps.clock.wallMs();
+    if (nowMs - this.#sweptMs < SWEEP_MS) return;
+    this.#sweptMs = nowMs;
+    const request = { method: "GET", query: { uploads: "", prefix: this.#root } } as const;
+    const answer = await this.#requests.send(`list uploads in ${this.name}`, request).catch(() => {});
+    for (const { key, uploadId, begunMs } of readUploads(decoder.decode(answer?.body))) {
+      const isOwn = key.startsWith(this.#root) && parseFileName(key.slice(this.#root.length)) !== undefined;
+      if (isOwn && nowMs - begunMs > UNFINISHED_MS_MAX) {
+        await this.#abandon(key.slice(this.#root.length), uploadId);
+      }
+    }
   }
 
   async *#pages(prefix: string, query: Readonly<Record<string, string>>): AsyncGenerator<ListPage> {

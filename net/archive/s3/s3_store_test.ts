@@ -3,6 +3,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { AwsSettings } from "./aws_settings.ts";
+import { objectUrl } from "./s3_requests.ts";
 import { S3Store } from "./s3_store.ts";
 
 const TIME_MS = Date.parse("2026-03-04T05:06:07.890Z");
@@ -245,6 +246,53 @@ Deno.test("S3Store signs a write with the time at which it was asked for", async
   );
 });
 
+Deno.test("S3Store signs each request of an upload in parts with the time of the one before", async () => {
+  const clock = new HurriedClock();
+  await using fixture = scripted(({ method, path }) => {
+    if (method !== "GET") clock.wall += 600_000;
+    return new Response(path.endsWith("?uploads=") ? "<UploadId>1</UploadId>" : "");
+  }, clock);
+  const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
+  await fixture.store.put("shop/0009/1.ltx", large, TIME_MS);
+  const writes = fixture.asked.filter(({ method }) => method !== "GET");
+  const times = writes.map(({ headers }) => headers.get("x-amz-date")?.slice(9, 13));
+  assert.deepEqual(times, ["0506", "0506", "0516", "0526"]);
+});
+
+Deno.test("S3Store removes old parts of its own files, once a day", async () => {
+  const own = "a/shop/0009/0000000000000001-0000000000000001.ltx";
+  const upload = (id: string, key: string, daysAgo: number) =>
+    `<Upload><Key>${key}</Key><UploadId>${id}</UploadId><Initiated>${
+      new Date(TIME_MS - daysAgo * 86_400_000).toISOString()
+    }</Initiated></Upload>`;
+  const uploads = upload("old", own, 8) + upload("running", own, 1) + upload("foreign", "a/film.mp4", 8);
+  await using fixture = scripted(({ method }) =>
+    new Response(method === "GET" ? uploads : "<UploadId>1</UploadId>")
+  );
+  const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
+  for (const name of ["shop/0009/1.ltx", "shop/0009/2.ltx"]) await fixture.store.put(name, large, TIME_MS);
+  const others = fixture.asked.filter(({ method }) => method === "GET" || method === "DELETE");
+  assert.deepEqual(others.map(({ path }) => path), ["?uploads=&prefix=a%2F", `/${own}?uploadId=old`]);
+});
+
+Deno.test("S3Store takes no list for whole that is cut off, and no whole object for a range", async () => {
+  const cutOff = "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>";
+  await using fixture = scripted(({ path }) => new Response(path.startsWith("?") ? cutOff : "abcdef"));
+  await assert.rejects(Array.fromAsync(fixture.store.list("")), { code: "archive_failed" });
+  assert.deepEqual(await fixture.store.get("x", { from: 2, length: 2 }), bytes("cd"));
+  assert.deepEqual(await fixture.store.get("x", { last: 2 }), bytes("ef"));
+});
+
+Deno.test("objectUrl() names objects at Amazon and elsewhere", () => {
+  const url = (bucket: string, key: string | undefined, region = "eu-west-3", endpoint?: string) =>
+    objectUrl({ region, endpoint }, bucket, key).href;
+  assert.equal(url("b1", "a b/1.ltx"), "https://b1.s3.eu-west-3.amazonaws.com/a%20b/1.ltx");
+  assert.equal(url("b1", undefined), "https://b1.s3.eu-west-3.amazonaws.com/");
+  assert.equal(url("b.1", "x"), "https://s3.eu-west-3.amazonaws.com/b.1/x");
+  assert.equal(url("b1", "x", "cn-north-1"), "https://b1.s3.cn-north-1.amazonaws.com.cn/x");
+  assert.equal(url("b1", "x", "auto", "http://127.0.0.1:9000/s3/"), "http://127.0.0.1:9000/s3/b1/x");
+});
+
 Deno.test("S3Store follows the bucket's region, and keys that were replaced", async () => {
   let keys = KEYS;
   await using fixture = scripted(({ headers }) => {
@@ -258,8 +306,8 @@ Deno.test("S3Store follows the bucket's region, and keys that were replaced", as
     return refusal(403, "ExpiredToken");
   });
   const store = new S3Store("bucket", "a", () => ({ ...fixture.settings, ...keys }), fixture.deps);
-  assert.equal((await store.get("shop/0000/1.ltx"))?.length, 1);
-  assert.equal(fixture.asked.length, 3);
+  const found = await Promise.all([store.get("shop/0000/1.ltx"), store.get("shop/0000/2.ltx")]);
+  assert.deepEqual(found, [bytes("x"), bytes("x")], "also for a request that was under way meanwhile");
 });
 
 Deno.test("S3Store ends what is under way when the node stops", async () => {

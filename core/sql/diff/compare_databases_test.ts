@@ -105,6 +105,19 @@ Deno.test("compareDatabases() matches by all values where columns have taken eve
   deepStrictEqual([found.tables[0]?.key, rowsOf(found)], [[], [["t", null, [1, 1, 1]]]]);
 });
 
+Deno.test("compareDatabases() pairs rows that SQLite finds equal: 1 and 1.0 by their types, NOCASE up to a NUL", async () => {
+  const { tables } = await new ComparedFiles(
+    "CREATE TABLE t (a); INSERT INTO t VALUES (1), (1.0)",
+    "CREATE TABLE t (a, b PRIMARY KEY); INSERT INTO t (a) VALUES (1.0), (1)",
+  ).count();
+  deepStrictEqual(tables, []);
+  const found = await changing(
+    "CREATE TABLE t (k PRIMARY KEY COLLATE NOCASE); INSERT INTO t VALUES (char(97, 0, 98))",
+    "UPDATE t SET k = char(65, 0, 99)",
+  );
+  deepStrictEqual(rowsOf(found), [["t", ["a\0b"], ["A\0c"]]]);
+});
+
 Deno.test("compareDatabases() lists the rows of virtual tables that store some, and not how they are stored", async () => {
   const found = await changing(
     `CREATE VIRTUAL TABLE notes USING fts5(content); INSERT INTO notes VALUES ('one'), ('two');

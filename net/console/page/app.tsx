@@ -18,9 +18,17 @@ import { tellError } from "./parts/messages.ts";
 import { go, usePlace, type ViewName, VIEWS } from "./place.ts";
 import { clientFor, keepToken, keptToken, type ViewProps, watchFor } from "./session.ts";
 import { SqlView } from "./sql/sql_view.tsx";
+import { TimelineView } from "./timeline/timeline_view.tsx";
 import "./frame/frame.css";
 
-const COMPONENTS = { data: DataView, sql: SqlView, code: CodeView, cluster: ClusterView, access: AccessView };
+const COMPONENTS = {
+  data: DataView,
+  sql: SqlView,
+  code: CodeView,
+  timeline: TimelineView,
+  cluster: ClusterView,
+  access: AccessView,
+};
 
 /** What a token sees: one that only watches has no use for tables, and a client's can give nobody else access. */
 function viewsFor(role: Me["role"]): readonly ViewName[] {
@@ -29,7 +37,14 @@ function viewsFor(role: Me["role"]): readonly ViewName[] {
 
 function titlesFor(role: Me["role"]): Readonly<Record<ViewName, string>> {
   const access = role === "admin" ? "Access and backups" : "Backups";
-  return { data: "Data", sql: "SQL", code: "Code and jobs", cluster: "Cluster", access };
+  return {
+    data: "Data",
+    sql: "SQL",
+    code: "Code and jobs",
+    timeline: "Timeline",
+    cluster: "Cluster",
+    access,
+  };
 }
 
 /** Asks for a token where the nodes want one. */
@@ -68,6 +83,12 @@ function useConnected(): boolean {
   return useWatched((watched) => watched.connection === "connected");
 }
 
+function useTitle(database: string | undefined, view: string | undefined): void {
+  useEffect(() => {
+    document.title = [database, view, "walraft"].filter((part) => part).join(" · ");
+  }, [database, view]);
+}
+
 interface ConsoleProps {
   readonly client: Client;
   readonly onLeave: () => void;
@@ -77,13 +98,10 @@ function Console({ client, onLeave }: ConsoleProps) {
   const isConnected = useConnected();
   const me = useMe(client, isConnected);
   const [databases, reload] = useDatabases(client, isConnected);
-  const [moment, setMoment] = useState<string>();
+  const [chosenMoment, setMoment] = useState<ViewProps["moment"]>();
   const [isCreating, setIsCreating] = useState(false);
   const place = usePlace();
-  const title = me === undefined ? "" : titlesFor(me.role)[place.view];
-  useEffect(() => {
-    document.title = [place.database, title, "walraft"].filter((part) => part).join(" · ");
-  }, [place.database, title]);
+  useTitle(place.database, me && titlesFor(me.role)[place.view]);
   if (me === undefined || databases === undefined) {
     return (
       <>
@@ -95,7 +113,13 @@ function Console({ client, onLeave }: ConsoleProps) {
   const views = viewsFor(me.role);
   const view = views.includes(place.view) ? place.view : "cluster";
   const database = place.database ?? databases[0]?.name;
+  // The timeline has all moments.
+  const moment = view === "timeline" ? undefined : chosenMoment;
   const choose = (name: string | undefined) => go({ view, database: name, rest: [] });
+  const created = (name: string) => {
+    reload();
+    choose(name);
+  };
   const View = COMPONENTS[view];
   return (
     <div class={moment === undefined ? "console" : "console past"}>
@@ -115,7 +139,7 @@ function Console({ client, onLeave }: ConsoleProps) {
               onChoose={choose}
               onCreate={mayCreate(me) ? () => setIsCreating(true) : undefined}
             />
-            {database === undefined
+            {database === undefined || view === "timeline"
               ? null
               : <MomentField client={client} database={database} moment={moment} onChange={setMoment} />}
           </>
@@ -125,19 +149,15 @@ function Console({ client, onLeave }: ConsoleProps) {
       {moment === undefined ? null : <PastNote moment={moment} onBack={() => setMoment(undefined)} />}
       <main>
         {/* The views write to main when there is no database yet: what they show stays when it appears. */}
-        <View key={database ?? "main"} {...{ client, database, moment, me }} onDatabasesChanged={reload} />
+        <View
+          key={database ?? "main"}
+          {...{ client, database, moment, me }}
+          onDatabasesChanged={reload}
+          onMomentChanged={setMoment}
+        />
       </main>
       {isCreating
-        ? (
-          <CreateDialog
-            client={client}
-            onCreated={(name) => {
-              reload();
-              choose(name);
-            }}
-            onClose={() => setIsCreating(false)}
-          />
-        )
+        ? <CreateDialog client={client} onCreated={created} onClose={() => setIsCreating(false)} />
         : null}
     </div>
   );
@@ -148,7 +168,7 @@ function mayCreate({ role, grants }: Me): boolean {
     grants.some(({ right, database }) => right === "schema" && database.includes("*"));
 }
 
-function PastNote({ moment, onBack }: { readonly moment: string; readonly onBack: () => void }) {
+function PastNote({ moment, onBack }: { readonly moment: string | number; readonly onBack: () => void }) {
   return (
     <div class="note" role="status">
       Databases are shown as they were at {wordMoment(moment, new Date())}. Nothing can be changed there.{" "}

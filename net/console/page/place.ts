@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-export const VIEWS = ["data", "sql", "code", "cluster", "access"] as const;
+export const VIEWS = ["data", "sql", "code", "timeline", "cluster", "access"] as const;
 export type ViewName = (typeof VIEWS)[number];
 
 /** What the address says behind `#`: `#/data/shop/person`. It can be kept as a bookmark, and the browser's arrows work. */

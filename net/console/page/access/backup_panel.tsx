@@ -92,7 +92,7 @@ function DropDialog({ client, database, onDropped, onClose }: DropDialogProps) {
       onConfirm={drop}
       onClose={onClose}
     >
-      <p>Its tables and rows are deleted on all nodes. Only a backup brings them back.</p>
+      <p>Its tables and rows are deleted on all nodes. Only a backup or the archive brings them back.</p>
     </ConfirmDialog>
   );
 }

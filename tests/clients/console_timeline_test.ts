@@ -1,0 +1,136 @@
+/** The console's timeline of a database, in a browser. */
+import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
+import { connect, type Database, type Grant } from "../../net/client/mod.ts";
+import { toLocalInput } from "../../net/console/page/frame/moment.ts";
+import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { ConsoleBrowser, type ConsolePage, hasBrowser } from "./console_browser.ts";
+
+const TOKEN = "of-the-first-admin-0123456789";
+
+/** The history tells changes apart that have seconds between them. */
+async function change(database: Database, sql: string): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, 2_100));
+  await database.execute(sql);
+}
+
+Deno.test({
+  name: "the console shows when and how a database has changed, branches it, and takes it back",
+  ignore: !hasBrowser,
+  fn: async (test) => {
+    const archive = await Deno.makeTempDir({ prefix: "walraft-console-" });
+    await using _removed = { [Symbol.asyncDispose]: () => Deno.remove(archive, { recursive: true }) };
+    const past = ["--retain", "1h", "--archive", archive, "--archive-every", "1s"];
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--token", TOKEN, ...past]);
+    await using browser = await ConsoleBrowser.start();
+    const { url } = cluster.nodes[0]!;
+    const client = connect(url, { token: TOKEN });
+    const shop = client.database("shop");
+    const count = async (name = "shop") => (await client.database(name).first(`SELECT count(*) n FROM "<b>item</b>"`))?.n;
+    const open = async (token: string, name = "shop"): Promise<ConsolePage> => {
+      const page = await browser.open(`${url}/console/#/timeline/${name}`);
+      await page.fill("Token", token);
+      await page.click("Enter");
+      return page;
+    };
+    const openWith = async (...grants: Grant[]) => open((await client.createToken({ role: "client", grants })).token);
+    await shop.batch([
+      `CREATE TABLE "<b>item</b>" (id INTEGER PRIMARY KEY, "<u>name</u>", price)`,
+      `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30)
+       INSERT INTO "<b>item</b>" SELECT i, '<img src=x> ' || i, 1 FROM n`,
+    ]);
+    await change(shop, `UPDATE "<b>item</b>" SET price = 1.0 WHERE id = 7`);
+    await change(shop, `DELETE FROM "<b>item</b>" WHERE id > 2`);
+    const endMs = Date.now() + 1_000;
+    const page = await open(TOKEN);
+    /** An address keeps its moment when the list has taken changes together. */
+    let beforeDelete = "";
+
+    await test.step("each change has its rows, as text", async () => {
+      await page.see("Browse the rows");
+      // As time goes by, the newest list takes these changes together.
+      await eventually("that time", () => Promise.resolve(Date.now() > endMs));
+      await page.fill("Changes before", toLocalInput(new Date(endMs)));
+      await page.click("Look");
+      await page.see("Show the newest changes");
+      await page.see(/rows of <b>item<\/b>\s+28 removed/);
+      await page.see("8 further rows");
+      await page.click("Show more");
+      await page.see("<img src=x> 30");
+      equal((await page.page.$$("main :is(img, b, u)")).length, 0);
+      doesNotMatch(await page.text(), /Roll back/);
+      await page.click("Go to the state before");
+      await page.see(/1 changed[^]*<img src=x> 7\s+1\s+1\.0/);
+      beforeDelete = new URL(page.page.url()).hash;
+      await page.click("What has changed since");
+      await page.see("28 removed");
+      await page.page.click(".moments section .stop");
+      await page.see("No differences");
+    });
+
+    await test.step("a token sees no button that would be refused", async () => {
+      const reader = await openWith({ database: "shop", right: "read" });
+      await reader.see("Browse the rows");
+      await reader.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await reader.click("What has changed since");
+      await reader.see("28 removed");
+      doesNotMatch(await reader.text(), /Branch…|Roll back|Restore…/);
+      await reader.click("Browse the rows");
+      await reader.click("<b>item</b>");
+      await reader.see("<img src=x> 7");
+      await reader.see("Nothing can be changed there");
+      await (await openWith({ database: "blog", right: "read" })).see("may not see the past of shop");
+    });
+
+    await test.step("a branch has the chosen moment, and can be compared", async () => {
+      await page.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await page.see("Roll back to here…");
+      await page.click("Branch…");
+      await page.fill("Name of the branch", "try", "dialog");
+      await page.click("Create branch", "dialog");
+      await page.see("Created try, a branch of shop");
+      equal(await count("try"), 30);
+      await page.click("Timeline");
+      await page.click("Now");
+      await page.fill("The other database", "shop");
+      await page.click("Compare");
+      await page.see("28 added");
+    });
+
+    await test.step("a rollback keeps what it undoes, and is undone itself", async () => {
+      await page.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await page.click("Roll back to here…");
+      await page.fill("Keep the present state as", "mistake", "dialog");
+      await page.click("Roll back", "dialog .buttons");
+      await page.see("What was undone is kept as the database mistake");
+      deepEqual([await count(), await count("mistake")], [30, 2]);
+      await page.click("Undo the rollback…");
+      await page.click("Roll back", "dialog .buttons");
+      await page.see("kept as the database shop-undone-");
+      equal(await count(), 2);
+    });
+
+    await test.step("a token that may make no second database restores, once it has typed the name", async () => {
+      const owner = await openWith({ database: "shop", right: "schema" });
+      await owner.see("Changes before");
+      await owner.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await owner.click("Restore…");
+      doesNotMatch(await owner.text(), /Branch…/);
+      await owner.fill("Type shop", "shop", "dialog");
+      await owner.click("Restore database", "dialog");
+      await owner.see("shop is what it was at");
+      equal(await count(), 30);
+      deepEqual(owner.faults, []);
+    });
+
+    await test.step("a database that was dropped comes back from the archive", async () => {
+      await client.dropDatabase("try");
+      const dropped = await open(TOKEN, "try");
+      await dropped.see("This database was dropped");
+      await dropped.click("Restore…");
+      await dropped.click("Restore database", "dialog");
+      await dropped.see("try is what it was at");
+      equal(await count("try"), 30);
+    });
+    deepEqual(page.faults, []);
+  },
+});

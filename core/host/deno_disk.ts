@@ -151,7 +151,7 @@ export class DenoDisk implements Disk {
     }
   }
 
-  /** Deno uses `copy_file_range` and `clonefile`, which share blocks on XFS, btrfs, ZFS and APFS. */
+  /** On Linux this is `copy_file_range`, which shares blocks on file systems such as XFS and btrfs. */
   copyFile(from: string, to: string): void {
     try {
       Deno.copyFileSync(this.#at(from), this.#at(to));

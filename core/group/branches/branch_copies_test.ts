@@ -4,6 +4,7 @@ import { Gate, type NodeTuning } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { readRemains, recoverData } from "../../node/start/recover_data.ts";
 import { verifyData } from "../../node/start/verify_data.ts";
+import { readCatalog } from "../../pages/catalog.ts";
 
 const MIB = 1024 * 1024;
 const COUNT = "SELECT count(*) FROM t";
@@ -25,6 +26,17 @@ async function withSlowMember(tuning: NodeTuning = {}): Promise<BranchCluster> {
   await bench.catchUp(3);
   strictEqual(bench.store(3).uncopied.size, 1);
   return bench;
+}
+
+/** Ends all members, and damages an entry on member 3. */
+function damageEntry(bench: BranchCluster, index: number): void {
+  const { log, disk } = bench.cluster.node(3).member.group.options;
+  const position = log.positionOf(index);
+  const { list } = log.segments();
+  const at = list.findLastIndex(({ startPosition }) => startPosition <= position);
+  const path = `raft/log/${disk.list("raft/log")[at]}`;
+  for (const id of [1, 2, 3]) bench.crash(id);
+  bench.cluster.member(3).disk.flipBit(path, position - list[at]!.startPosition + 20, 1);
 }
 
 function happened({ cluster }: BranchCluster, name: string, node: number): boolean {
@@ -247,17 +259,12 @@ Deno.test("verify names a branch that is not copied yet, and recover copies it",
 Deno.test("recover gives a branch up when the log of its source is damaged before it", async () => {
   const bench = await BranchCluster.start();
   const { cluster } = bench;
-  const { log } = cluster.node(3).member.group.options;
-  const { index } = await bench.churn("main", 1).then(() =>
-    bench.write("main", "DELETE FROM t WHERE id = 1")
-  );
+  const { index } = await bench.write("main", "DELETE FROM t WHERE id = 1");
   bench.holdCopies(3);
   await bench.branch("main", "test");
   await cluster.advance(1_000);
-  const position = log.positionOf(index);
-  for (const id of [1, 2, 3]) bench.crash(id);
+  damageEntry(bench, index);
   const { disk } = cluster.member(3);
-  disk.flipBit(`raft/log/${disk.list("raft/log")[0]}`, position + 500, 1);
   const remains = await readRemains(disk);
   deepStrictEqual(remains.plan.databases.map(({ name, state }) => [name, state]), [["main", "cut"], [
     "test",
@@ -267,4 +274,20 @@ Deno.test("recover gives a branch up when the log of its source is damaged befor
   await cluster.boot(3);
   deepStrictEqual((await cluster.finish(cluster.node(3).listDatabases())).map(({ name }) => name), ["main"]);
   await cluster.finish(cluster.node(3).stop());
+});
+
+Deno.test("recover gives a branch up whose entry is damaged, although the catalog names it", async () => {
+  const bench = await BranchCluster.start(3, SMALL_LOG);
+  const { cluster } = bench;
+  await bench.churn("main", 0.6 * MIB);
+  for (const id of [1, 2, 3]) await bench.checkpoint(id, "main");
+  bench.holdCopies(3);
+  const { shows: { index } } = await bench.branch("main", "test");
+  await bench.churn("test", 0.6 * MIB);
+  await cluster.advance(1_000);
+  const { disk } = cluster.member(3);
+  ok(readCatalog(disk)?.databases.some(({ name }) => name === "test"));
+  damageEntry(bench, index);
+  const { plan } = await readRemains(disk);
+  strictEqual(plan.databases.find(({ name }) => name === "test")?.state, "lost");
 });

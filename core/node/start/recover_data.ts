@@ -96,6 +96,7 @@ export async function readRemains(disk: Disk): Promise<Remains> {
   const { report } = await recoverLog(disk, { ...log, onEntry: () => {} });
   const store = new PageStore(checkpoints, catalog);
   const salvage = new Salvage(store, report.breaks, state?.base);
+  for (const database of catalog?.databases ?? []) salvage.doubt(database);
   const onEntry = (entry: Entry, bodyPosition: LogPosition) => salvage.take(entry, bodyPosition);
   const { segments } = await recoverLog(disk, { ...log, onEntry, takesAll: true });
   const known = Math.max(log.base.index, newestPublished(checkpoints, catalog));
@@ -247,10 +248,13 @@ class Salvage {
     this.#breaks = breaks;
     this.membership = base === undefined ? EMPTY_MEMBERSHIP : decodeMembership(base.membership);
     this.lastTerm = base?.term ?? 0;
-    // Only the entry that has staged a database tells whether it is a branch.
-    for (const database of store.visible()) {
-      const { id, visibleFrom, checkpoint } = database;
-      if (visibleFrom !== id && checkpoint.index === 0 && lacks(breaks, id - 1, id)) this.lost.add(database);
+  }
+
+  /** Only the entry that has staged a database tells whether it is a branch. */
+  doubt({ id, visibleFrom }: CatalogDatabase): void {
+    const database = this.#store.get(id);
+    if (database?.checkpoint.index === 0 && visibleFrom !== id && lacks(this.#breaks, id - 1, id)) {
+      this.lost.add(database);
     }
   }
 

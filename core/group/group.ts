@@ -20,7 +20,7 @@ import { OwnTableList } from "./own_tables/own_table_list.ts";
 import { Quotas } from "./quotas/quotas.ts";
 import { ReadGate } from "./reads/read_gate.ts";
 import { ReadPath } from "./reads/read_path.ts";
-import { settleFileNames } from "./storage/checkpoints.ts";
+import { settleFileNames } from "./storage/file_names.ts";
 import { Storage } from "./storage/storage.ts";
 import { TimerRunner } from "./timers/timer_runner.ts";
 import { WritePath } from "./writes/write_path.ts";

@@ -15,13 +15,8 @@ import { decodeMembership, EMPTY_MEMBERSHIP } from "../raft/membership.ts";
 import { EntryType } from "../raft/message.ts";
 import { Raft } from "../raft/raft.ts";
 import { noteLeases } from "./lease_note.ts";
-import {
-  finishRenames,
-  newestPublished,
-  readCheckpoints,
-  removeOrphans,
-  settleFileNames,
-} from "./storage/checkpoints.ts";
+import { newestPublished, readCheckpoints, removeOrphans } from "./storage/checkpoints.ts";
+import { finishRenames, settleFileNames } from "./storage/file_names.ts";
 import { finishSnapshot, MANIFEST_PATH, removeManifest } from "./storage/snapshot_files.ts";
 
 /** The state of a group on this node: its files, opened, and the Raft core that goes on from them. */

@@ -40,8 +40,9 @@ function fromEachRelease(
   name: string,
   flags: readonly string[],
   body: (cluster: ProcessCluster, program: string, isFirst: boolean) => Promise<void>,
+  releases: readonly string[] = RELEASES,
 ): void {
-  for (const commit of RELEASES) {
+  for (const commit of releases) {
     Deno.test(`upgrade from ${commit.slice(0, 7)}: ${name}`, async (test) => {
       const folder = await Deno.makeTempDir({ prefix: "walraft-upgrade-" });
       await using cluster = new ProcessCluster(folder, flags);
@@ -240,7 +241,7 @@ fromEachRelease(
   },
 );
 
-/** Members mark their folder as soon as they hear of the module, or that the last one is gone. */
+/** Members mark their folder as soon as they hear of the module or the rollback, or that the last one is gone. */
 async function haveVersion(cluster: ProcessCluster, version: number): Promise<void> {
   await eventually(`node.json has version ${version} everywhere`, async () => {
     const texts = await Promise.all(
@@ -249,3 +250,88 @@ async function haveVersion(cluster: ProcessCluster, version: number): Promise<vo
     return texts.every((text) => JSON.parse(text).formatVersion === version);
   });
 }
+
+fromEachRelease(
+  "a rollback waits for the last member, keeps the release off, and leaves a way back",
+  [...FLAGS_WITHOUT_SECRET, "--retain=1h"],
+  async (cluster, program) => {
+    const [first, second, last] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
+    const rollBack = async (fields: object) => {
+      const { status, body } = await second.request("POST", "/v1/databases/main/rollback", fields);
+      return status === 200 ? "done" : `${body.error.code}: ${body.error.message}`;
+    };
+    const restart = async (node: NodeProcess, next: string) => {
+      await node.stop();
+      await startAll(cluster, next, [node]);
+    };
+    const check = async (rows: Record<string, number[]>) => {
+      for (const node of cluster.nodes) {
+        for (const [name, values] of Object.entries(rows)) {
+          deepStrictEqual(
+            (await run(node, name, "SELECT a FROM t")).rows.flat(),
+            values,
+            `${node.name}: ${name}`,
+          );
+        }
+      }
+    };
+    await startAll(cluster, program);
+    await run(first, "main", "CREATE TABLE t AS SELECT 1 AS a");
+    await run(first, "other", "CREATE TABLE t AS SELECT 2 AS a");
+    const swap = { to: "other", keep_as: "undone" };
+    await restart(second, PRESENT_PROGRAM);
+    await lead(first);
+    match(await rollBack(swap), /^statement_refused: .*the leader has an older version of walraft/);
+    await lead(second);
+    match(await rollBack(swap), /^statement_refused: .*member \d runs an older version of walraft/);
+    for (const node of [first, last]) await restart(node, PRESENT_PROGRAM);
+
+    // The last one has its databases in files, misses the entry, and comes back with the release.
+    await lead(second);
+    for (const name of ["main", "other"]) await run(last, name, "SELECT 1");
+    for (const name of ["main", "other"]) {
+      await last.request("POST", `/v1/databases/${name}/checkpoint?mode=full`);
+    }
+    await last.stop();
+    strictEqual(await rollBack(swap), "done");
+    await run(second, "main", "INSERT INTO t VALUES (3)");
+    const joiner = cluster.addNode();
+    joiner.program = program;
+    joiner.start();
+    match((await joiner.ended()).output, /Upgrade the new node/);
+    cluster.nodes.pop();
+    last.program = program;
+    last.start();
+    await eventually("the status names the member", async () => {
+      const { body } = await second.request("GET", "/v1/cluster");
+      return body.members.some(({ trouble }: { trouble: string }) => trouble === "too_old");
+    });
+    await run(second, "bulk", "CREATE TABLE t AS SELECT 0 AS a");
+    for (let i = 0; i < MISSED_MEGABYTES; i++) {
+      await run(second, "bulk", "UPDATE t SET a = randomblob(1000000)");
+    }
+    await ready(cluster);
+    await check({ main: [2, 3], undone: [1] });
+
+    await restart(last, PRESENT_PROGRAM);
+    await lead(second);
+    strictEqual(await rollBack({ to: "undone", keep_as: "undone" }), "done");
+    await haveVersion(cluster, 3);
+    await last.stop();
+    last.program = program;
+    last.start();
+    match(
+      (await last.ended()).output,
+      /node\.json: it has version 3; start this node with the newer walraft/,
+    );
+    await startAll(cluster, PRESENT_PROGRAM, [last]);
+    for (const node of cluster.nodes) {
+      node.extra.pop();
+      await restart(node, PRESENT_PROGRAM);
+    }
+    await haveVersion(cluster, 1);
+    for (const node of cluster.nodes) await restart(node, program);
+    await check({ main: [1], undone: [2, 3] });
+  },
+  RELEASES.slice(-1),
+);

@@ -77,6 +77,12 @@ export class RollbackCluster {
     ok(this.cluster.node(this.leader).member.group.options.log.firstIndex() > this.past);
   }
 
+  /** A node that has crashed goes on ticking, and would look for files under the names that they had. */
+  crash(id: NodeId): void {
+    this.cluster.crash(id);
+    this.cluster.node(id).member.group.tick = () => {};
+  }
+
   async stop(id: NodeId): Promise<void> {
     await this.cluster.finish(this.cluster.node(id).stop());
     this.cluster.member(id).kill();

@@ -2,7 +2,8 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { SimCrash, SimDisk } from "../../../tests/support/sim_disk.ts";
 import { encodeCheckpointMeta } from "../../pages/checkpoint_meta.ts";
 import { PageStore } from "../../pages/page_store.ts";
-import { finishRenames, readCheckpoints, settleFileNames } from "./checkpoints.ts";
+import { readCheckpoints } from "./checkpoints.ts";
+import { finishRenames, settleFileNames } from "./file_names.ts";
 
 /** As rollbacks leave them: two have the names of each other, and the third a former name with its id. */
 const DATABASES = [
@@ -31,6 +32,8 @@ Deno.test("files get the names of their databases, whenever the power fails mean
         );
         for (const ending of ["db", "sum"]) disk.putFile(`db/${file}.${ending}`, Uint8Array.of(databaseId));
       }
+      // Of a first checkpoint that failed.
+      disk.putFile("db/zoo~2.db", Uint8Array.of(0));
       await disk.syncDirectory("");
       disk.crashAtOperation(disk.operationCount + at);
       hasCrashed = await settle(disk).then(

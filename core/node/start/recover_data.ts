@@ -31,12 +31,8 @@ import {
 } from "../../raft/membership.ts";
 import { type Entry, EntryType, type SnapshotMetadata } from "../../raft/message.ts";
 import { orderBranch, placeBranch } from "../../group/branches/branch_files.ts";
-import {
-  copyInto,
-  finishRenames,
-  newestPublished,
-  readCheckpoints,
-} from "../../group/storage/checkpoints.ts";
+import { copyInto, newestPublished, readCheckpoints } from "../../group/storage/checkpoints.ts";
+import { finishRenames } from "../../group/storage/file_names.ts";
 import { DiskReserve } from "../../group/storage/disk_reserve.ts";
 import { explainFork, readForkReport } from "../../group/health/fork_report.ts";
 import { MANIFEST_PATH } from "../../group/storage/snapshot_files.ts";

@@ -1,0 +1,77 @@
+/** Four names go from database to database, while members crash, stop, checkpoint and fall behind. */
+import { RollbackCluster } from "../../tests/support/rollback_cluster.ts";
+import { SeededRandom } from "../../tests/support/seeded_random.ts";
+
+const NAMES = ["main", "a", "b", "c"];
+const SEED_COUNT = Number(Deno.env.get("ROLLBACK_SEEDS") ?? 2);
+const STEP_COUNT = 60;
+
+class Shuffle {
+  /** The rows that each database must have. */
+  readonly rows: Record<string, number[]> = { main: [1, 2] };
+  #nextValue = 3;
+
+  constructor(readonly bench: RollbackCluster, readonly random: SeededRandom) {}
+
+  async changeDatabases(): Promise<void> {
+    const { bench, bench: { cluster }, random, rows } = this;
+    const node = cluster.node(bench.leader);
+    const name = random.pick(Object.keys(rows));
+    const other = random.pick(NAMES.filter((each) => each !== name));
+    const present = rows[name]!;
+    const value = this.#nextValue++;
+    if (random.chance(0.25)) {
+      await bench.insert(value, name);
+      rows[name] = [...present, value];
+    } else if (other in rows && random.chance(0.3)) {
+      await cluster.finish(node.dropDatabase(other, 10_000));
+      delete rows[other];
+    } else if (other in rows) {
+      const keepAs = random.pick(NAMES.filter((each) => each === other || !(each in rows)));
+      await bench.rollBack({ target: { database: other }, keepAs }, bench.leader, name);
+      rows[name] = rows[other]!;
+      delete rows[other];
+      rows[keepAs] = present;
+    } else if (random.chance(0.4)) {
+      await cluster.finish(node.branch(name, { name: other, timeoutMs: 10_000 }));
+      rows[other] = present;
+    } else {
+      const index = await bench.insert(value, name);
+      await bench.rollBack({ target: { index: index - 1 }, keepAs: other }, bench.leader, name);
+      rows[other] = [...present, value];
+    }
+  }
+
+  async disturb(): Promise<void> {
+    const { bench, bench: { cluster }, random } = this;
+    const id = random.pick([1, 2, 3]);
+    if (random.chance(0.6)) {
+      const database = random.pick(Object.keys(this.rows));
+      await cluster.rows(id, "SELECT 1", { database });
+      await cluster.finish(cluster.node(id).checkpoint(database, "full", 10_000));
+      return;
+    }
+    if (random.chance(0.3)) await bench.stop(id);
+    else bench.crash(id);
+    await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== id);
+    if (random.chance(0.3)) {
+      for (let i = 0; i < 3; i++) await this.changeDatabases();
+      await bench.fillLog();
+    }
+    await cluster.boot(id);
+    await cluster.advance(500, 50);
+    await bench.expect(this.rows);
+  }
+}
+
+for (let seed = 1; seed <= SEED_COUNT; seed++) {
+  Deno.test(`every member has each database under its name, seed ${seed}`, async () => {
+    const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
+    const shuffle = new Shuffle(bench, new SeededRandom(seed));
+    for (let step = 0; step < STEP_COUNT; step++) {
+      await (shuffle.random.chance(0.6) ? shuffle.changeDatabases() : shuffle.disturb());
+    }
+    await bench.expect(shuffle.rows);
+    await bench.cluster.close();
+  });
+}

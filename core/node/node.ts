@@ -265,6 +265,8 @@ export class Node implements NodeService {
     const deadlineMs = this.#deadline(timeoutMs);
     // Also before a moment: an entry that this node lacks may lie before it.
     await reads.reach(level, undefined, undefined, deadlineMs);
+    // Before the index is taken: entries are published meanwhile.
+    await reads.copied(name, deadlineMs);
     const { index, pages } = asOf === undefined
       ? { index: store.publishedIndex, pages: await reads.openFile(name, undefined, deadlineMs) }
       : await this.member.past.open(name, asOf, deadlineMs);

@@ -60,6 +60,18 @@ Deno.test("a member neither reads nor checkpoints a branch before it has copied 
   await bench.close();
 });
 
+Deno.test("a backup that has waited for the copy of a branch names the index that it shows", async () => {
+  const bench = await withSlowMember();
+  const backup = bench.cluster.node(3).backup("test", 10_000, "stale");
+  const written = await bench.insert("test", 1);
+  await bench.catchUp(3);
+  bench.releaseCopies(3);
+  const { index, chunks } = await bench.cluster.finish(backup);
+  await bench.cluster.finish(Array.fromAsync(chunks));
+  strictEqual(index, written.index);
+  await bench.close();
+});
+
 Deno.test("a member that leads before it has copied a branch loses nothing, and needs no other copy (promise 5)", async () => {
   const bench = await withSlowMember();
   const { cluster } = bench;

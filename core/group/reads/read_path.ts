@@ -178,7 +178,6 @@ export class ReadPath {
   /** As `openPages`, for a file that may go to another cluster: it has the code that databases of this one share. */
   async openFile(name: string, at: LogIndex | undefined, deadlineMs: Milliseconds): Promise<FileView> {
     const { pool } = this.#deps;
-    await this.copied(name, deadlineMs);
     const view = this.openView(name, at);
     try {
       const { bytes } = await pool.read(view, { sql: HAS_MODULES, parameters: [], deadlineMs, ...AS_ROWS });

@@ -118,6 +118,13 @@ export class Faults {
       case "clock_jump":
         machine.wallSkewMs = random.integer(-HOUR_MS, HOUR_MS);
         return;
+      case "slow_store":
+      case "failing_store":
+      case "full_store":
+      case "lost_answers":
+      case "store_away":
+        this.#cluster.store.faults.add(fault);
+        return this.#after(random.integer(200, 6_000), () => this.#cluster.store.faults.delete(fault));
       default:
         return this.#administer(fault, machine);
     }

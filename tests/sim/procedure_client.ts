@@ -92,6 +92,8 @@ export class ProcedureClients {
 
   /** From then on no timer runs. */
   async remove(machine: Machine, database: string): Promise<void> {
+    const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_walraft_modules'";
+    if ((await this.#site.clients.rows(machine, database, sql)).rows.length === 0) return;
     try {
       await call(this.#site.clients, machine, database, "modules.remove", { name: MODULE });
     } catch (error) {

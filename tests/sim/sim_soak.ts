@@ -21,6 +21,14 @@ const FEATURES = [
   "snapshot_installed",
   "log_repaired",
   "damage_repaired",
+  // The past.
+  "copy from the log",
+  "copy from the archive",
+  "branch_copied",
+  "archive_checked",
+  "archive_resumed",
+  "archive file removed",
+  "archive file of a deposed leader",
 ];
 
 Deno.test("simulate(): runs that once found something are sound (promises 1, 2, 3, 4, 5, 6)", async () => {

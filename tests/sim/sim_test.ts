@@ -5,8 +5,8 @@ import { simulate, simulateAll } from "./simulation.ts";
 const SEEDS = Array.from({ length: 16 }, (_, i) => i + 1);
 
 Deno.test("simulate(): a seed repeats itself", async () => {
-  // One that is drawn and one that is recorded.
-  for (const seed of [31, 5030]) {
+  // One that is drawn, with an archive, and one that is recorded.
+  for (const seed of [45, 5030]) {
     const [first, second] = [await simulate(seed), await simulate(seed)];
     deepStrictEqual(second, first);
   }

@@ -1,3 +1,4 @@
+import { parseFileName } from "../../core/archive/names.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
 import { decodeAnswer, encodeRequest } from "../../core/node/calls/peer_calls.ts";
@@ -5,15 +6,17 @@ import type { Entry } from "../../core/raft/message.ts";
 import { loadedScripts } from "../support/loaded_scripts.ts";
 import { metric } from "../support/node_cluster.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
+import { ArchiveChecker } from "./check_archive.ts";
 import { checkList } from "./check_list.ts";
 import { PageChecker } from "./check_pages.ts";
 import { checkRegister } from "./check_register.ts";
 import { readList } from "./database_bytes.ts";
 import { Faults, isExpected, wasRemoved } from "./faults.ts";
 import { History } from "./history.ts";
+import { LogModel, sumsOfFile } from "./log_model.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { type Machine, SimCluster, STEP_MS } from "./sim_cluster.ts";
-import { drawPlan, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
+import { drawPlan, hasPast, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
 import { DATABASES, Workload } from "./workload.ts";
 
 /** What a run was; two runs of a seed give the same. */
@@ -88,6 +91,8 @@ class Simulation {
   /** Starts under way, by the life they belong to: a machine that is killed meanwhile is not starting any more. */
   readonly #booting = new Map<Machine, number>();
   readonly #pages = new PageChecker();
+  readonly #model = new LogModel();
+  readonly #archive: ArchiveChecker | undefined;
   readonly #onNote: OnNote;
 
   constructor(seed: number, onNote: OnNote) {
@@ -105,13 +110,33 @@ class Simulation {
       }
     }
     cluster.onEvent = (slot, name, facts) => this.#note(`machine ${slot}: ${name} ${JSON.stringify(facts)}`);
+    if (plan.archive !== undefined) {
+      this.#archive = this.#watchStore(new ArchiveChecker(this.#model, plan.archive));
+    }
     this.#history.onCount = (what) => this.#note(what);
     this.#history.nowMs = () => cluster.clock.nowMs();
-    this.#workload = new Workload(cluster, this.#history, this.#pages, random.fork(), plan);
+    this.#workload = new Workload(cluster, this.#history, this.#pages, this.#model, random.fork(), plan);
     this.#faults = new Faults(cluster, random.fork(), plan, (what, action) => {
       action.then(() => this.#history.count(`${what} ok`), () => this.#history.count(`${what} refused`));
     });
     this.#faults.onFault = (fault, slot) => this.#note(`machine ${slot}: fault ${fault}`);
+  }
+
+  #watchStore(checker: ArchiveChecker): ArchiveChecker {
+    const { store, clock } = this.#cluster;
+    const isFile = (name: string): boolean => parseFileName(name) !== undefined;
+    store.onPut = (name, bytes, slot) => {
+      this.#note(`machine ${slot}: put ${name}`);
+      const isDeposed = (this.#cluster.leaders[0]?.slot ?? slot) !== slot;
+      if (isDeposed && isFile(name)) this.#history.count("archive file of a deposed leader");
+      checker.onPut(name, bytes, clock.wallMs());
+    };
+    store.onRemove = (names, slot) => {
+      if (names.length > 0) this.#note(`machine ${slot}: remove ${names.join(" ")}`);
+      if (names.some(isFile)) this.#history.count("archive file removed");
+      checker.onRemove(names, clock.wallMs());
+    };
+    return checker;
   }
 
   async run(): Promise<SimReport> {
@@ -172,6 +197,7 @@ class Simulation {
       if (atMs <= nowMs) void this.#boot(machine);
     }
     await this.#cluster.step();
+    if (hasPast(this.#plan)) this.#model.follow(machines);
   }
 
   async #pass(ms: Milliseconds): Promise<void> {
@@ -197,6 +223,8 @@ class Simulation {
   async #heal(): Promise<void> {
     this.#faults.healAll();
     this.#workload.end();
+    // No older version can join while the log has a branch or a rollback.
+    if (hasPast(this.#plan)) this.#cluster.network.versions.clear();
     await this.#until("answer everybody", () => {
       this.#faults.healAll();
       this.#workload.step();
@@ -297,11 +325,13 @@ class Simulation {
   }
 
   #describe(): string {
-    return this.#cluster.machines.map(({ slot, isUp, memberId, node }) =>
+    const machines = this.#cluster.machines.map(({ slot, isUp, memberId, node }) =>
       `machine ${slot} (member ${memberId}) ${isUp ? "is up" : "is down"}${
         node?.isReady() === true ? "" : ", not ready"
       }`
-    ).join("; ");
+    );
+    const behind = this.#archive?.behind.map((name) => `the archive is behind with ${name}`) ?? [];
+    return [...machines, ...behind].join("; ");
   }
 
   async #check(): Promise<void> {
@@ -321,6 +351,14 @@ class Simulation {
     );
     for (const { name } of all) await this.#checkBytes(name);
     await this.#checkLogs();
+    if (this.#archive !== undefined) await this.#checkArchive(this.#archive);
+    await this.#step();
+    this.#model.mustHaveCheckedAll();
+  }
+
+  async #checkArchive(archive: ArchiveChecker): Promise<void> {
+    await this.#until("archive everything", () => archive.behind.length === 0);
+    await archive.mustRestore(this.#cluster.store.memory, this.#random);
   }
 
   async #rows(machine: Machine, database: string, sql: string): Promise<{ rows: unknown[][] }> {
@@ -384,6 +422,10 @@ class Simulation {
     for (const machine of this.#cluster.machines) {
       const { bytes, index } = await this.#backup(machine, database);
       if (isKnown) this.#pages.noteFile(database, index, bytes, `machine ${machine.slot} at the end`);
+      if (hasPast(this.#plan)) {
+        const what = `What machine ${machine.slot} has at the end`;
+        this.#model.check(index, () => this.#model.mustHave(database, index, sumsOfFile(bytes), what));
+      }
       const sum = crc32(bytes);
       if (expected !== undefined && sum !== expected.sum) {
         throw new Error(`Machines ${expected.slot} and ${machine.slot} hold other bytes of ${database}`);

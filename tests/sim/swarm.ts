@@ -1,11 +1,12 @@
+import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { NodeTuning } from "../support/node_cluster.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
+import { STORE_FAULTS } from "./sim_store.ts";
 
 const KIB = 1024;
 
-/** What can go wrong in a step, with its weight in this run; 0: never. */
-export const FAULTS = [
+const CLUSTER_FAULTS = [
   "crash",
   "crash_at_operation",
   "crash_all",
@@ -29,6 +30,9 @@ export const FAULTS = [
   "remove_member",
   "change_role",
 ] as const;
+type ClusterFault = (typeof CLUSTER_FAULTS)[number];
+/** What can go wrong in a step. */
+export const FAULTS = [...CLUSTER_FAULTS, ...STORE_FAULTS] as const;
 export type Fault = (typeof FAULTS)[number];
 
 const FIRST_OPERATIONS = [
@@ -55,7 +59,9 @@ const FIRST_OPERATIONS = [
 ] as const;
 /** A run has them, or neither procedures nor timers. */
 const PROCEDURE_OPERATIONS = ["call", "add_job", "work", "deploy"] as const;
-export const OPERATIONS = [...FIRST_OPERATIONS, ...PROCEDURE_OPERATIONS] as const;
+/** What they are told is compared with a model of the log. */
+const PAST_OPERATIONS = ["reshape", "backup_as_of", "restore_as_of", "branch", "rollback"] as const;
+export const OPERATIONS = [...FIRST_OPERATIONS, ...PROCEDURE_OPERATIONS, ...PAST_OPERATIONS] as const;
 export type Operation = (typeof OPERATIONS)[number];
 
 /** Disks that lose what they had called durable. */
@@ -74,8 +80,13 @@ const NEEDS_OTHERS = [
 /** Slow or rare by nature: a run has few of them or none. */
 const RARE = ["crash_all", "wipe", "add_member", "remove_member", "disk_full", ...SPOILING] as const;
 
+/** Longer than a claim of the archive lasts, with the longest way of a request to the store. */
+const MERGED_KEEP_MS = 2_500;
+
 /** Every run has these, on top of what it draws. */
 const ALWAYS: Partial<Record<Operation, number>> = { put: 4, get: 3, append: 4, list: 2 };
+
+export type ArchivePlan = Required<Omit<ArchiveOptions, "store">>;
 
 /** One run, drawn from its seed: every run has another mix, because bugs hide behind mixes (swarm testing). */
 export interface Plan {
@@ -105,12 +116,18 @@ export interface Plan {
   readonly hasExecutorTrouble: boolean;
   /** Half of the members speak an older version of their protocol. */
   readonly hasOlderMembers: boolean;
+  /** Left out: there is no archive. */
+  readonly archive?: ArchivePlan;
 }
 
 /** What a plan leaves out never happens in its run; about half is left out. */
-function drawWeights<K extends string>(random: SeededRandom, names: readonly K[]): Record<K, number> {
+function drawWeights<K extends string>(
+  random: SeededRandom,
+  names: readonly K[],
+  chance = 0.45,
+): Record<K, number> {
   const weights = {} as Record<K, number>;
-  for (const name of names) weights[name] = random.chance(0.45) ? random.integer(1, 10) : 0;
+  for (const name of names) weights[name] = random.chance(chance) ? random.integer(1, 10) : 0;
   return weights;
 }
 
@@ -149,7 +166,38 @@ export function drawPlan(random: SeededRandom): Plan {
   const hasProcedures = random.chance(0.6) && !plan.hasOlderMembers;
   const later = drawWeights(random, PROCEDURE_OPERATIONS);
   for (const name of PROCEDURE_OPERATIONS) if (!hasProcedures) later[name] = 0;
-  return { ...plan, operations: { ...first, ...later } };
+  const { archive, storeFaults, operations } = drawPast(random);
+  return {
+    ...plan,
+    faults: { ...plan.faults, ...storeFaults },
+    operations: { ...first, ...later, ...operations },
+    ...archive === undefined ? {} : { archive },
+  };
+}
+
+/** Copies of databases, their past, and an archive. */
+function drawPast(random: SeededRandom) {
+  const isIn = random.chance(0.35);
+  const hasArchive = isIn && random.chance(0.8);
+  const operations = drawWeights(random, PAST_OPERATIONS, isIn ? 0.7 : 0);
+  const storeFaults = drawWeights(random, STORE_FAULTS, hasArchive ? 0.45 : 0);
+  const archive: ArchivePlan | undefined = !hasArchive ? undefined : {
+    everyMs: random.pick([50, 300, 1_000]),
+    keepMs: random.pick([MERGED_KEEP_MS, MERGED_KEEP_MS, 30 * 86_400_000]),
+    requestsPerSecond: random.pick([50, 1_000, 1_000]),
+    periods: {
+      windowsMs: [200, 600, 1_800],
+      claimMs: 150,
+      mergedKeepMs: MERGED_KEEP_MS,
+      checkMs: random.pick([1_000, 3_000, 86_400_000]),
+    },
+  };
+  return { archive, storeFaults, operations };
+}
+
+/** The run needs a model of the log. */
+export function hasPast({ archive, operations }: Plan): boolean {
+  return archive !== undefined || PAST_OPERATIONS.some((name) => operations[name] > 0);
 }
 
 /** Databases have a module with a timer. */
@@ -157,8 +205,8 @@ export function hasProcedures({ operations }: Plan): boolean {
   return PROCEDURE_OPERATIONS.some((name) => operations[name] > 0);
 }
 
-function drawFaults(random: SeededRandom, machines: number): Record<Fault, number> {
-  const faults = drawWeights(random, FAULTS);
+function drawFaults(random: SeededRandom, machines: number): Record<ClusterFault, number> {
+  const faults = drawWeights(random, CLUSTER_FAULTS);
   for (const fault of RARE) faults[fault] = Math.min(faults[fault], 2);
   // Together they take more copies than a majority can spare.
   const excluded = machines === 1 ? NEEDS_OTHERS : random.chance(0.5) ? SPOILING : TAKES_COPIES;

@@ -11,6 +11,7 @@ Deno.test("drawPlan() leaves each fault, operation and feature out of some runs,
     "remote transactions": (plan) => plan.hasRemoteTransactions,
     "executor trouble": (plan) => plan.hasExecutorTrouble,
     "older members": (plan) => plan.hasOlderMembers,
+    "an archive": (plan) => plan.archive !== undefined,
     "leadership that returns soon": (plan) => (plan.tuning.leadershipReturnMs ?? Infinity) < 1_000,
   };
   for (const fault of FAULTS) features[fault] = (plan) => plan.faults[fault] > 0;

@@ -8,9 +8,11 @@ import type { Statement } from "../../core/sql/values.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import type { PageChecker } from "./check_pages.ts";
 import { Clients, Lost } from "./clients.ts";
-import { joined, readList } from "./database_bytes.ts";
+import { feed, joined, readList } from "./database_bytes.ts";
 import type { History, Read, Write } from "./history.ts";
+import type { LogModel } from "./log_model.ts";
 import { runMount } from "./mount_client.ts";
+import { CHANGING, PastClients } from "./past_client.ts";
 import { counting, ordering, ProcedureClients } from "./procedure_client.ts";
 import type { Machine, SimCluster } from "./sim_cluster.ts";
 import { draw, hasProcedures, type Operation, type Plan } from "./swarm.ts";
@@ -44,6 +46,7 @@ const DISPUTE_OPERATIONS_MAX = 40;
 export class Workload {
   readonly clients = new Clients();
   readonly procedures: ProcedureClients;
+  readonly past: PastClients;
   readonly #cluster: SimCluster;
   readonly #history: History;
   readonly #pages: PageChecker;
@@ -57,6 +60,7 @@ export class Workload {
     cluster: SimCluster,
     history: History,
     pages: PageChecker,
+    model: LogModel,
     random: SeededRandom,
     plan: Plan,
   ) {
@@ -66,6 +70,7 @@ export class Workload {
     this.#random = random;
     this.#plan = plan;
     this.procedures = new ProcedureClients(this.#site);
+    this.past = new PastClients(this.#site, cluster, model, plan, DATABASES);
   }
 
   get openCount(): number {
@@ -99,7 +104,7 @@ export class Workload {
       await this.procedures.check(machine, database);
     }
     const all = await this.clients.ask(machine, (node) => node.listDatabases());
-    const copies = all.filter(({ name }) => name === "copy");
+    const copies = all.filter(({ name }) => ["copy", ...CHANGING].includes(name));
     for (const name of [...DATABASES, ...copies.map(({ name }) => name)]) {
       await this.procedures.remove(machine, name);
     }
@@ -207,6 +212,16 @@ export class Workload {
         return await this.#setQuota(machine, database);
       case "mount":
         return await runMount(this.#site, machine, database);
+      case "reshape":
+        return await this.past.reshape(machine);
+      case "backup_as_of":
+        return await this.past.backupAsOf(machine);
+      case "restore_as_of":
+        return await this.past.restoreAsOf(machine);
+      case "branch":
+        return await this.past.branch(machine);
+      case "rollback":
+        return await this.past.rollBack(machine);
     }
   }
 
@@ -479,8 +494,4 @@ export class Workload {
   #timeoutMs(): Milliseconds {
     return this.#random.pick([100, 1_000, 3_000]);
   }
-}
-
-async function* feed(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* chunks;
 }

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "../../core/archive/object_store.ts";
 
@@ -17,7 +18,7 @@ export class MemoryObjectStore implements ObjectStore {
 
   async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
     this.requests.push(`put ${name}`);
-    const bytes = new Uint8Array(await new Blob(await Array.fromAsync(pieces) as BlobPart[]).arrayBuffer());
+    const bytes = new Uint8Array(Buffer.concat(await Array.fromAsync(pieces)));
     if (this.objects.has(name)) return false;
     this.objects.set(name, { bytes, writtenMs: timeMs });
     return true;

@@ -1,0 +1,216 @@
+import { decodeDropNote, type DropNote } from "../../core/archive/drop_note.ts";
+import { unpackFile } from "../../core/archive/files/unpack_file.ts";
+import { decodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
+import { LtxReader } from "../../core/archive/ltx/reader.ts";
+import { parseDroppedName, parseFileName } from "../../core/archive/names.ts";
+import type { ObjectStore } from "../../core/archive/object_store.ts";
+import { restoreDatabase, type RestoreDatabaseOptions } from "../../core/archive/restore_database.ts";
+import { restorableNumbers } from "../../core/archive/restore_plan.ts";
+import { NodeError } from "../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
+import { readWholeFile } from "../../core/log/replace_file.ts";
+import type { SeededRandom } from "../support/seeded_random.ts";
+import { SimDisk } from "../support/sim_disk.ts";
+import { type LogModel, type PageSums, type State, sumOfPage, sumsOfFile } from "./log_model.ts";
+import type { ArchivePlan } from "./swarm.ts";
+
+interface CheckedFile extends LtxHeader {
+  readonly name: string;
+  /** By the clock of the store. */
+  readonly writtenMs: Milliseconds;
+  /** Checksums of the pages in it, by their numbers. */
+  readonly pages: ReadonlyMap<number, number>;
+}
+
+/** What the store has of a database, by the names of the objects. */
+interface Folder {
+  readonly files: Map<string, CheckedFile>;
+  readonly drops: Map<string, DropNote & { readonly writtenMs: Milliseconds }>;
+}
+
+/** States of each database that are restored in the end, beside the newest one. */
+const RESTORED_MAX = 2;
+
+/**
+ * Looks at every change of the store. Whichever files a restore chooses, at any moment, it gets the bytes that the database had at
+ * the index of the last one: each file makes its state of every state that it can be unpacked onto.
+ */
+export class ArchiveChecker {
+  readonly #model: LogModel;
+  readonly #plan: ArchivePlan;
+  readonly #folders = new Map<string, Folder>();
+
+  constructor(model: LogModel, plan: ArchivePlan) {
+    this.#model = model;
+    this.#plan = plan;
+  }
+
+  onPut(name: string, bytes: Uint8Array, writtenMs: Milliseconds): void {
+    const database = databaseOf(name);
+    if (parseDroppedName(name) !== undefined) {
+      const note = { ...decodeDropNote(bytes) as DropNote, writtenMs };
+      this.#model.check(note.index, () => {
+        this.#model.mustHave(database, note.index, undefined, `What ${name} says`);
+        this.#folder(database).drops.set(name, note);
+      });
+    } else if (parseFileName(name) !== undefined) {
+      const { index } = decodeHeader(bytes);
+      this.#model.check(index, () => this.#add(database, { ...readFile(bytes), name, writtenMs }));
+    }
+  }
+
+  onRemove(names: readonly string[], nowMs: Milliseconds): void {
+    for (const [database, ofOne] of Map.groupBy(names, databaseOf)) {
+      this.#model.check(0, () => this.#remove(database, ofOne, nowMs));
+    }
+  }
+
+  #folder(database: string): Folder {
+    const folder = this.#folders.get(database) ?? { files: new Map(), drops: new Map() };
+    this.#folders.set(database, folder);
+    return folder;
+  }
+
+  /** One file for each state that can be restored, the oldest first. */
+  #states(database: string): CheckedFile[] {
+    const files = [...this.#folder(database).files.values()];
+    return restorableNumbers(files).map((number) => files.find(({ last }) => last === number) as CheckedFile);
+  }
+
+  #add(database: string, file: CheckedFile): void {
+    const { files } = this.#folder(database);
+    const others = [...files.values()];
+    files.set(file.name, file);
+    if (file.first === 1) this.#model.mustHave(database, file.index, unpacked(file, []), file.name);
+    for (const other of others) {
+      const [older, newer] = other.last <= file.last ? [other, file] : [file, other];
+      mustBeInOrder(older, newer);
+      if (older.last === newer.last || older.last < newer.first - 1 || newer.first === 1) continue;
+      const before = this.#model.stateAt(database, older.index)?.sums ?? [];
+      this.#model.mustHave(database, newer.index, unpacked(newer, before), `${newer.name} on ${older.name}`);
+    }
+    const isNewest = others.every(({ last }) => last < file.last);
+    if (isNewest && this.#states(database).at(-1) !== file) {
+      throw new Error(`There is a gap before ${file.name}`);
+    }
+  }
+
+  /** A state may go when it is not that of a moment of the window, or has been in a merged file for long. */
+  #remove(database: string, names: readonly string[], nowMs: Milliseconds): void {
+    const { keepMs, periods: { mergedKeepMs } } = this.#plan;
+    const { files, drops } = this.#folder(database);
+    const before = this.#states(database);
+    const old = [...before, ...drops.values()].filter(({ writtenMs }) => writtenMs <= nowMs - keepMs);
+    const firstOfWindow = Math.max(0, ...old.map((each) => "name" in each ? each.last : each.last + 1));
+    const wasDropped = this.#isDropped(database);
+    for (const name of names) {
+      files.delete(name);
+      drops.delete(name);
+    }
+    const after = this.#states(database);
+    for (const { last, name } of before) {
+      if (last < firstOfWindow || after.some((file) => file.last === last)) continue;
+      const isMerged = [...files.values()].some((file) =>
+        file.first <= last && last < file.last && file.writtenMs <= nowMs - mergedKeepMs
+      );
+      const hasEnds = (after[0]?.last ?? Infinity) < last && last < (after.at(-1)?.last ?? 0);
+      if (!isMerged || !hasEnds) throw new Error(`The state of ${name} is lost with ${names.join(", ")}`);
+    }
+    if (wasDropped && !this.#isDropped(database)) {
+      throw new Error(`Database ${database} is not dropped any more without ${names.join(", ")}`);
+    }
+  }
+
+  /** As far as the archive says. */
+  #isDropped(database: string): boolean {
+    const newest = this.#states(database).at(-1);
+    return newest === undefined ||
+      [...this.#folder(database).drops.values()].some(({ last }) => last >= newest.last);
+  }
+
+  /** Databases of which the archive does not have the newest state, or does not know that they were dropped. */
+  get behind(): string[] {
+    return this.#model.names.filter((database) => {
+      const { index, sums } = this.#model.stateAt(database, Infinity) as State;
+      if (sums === undefined) return !this.#isDropped(database);
+      return (this.#states(database).at(-1)?.index ?? 0) < index;
+    });
+  }
+
+  /** Restores the newest state of each database, and older ones by index and by time. To be called when none is behind. */
+  async mustRestore(store: ObjectStore, random: SeededRandom): Promise<void> {
+    for (const database of this.#model.names) {
+      const mustBe = async (index: LogIndex, options: Partial<RestoreDatabaseOptions>): Promise<void> => {
+        const sums = await restored(store, { ...options, database, into: "db" });
+        this.#model.mustHave(
+          database,
+          index,
+          sums,
+          `What the archive restores with ${JSON.stringify(options)}`,
+        );
+      };
+      await mustBe(this.#model.index, {});
+      const states = this.#states(database);
+      const { drops } = this.#folder(database);
+      for (let count = Math.min(RESTORED_MAX, states.length - 1); count > 0; count--) {
+        const { index, timeMs, clusterHash, last } = random.pick(states);
+        // The last change and the drop can have the same time.
+        const isTold = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
+        await mustBe(index, {
+          clusterHash,
+          asOf: isTold && random.chance(0.5) ? { wallMs: timeMs } : { index },
+        });
+      }
+    }
+  }
+}
+
+function databaseOf(name: string): string {
+  return name.slice(0, name.indexOf("/"));
+}
+
+/** Undefined: the archive has no such database. */
+async function restored(store: ObjectStore, options: RestoreDatabaseOptions): Promise<PageSums | undefined> {
+  const disk = new SimDisk({ seed: 1 });
+  const unpack = ({ ltx, into }: { ltx: string; into: string }) =>
+    Promise.resolve(unpackFile(disk, ltx, into));
+  try {
+    await restoreDatabase({ store, disk, unpack }, options);
+    return sumsOfFile(readWholeFile(disk, options.into) as Uint8Array);
+  } catch (error) {
+    if (error instanceof NodeError && error.code === "database_not_found") return undefined;
+    throw error;
+  }
+}
+
+/** A number stands for one state, and a higher number for a later one. */
+function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
+  const isInOrder = older.last === newer.last
+    ? older.index === newer.index
+    : older.index < newer.index && older.timeMs <= newer.timeMs;
+  if (isInOrder) return;
+  const [first, second] = [older, newer].map(({ name, index, timeMs }) =>
+    `${name} (index ${index}, time ${timeMs})`
+  );
+  throw new Error(`${first} and ${second} are out of order`);
+}
+
+/** What the file makes of a state; NaN for a page that neither has. */
+function unpacked({ pageCount, pages }: CheckedFile, before: PageSums): PageSums {
+  return Array.from({ length: pageCount }, (_, at) => pages.get(at + 1) ?? before[at] ?? NaN);
+}
+
+function readFile(bytes: Uint8Array): LtxHeader & Pick<CheckedFile, "pages"> {
+  const reader = new LtxReader({
+    size: () => bytes.length,
+    readAt: (into, offset) => {
+      const part = bytes.subarray(offset, offset + into.length);
+      into.set(part);
+      return part.length;
+    },
+  });
+  const page = new Uint8Array(reader.header.pageSize);
+  const pages = new Map<number, number>();
+  for (let number; (number = reader.next(page)) !== undefined;) pages.set(number, sumOfPage(number, page));
+  return { ...reader.header, pages };
+}

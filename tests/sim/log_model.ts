@@ -1,0 +1,194 @@
+/**
+ * What the committed log says that every database was at every index. It shares no code with the page store but the decoding of
+ * entries, and forgets nothing: archives, branches and restores are compared with it.
+ */
+import type { DatabaseId, LogIndex, Milliseconds } from "../../core/base/ids.ts";
+import { crc32 } from "../../core/codec/crc32.ts";
+import { emptyDatabasePage, pageSizeOf } from "../../core/pages/database_header.ts";
+import { decodeEntryBody, type EntryBody, type PagesBody } from "../../core/pages/entry_body.ts";
+import { type Entry, EntryType } from "../../core/raft/message.ts";
+import type { Machine } from "./sim_cluster.ts";
+
+/** A checksum for each page of a database, from page 1 on. */
+export type PageSums = readonly number[];
+
+/** What a name stands for, from an index until its next state. */
+export interface State {
+  readonly index: LogIndex;
+  /** By the clock of the leader that made the entry. */
+  readonly wallMs: Milliseconds;
+  /** Both undefined: no database has the name any more. */
+  readonly id: DatabaseId | undefined;
+  readonly sums: PageSums | undefined;
+}
+
+interface ModelDatabase {
+  readonly id: DatabaseId;
+  /** That it has, or gets when it is activated. */
+  name: string;
+  readonly pageSize: number;
+  sums: PageSums;
+  /** Checksums of a transaction that goes on in the next entry, by page number. */
+  unfinished: Map<number, number>;
+}
+
+/** Parts of page 1, from and to, that differ between the log and a file: journal mode, change counters, size. */
+const PRESENTED = [[18, 20], [24, 32], [92, 96]] as const;
+
+export class LogModel {
+  /** Entries up to here are known. */
+  #index: LogIndex = 0;
+  readonly #databases = new Map<DatabaseId, ModelDatabase>();
+  readonly #named = new Map<string, ModelDatabase>();
+  /** By name, oldest first. */
+  readonly #states = new Map<string, State[]>();
+  readonly #checks: { readonly index: LogIndex; readonly check: () => void }[] = [];
+
+  get index(): LogIndex {
+    return this.#index;
+  }
+
+  /** Of all databases that there ever were. */
+  get names(): string[] {
+    return [...this.#states.keys()];
+  }
+
+  statesOf(name: string): readonly State[] {
+    return this.#states.get(name) ?? [];
+  }
+
+  /** Undefined: no database had the name up to the index. */
+  stateAt(name: string, index: LogIndex): State | undefined {
+    return this.statesOf(name).findLast((state) => state.index <= index);
+  }
+
+  /** @param what names the bytes in the error */
+  mustHave(name: string, index: LogIndex, sums: PageSums | undefined, what: string): void {
+    const difference = differenceOf(sums, this.stateAt(name, index)?.sums);
+    if (difference !== undefined) throw new Error(`${what} is not ${name} at index ${index}: ${difference}`);
+  }
+
+  /** Runs a check once the entries up to the index are known, behind the checks before it. `follow` throws what it throws. */
+  check(index: LogIndex, check: () => void): void {
+    this.#checks.push({ index, check });
+  }
+
+  /** To be called when nothing is under way. */
+  mustHaveCheckedAll(): void {
+    const [first] = this.#checks;
+    if (first === undefined) return;
+    throw new Error(`Index ${first.index} was shown, and the logs have ${this.#index} committed entries`);
+  }
+
+  /** Reads what machines have published. To be called with every step, before their logs let go of it. */
+  follow(machines: readonly Machine[]): void {
+    for (const machine of machines) {
+      for (const entry of publishedAfter(machine, this.#index)) {
+        if (entry.type === EntryType.data) this.#apply(entry, decodeEntryBody(entry.data));
+        this.#index = entry.index;
+      }
+    }
+    while ((this.#checks[0]?.index ?? Infinity) <= this.#index) this.#checks.shift()?.check();
+  }
+
+  #apply({ index, data }: Entry, body: EntryBody): void {
+    const show = (name: string, database: ModelDatabase | undefined): void => {
+      if (database === undefined) this.#named.delete(name);
+      else this.#named.set(name, Object.assign(database, { name }));
+      const state = { index, wallMs: body.wallMs, id: database?.id, sums: database?.sums };
+      this.#states.set(name, [...this.statesOf(name), state]);
+    };
+    if (body.kind === "create" || body.kind === "branch") {
+      const { name, pageSize } = body;
+      const source = body.kind === "branch" ? this.#databases.get(body.sourceId) : undefined;
+      const sums = source?.sums ?? [sumOfPage(1, emptyDatabasePage(pageSize))];
+      const database = { id: index, name, pageSize, sums, unfinished: new Map() };
+      this.#databases.set(index, database);
+      if (body.kind === "create" && !body.staged && !this.#named.has(name)) show(name, database);
+      return;
+    }
+    const database = this.#databases.get(body.databaseId);
+    if (database === undefined) return;
+    const { name } = database;
+    const hasName = this.#named.get(name) === database;
+    switch (body.kind) {
+      case "activate":
+        return show(name, database);
+      case "drop":
+        this.#databases.delete(database.id);
+        if (hasName) show(name, undefined);
+        return;
+      case "rollback": {
+        const undone = this.#named.get(body.name);
+        if (hasName && name !== body.keepAs) show(name, undefined);
+        show(body.keepAs, undone);
+        return show(body.name, database);
+      }
+      case "pages":
+        write(database, body, data);
+        if (hasName && body.last) show(name, database);
+        return;
+      default:
+        body satisfies never;
+    }
+  }
+}
+
+function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void {
+  const { pageSize, sums } = database;
+  if (body.first) database.unfinished = new Map();
+  const { unfinished } = database;
+  body.pageNumbers.forEach((pageNumber, at) => {
+    const offset = body.offsets[at] as number;
+    unfinished.set(pageNumber, sumOfPage(pageNumber, data.subarray(offset, offset + pageSize)));
+  });
+  if (!body.last) return;
+  // SQLite does not write a page that it adds and frees in one transaction.
+  const zeros = crc32(new Uint8Array(pageSize));
+  database.sums = Array.from(
+    { length: body.pageCount },
+    (_, at) => unfinished.get(at + 1) ?? sums[at] ?? zeros,
+  );
+}
+
+/** Nothing where the log of the machine does not have the next entry, or is damaged there: another machine has it. */
+function publishedAfter({ node, disk }: Machine, index: LogIndex): Entry[] {
+  if (node === undefined || disk.isDown) return [];
+  const { log, store } = node.member.group.options;
+  const last = Math.min(store.publishedIndex, log.lastIndex());
+  if (last <= index || log.firstIndex() > index + 1) return [];
+  try {
+    return log.entries(index + 1, last, Infinity);
+  } catch (error) {
+    if ((error as Error).name === "DamageError") return [];
+    throw error;
+  }
+}
+
+export function sumOfPage(pageNumber: number, bytes: Uint8Array): number {
+  if (pageNumber !== 1) return crc32(bytes);
+  const page = bytes.slice();
+  for (const [from, to] of PRESENTED) page.fill(0, from, to);
+  return crc32(page);
+}
+
+/** Of a `.db` file. */
+export function sumsOfFile(bytes: Uint8Array): PageSums {
+  const pageSize = pageSizeOf(bytes) ?? bytes.length;
+  return Array.from(
+    { length: Math.ceil(bytes.length / pageSize) },
+    (_, at) => sumOfPage(at + 1, bytes.subarray(at * pageSize, (at + 1) * pageSize)),
+  );
+}
+
+/** Undefined when there is none. A database that is undefined is not there. */
+function differenceOf(
+  found: PageSums | undefined,
+  expected: PageSums | undefined,
+): string | undefined {
+  if (expected === undefined) return found === undefined ? undefined : "there was no such database";
+  if (found === undefined) return "it is missing";
+  if (found.length !== expected.length) return `it has ${found.length} pages instead of ${expected.length}`;
+  const at = expected.findIndex((sum, at) => found[at] !== sum);
+  return at < 0 ? undefined : `page ${at + 1} of ${found.length} has other bytes`;
+}

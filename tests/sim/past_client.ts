@@ -1,0 +1,277 @@
+import { DatabaseSync } from "node:sqlite";
+import { NodeError } from "../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
+import type { BackupLevel, PastMoment, RestoreAsOfAnswer } from "../../core/service/databases.ts";
+import type { AsOf } from "../../core/service/sql.ts";
+import { Lost } from "./clients.ts";
+import { feed, joined, readList } from "./database_bytes.ts";
+import { type LogModel, sumsOfFile } from "./log_model.ts";
+import type { Machine, SimCluster } from "./sim_cluster.ts";
+import type { Plan } from "./swarm.ts";
+import type { TransactionSite } from "./transaction_client.ts";
+
+/** Databases that come, go and are replaced. */
+export const CHANGING = ["p", "q", "r"] as const;
+
+const TIMEOUT_MS: Milliseconds = 3_000;
+/** About as long as a rollback takes without faults. */
+const ROLLBACK_MS: Milliseconds = 150;
+const APPENDS_IN_ROLLBACK = 3;
+const TABLE = "CREATE TABLE IF NOT EXISTS blobs (x)";
+const LIST = "CREATE TABLE IF NOT EXISTS list (id INTEGER PRIMARY KEY AUTOINCREMENT, item INTEGER)";
+/** Other than that of new databases. */
+const PAGE_SIZES = [1_024, 8_192] as const;
+
+/** Clients that reshape databases, copy them, and bring their past back. What they are told is compared with the model. */
+export class PastClients {
+  readonly #site: TransactionSite;
+  readonly #cluster: SimCluster;
+  readonly #model: LogModel;
+  /** Those whose past is asked for. */
+  readonly #sources: readonly string[];
+  /** Else the times of entries are in their order. */
+  readonly #clocksJump: boolean;
+  /** Acknowledged appends to the lists of changing databases. */
+  readonly #appended: { readonly name: string; readonly item: number; readonly index: LogIndex }[] = [];
+
+  constructor(
+    site: TransactionSite,
+    cluster: SimCluster,
+    model: LogModel,
+    plan: Plan,
+    others: readonly string[],
+  ) {
+    this.#site = site;
+    this.#cluster = cluster;
+    this.#model = model;
+    this.#sources = [...others, ...CHANGING];
+    this.#clocksJump = plan.faults.clock_jump > 0;
+  }
+
+  /** A database grows, shrinks, grows by pages that nobody writes, is replaced by one with other pages, or is dropped. */
+  async reshape(machine: Machine): Promise<void> {
+    const { clients, random } = this.#site;
+    const name = random.pick(CHANGING);
+    const write = (...statements: string[]) => clients.write(machine, name, statements);
+    const grow = (): string => `INSERT INTO blobs VALUES (randomblob(${random.integer(1, 60_000)}))`;
+    const way = random.next();
+    if (way < 0.1) await clients.ask(machine, (node) => node.dropDatabase(name, TIMEOUT_MS));
+    else if (way < 0.2) {
+      const file = fileWith(random.pick(PAGE_SIZES));
+      await clients.ask(machine, (node) => node.restore(name, feed([file]), TIMEOUT_MS));
+    } else if (way < 0.6) await write(TABLE, grow());
+    else {
+      await write(TABLE, "DELETE FROM blobs");
+      await write("VACUUM");
+      await write(grow(), "DELETE FROM blobs");
+    }
+  }
+
+  async backupAsOf(machine: Machine): Promise<void> {
+    const name = this.#drawName(this.#sources);
+    const asOf = this.#drawMoment(name);
+    const { index, bytes } = await this.#backup(machine, name, "linearizable", asOf);
+    this.#model.check(index, () => {
+      this.#model.mustHave(name, index, sumsOfFile(bytes), `A backup as of ${JSON.stringify(asOf)}`);
+      this.#mustNotBeLater(name, index, asOf);
+    });
+  }
+
+  async restoreAsOf(machine: Machine): Promise<void> {
+    const { clients, random } = this.#site;
+    const [from, name] = [this.#drawName(this.#sources), random.pick(CHANGING)];
+    const asOf = this.#drawMoment(from);
+    const options = { from, asOf, replace: true, timeoutMs: TIMEOUT_MS };
+    const answer = await clients.ask(machine, (node) => node.restoreAsOf(name, options));
+    this.#checkCopy(from, name, asOf, answer);
+    await this.#use(name);
+  }
+
+  async branch(machine: Machine): Promise<void> {
+    const { clients, random } = this.#site;
+    const [from, name] = [this.#drawName(this.#sources), random.pick(CHANGING)];
+    await this.#makeRoom(machine, name);
+    const asOf = random.chance(0.3) ? this.#drawMoment(from) : undefined;
+    const committed = this.#model.index;
+    const answer = await clients.ask(
+      machine,
+      (node) => node.branch(from, { name, asOf, timeoutMs: TIMEOUT_MS }),
+    );
+    this.#model.check(answer.index, () => {
+      this.#mustHaveBeenFree(name, answer.index);
+      if (asOf === undefined) this.#mustMissNothing(from, answer.shows.index, committed);
+    });
+    this.#checkCopy(from, name, asOf, answer);
+    await this.#use(name);
+  }
+
+  /** To the past or to another database, while somebody appends. */
+  async rollBack(machine: Machine): Promise<void> {
+    const { clients, random } = this.#site;
+    const model = this.#model;
+    const name = this.#drawName(CHANGING);
+    const others = CHANGING.filter((other) => other !== name);
+    const [keepAs, to] = [random.pick(others), random.chance(0.4) ? this.#drawName(others) : undefined];
+    if (keepAs !== to) await this.#makeRoom(machine, keepAs);
+    const target = to === undefined ? this.#drawMoment(name) : { database: to };
+    const [{ index, shows }] = await Promise.all([
+      clients.ask(machine, (node) => node.rollback(name, { target, keepAs, timeoutMs: TIMEOUT_MS })),
+      this.#appendOften(name),
+    ]);
+    const mustHaveMoved = (from: string, to: string): void => {
+      if (model.stateAt(from, index - 1)?.id === model.stateAt(to, index)?.id) return;
+      throw new Error(`The rollback at index ${index} has not made ${to} of ${from}`);
+    };
+    model.check(index, () => {
+      if (keepAs !== to) this.#mustHaveBeenFree(keepAs, index);
+      mustHaveMoved(name, keepAs);
+      if (to !== undefined) mustHaveMoved(to, name);
+    });
+    if (!("database" in target)) this.#checkCopy(name, name, target, { index, shows: shows as PastMoment });
+    await Promise.all([this.#use(name), this.#use(keepAs)]);
+  }
+
+  /** Mostly frees the name. */
+  async #makeRoom(machine: Machine, name: string): Promise<void> {
+    const { clients, random } = this.#site;
+    if (!this.#exists(name) || random.chance(0.2)) return;
+    await clients.ask(machine, (node) => node.dropDatabase(name, TIMEOUT_MS));
+  }
+
+  #mustHaveBeenFree(name: string, index: LogIndex): void {
+    if (this.#model.stateAt(name, index - 1)?.id === undefined) return;
+    throw new Error(`Database ${name} was replaced at index ${index}, and nobody had asked for that`);
+  }
+
+  /** A new database is what its source was at the moment that was asked for. */
+  #checkCopy(
+    from: string,
+    name: string,
+    asOf: AsOf | undefined,
+    { index, shows }: Pick<RestoreAsOfAnswer, "index" | "shows">,
+  ): void {
+    const model = this.#model;
+    this.#site.history.count(`copy from the ${shows.source}`);
+    model.check(index, () => {
+      model.mustHave(from, shows.index, model.stateAt(name, index)?.sums, `Copy ${name} at index ${index}`);
+      if (asOf === undefined) return;
+      this.#mustNotBeLater(from, shows.index, asOf);
+      if (shows.source === "log" && "index" in asOf) this.#mustMissNothing(from, shows.index, asOf.index);
+    });
+  }
+
+  /** Reads a database on one machine, appends to it on another one, and reads it again. */
+  async #use(name: string): Promise<void> {
+    await this.#read(this.#anyone(), name).catch(mustBeAnswer);
+    await this.#append(this.#anyone(), name).catch(mustBeAnswer);
+    await this.#read(this.#anyone(), name).catch(mustBeAnswer);
+  }
+
+  async #appendOften(name: string): Promise<void> {
+    const { pause, random } = this.#site;
+    const appends = Array.from({ length: APPENDS_IN_ROLLBACK }, async () => {
+      await pause(random.integer(0, ROLLBACK_MS));
+      await this.#append(this.#anyone(), name).catch(mustBeAnswer);
+    });
+    await Promise.all(appends);
+  }
+
+  #anyone(): Machine {
+    return this.#site.random.pick(this.#cluster.machines);
+  }
+
+  async #append(machine: Machine, name: string): Promise<void> {
+    const item = this.#site.history.nextValue();
+    const { index } = await this.#site.clients.write(machine, name, [
+      LIST,
+      `INSERT INTO list (item) VALUES (${item})`,
+    ]);
+    this.#appended.push({ name, item, index });
+  }
+
+  /** What the machine has is what the log says. A database keeps what was appended to it, whichever name it had then. */
+  async #read(machine: Machine, name: string): Promise<void> {
+    const model = this.#model;
+    const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
+    model.check(index, () => {
+      model.mustHave(name, index, sumsOfFile(bytes), `What machine ${machine.slot} has`);
+      const { id } = model.stateAt(name, index) ?? {};
+      const { items, integrity } = readList([bytes]);
+      if (integrity !== "ok") throw new Error(`${name} is malformed at index ${index}: ${integrity}`);
+      const lost = this.#appended.find((append) =>
+        append.index <= index && model.stateAt(append.name, append.index)?.id === id &&
+        !items.includes(append.item)
+      );
+      if (lost === undefined) return;
+      throw new Error(
+        `Item ${lost.item}, appended to ${lost.name} at ${lost.index}, is not in ${name} at ${index}`,
+      );
+    });
+  }
+
+  /** Mostly one that exists. */
+  #drawName(names: readonly string[]): string {
+    const { random } = this.#site;
+    const existing = names.filter((name) => this.#exists(name));
+    return random.pick(existing.length > 0 && random.chance(0.8) ? existing : names);
+  }
+
+  #exists(name: string): boolean {
+    return this.#model.stateAt(name, Infinity)?.id !== undefined;
+  }
+
+  #mustNotBeLater(name: string, shown: LogIndex, asOf: AsOf): void {
+    const { index = 0, wallMs = 0 } = this.#model.stateAt(name, shown) ?? {};
+    if ("index" in asOf ? index <= asOf.index : wallMs <= asOf.wallMs || this.#clocksJump) return;
+    throw new Error(
+      `As of ${JSON.stringify(asOf)}, ${name} is shown with its change ${index} of time ${wallMs}`,
+    );
+  }
+
+  #mustMissNothing(name: string, shown: LogIndex, wanted: LogIndex): void {
+    const { index = 0 } = this.#model.stateAt(name, wanted) ?? {};
+    if (index > shown) throw new Error(`${name} is shown at index ${shown}, without its change ${index}`);
+  }
+
+  /** Just at a change, or just before. */
+  #drawMoment(name: string): AsOf {
+    const { random } = this.#site;
+    const states = this.#model.statesOf(name);
+    const { index, wallMs } = states.length > 0
+      ? random.pick(states)
+      : { index: 2, wallMs: this.#cluster.clock.wallMs() };
+    const before = random.integer(0, 1);
+    return random.chance(0.5) ? { index: index - before } : { wallMs: wallMs - before };
+  }
+
+  async #backup(
+    machine: Machine,
+    name: string,
+    level: BackupLevel,
+    asOf: AsOf | undefined,
+  ): Promise<{ index: LogIndex; bytes: Uint8Array }> {
+    return await this.#site.clients.ask(machine, async (node) => {
+      const { index, chunks } = await node.backup(name, TIMEOUT_MS, level, asOf);
+      return { index, bytes: joined(await Array.fromAsync(chunks)) };
+    });
+  }
+}
+
+/** @throws what no client should hear */
+function mustBeAnswer(error: unknown): void {
+  if (!(error instanceof Lost || (error instanceof NodeError && error.code !== "internal"))) throw error;
+}
+
+const files = new Map<number, Uint8Array>();
+
+function fileWith(pageSize: number): Uint8Array {
+  const known = files.get(pageSize);
+  if (known !== undefined) return known;
+  const path = Deno.makeTempFileSync({ suffix: ".db" });
+  const database = new DatabaseSync(path);
+  database.exec(`PRAGMA page_size = ${pageSize}; ${TABLE}; INSERT INTO blobs VALUES (zeroblob(20000))`);
+  database.close();
+  files.set(pageSize, Deno.readFileSync(path));
+  Deno.removeSync(path);
+  return fileWith(pageSize);
+}

@@ -3,19 +3,23 @@ import { restoreDatabase, type RestoredDatabase } from "../archive/restore_datab
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
+import { timeText } from "../base/time_text.ts";
 import type { DatabaseFile } from "../executor/diff_job.ts";
 import type { SqlPool } from "../executor/pool.ts";
+import type { ArchiveDuty } from "../group/archive_duty.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
 import type { Replacing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
+import { changeIndexOf } from "../pages/file_shape.ts";
 import type { PastMoment, RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
 import type { AsOf } from "../service/sql.ts";
 
 export interface PastDeps extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive"> {
   readonly clusterId: string;
+  readonly duty: Pick<ArchiveDuty, "status">;
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "unpack">;
   readonly uploads: Uploads;
@@ -34,6 +38,9 @@ export interface PastState {
   readonly shows: PastMoment;
   close(): void;
 }
+
+/** An archive that works is up to so many of its intervals behind: one of waiting, one of writing. */
+const USUAL_INTERVALS = 2;
 
 /** Databases as they were: from the log of this node where that reaches back so far, else from the archive. */
 export class Past {
@@ -139,12 +146,37 @@ export class Past {
     if (archive === undefined) throw reason;
     const unpack = (files: { ltx: string; into: string }) => pool.unpack(store.groupId, files);
     const options = { database, asOf, clusterHash: clusterHashOf(clusterId), into };
-    return await restoreDatabase({ store: archive.store, disk, unpack }, options).catch((error) => {
+    try {
+      const restored = await restoreDatabase({ store: archive.store, disk, unpack }, options);
+      this.#mustHaveReached(database, asOf, restored);
+      return restored;
+    } catch (error) {
+      if (disk.exists(into)) disk.remove(into);
       if (!(error instanceof NodeError) || !IS_PAST.has(error.code)) throw error;
       throw new NodeError(error.code, `${error.message}. From the log: ${reason.message}`, {}, {
         cause: error,
       });
-    });
+    }
+  }
+
+  /** An archive that has fallen behind would pass an old state off as that of the moment. */
+  #mustHaveReached(name: string, asOf: AsOf, restored: RestoredDatabase): void {
+    const { clock, store, duty: { status } } = this.#deps;
+    const database = store.find(name);
+    if (status === undefined || (database !== undefined && changeIndexOf(database) <= restored.index)) return;
+    const reachedMs = clock.wallMs() - status.behindMs;
+    const momentMs = "wallMs" in asOf ? asOf.wallMs : store.times.notBefore(asOf.index) ?? 0;
+    if (
+      Math.min(momentMs, clock.wallMs()) <=
+        Math.max(reachedMs, restored.timeMs) + USUAL_INTERVALS * status.intervalMs
+    ) return;
+    throw new NodeError(
+      "view_expired",
+      `Cannot restore ${name}: ${status.url} lacks the changes since ${
+        timeText(reachedMs)
+      }; walraft status says why, ` +
+        "and an earlier time can be restored",
+    );
   }
 }
 

@@ -1,5 +1,6 @@
 /** Moments that the log has forgotten, out of an archive that the cluster has written. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { addRows, ArchivingCluster, failStore, TABLE } from "../../tests/support/archiving_cluster.ts";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
@@ -163,4 +164,30 @@ Deno.test("Node.changes() tells from log and archive when a database has changed
   deepStrictEqual((await changesOf("main", moments[2]!.wallMs + 1_000)).at(-1), [indexes[2], "archive"]);
   await rejects(changesOf("nothing"), { code: "database_not_found" });
   await cluster.close();
+});
+
+Deno.test("a moment that the archive has not reached is refused, unless the database has not changed since", async () => {
+  await using archiving = await ArchivingCluster.start(1);
+  const { cluster, leader } = archiving;
+  for (const name of ["main", "idle"]) await archiving.write(TABLE, name);
+  await archiving.settle();
+  const before = { wallMs: archiving.wallMs };
+  archiving.store.beforePut = () => failStore("it is full");
+  await archiving.write(addRows());
+  await archiving.wait(10_000);
+  const lacking = { wallMs: archiving.wallMs };
+  await archiving.wait(100);
+  await archiving.write(addRows());
+  await cluster.finish(leader.checkpoint("main", "full", 10_000));
+  const restore = (from: string, asOf: AsOf) =>
+    cluster.finish(leader.restoreAsOf("copy", { from, asOf, replace: true, timeoutMs: 10_000 }));
+
+  await rejects(restore("main", lacking), {
+    code: "view_expired",
+    message:
+      /^Cannot restore main: memory lacks the changes since 20\S+Z; walraft status says why, and an earlier time can be restored/,
+  });
+  deepStrictEqual(cluster.member(1).disk.list("tmp"), []);
+  strictEqual((await restore("main", before)).shows.source, "archive");
+  await restore("idle", lacking);
 });

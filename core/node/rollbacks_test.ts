@@ -220,6 +220,19 @@ Deno.test("databases keep their own files through crashes, and the files get the
   await cluster.close();
 });
 
+Deno.test("the files of a database are safe from its successor after its first name is forgotten", async () => {
+  const bench = await RollbackCluster.start(1);
+  await bench.rollBack();
+  await bench.insert(3, "undone");
+  await bench.checkpoint("undone");
+  await bench.write("CREATE TABLE t (a)", "other");
+  await bench.rollBack({ target: { database: "other" }, keepAs: "old" }, 1, "undone");
+  await bench.checkpoint("main");
+  strictEqual(bench.files(1).length, 2);
+  await bench.expect({ main: [1], old: [1, 2, 3], undone: [] });
+  await bench.cluster.close();
+});
+
 Deno.test("a member that has missed a rollback gets both databases with a snapshot", async () => {
   for (const hasEntry of [false, true]) {
     const bench = await RollbackCluster.start(3, SMALL_LOG);

@@ -106,6 +106,8 @@ Deno.test("the client and the server agree on databases, files and members", asy
       shows: { time: new Date(1_700_000_000_000), index: 9, source: "archive" },
       damagedFiles: ["shop/0000/x.ltx"],
     });
+    const rolledBack = await client.database("fourth").rollback({ to: "main", keepAs: "kept" });
+    assert.deepEqual(rolledBack, { index: 18, keptAs: "kept", shows: undefined, damagedFiles: [] });
     assert.deepEqual((await client.database("fourth").history({ until: new Date(2_000) }))[0], {
       time: new Date(1_600_000_000_000),
       index: undefined,

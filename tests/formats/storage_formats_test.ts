@@ -31,6 +31,16 @@ Deno.test("catalogs of version 1 are written as ever and can be read", () => {
   deepStrictEqual(decodeCatalog(golden("catalog")), CATALOG);
 });
 
+Deno.test("the names that a rollback has left in a catalog are written as ever and can be read", () => {
+  const names = [{ name: "main", from: 2 }, { name: "undone", from: 40, isUndone: true }] as const;
+  const catalog = {
+    index: 4711,
+    databases: [{ id: 2, name: "undone", pageSize: 4096, visibleFrom: 40, names }],
+  };
+  deepStrictEqual(encodeCatalog(catalog), golden("catalog_renamed"));
+  deepStrictEqual(decodeCatalog(golden("catalog_renamed")), catalog);
+});
+
 Deno.test("manifests of snapshots of version 1 are written as ever and can be read", () => {
   const kept = golden("snapshot.manifest");
   deepStrictEqual(new TextDecoder().decode(encodeManifest(MANIFEST)), new TextDecoder().decode(kept));

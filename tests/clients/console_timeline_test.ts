@@ -131,6 +131,15 @@ Deno.test({
       await dropped.see("try is what it was at");
       equal(await count("try"), 30);
     });
+
+    await test.step("the cluster's page says how far the archive is, and when it cannot be written", async () => {
+      await page.click("Cluster");
+      await page.see(/Changes\s+all archived/);
+      // A file is in the place of the folder of a new database.
+      await Deno.writeTextFile(`${archive}/blocked`, "");
+      await client.database("blocked").execute("CREATE TABLE t (a)");
+      await page.see(/Changes are not archived: [^]*Changes\s+cannot be archived/);
+    });
     deepEqual(page.faults, []);
   },
 });

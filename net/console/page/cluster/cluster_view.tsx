@@ -1,5 +1,6 @@
 import type { ViewProps } from "../session.ts";
 import { ActivityTable } from "./activity_table.tsx";
+import { ArchiveState } from "./archive_state.tsx";
 import { BusyDatabases } from "./busy_databases.tsx";
 import { Headline } from "./headline.tsx";
 import { MembersTable } from "./members_table.tsx";
@@ -20,6 +21,7 @@ export function ClusterView(props: ViewProps) {
         traffic={answer.traffic}
         hasDisks={me.role !== "client"}
       />
+      <ArchiveState />
       {me.role === "client" ? null : <TrafficCharts {...answer} />}
       <div class="below">
         <StoryList />

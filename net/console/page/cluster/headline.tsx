@@ -11,12 +11,12 @@ export function Headline() {
     ? { mood: "bad", title: "No node answers", meaning: "Start them again: the page goes on by itself." }
     : summaryOf(picture);
   return (
-    <div class={`headline ${mood}`} role="status">
+    <div class={`headline ${mood === "good" && trouble.length > 0 ? "warn" : mood}`} role="status">
       <h1>{title}</h1>
       <p>{meaning}</p>
       {trouble.length === 0 ? null : (
         <ul aria-label="What to do">
-          {trouble.map(({ memberId, text }) => <li key={memberId}>{sentence(text)}</li>)}
+          {trouble.map(({ text }) => <li key={text}>{sentence(text)}</li>)}
         </ul>
       )}
     </div>

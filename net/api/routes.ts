@@ -1,5 +1,6 @@
 /** Every call of API version 1. The router matches by this table, and the OpenAPI document is printed from it. */
 import type { ErrorCode } from "../../core/base/errors.ts";
+import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
 import type { ANSWER_SCHEMAS } from "./answer_schemas.ts";
 import type { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "./schemas.ts";
 
@@ -89,52 +90,6 @@ export const COMMON_ERRORS: readonly ErrorCode[] = [
   "queue_full",
   "stopping",
   "internal",
-];
-
-const BODY: readonly ErrorCode[] = ["unsupported_media_type", "body_too_large"];
-const LEADER: readonly ErrorCode[] = ["not_leader", "no_leader", "no_quorum", "timeout"];
-const CHANGE: readonly ErrorCode[] = [...LEADER, "commit_unknown", "disk_full"];
-const STATEMENT: readonly ErrorCode[] = [
-  "sql_error",
-  "statement_refused",
-  "statement_timeout",
-  "result_too_large",
-  "parameter_mismatch",
-  "engine_failed",
-  "procedure_failed",
-  "database_not_found",
-  "data_damaged",
-  "cancelled",
-];
-const READ: readonly ErrorCode[] = [
-  ...BODY,
-  ...LEADER,
-  ...STATEMENT,
-  "read_only",
-  "view_expired",
-  "index_not_reached",
-  "too_stale",
-];
-const WRITE: readonly ErrorCode[] = [
-  ...BODY,
-  ...CHANGE,
-  ...STATEMENT,
-  "constraint_failed",
-  "database_full",
-  "database_mounted",
-  "rate_limited",
-  "transaction_too_large",
-  "idempotency_mismatch",
-];
-
-/** Databases as they were. */
-const PAST: readonly ErrorCode[] = [
-  "archive_failed",
-  "data_damaged",
-  "database_not_found",
-  "disk_full",
-  "index_not_reached",
-  "view_expired",
 ];
 
 /** What both routes of a diff have in common. */

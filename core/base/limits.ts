@@ -263,6 +263,8 @@ export const LIMITS = {
   archiveAnswerMsMax: 30_000,
   /** Databases that are written to the archive at once: each takes some MiB, and most of its time it waits for the store. */
   archiveUploadsMax: 16,
+  /** States that a node fetches from the archive at once: each takes room for its database on the disk, and 32 MiB of memory. */
+  archiveFetchesMax: 8,
   /** Databases of whose archive the leader knows where it ends: some hundred bytes each. For others it asks the store again. */
   archivesKnownMax: 10_000,
   /** An answer that is stored under an idempotency key. */

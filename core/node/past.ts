@@ -2,6 +2,7 @@ import { clusterHashOf } from "../archive/owners.ts";
 import { restoreDatabase, type RestoredDatabase } from "../archive/restore_database.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
 import { timeText } from "../base/time_text.ts";
 import type { DatabaseFile } from "../executor/diff_job.ts";
@@ -45,6 +46,7 @@ const USUAL_INTERVALS = 2;
 /** Databases as they were: from the log of this node where that reaches back so far, else from the archive. */
 export class Past {
   readonly #deps: PastDeps;
+  #fetchCount = 0;
 
   constructor(deps: PastDeps) {
     this.#deps = deps;
@@ -146,6 +148,8 @@ export class Past {
     if (archive === undefined) throw reason;
     const unpack = (files: { ltx: string; into: string }) => pool.unpack(store.groupId, files);
     const options = { database, asOf, clusterHash: clusterHashOf(clusterId), into };
+    if (this.#fetchCount === LIMITS.archiveFetchesMax) throw tooManyFetches(database);
+    this.#fetchCount++;
     try {
       const restored = await restoreDatabase({ store: archive.store, disk, unpack }, options);
       this.#mustHaveReached(database, asOf, restored);
@@ -156,6 +160,8 @@ export class Past {
       throw new NodeError(error.code, `${error.message}. From the log: ${reason.message}`, {}, {
         cause: error,
       });
+    } finally {
+      this.#fetchCount--;
     }
   }
 
@@ -178,6 +184,13 @@ export class Past {
         "and an earlier time can be restored",
     );
   }
+}
+
+function tooManyFetches(database: string): NodeError {
+  const value = LIMITS.archiveFetchesMax;
+  const message =
+    `Cannot restore ${database}: this node fetches ${value} states from the archive already; try again later`;
+  return new NodeError("queue_full", message, { limit: { name: "archiveFetchesMax", value } });
 }
 
 function archivedMoment({ index, timeMs, damaged }: RestoredDatabase): PastMoment {

@@ -3,6 +3,7 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { addRows, ArchivingCluster, failStore, TABLE } from "../../tests/support/archiving_cluster.ts";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
+import { LIMITS } from "../base/limits.ts";
 import type { RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";
 
@@ -190,4 +191,26 @@ Deno.test("a moment that the archive has not reached is refused, unless the data
   deepStrictEqual(cluster.member(1).disk.list("tmp"), []);
   strictEqual((await restore("main", before)).shows.source, "archive");
   await restore("idle", lacking);
+});
+
+Deno.test("a node fetches few moments from the archive at once, and refuses more", async () => {
+  await using archiving = await ArchivingCluster.start(1);
+  const { cluster, leader, store } = archiving;
+  await archiving.write(TABLE);
+  await archiving.settle();
+  const asOf = { wallMs: archiving.wallMs };
+  await archiving.wait(100);
+  await cluster.finish(leader.dropDatabase("main", 10_000));
+  const slow = Promise.withResolvers<void>();
+  const get = store.get.bind(store);
+  store.get = (name, range) => slow.promise.then(() => get(name, range));
+  const restore = (name: string) =>
+    leader.restoreAsOf(name, { from: "main", asOf, replace: false, timeoutMs: 10_000 });
+
+  const fetching = Array.from({ length: LIMITS.archiveFetchesMax }, (_, i) => restore(`copy-${i}`));
+  await archiving.wait(100);
+  await rejects(cluster.finish(restore("one-more")), { code: "queue_full" });
+  slow.resolve();
+  await cluster.finish(Promise.all(fetching));
+  await cluster.finish(restore("one-more"));
 });

@@ -150,6 +150,8 @@ export const LIMITS = {
   logSegmentsMin: 16,
   /** Small databases whose checkpoints start with one tick: up to 640 a second. One that is asked for waits for as many. */
   checkpointsPerRoundMax: 64,
+  /** Databases of which one tick asks whether their checkpoint is due: 0.2 ms. With 20,000 changed ones, each is asked every 4 s. */
+  checkpointLooksPerTickMax: 512,
   /** Pages of a snapshot in one answer: a millisecond of reading and comparing on the leader's main thread. */
   snapshotChunkBytesMax: 256 * KIB,
   /** Databases of one chunk that are fetched at once, 4 MiB at most: each mostly waits for the leader and for syncs. */

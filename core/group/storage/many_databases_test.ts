@@ -4,6 +4,7 @@ import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { CATALOG_PATH, readCatalog } from "../../pages/catalog.ts";
+import { encodePages } from "../../pages/entry_body.ts";
 import { newestPublished } from "./checkpoints.ts";
 
 const MIB = 1024 * 1024;
@@ -132,4 +133,29 @@ Deno.test("newestPublished() takes the records of as many databases as there may
     (_, i) => ({ databaseId: i, name: "a", pageSize: 4_096, pageCount: 1, index: i + 1 }),
   );
   strictEqual(newestPublished(checkpoints, undefined), LIMITS.databaseCountMax);
+});
+
+Deno.test("A tick looks at a part of the changed databases, and the next one at others", async () => {
+  const cluster = await NodeCluster.start(1, { logBytesMax: 2 * MIB, retainMs: 60_000 });
+  const { writes: { catalog }, options: { store } } = cluster.node(1).member.group;
+  const names = Array.from({ length: LIMITS.checkpointLooksPerTickMax + 100 }, (_, i) => `tenant-${i}`);
+  // As uploads of one page: so many sessions of SQLite would take seconds.
+  const frames = [{ pageNumber: 1, bytes: new Uint8Array(1_024) }];
+  const shape = { pageSize: 1_024, pageCount: 1, entryBytesMax: MIB, wallMs: 0 };
+  await cluster.finish(Promise.all(names.map(async (name) => {
+    const databaseId = await catalog.beginImport(name, shape.pageSize, Infinity);
+    await catalog.importPages(databaseId, encodePages(frames, { ...shape, databaseId })[0]!, Infinity);
+  })));
+  ok(metric(cluster.node(1), "log_bytes") > 0.7 * MIB, "the log is to be cut, but has to keep the past");
+  await cluster.advance(1_000, TICK_MS);
+  const looked = new Set<string>();
+  for (const database of store.uncheckpointed) {
+    const { feed, name } = database;
+    Object.defineProperty(database, "feed", { get: () => (looked.add(name), feed) });
+  }
+  await cluster.advance(TICK_MS, TICK_MS);
+  ok(looked.size <= LIMITS.checkpointLooksPerTickMax + 1, `${looked.size} databases`);
+  await cluster.advance(TICK_MS, TICK_MS);
+  strictEqual(looked.size, names.length);
+  await cluster.close();
 });

@@ -1,5 +1,5 @@
 import { isDiskFull } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import type { LogIndex, LogPosition, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import type { Log } from "../../log/log.ts";
@@ -164,14 +164,16 @@ export class Retention {
 
   /** Never more than is published and in the `.db` files (promise 3). */
   #within(list: readonly SegmentInfo[], count: number, neededFrom: LogIndex): number {
-    if (count === 0) return 0;
     const { store } = this.#deps;
-    const oldest = store.neededPosition;
+    let oldest: LogPosition | undefined;
     let allowed = 0;
     while (allowed < count) {
       const next = list[allowed + 1] as SegmentInfo;
-      if (next.startPosition > oldest || next.firstIndex > neededFrom) break;
-      if (next.firstIndex - 1 > store.publishedIndex) break;
+      if (next.firstIndex > neededFrom || next.firstIndex - 1 > store.publishedIndex) break;
+      // Most ticks end here, without a look at every database.
+      if (allowed === 0 && store.needsLogBefore(next.startPosition)) break;
+      oldest ??= store.neededPosition;
+      if (next.startPosition > oldest) break;
       allowed++;
     }
     return allowed;

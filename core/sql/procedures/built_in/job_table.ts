@@ -70,29 +70,30 @@ const EVERY = queriesOf("?1 = '*'", 1);
 const OF_TOPIC = queriesOf("topic = ?1", 2);
 const OF_NAME = queriesOf("name = ?1", 3);
 
+/** A plain `LIMIT ?` would have SQLite compile the query again for each run: it plans with the value. */
 function queriesOf(fits: string, index: number): ScopeQueries {
   const ofScope = `FROM ${TABLE} AS job INDEXED BY sqlite_autoindex_${TABLE}_${index} WHERE ${fits}`;
   const isDue = "priority = ?2 AND due_ms <= ?3";
   return {
     priority: `SELECT max(priority) AS priority ${ofScope} AND priority < ?2`,
-    due: `SELECT ${TAKEN} ${ofScope} AND ${isDue} ORDER BY due_ms, id LIMIT ?4`,
-    ready: `SELECT count(*) AS count FROM (SELECT 1 ${ofScope} AND ${isDue} LIMIT ?4)`,
+    due: `SELECT ${TAKEN} ${ofScope} AND ${isDue} ORDER BY due_ms, id LIMIT +?4`,
+    ready: `SELECT count(*) AS count FROM (SELECT 1 ${ofScope} AND ${isDue} LIMIT +?4)`,
     taken: `SELECT ${TAKEN} ${ofScope} AND priority = ?2 AND due_ms > ?3 AND due_ms <= ?4 AND lease = ?5`,
     next: `SELECT min(due_ms) AS due_ms ${ofScope} AND priority = ?2 AND due_ms > 0`,
     failed:
-      `SELECT ${LISTED} ${ofScope} AND priority = ?2 AND due_ms IS NULL AND id > ?3 ORDER BY id LIMIT ?4`,
+      `SELECT ${LISTED} ${ofScope} AND priority = ?2 AND due_ms IS NULL AND id > ?3 ORDER BY id LIMIT +?4`,
     all:
-      `SELECT ${LISTED} FROM ${TABLE} WHERE ${fits} AND id > ?2 AND (?4 IS NULL OR state = ?4) ORDER BY id LIMIT ?3`,
+      `SELECT ${LISTED} FROM ${TABLE} WHERE ${fits} AND id > ?2 AND (?4 IS NULL OR state = ?4) ORDER BY id LIMIT +?3`,
   };
 }
 
 /** From the index alone. Names with the most failed jobs first, then those with the most jobs. Parameter: count. */
 export const COUNT_JOBS = `SELECT name, count(*) AS total, count(*) - count(due_ms) AS failed
-  FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_3 GROUP BY name ORDER BY failed DESC, total DESC, name LIMIT ?`;
+  FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_3 GROUP BY name ORDER BY failed DESC, total DESC, name LIMIT +?`;
 /** Those that a worker has, among the next whose time comes: leases are short. Parameters: priority, now, how many are looked at. */
 export const COUNT_RUNNING = `SELECT name, count(*) AS running FROM (
     SELECT name, taken_ms FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_1
-    WHERE priority = ? AND due_ms > ? ORDER BY due_ms LIMIT ?
+    WHERE priority = ? AND due_ms > ? ORDER BY due_ms LIMIT +?
   ) WHERE taken_ms IS NOT NULL GROUP BY name`;
 
 /** The priorities of the jobs that fit, highest first. Most queues have one. */

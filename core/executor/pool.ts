@@ -116,15 +116,15 @@ export class SqlPool {
     this.#files = new FilePool({ clock: options.clock, makeSlot });
     // One executor is kept for writes.
     this.#shares = new ExecutorShares(options.executorCount - 1);
-    const costs = new QueryCosts();
     if (options.shortWork !== undefined) {
       const onResults = (results: WriteResults): void => this.#writers.onWriteResults(local.slot, results);
       const local: LocalExecutor = new LocalExecutor({ ...options, ...options.shortWork, onResults });
       this.#local = local;
     }
     const deps = { ...options, newJobId: () => this.#newJobId(), local: this.#local };
-    this.#readers = new ReaderPool(deps, this.#executors, costs);
-    this.#writers = new WriterPool(deps, this.#executors, costs);
+    // The same text may cost a reader and a writer very different times.
+    this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts());
+    this.#writers = new WriterPool(deps, this.#executors, new QueryCosts());
     this.code = new CodeDelivery(this.#executors, options.findCode);
   }
 

@@ -91,7 +91,9 @@ export class ReaderPool {
     unpackAnswers(answers).forEach((outcome, i) => {
       const read = slot.finishJob(jobIds[i] as number);
       if (read?.kind !== "query") return;
-      this.#ended(read, slot, processorMs[i] as number);
+      // What writes was refused before it ran: its time is that of an executor that had not seen it yet.
+      const isRefused = !outcome.ok && outcome.error.code === "read_only";
+      this.#ended(read, slot, isRefused ? 0 : processorMs[i] as number);
       read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
     });
   }

@@ -1,7 +1,11 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { PoolBench } from "../../tests/support/pool_bench.ts";
 import { NodeError } from "../base/errors.ts";
+import { AS_ROWS } from "../base/settings.ts";
+import type { EncodedFields } from "../sql/values.ts";
 import type { WriteWork } from "./job.ts";
+import type { Outcome } from "./messages.ts";
+import { packAnswers } from "./packed_answers.ts";
 
 const WORK: WriteWork = { kind: "write", batchNumber: 1, requests: [], beforeOpen: () => undefined };
 
@@ -265,4 +269,34 @@ Deno.test("SqlPool: a transaction hears at once that its session is lost, also b
   kept.finishStep();
   kept.die("died");
   deepStrictEqual(bench.lost, [[11, false]]);
+});
+
+Deno.test("SqlPool: a call that was tried as a query does not count as long, for the reader or for the writer", async () => {
+  const sql = "CALL shop.buy(?)";
+  const bench = new PoolBench(1);
+  const executor = bench.reader(0);
+  executor.answer({ kind: "ready" });
+  bench.clock.advance(2_000);
+  const answer = (outcome: Outcome<EncodedFields>): void => {
+    const jobIds = executor.reads.at(-1)!.jobs.map(({ jobId }) => jobId);
+    executor.answer({ kind: "read_results", jobIds, processorMs: [150], answers: packAnswers([outcome]) });
+  };
+  const refused = bench.read(sql);
+  answer({ ok: false, error: { code: "read_only", message: "It may write", details: {} } });
+  await rejects(refused, { code: "read_only" });
+  const again = bench.read(sql);
+  strictEqual(executor.givesWay, false);
+  // This time it has run, and did take long.
+  answer({ ok: true, value: { format: "json", count: 0, bytes: new Uint8Array() } });
+  await again;
+
+  const request = {
+    kind: "execute",
+    statements: [{ sql, parameters: [] }],
+    runMsMax: 10_000,
+    ...AS_ROWS,
+  } as const;
+  bench.pool.write(bench.database(11), { ...WORK, requests: [request] });
+  for (let i = 0; i < 50; i++) bench.clock.advance(10);
+  deepStrictEqual([executor.writes.length, executor.givesWay], [1, false]);
 });

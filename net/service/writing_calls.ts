@@ -4,7 +4,7 @@ import { NodeError } from "../../core/base/errors.ts";
 /** A few dozen bytes each. */
 const KNOWN_MAX = 10_000;
 /** So often a call goes to the writer at once, until it is asked again whether it has to: the module may have changed. */
-const CALLS_MAX = 100;
+const CALLS_MAX = 1_000;
 
 /**
  * Procedures that may write. Only their module knows which do, so a call is tried as a query first, which any member answers, and goes
@@ -28,11 +28,10 @@ export class WritingCalls {
   ): Promise<Q | W> {
     const { module = "", procedure = "" } = parseCall(sql) ?? {};
     const name = `${database} ${callText(module, procedure)}`;
-    const left = this.#known.get(name) ?? 0;
-    if (left > 0) {
-      this.#known.set(name, left - 1);
-      return write();
-    }
+    const left = this.#known.get(name);
+    // One call asks again, and those beside it do not wait for the answer.
+    if (left !== undefined) this.#known.set(name, left > 0 ? left - 1 : CALLS_MAX);
+    if (left !== undefined && left > 0) return write();
     return this.#try(name, query, write);
   }
 

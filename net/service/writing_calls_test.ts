@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { NodeError } from "../../core/base/errors.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
-Deno.test("a procedure that writes is tried as a query once in a hundred calls, any other each time", async () => {
+Deno.test("a procedure that writes is tried as a query once in a thousand calls, however many run at once, any other each time", async () => {
   const calls = new WritingCalls();
   const ways: string[] = [];
   const run = (procedure: string, writes: boolean) =>
@@ -10,8 +10,9 @@ Deno.test("a procedure that writes is tried as a query once in a hundred calls, 
       ways.push("query");
       if (writes) throw new NodeError("read_only", "it may write");
     }, () => Promise.resolve(void ways.push("write")));
-  for (let i = 0; i < 102; i++) await run("buy", true);
-  assert.deepEqual(ways, ["query", ...Array(101).fill("write"), "query", "write"]);
+  await run("buy", true);
+  await Promise.all(Array.from({ length: 1_032 }, () => run("buy", true)));
+  assert.deepEqual(ways, ["query", ...Array(1_001).fill("write"), "query", ...Array(32).fill("write")]);
   ways.length = 0;
   for (let i = 0; i < 3; i++) await run("stock", false);
   assert.deepEqual(ways, ["query", "query", "query"]);

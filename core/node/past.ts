@@ -112,7 +112,11 @@ export class Past {
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) {
       const { pages, pages: { index } } = found;
-      const restored = await uploads.restore(name, fileChunks(pages), timeoutMs, replacing);
+      const chunks = fileChunks(pages);
+      // An upload that is refused at once does not read them, and would leave the view open.
+      const restored = await uploads.restore(name, chunks, timeoutMs, replacing).finally(() =>
+        chunks.return?.()
+      );
       return { ...restored, shows: this.#loggedMoment(index) };
     }
     let shows: PastMoment | undefined;

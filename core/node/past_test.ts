@@ -4,6 +4,8 @@ import { addRows, ArchivingCluster, failStore, TABLE } from "../../tests/support
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { LIMITS } from "../base/limits.ts";
+import { CREATE_QUOTAS } from "../base/quota_table.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";
 
@@ -104,6 +106,21 @@ Deno.test("Node.restoreAsOf() brings back a database that was dropped, and repla
   await cluster.advance(10_000, 50);
   const { shows } = await bench.restore("main", { asOf });
   deepStrictEqual([shows.source, await bench.count("main")], ["archive", 1]);
+  await cluster.close();
+});
+
+Deno.test("Node.restoreAsOf() holds no history when its upload is refused", async () => {
+  const bench = await Bench.start(false);
+  const { cluster, moments: [first] } = bench;
+  await bench.write(CREATE_QUOTAS, SETTINGS_DATABASE);
+  await bench.write("INSERT INTO quotas (database, size_bytes) VALUES ('copy', 1000000)", SETTINGS_DATABASE);
+  await cluster.advance(1_000, 50);
+  const options = { from: "main", asOf: { index: first!.index }, replace: true, timeoutMs: 10_000 };
+  const both = await cluster.finish(
+    Promise.allSettled([1, 2].map(() => cluster.node(2).restoreAsOf("copy", options))),
+  );
+  deepStrictEqual(both.map(({ status }) => status), ["fulfilled", "rejected"]);
+  await bench.forget();
   await cluster.close();
 });
 

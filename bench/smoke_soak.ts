@@ -1,5 +1,7 @@
 /** Every bench once, tiny: it runs, and nothing it does fails. The numbers mean nothing here. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { isLitestreamMissing } from "../tests/support/litestream.ts";
+import { isMinioMissing } from "../tests/support/minio.ts";
 import { runBench, SMOKE } from "./bench_run.ts";
 import { benchDatabaseSize } from "./database_size_bench.ts";
 import { benchManyDatabases } from "./many_databases_bench.ts";
@@ -160,6 +162,17 @@ for (
     ok(/\d/.test(text.decode(stdout)), "it prints figures");
   });
 }
+
+Deno.test({
+  name: "restore_bench: three ways from a folder and from MinIO",
+  ignore: isLitestreamMissing || isMinioMissing,
+  async fn() {
+    const args = ["run", "-A", new URL("restore_bench.ts", import.meta.url).pathname, "1", "1"];
+    const { stdout, stderr } = await new Deno.Command(Deno.execPath(), { args, stdin: "null" }).output();
+    const text = new TextDecoder();
+    strictEqual(text.decode(stdout).match(/^\| (folder|MinIO) /gm)?.length, 6, text.decode(stderr));
+  },
+});
 
 Deno.test("procedures_bench: a purchase as a procedure, a transaction and a batch", async () => {
   const [round] = await benchProcedures(2, 1, 0.2);

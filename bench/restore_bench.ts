@@ -1,0 +1,94 @@
+/**
+ * Restores one archive of stock Litestream in turns: by `litestream restore`, by walraft into a file, and by `walraft restore` into a node.
+ * Needs `litestream` and `minio`, and Linux for the processor time.
+ *
+ *     deno run -A bench/restore_bench.ts [MiB] [rounds]
+ */
+import { strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { ArchiveSource } from "../net/cli/backup/archive/archive_source.ts";
+import { restore, temporaryFolder } from "../tests/archive/restore_command.ts";
+import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { capturedContext } from "../tests/support/captured_context.ts";
+import { litestream } from "../tests/support/litestream.ts";
+import { Minio } from "../tests/support/minio.ts";
+import { markdownTable, whole } from "./report.ts";
+
+const [mebibytes = 200, rounds = 3] = Deno.args.map(Number);
+/** With their index, rows take about this much. */
+const ROW_BYTES = 200;
+/** Files behind the first one; each changes a hundredth of the rows. */
+const CHANGES = 3;
+
+using folder = temporaryFolder();
+using minio = await Minio.start();
+await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+const { environment } = minio;
+const query = `?endpoint=${environment.AWS_ENDPOINT_URL_S3}&region=us-east-1&forcePathStyle=true`;
+const places = [["folder", `file://${folder.path}/archive/shop`, ""], [
+  "MinIO",
+  `${minio.url}/all/shop`,
+  query,
+]];
+
+/** @returns the size of the database */
+async function replicate(path: string, replica: string): Promise<number> {
+  using database = new DatabaseSync(path);
+  database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF;
+    CREATE TABLE event AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${
+    Math.ceil(mebibytes * 2 ** 20 / ROW_BYTES)
+  })
+      SELECT i AS id, hex(randomblob(16)) AS key, json_object('user', i % 5000, 'kind', 'page_view', 'path',
+        '/shop/items/' || abs(random() % 100000), 'agent', 'Mozilla/5.0 (X11; Linux x86_64)') AS data FROM n;
+    CREATE INDEX event_key ON event (key); PRAGMA wal_checkpoint(TRUNCATE)`);
+  for (let change = 0; change <= CHANGES; change++) {
+    database.exec(`UPDATE event SET data = upper(data) WHERE id / 200 % 100 = ${change}`);
+    await litestream(["replicate", "-once", path, replica], environment);
+  }
+  return Deno.statSync(path).size;
+}
+
+/** Of this process and of its children that have ended; not of the node and the store. */
+function ownCpuSeconds(): number {
+  const ticks = Deno.readTextFileSync("/proc/self/stat").split(") ")[1]?.split(" ").slice(11, 15) ?? [];
+  return ticks.reduce((sum, each) => sum + Number(each), 0) / 100;
+}
+
+const median = (values: readonly number[]): number =>
+  values.toSorted((a, b) => a - b)[values.length >> 1] ?? NaN;
+
+const rows: string[][] = [];
+for (const [place = "", url = "", options = ""] of places) {
+  const megabytes = await replicate(`${folder.path}/${place}.db`, url + options) / 1e6;
+  const ways: Record<string, () => Promise<void>> = {
+    "litestream restore": async () => {
+      await litestream(["restore", "-o", `${folder.path}/restored.db`, url + options], environment);
+      await Deno.remove(`${folder.path}/restored.db`);
+    },
+    "walraft, into a file": async () => {
+      using source = await ArchiveSource.open(url, capturedContext({ environment }));
+      using fetched = await source.fetch("shop", undefined);
+      // As Litestream does.
+      using file = await Deno.open(fetched.path);
+      await file.sync();
+    },
+    "walraft restore, into a node": async () => {
+      strictEqual((await restore(cluster, ["shop", url, "--replace"], environment)).err, "");
+    },
+  };
+  const times = Object.keys(ways).map(() => ({ seconds: [] as number[], cpu: [] as number[] }));
+  for (let round = 0; round < rounds; round++) {
+    for (const [at, way] of Object.values(ways).entries()) {
+      const [startMs, startCpu] = [performance.now(), ownCpuSeconds()];
+      await way();
+      times[at]?.seconds.push((performance.now() - startMs) / 1_000);
+      times[at]?.cpu.push(ownCpuSeconds() - startCpu);
+    }
+  }
+  rows.push(...times.map(({ seconds, cpu }, at) => [
+    place,
+    Object.keys(ways)[at] ?? "",
+    ...[megabytes, megabytes / median(seconds), megabytes / median(cpu)].map(whole),
+  ]));
+}
+console.log(markdownTable(["archive", "restored by", "MB", "MB/s", "MB a second of processor"], rows, 2));

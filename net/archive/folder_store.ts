@@ -66,7 +66,7 @@ export class FolderStore implements ObjectStore {
   async *list(prefix: string, after = ""): AsyncGenerator<ObjectInfo> {
     for await (const name of this.#namesBelow(prefix.slice(0, prefix.lastIndexOf("/") + 1), prefix, after)) {
       // It may have been removed since its folder was read.
-      const info = await this.#run(`list ${prefix} in`, () => unlessMissing(Deno.stat(this.#pathOf(name))));
+      const info = await this.#run("list", () => unlessMissing(Deno.stat(this.#pathOf(name))));
       if (info === undefined) continue;
       const writtenMs = (info.ctime ?? info.mtime)?.getTime() ?? 0;
       yield { name, bytes: info.size, writtenMs };
@@ -150,11 +150,11 @@ export class FolderStore implements ObjectStore {
   async #entries(folder: string): Promise<string[]> {
     const names: string[] = [];
     const path = this.#pathOf(folder);
-    await this.#run(`list ${folder} in`, () => unlessMissing(addEntries(path, "", names)));
+    await this.#run("list", () => unlessMissing(addEntries(path, "", names)));
     const levels = names.indexOf(LEVELS);
     if (levels >= 0 && /^[^/]+\/$/.test(folder)) {
       names.splice(levels, 1);
-      await this.#run(`list ${folder} in`, () => unlessMissing(addEntries(path + LEVELS, "000", names)));
+      await this.#run("list", () => unlessMissing(addEntries(path + LEVELS, "000", names)));
     }
     return names.sort();
   }

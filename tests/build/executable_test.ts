@@ -51,6 +51,17 @@ async function deployOrders(executable: BuiltExecutable, url: string): Promise<v
   assert.match(text.decode(stdout), /^main: deployed orders with buy, stock/);
 }
 
+/** The code for archives is loaded only when it is needed. */
+async function restoreNotes(executable: BuiltExecutable, url: string): Promise<void> {
+  const level = `${executable.workFolder}/notes/ltx/0`;
+  await Deno.mkdir(level, { recursive: true });
+  const file = new URL("../formats/archive/litestream_0.5.14/1.ltx", import.meta.url);
+  await Deno.copyFile(file, `${level}/0000000000000001-0000000000000001.ltx`);
+  const { stdout, stderr } = await executable.command(["restore", url, "--all", "notes"]).output();
+  assert.equal(text.decode(stderr), "");
+  assert.match(text.decode(stdout), /^notes: restored as of/);
+}
+
 Deno.test("the executable runs in an empty folder on a machine without Deno", async (test) => {
   await withBuiltExecutable(async (executable) => {
     await test.step("--version, and it leaves nothing in the working folder", async () => {
@@ -77,6 +88,7 @@ Deno.test("the executable runs in an empty folder on a machine without Deno", as
       await call(url, "execute", "CREATE TABLE t (a)");
       await call(url, "execute", "INSERT INTO t VALUES (42)");
       assert.deepEqual((await call(url, "query", "SELECT a FROM t")).rows, [[42]]);
+      await restoreNotes(executable, url);
       await deployOrders(executable, url);
       assert.deepEqual((await call(url, "execute", "CALL orders.stock('{\"item\":7}')")).rows, [["0", null]]);
       child.kill("SIGTERM");

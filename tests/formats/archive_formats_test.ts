@@ -61,7 +61,8 @@ if (Deno.env.get("UPDATE_FORMATS") === "1") {
   });
 }
 
-for (const writer of ["walraft", "litestream_0.5.18"]) {
+// Before 0.5.16, Litestream packed pages as frames of LZ4, and not as blocks.
+for (const writer of ["walraft", "litestream_0.5.14", "litestream_0.5.18"]) {
   Deno.test(`files of an archive that ${writer} has written give their database back`, () => {
     withFolder((folder) => {
       Deno.copyFileSync(new URL(`${writer}/1.ltx`, FOLDER), `${folder}/1.ltx`);

@@ -167,7 +167,7 @@ export class S3Store implements ObjectStore {
   }
 
   async *#pages(prefix: string, query: Readonly<Record<string, string>>): AsyncGenerator<ListPage> {
-    const what = `list ${prefix} in ${this.name}`;
+    const what = `list ${this.name}/${prefix}`;
     for (let token: string | undefined, isFirst = true; isFirst || token !== undefined; isFirst = false) {
       const { body } = await this.#requests.send(what, {
         method: "GET",

@@ -64,7 +64,9 @@ export async function runRestoreAll(
   if (settings !== undefined) {
     const quotas = await copySettings(settings.path, "quotas", { replace }, context);
     const tokens = await copySettings(settings.path, "tokens", { replace }, context);
-    output.stdout(`Tokens: ${tokens}, quotas: ${quotas}\n`);
+    const loss = describeLoss(settings);
+    if (loss !== undefined) run.older.push(SETTINGS_DATABASE);
+    output.stdout(`Tokens: ${tokens}, quotas: ${quotas}${loss === undefined ? "" : `; ${loss}`}\n`);
   }
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
   await endRestore(context);
@@ -74,14 +76,14 @@ export async function runRestoreAll(
 
 /** Always the newest ones: a token that was revoked must not come back with an earlier moment. */
 async function fetchSettings(source: ArchiveSource): Promise<FetchedDatabase | undefined> {
-  const advice = `--skip ${SETTINGS_DATABASE} goes on without tokens, quotas and the long code of modules`;
-  const settings = await source.fetch(SETTINGS_DATABASE, undefined).catch((cause) => {
+  try {
+    return await source.fetch(SETTINGS_DATABASE, undefined);
+  } catch (cause) {
     if (!(cause instanceof NoState)) throw cause;
-    if (cause.reason === "lost") throw new Error(`${cause.message}; ${advice}`, { cause });
-  });
-  const loss = settings === undefined ? undefined : describeLoss(settings);
-  if (loss === undefined) return settings ?? undefined;
-  throw new Error(`Cannot restore the settings: ${loss}; ${advice}`);
+    if (cause.reason !== "lost") return undefined;
+    const advice = `--skip ${SETTINGS_DATABASE} goes on without tokens, quotas and the long code of modules`;
+    throw new Error(`${cause.message}; ${advice}`, { cause });
+  }
 }
 
 async function nothingIn(source: ArchiveSource): Promise<Error> {
@@ -104,6 +106,9 @@ async function takeOver(
   });
   if (continued) return `The cluster continues the archive in ${archive}`;
   if (archive === undefined) return `${name} is left as it is; this cluster has no archive (serve --archive)`;
+  if (archive === name) {
+    return `${name} is not taken over: it has changed hands meanwhile, or the cluster has another store with that name; see walraft status`;
+  }
   return `${name} is left as it is; the archive of this cluster is another one, ${archive}`;
 }
 

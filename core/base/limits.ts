@@ -327,7 +327,7 @@ export const LIMITS = {
   databaseNameLengthMax: 64,
   /** A snapshot names all of them in one frame between members: at most 150 bytes each. */
   databaseCountMax: 150_000,
-  /** Of a longer list so many are described, encoded or sent to a spare at once: a few milliseconds. */
+  /** Of a longer list so many are described, encoded, sent to a spare or opened for a snapshot at once: a few milliseconds. */
   databasesListedPerTurn: 1_000,
 } as const;
 

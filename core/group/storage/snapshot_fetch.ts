@@ -16,7 +16,7 @@ import {
   stagedSums,
 } from "./snapshot_files.ts";
 import type { GroupMethods } from "../group_calls.ts";
-import type { SnapshotDatabase } from "./snapshot_source.ts";
+import type { SnapshotDatabase } from "./snapshot_views.ts";
 
 type SnapshotMethod = "snapshot_begin" | "snapshot_pages" | "snapshot_end";
 

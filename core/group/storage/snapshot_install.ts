@@ -14,7 +14,7 @@ import type { GroupCalls } from "../group_calls.ts";
 import type { Retention } from "./retention.ts";
 import { type OwnPages, SnapshotFetch } from "./snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, removeManifest, writeManifest } from "./snapshot_files.ts";
-import type { SnapshotDatabase } from "./snapshot_source.ts";
+import type { SnapshotDatabase } from "./snapshot_views.ts";
 
 export interface SnapshotInstallDeps {
   readonly nodeId: NodeId;

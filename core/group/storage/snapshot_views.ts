@@ -1,0 +1,98 @@
+import { mustHave } from "../../base/assert.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { DatabaseId, LogIndex } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { Catalog, CatalogDatabase } from "../../pages/catalog.ts";
+import type { Database, View } from "../../pages/database.ts";
+import type { PageStore } from "../../pages/page_store.ts";
+
+/** A database as the snapshot holds it. */
+export interface SnapshotDatabase extends CatalogDatabase {
+  readonly pageCount: number;
+  /** Last change of the database. */
+  readonly index: LogIndex;
+}
+
+interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
+  readonly view?: View;
+}
+
+/**
+ * Views of all databases as they are published when this is made. To open 100,000 in one turn could cost a leader its term, so they
+ * are opened piece by piece; a database that is about to change comes first.
+ */
+export class SnapshotViews {
+  readonly #store: PageStore;
+  readonly #catalog: Catalog;
+  readonly #opened = new Map<DatabaseId, Opened>();
+  readonly #beforePublish = (database: Database): void => {
+    const { index } = this.#catalog;
+    if (database.id <= index && (database.droppedAt ?? Infinity) > index) this.#open(database);
+  };
+
+  constructor(store: PageStore) {
+    this.#store = store;
+    this.#catalog = store.catalog();
+  }
+
+  /**
+   * To be called once, in the turn that made this. Whatever comes of it, `close` has to follow.
+   *
+   * @param isOlder the member knows no rollbacks: it would keep the files of a renamed database, and write over them. So a new name
+   * counts as a change
+   * @throws NodeError: to be tried again
+   */
+  async open(clock: Clock, isOlder: boolean): Promise<SnapshotDatabase[]> {
+    const { beforePublish, uncopied } = this.#store;
+    // These change without an entry, when their copy ends.
+    for (const branch of uncopied.keys()) this.#beforePublish(branch);
+    beforePublish.add(this.#beforePublish);
+    const databases: SnapshotDatabase[] = [];
+    for (const known of this.#catalog.databases) {
+      const { pageCount, index } = this.#opened.get(known.id) ??
+        this.#open(mustHave(this.#store.get(known.id), "a database of the catalog"));
+      const namedAt = isOlder ? known.visibleFrom ?? 0 : 0;
+      if (
+        databases.push({ ...known, pageCount, index: Math.max(index, namedAt) }) %
+            LIMITS.databasesListedPerTurn > 0
+      ) continue;
+      await new Promise<void>((resolve) => void clock.after(0, resolve));
+      if (!beforePublish.has(this.#beforePublish)) {
+        throw new NodeError("view_expired", "The snapshot was given up while it was opened; begin again");
+      }
+    }
+    beforePublish.delete(this.#beforePublish);
+    return databases;
+  }
+
+  get(id: DatabaseId): View | undefined {
+    return this.#opened.get(id)?.view;
+  }
+
+  close(): void {
+    this.#store.beforePublish.delete(this.#beforePublish);
+    for (const { view } of this.#opened.values()) view?.close();
+    this.#opened.clear();
+  }
+
+  #open(database: Database): Opened {
+    const opened = this.#opened.get(database.id) ?? openPresent(database);
+    this.#opened.set(database.id, opened);
+    return opened;
+  }
+}
+
+/** A branch without files and without writes is read from its source. One with writes has to be copied first. */
+function openPresent(database: Database): Opened {
+  const { id, origin, published } = database;
+  // Its drop is committed, although this node does not know that since its start.
+  if (origin !== undefined && origin.source === undefined) return { pageCount: 0, index: 0 };
+  const source = published === 0 ? origin?.source : undefined;
+  const view = source === undefined ? database.openView() : source.openView(id);
+  return {
+    view,
+    pageCount: view.database.pageCountAt(view.index),
+    index: origin === undefined ? published : id,
+  };
+}

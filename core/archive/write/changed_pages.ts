@@ -82,12 +82,9 @@ export class ChangedPages implements PageChanges {
     this.#begin(id, index);
   }
 
-  dropped(database: Database, timeMs: Milliseconds, isReplaced: boolean): void {
-    const { name, visibleFrom, droppedAt: index = 0 } = database;
+  dropped(database: Database): void {
     // An upload that was given up never had the name.
-    if (visibleFrom === undefined) return;
-    this.onGone(database);
-    if (!isReplaced) this.freed({ name, index, timeMs });
+    if (database.visibleFrom !== undefined) this.onGone(database);
   }
 
   freed(drop: Drop): void {

@@ -1,6 +1,12 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { Catalog } from "../../pages/catalog.ts";
-import { encodeActivate, encodeCreate, encodeDrop, encodePages } from "../../pages/entry_body.ts";
+import {
+  encodeActivate,
+  encodeCreate,
+  encodeDrop,
+  encodePages,
+  encodeRollback,
+} from "../../pages/entry_body.ts";
 import { PageStore, type StoredCheckpoint } from "../../pages/page_store.ts";
 import { ChangedPages } from "./changed_pages.ts";
 
@@ -154,4 +160,20 @@ Deno.test("ChangedPages: an upload is new as a whole once it has its name, and d
   deepStrictEqual([...bench.changed.drops.values()], [{ name: "a", index: dropped, timeMs: 1 }]);
   bench.changed.archivedThrough(dropped);
   deepStrictEqual([bench.changed.drops.size, bench.changed.dropsFrom], [0, dropped]);
+});
+
+Deno.test("ChangedPages: a name is free from the entry that frees it, however many are published at once", () => {
+  const bench = new Bench();
+  const [a, b, c] = [bench.create("a"), bench.create("b"), bench.create("c")];
+  const rollBack = (databaseId: number, name: string, keepAs: string): number =>
+    bench.append(encodeRollback({ databaseId, name, keepAs, wallMs: 1 }), false);
+  const drop = (databaseId: number): number => bench.append(encodeDrop({ databaseId, wallMs: 1 }), false);
+  const freedB = rollBack(b, "a", "x");
+  const freedX = rollBack(a, "c", "y");
+  const freedA = drop(b);
+  // It is lost, and takes no name.
+  bench.store.dropFrom(drop(c));
+  bench.store.publish(freedA);
+  const freed = [...bench.changed.drops.values()].map(({ name, index }) => [name, index]);
+  deepStrictEqual(freed, [["b", freedB], ["x", freedX], ["a", freedA]]);
 });

@@ -237,7 +237,7 @@ export class ExecutorCore {
       if (job.pages !== undefined) {
         const { pages, databaseId, viewIndex } = job;
         const bytes = pages.kind === "code"
-          ? await readers.pagesWithCode(databaseId, viewIndex, pages.missing)
+          ? await readers.pagesWithCode(databaseId, viewIndex, pages)
           : readers.withPages(databaseId, viewIndex, (source) => runPagesJob(pages, source, disk));
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }

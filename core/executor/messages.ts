@@ -8,7 +8,7 @@ import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
 import type { PageDamage } from "../pages/page_damage.ts";
 import type { Bundle } from "./bundle.ts";
-import type { DiffJob } from "./diff_job.ts";
+import type { DatabaseFile, DiffJob } from "./diff_job.ts";
 import type { PackedAnswers } from "./packed_answers.ts";
 import type { CallTotals } from "../sql/procedures/call_counts.ts";
 import type { OwnTableNews } from "../sql/procedures/own_table_changes.ts";
@@ -39,8 +39,11 @@ export interface ReadJob {
 /** What is done with pages of a view: those of the two last kinds are pages of a plain `.db` file. */
 export type PagesJob =
   | { readonly kind: "read"; readonly first: PageNumber; readonly count: number }
-  /** Those that change with the code of its modules (`pages_with_code.ts`). `missing`: hashes that the cluster does not have. */
-  | { readonly kind: "code"; readonly missing: readonly string[] }
+  /**
+   * Those that change with the code of its modules (`pages_with_code.ts`). `missing`: hashes that the cluster does not have. `file` stands in
+   * for the view.
+   */
+  | { readonly kind: "code"; readonly missing: readonly string[]; readonly file?: DatabaseFile | undefined }
   | {
     readonly kind: "pack";
     readonly shape: FileShape;

@@ -7,7 +7,8 @@ import type { FeedUpdate } from "../pages/feed.ts";
 import { LogPageSource } from "../pages/log_page_source.ts";
 import type { PageDamage } from "../pages/page_damage.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
-import { type PageSource, storesUtf16 } from "../sql/page_source.ts";
+import { fileSource, type PageSource, storesUtf16 } from "../sql/page_source.ts";
+import type { PagesJob } from "./messages.ts";
 import { pagesWithCode } from "./pages_with_code.ts";
 import { ReaderSession } from "../sql/reader_session.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
@@ -93,8 +94,19 @@ export class OpenReaders {
   }
 
   /** See `PagesWithCode`. */
-  async pagesWithCode(databaseId: DatabaseId, at: LogIndex, missing: readonly string[]): Promise<Uint8Array> {
-    const source = this.pagesAt(databaseId, at);
+  async pagesWithCode(
+    databaseId: DatabaseId,
+    at: LogIndex,
+    { missing, file }: Extract<PagesJob, { kind: "code" }>,
+  ): Promise<Uint8Array> {
+    if (file === undefined) return await this.#withCode(this.pagesAt(databaseId, at), missing);
+    const opened = this.#options.disk.openFile(file.file, "read");
+    return await this.#withCode(fileSource(opened, file.pageSize, file.pageCount), missing).finally(() =>
+      opened.close()
+    );
+  }
+
+  async #withCode(source: PageSource, missing: readonly string[]): Promise<Uint8Array> {
     const { pageSize } = source;
     const module = await this.#options.engineFor(storesUtf16(source));
     return await pagesWithCode({ ...this.#options, module, pageSize, source }, missing);

@@ -229,10 +229,11 @@ export class SqlPool {
   /**
    * What the pages of an open view are with the code of its modules, for a file that leaves the cluster.
    *
+   * @param file the same of this file; the view only says to which group it belongs
    * @throws NodeError as `readPages`
    */
-  async pagesWithCode(view: View): Promise<PagesWithCode> {
-    const read = (missing: readonly string[]) => this.#runPagesJob(view, { kind: "code", missing });
+  async pagesWithCode(view: View, file?: DatabaseFile): Promise<PagesWithCode> {
+    const read = (missing: readonly string[]) => this.#runPagesJob(view, { kind: "code", missing, file });
     return fromBytes(await withoutMissing(read)) as PagesWithCode;
   }
 

@@ -4,6 +4,7 @@ import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { timeText } from "../base/time_text.ts";
 import type { DatabaseFile } from "../executor/diff_job.ts";
 import type { SqlPool } from "../executor/pool.ts";
@@ -13,6 +14,7 @@ import { fileChunks } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
 import type { Replacing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
+import { presentAsView } from "../pages/database_header.ts";
 import { changeIndexOf } from "../pages/file_shape.ts";
 import type { PastMoment, RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
@@ -22,7 +24,7 @@ export interface PastDeps extends Pick<GroupOptions, "disk" | "clock" | "store" 
   readonly clusterId: string;
   readonly duty: Pick<ArchiveDuty, "status">;
   readonly reads: ReadPath;
-  readonly pool: Pick<SqlPool, "unpack">;
+  readonly pool: Pick<SqlPool, "unpack" | "pagesWithCode">;
   readonly uploads: Uploads;
 }
 
@@ -58,8 +60,37 @@ export class Past {
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openFile(name, index, deadlineMs));
     if (!(found instanceof NodeError)) return found;
     const path = uploads.newPath();
-    const pages = new ArchivedPages(disk, path, await this.#fetch(name, asOf, path, found));
-    return { index: pages.index, pages };
+    const restored = await this.#fetch(name, asOf, path, found);
+    try {
+      const pageCount = await this.#addCode(path, restored);
+      return { index: restored.index, pages: new ArchivedPages(disk, path, { ...restored, pageCount }) };
+    } catch (error) {
+      disk.remove(path);
+      throw error;
+    }
+  }
+
+  /** Puts the code that its modules share into a file that leaves the cluster. @returns its pages afterwards */
+  async #addCode(path: string, { index, pageSize, pageCount }: RestoredDatabase): Promise<number> {
+    const { disk, pool, store } = this.#deps;
+    const settings = store.find(SETTINGS_DATABASE)?.openView();
+    if (settings === undefined) return pageCount;
+    const changes = await pool.pagesWithCode(settings, { file: path, pageSize, pageCount }).catch((error) => {
+      // It has no modules, or SQLite cannot read it.
+      if (!(error instanceof NodeError) || error.code !== "sql_error") throw error;
+    }).finally(() => settings.close());
+    if (changes === undefined || changes.pages.length === 0) return pageCount;
+    const file = disk.openFile(path, "write");
+    try {
+      changes.pageNumbers.forEach((pageNumber, at) => {
+        const page = changes.pages[at] as Uint8Array;
+        if (pageNumber === 1) presentAsView(page, index, changes.pageCount);
+        file.writeAt(page, (pageNumber - 1) * pageSize);
+      });
+    } finally {
+      file.close();
+    }
+    return changes.pageCount;
   }
 
   /** Whoever holds a state closes it. @param asOf undefined: what is published */

@@ -1,5 +1,6 @@
 /** Long code of modules: once in the cluster, and by its hash in each database. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { ArchivingCluster } from "../../../tests/support/archiving_cluster.ts";
 import { moduleText } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -298,4 +299,28 @@ Deno.test("a database whose schema SQLite cannot read is backed up as it is", as
   await rejects(cluster.rows(1, "SELECT * FROM t", { database: "a" }), /malformed/);
   match(new TextDecoder("latin1").decode((await fileOf(cluster, "a"))[0]), /BROKEN TABLE/);
   await cluster.close();
+});
+
+Deno.test("a backup of a moment that only the archive has carries the code, too", async () => {
+  await using archiving = await ArchivingCluster.start(1);
+  const { cluster, leader } = archiving;
+  await call(cluster, 1, "a", "modules.deploy", { name: "shop", hash: "8", code: longModule(8) });
+  await archiving.write("CREATE TABLE t (a)", "plain");
+  await archiving.settle();
+  const asOf = { wallMs: archiving.wallMs };
+  await archiving.wait(100);
+  const backUp = async (name: string): Promise<Uint8Array[]> => {
+    await cluster.finish(leader.dropDatabase(name, 10_000));
+    const { chunks } = await cluster.finish(leader.backup(name, 10_000, "linearizable", asOf));
+    return await cluster.finish(Array.fromAsync(chunks));
+  };
+  const plain = await archiving.live("plain");
+  deepStrictEqual(await backUp("plain"), [plain]);
+  const file = await backUp("a");
+  deepStrictEqual(cluster.member(1).disk.list("tmp"), []);
+
+  const elsewhere = await NodeCluster.start(1);
+  await elsewhere.finish(elsewhere.node(1).restore("a", ReadableStream.from(file), 10_000));
+  await call(elsewhere, 1, "a", "shop.buy");
+  await elsewhere.close();
 });

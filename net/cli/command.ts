@@ -15,6 +15,8 @@ export interface Command<Options = unknown> {
   readonly notes: string;
   /** Ctrl-C is how the command normally ends. */
   readonly endsBySignal?: true;
+  /** Ends without a message when nobody reads its output any more. Other commands say so, since their work is not done. */
+  readonly endsWithReader?: true;
   /** A lone word that could be a host or a database is a host, unless `--url` names one. */
   readonly prefersHost?: true;
   /** Throws UsageError. */
@@ -84,4 +86,6 @@ export const EXIT = {
   usage: 2,
   /** Ended by Ctrl-C, as shells report it: 128 + SIGINT. */
   interrupted: 130,
+  /** Nobody read the output to its end, as shells report it: 128 + SIGPIPE. */
+  readerGone: 141,
 } as const;

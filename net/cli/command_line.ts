@@ -2,6 +2,7 @@ import { parseCommandLine } from "./arguments.ts";
 import { type Command, type CommandContext, EXIT } from "./command.ts";
 import { UsageError } from "./options/usage_error.ts";
 import { describeError } from "./terminal/describe_error.ts";
+import { ReaderGone } from "./terminal/output.ts";
 
 /** Runs one command line and gives the exit code. Errors are printed, never thrown. */
 export async function runCommandLine(argv: readonly string[], context: CommandContext): Promise<number> {
@@ -23,6 +24,9 @@ export async function runCommandLine(argv: readonly string[], context: CommandCo
       return EXIT.usage;
     }
     if (isInterrupted()) return EXIT.interrupted;
+    if (error instanceof ReaderGone && (command === undefined || command.endsWithReader)) {
+      return EXIT.readerGone;
+    }
     output.stderr(`walraft${command === undefined ? "" : ` ${command.name}`}: ${describeError(error)}\n`);
     return EXIT.failure;
   }

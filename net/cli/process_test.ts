@@ -70,9 +70,17 @@ Deno.test("databases go out and in through pipes, with the permissions that user
     await cut.stdout.cancel();
     assert.match(
       await new Response(cut.stderr).text(),
-      /^walraft backup: Cannot write standard output: Broken pipe/,
+      /^walraft backup: Broken pipe: nobody reads standard output/,
     );
     assert.equal((await cut.status).code, 1);
+
+    // Text is often cut short on purpose, as by `head`.
+    for (const words of [["export", "main", "--table", "t"], ["shell", "-c", "SELECT hex(a) FROM t"]]) {
+      const text = start([...words, "--url", node.url]);
+      await text.stdin.close();
+      await text.stdout.cancel();
+      assert.deepEqual([await new Response(text.stderr).text(), (await text.status).code], ["", 141]);
+    }
   });
 });
 

@@ -2,7 +2,7 @@
 import { programVersion } from "../../core/host/program_version.ts";
 import type { CommandContext } from "./command.ts";
 import { runCommandLine } from "./command_line.ts";
-import type { Input, Output } from "./terminal/output.ts";
+import { type Input, type Output, ReaderGone } from "./terminal/output.ts";
 import { visibleLines } from "./terminal/table_format.ts";
 import { installedCommand, selfCommand } from "./self_command.ts";
 
@@ -16,13 +16,25 @@ function writeAll(stream: { writeSync(bytes: Uint8Array): number }, text: string
   while (bytes.length > 0) bytes = bytes.subarray(stream.writeSync(bytes));
 }
 
+function failOutput(error: unknown): never {
+  throw error instanceof Deno.errors.BrokenPipe ? new ReaderGone() : error;
+}
+
 function processOutput(): Output {
   const isTerminal = Deno.stdout.isTerminal();
   return {
     // What goes into a file stays as it is: `.schema` and CSV are read again.
-    stdout: (text) => writeAll(Deno.stdout, isTerminal ? visibleLines(text) : text),
+    stdout: (text) => {
+      try {
+        writeAll(Deno.stdout, isTerminal ? visibleLines(text) : text);
+      } catch (error) {
+        failOutput(error);
+      }
+    },
     stdoutBytes: async (bytes) => {
-      for (let at = 0; at < bytes.length;) at += await Deno.stdout.write(bytes.subarray(at));
+      for (let at = 0; at < bytes.length;) {
+        at += await Deno.stdout.write(bytes.subarray(at)).catch(failOutput);
+      }
     },
     stderr: (text) => writeAll(Deno.stderr, text),
     isTerminal,

@@ -30,6 +30,14 @@ export interface OpenOptions {
   readonly failureDomain?: number;
   /** How far back queries can read the past, such as `24h`. */
   readonly retain?: string;
+  /** `s3://BUCKET/PREFIX`, or a folder: where the past of the databases is kept. The same for all members. */
+  readonly archive?: string | undefined;
+  /** Pause between two files of a database that changes, such as `10s`. */
+  readonly archiveEvery?: string;
+  /** How far back any moment can be restored, such as `30d`. */
+  readonly archiveKeep?: string;
+  /** Requests a second to the store, for all databases together. */
+  readonly archiveRequests?: number;
   /** Largest size of the log, such as `1GiB`. */
   readonly logBytes?: string;
   /** What is written on standard error. Default `warn`. */

@@ -21,6 +21,7 @@ export const STATUS = clientCommand({
     help: "show only the databases whose names begin so",
   }],
   notes: `Shows the first ${SHOWN_MAX} databases. Exit code 1 when no node answers or no leader is known.`,
+  endsWithReader: true,
   run: (options, context) => runStatus(options, context),
 });
 

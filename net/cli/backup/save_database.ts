@@ -1,7 +1,7 @@
 /** One database as a SQLite file or on standard output: for `backup`, and `.backup` of the shell. */
 import { type BackupOptions, type Database, isWalraftError } from "../../client/mod.ts";
 import { messageOf } from "../terminal/describe_error.ts";
-import type { Output } from "../terminal/output.ts";
+import { type Output, ReaderGone } from "../terminal/output.ts";
 import { writeChunks } from "./file_stream.ts";
 import { findLeftover, mustBeWhole } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
@@ -66,12 +66,12 @@ async function* encodeAll(chunks: AsyncIterable<string>): AsyncGenerator<Uint8Ar
   for await (const text of chunks) yield encoder.encode(text);
 }
 
-/** Errors name the place, but for those of the cluster. */
+/** Errors name the place, but for those of the cluster, and ReaderGone, which does so itself. */
 async function withTarget(path: string, write: () => Promise<number>): Promise<number> {
   try {
     return await write();
   } catch (cause) {
-    throw isWalraftError(cause)
+    throw isWalraftError(cause) || cause instanceof ReaderGone
       ? cause
       : new Error(`Cannot write ${targetName(path)}: ${messageOf(cause)}`, { cause });
   }

@@ -66,6 +66,7 @@ export const DIFF = clientCommand({
       `Cannot compare ${from} with itself: name a second database, or a time: ${from}@10m`,
     );
   },
+  endsWithReader: true,
   async run({ from, to, table, limit, allRows, json, exitCode, timeoutMs }, { client, output, signal }) {
     const database = client.database(to.database);
     const options: DiffAllOptions = {

@@ -9,6 +9,7 @@ export const ALERTS = command({
   notes:
     `YAML to name under rule_files in Prometheus' configuration. Each alert says what to do. The rules expect a scrape job
 named walraft.`,
+  endsWithReader: true,
   run: (_, { output }) => {
     output.stdout(prometheusAlerts());
     return Promise.resolve(EXIT.ok);

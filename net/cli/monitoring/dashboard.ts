@@ -7,6 +7,7 @@ export const DASHBOARD = command({
   args: [],
   options: [],
   notes: "JSON to import in Grafana; it shows what Prometheus collects from /metrics of all nodes.",
+  endsWithReader: true,
   run: (_, { output }) => {
     output.stdout(grafanaDashboard());
     return Promise.resolve(EXIT.ok);

@@ -29,6 +29,7 @@ export const TYPES = clientCommand({
     },
   ],
   notes: `Example: walraft types shop > shop_schema.ts, then db.query<Customer>("SELECT * FROM customer").`,
+  endsWithReader: true,
   async run({ database, integers }, { client, output, signal }) {
     const { rows } = await client.database(database).query<
       { relation: string; name: string; type: string; nullable: number }

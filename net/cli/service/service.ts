@@ -57,6 +57,7 @@ export const SERVICE = command({
 must be in files. In a container, --data is chosen for you, and files are read from /run/secrets. With --kubernetes,
 names and addresses are chosen as well; --http, --raft and --listen say which ports.`,
   read: (given, reader) => readServiceOptions(given, reader),
+  endsWithReader: true,
   async run(options, { output, installedCommand }) {
     const write = await FORMS[options.form]();
     output.stdout(write(options, installedCommand));

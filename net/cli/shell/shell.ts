@@ -76,5 +76,6 @@ With -c or piped input the first failing statement ends the shell with exit code
     ...given,
     assumedHost: database === undefined && isBareHost(url) ? url : undefined,
   }),
+  endsWithReader: true,
   run: async (options, context) => await (await import("./run_shell.ts")).runShell(options, context),
 });

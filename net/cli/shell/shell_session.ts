@@ -3,7 +3,7 @@ import { isWalraftError, type SqlValue } from "../../client/mod.ts";
 import { describeError, messageOf } from "../terminal/describe_error.ts";
 import { isDotCommand, runDotCommand } from "./dot_commands.ts";
 import { caretHint } from "./error_hint.ts";
-import type { Output } from "../terminal/output.ts";
+import { type Output, ReaderGone } from "../terminal/output.ts";
 import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/script_origin.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
 import { mustHaveWhere } from "../../service/change_guard.ts";
@@ -137,6 +137,7 @@ export class ShellSession implements Disposable {
       if (this.#state === "running") await this.#end(signal);
     } catch (error) {
       if (signal.aborted) return;
+      if (error instanceof ReaderGone) throw error;
       this.#fail(`Cannot read the input: ${messageOf(error)}`);
     } finally {
       this.#depth--;
@@ -235,6 +236,7 @@ export class ShellSession implements Disposable {
       await run();
       return true;
     } catch (error) {
+      if (error instanceof ReaderGone) throw error;
       const offset = isWalraftError(error) ? error.details.sql_offset : undefined;
       const hint = statement === undefined
         ? undefined

@@ -95,6 +95,7 @@ is written as x'00ff', and infinity as Inf.`,
     const header = given.header === "true";
     return { ...given, ...readState(given, reader), file, format, header, delimiter };
   },
+  endsWithReader: true,
   run: async (options, context) => await (await import("./write_export.ts")).runExport(options, context),
 });
 

@@ -138,13 +138,13 @@ Deno.test("restoreDatabase() names the moments that there are", async () => {
   const bench = new Bench(3);
   await rejects(bench.restore(), {
     code: "database_not_found",
-    message: "Cannot restore shop: memory has no whole database of that name",
+    message: "Cannot restore shop: memory has no database of that name",
   });
   await bench.change(3);
   await rejects(bench.restore({ wallMs: 999 }), {
     code: "view_expired",
     message: "Cannot restore shop as of 1970-01-01T00:00:00.999Z: memory has it from " +
-      "1970-01-01T00:00:01.000Z to 1970-01-01T00:00:03.000Z",
+      "1970-01-01T00:00:01.000Z to 1970-01-01T00:00:03.000Z; ask for a later time",
   });
   deepStrictEqual(bench.disk.list("tmp"), []);
 });

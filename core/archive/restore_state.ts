@@ -161,8 +161,10 @@ export class StateSearch {
     const ends = onePerNumber(files).filter(({ last }) => last === numbers[0] || last === numbers.at(-1));
     const [oldest, newest] = [ends[0], ends.at(-1)];
     if (oldest === undefined || newest === undefined) {
-      const message = `Cannot restore ${database}: ${store.name} has no whole database of that name`;
-      return new NoState("database_not_found", await this.#whyNoWhole(files), message);
+      const reason = await this.#whyNoWhole(files);
+      const lacking = reason === "never" ? "no database" : "no whole database";
+      const message = `Cannot restore ${database}: ${store.name} has ${lacking} of that name`;
+      return new NoState("database_not_found", reason, message);
     }
     const [from, to] = [await this.#files.header(oldest), await this.#files.header(newest)];
     return new NoState(
@@ -170,7 +172,7 @@ export class StateSearch {
       oldest.last === 1 ? "later" : "lost",
       `Cannot restore ${database}${asOfText(asOf)}: ${store.name} has it from ${timeText(from.timeMs)} to ${
         timeText(to.timeMs)
-      }`,
+      }; ask for a later time`,
     );
   }
 

@@ -1,5 +1,6 @@
 import { clusterHashOf } from "../archive/owners.ts";
 import { restoreDatabase, type RestoredDatabase } from "../archive/restore_database.ts";
+import { NoState } from "../archive/restore_state.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -93,11 +94,12 @@ export class Past {
     return changes.pageCount;
   }
 
-  /** Whoever holds a state closes it. @param asOf undefined: what is published */
+  /** For a node that has caught up. Whoever holds a state closes it. @param asOf undefined: what is published */
   async hold(name: string, asOf: AsOf | undefined, deadlineMs: Milliseconds): Promise<PastState> {
     const { disk, reads, uploads } = this.#deps;
     await reads.copied(name, deadlineMs);
     if (asOf === undefined) return this.#loggedState(reads.openView(name));
+    this.#mustBeLogged(asOf);
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openView(name, index));
     if (!(found instanceof NodeError)) return this.#loggedState(found.pages);
     const file = uploads.newPath();
@@ -133,6 +135,7 @@ export class Past {
     const { from = name, asOf, replace, timeoutMs } = options;
     const deadlineMs = clock.nowMs() + timeoutMs;
     await reads.catchUp(deadlineMs);
+    this.#mustBeLogged(asOf);
     if (!replace && store.find(name) !== undefined) {
       throw new NodeError(
         "database_exists",
@@ -160,6 +163,17 @@ export class Past {
       replacing,
     );
     return { ...restored, shows: shows as PastMoment };
+  }
+
+  /** After catching up, a later index is a mistake, such as a time in seconds: waiting for it would take the whole time limit. */
+  #mustBeLogged(asOf: AsOf): void {
+    const { publishedIndex } = this.#deps.store;
+    if (!("index" in asOf) || asOf.index <= publishedIndex) return;
+    throw new NodeError(
+      "bad_request",
+      `Cannot go back to index ${asOf.index}: the log ends at ${publishedIndex}. A number is a log index; ` +
+        "write a time as 2026-11-21T10:00:00Z",
+    );
   }
 
   /** @returns the reason when the log does not reach back so far, or the database is gone */
@@ -192,9 +206,12 @@ export class Past {
     } catch (error) {
       if (disk.exists(into)) disk.remove(into);
       if (!(error instanceof NodeError) || !IS_PAST.has(error.code)) throw error;
-      throw new NodeError(error.code, `${error.message}. From the log: ${reason.message}`, {}, {
-        cause: error,
-      });
+      // A longer log helps neither with a database that is gone, nor with one that was made later.
+      const isLater = error instanceof NoState && error.reason === "later";
+      const ofLog = isLater || reason.code === "database_not_found"
+        ? ""
+        : `. From the log: ${reason.message}`;
+      throw new NodeError(error.code, error.message + ofLog, {}, { cause: error });
     } finally {
       this.#fetchCount--;
     }

@@ -130,7 +130,7 @@ Deno.test("Node.restoreAsOf() names the moment asked for and those that there ar
   for (const bench of [archived, alone]) await bench.forget();
   const dated = /1970-01-02T00:00:00.000Z/;
   for (
-    const [bench, found] of [[archived, /memory has it from 20\S+Z to 20\S+Z/], [
+    const [bench, found] of [[archived, /memory has it from 20\S+Z to 20\S+Z; ask for a later time$/], [
       alone,
       /history of this node begins at 20\S+Z/,
     ]] as const
@@ -148,6 +148,10 @@ Deno.test("Node.restoreAsOf() names the moment asked for and those that there ar
     }
   }
   await rejects(archived.restore("other", { from: "nothing", asOf }), { code: "database_not_found" });
+  await rejects(archived.restore("other", { from: "main", asOf: { index: 1_798_225_872 } }), {
+    code: "bad_request",
+    message: /^Cannot go back to index 1798225872: the log ends at \d+\. A number is a log index/,
+  });
   for (const { cluster } of [archived, alone]) await cluster.close();
 });
 

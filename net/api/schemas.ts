@@ -35,7 +35,11 @@ const Rows = z.enum(["arrays", "objects"]).default("arrays");
 const MOMENT_HINT = 'must be a log index or a time with its zone, such as "2026-11-21T10:00:00Z"';
 
 /** A moment of the past, as it is written in a body. */
-const Moment = z.union([Index, z.iso.datetime({ offset: true, error: MOMENT_HINT })], { error: MOMENT_HINT });
+const Moment = z.union([
+  Index,
+  z.iso.datetime({ offset: true, error: MOMENT_HINT }),
+  z.iso.datetime({ offset: true, precision: z.TimePrecision.Minute, error: MOMENT_HINT }),
+], { error: MOMENT_HINT });
 
 export function toAsOf(moment: number | string): AsOf {
   return typeof moment === "number" ? { index: moment } : { wallMs: Date.parse(moment) };

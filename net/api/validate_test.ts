@@ -64,7 +64,7 @@ const ADDRESS: readonly Json[] = [
 const TIMES_REFUSED: readonly Json[] = [
   "2026-11-21",
   "2026-11-21T10:00:00",
-  "2026-11-21T10:00Z",
+  "2026-11-21T10:00",
   "2026-11-21 10:00:00Z",
   "2026-02-29T10:00:00Z",
   "2026-11-21T10:00:00+24:00",
@@ -236,6 +236,7 @@ Deno.test("a moment of the past is an index or a time, and means its level", () 
   assert.deepEqual(asOf({ as_of: 7, level: "as_of" }), ["as_of", { index: 7 }]);
   assert.deepEqual(asOf(parse(`{"as_of":1e3}`) as object), ["as_of", { index: 1000 }]);
   assert.deepEqual(asOf({ as_of: "2026-11-21T10:00:00.000Z" }), ["as_of", { wallMs }]);
+  assert.deepEqual(asOf({ as_of: "2026-11-21T10:00Z" }), ["as_of", { wallMs }]);
   assert.deepEqual(asOf({ as_of: "2026-11-21T11:30:00.25+01:30" }), ["as_of", { wallMs: wallMs + 250 }]);
 });
 

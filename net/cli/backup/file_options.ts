@@ -1,7 +1,7 @@
 /** Options of commands that write databases into files, and back. */
 import type { AsOf } from "../../client/mod.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { readMoment, TIME_EXAMPLE } from "../options/moment.ts";
+import { mustBePast, readMoment, TIME_EXAMPLE } from "../options/moment.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { UsageError } from "../options/usage_error.ts";
@@ -40,11 +40,12 @@ export function readState(
   reader: OptionReader,
 ): StateOptions {
   const asOf = given === undefined ? undefined : readMoment(given);
+  if (asOf !== undefined) mustBePast(asOf);
   if (given === undefined || asOf !== undefined) return { level, asOf };
   throw new UsageError(
     `Cannot use "${given}" for ${
       reader.origin("as-of")
-    }: give a log index, or a time such as ${TIME_EXAMPLE}`,
+    }: give a log index, or a time such as ${TIME_EXAMPLE}, "yesterday 14:30" or 10m`,
   );
 }
 

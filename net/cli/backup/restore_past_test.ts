@@ -20,7 +20,7 @@ async function run(words: readonly string[], damagedFiles: readonly string[] = [
     if (request.path.includes("/shop/") && request.json?.replace !== true) {
       return failure("database_exists", {}, 409);
     }
-    const shows = { time: "2026-12-20T09:59:58.120Z", index: 7, source: "archive" };
+    const shows = { time: "2025-12-20T09:59:58.120Z", index: 7, source: "archive" };
     return answer({ index: 12, pages: 3, page_size: 4096, shows, damaged_files: damagedFiles });
   };
   const context = capturedContext({});
@@ -29,15 +29,15 @@ async function run(words: readonly string[], damagedFiles: readonly string[] = [
 }
 
 Deno.test("restore --as-of needs no file, and says which state it found", async () => {
-  const { code, asked, out, err } = await run(["shop", "--as-of", "2026-12-20T10:00Z", "--replace"]);
+  const { code, asked, out, err } = await run(["shop", "--as-of", "2025-12-20T10:00Z", "--replace"]);
   assert.deepEqual([code, err], [0, ""]);
   assert.equal(
     out,
-    "shop: restored from the archive, with its last change at 2026-12-20T09:59:58.120Z; 3 pages, index 12\n",
+    "shop: restored from the archive, with its last change at 2025-12-20T09:59:58.120Z; 3 pages, index 12\n",
   );
   assert.deepEqual(asked, [{
     path: "/v1/databases/shop/restore",
-    body: { as_of: "2026-12-20T10:00:00.000Z", replace: true, timeout_ms: 600_000 },
+    body: { as_of: "2025-12-20T10:00:00.000Z", replace: true, timeout_ms: 600_000 },
   }]);
 });
 

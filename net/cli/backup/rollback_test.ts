@@ -12,7 +12,7 @@ async function run(command: string, line: string) {
   node.script = (request, self) => {
     if (!request.path.startsWith("/v1/databases/shop")) return whole(request, self);
     asked.push(request.json ?? request.method);
-    const shows = request.json?.to ? null : { time: "2026-12-20T09:59:58.120Z", index: 7, source: "log" };
+    const shows = request.json?.to ? null : { time: "2025-12-20T09:59:58.120Z", index: 7, source: "log" };
     return answer({ index: 12, kept_as: request.json?.keep_as ?? "shop-undone", shows, damaged_files: [] });
   };
   const context = capturedContext({});
@@ -21,11 +21,11 @@ async function run(command: string, line: string) {
 }
 
 Deno.test("rollback says what has happened, and how to compare, to undo and to drop", async () => {
-  assert.deepEqual(await run("rollback", "shop --as-of 2026-12-20T10:00Z"), {
+  assert.deepEqual(await run("rollback", "shop --as-of 2025-12-20T10:00Z"), {
     code: 0,
-    asked: [{ as_of: "2026-12-20T10:00:00.000Z", timeout_ms: 600_000 }],
+    asked: [{ as_of: "2025-12-20T10:00:00.000Z", timeout_ms: 600_000 }],
     out:
-      `Rolled back: shop is as it was after its change of 2026-12-20T09:59:58.120Z (from the log; index 12).
+      `Rolled back: shop is as it was after its change of 2025-12-20T09:59:58.120Z (from the log; index 12).
 Nothing is lost: shop as it was until now is the database shop-undone.
 
   compare them:  walraft diff URL shop shop-undone
@@ -46,5 +46,14 @@ Nothing is lost: shop as it was until now is the database shop-undone.
 Deno.test("rollback needs a time or a database, not both", async () => {
   for (const line of ["shop", "shop --as-of 7 --to other", "shop --as-of soon"]) {
     assert.deepEqual(await run("rollback", line), { code: 2, asked: [], out: "" }, line);
+  }
+});
+
+Deno.test("a time of the future is refused, since nodes would answer it with the present", async () => {
+  const inAnHour = new Date(Date.now() + 3_600_000).toISOString();
+  for (
+    const [command, line] of [["rollback", `shop --as-of ${inAnHour}`], ["diff", `shop@${inAnHour}`]] as const
+  ) {
+    assert.deepEqual(await run(command, line), { code: 2, asked: [], out: "" });
   }
 });

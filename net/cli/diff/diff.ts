@@ -4,7 +4,7 @@ import { noteDamagedFiles } from "../backup/restore_past.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { readMoment, TIME_EXAMPLE } from "../options/moment.ts";
+import { mustBePast, readMoment, TIME_EXAMPLE } from "../options/moment.ts";
 import { UsageError } from "../options/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { AS_JSON } from "./diff_json.ts";
@@ -93,6 +93,7 @@ function readSide(word: string): Side {
   const at = word.indexOf("@");
   if (at === -1) return { database: word, asOf: undefined };
   const asOf = readMoment(word.slice(at + 1));
+  if (asOf !== undefined) mustBePast(asOf);
   if (at > 0 && asOf !== undefined) return { database: word.slice(0, at), asOf };
   throw new UsageError(
     `Cannot compare "${word}": write DATABASE@TIME, with a log index or a time such as ${TIME_EXAMPLE} or 10m`,

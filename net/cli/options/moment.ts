@@ -1,5 +1,6 @@
 import type { AsOf } from "../../client/mod.ts";
 import { DAY_MS } from "./amount.ts";
+import { UsageError } from "./usage_error.ts";
 
 /** For messages. */
 export const TIME_EXAMPLE = "2026-11-21T10:00:00Z";
@@ -23,6 +24,16 @@ export function readMoment(text: string, nowMs: number = Date.now()): AsOf | und
     : new Date(nowMs - Number(count) * (UNITS_MS[unit.charAt(0).toLowerCase()] as number));
   if (time === undefined || Number.isNaN(time.getTime())) return undefined;
   return EXACT.test(text) ? text : time.toISOString();
+}
+
+/** Clocks of two machines differ by less; zones differ by more. */
+const AHEAD_MS_MAX = 5 * 60_000;
+
+/** Nodes answer a time of the future with the present: a wrong zone or year would pass for a rollback. Throws UsageError. */
+export function mustBePast(moment: AsOf, nowMs: number = Date.now()): void {
+  if (typeof moment === "number" || new Date(moment).getTime() <= nowMs + AHEAD_MS_MAX) return;
+  const [then, now] = [moment, nowMs].map((time) => new Date(time).toISOString());
+  throw new UsageError(`Cannot go back to ${then}: it is ${now} now; check the date and the zone`);
 }
 
 function readTime(text: string, nowMs: number): Date | undefined {

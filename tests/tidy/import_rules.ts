@@ -358,6 +358,7 @@ const AREAS: readonly Area[] = [
       code("net/cli/"),
       code("net/client/"),
       code("net/tabular/"),
+      code("net/archive/archive_place.ts"),
       code("net/service/change_guard.ts"),
       code("net/service/error_place.ts"),
       code("net/service/sql_text.ts"),

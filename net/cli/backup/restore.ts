@@ -50,14 +50,17 @@ the new cluster continues the archive. If it is stopped, run it again. Archives 
 
   walraft restore --all s3://BUCKET/PREFIX`,
   timeout: UPLOAD,
-  read: (given, reader) =>
-    readPast(given, reader) ??
-      {
-        ...readCopy(given),
-        timeMs: readTime(given.asOf, reader),
-        skip: given.skip,
-        concurrency: given.concurrency,
-      },
+  read(given, reader) {
+    const past = readPast(given, reader);
+    if (past !== undefined) return past;
+    if (given.file === undefined && given.all === undefined) {
+      throw new UsageError(
+        "Say what to restore from: NAME FILE, NAME --as-of TIME, or --all with an archive or a folder of backups",
+      );
+    }
+    const { skip, concurrency } = given;
+    return { ...readCopy(given), timeMs: readTime(given.asOf, reader), skip, concurrency };
+  },
   async run(options, context) {
     if ("asOf" in options) return await restorePast(options, context);
     if (await isArchive(options)) {

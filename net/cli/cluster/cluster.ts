@@ -8,6 +8,7 @@ import {
   tuningFlags,
 } from "../node/node_options.ts";
 import { Insistence } from "../node/older_folder.ts";
+import { checkArchive } from "../node/open_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../node/port_options.ts";
 import type { HostPort } from "../options/host_port.ts";
 import { OLD_CLUSTER_OPTIONS, type StartWarning } from "../options/old_options.ts";
@@ -84,6 +85,7 @@ SIGTERM stop all nodes cleanly (exit code 0); the nodes also stop when this proc
     const dataDirectory = reader.required("data");
     const insistence = new Insistence(reader.isOlderFolder(`${dataDirectory}/node-1`), reader.warnings);
     checkClusterSecret(tuning, insistence);
+    checkArchive(tuning, `${dataDirectory}/node-1`);
     return {
       dataDirectory,
       nodes,

@@ -1,5 +1,7 @@
+import { resolve } from "node:path";
 import type { ArchiveOptions } from "../../../core/archive/archive_options.ts";
 import { NodeError } from "../../../core/base/errors.ts";
+import { archivePlace } from "../../archive/archive_place.ts";
 import type { StoreDeps } from "../../archive/store_deps.ts";
 import { UsageError } from "../options/usage_error.ts";
 import type { NodeTuning } from "./node_options.ts";
@@ -11,8 +13,8 @@ export interface OpenArchive {
 }
 
 /**
- * What `--archive` names. Its code is loaded only where there is one. Throws UsageError for what can be no archive, and where the keys
- * of one are missing; the store itself is not asked yet.
+ * What `--archive` names. Its code is loaded only where there is one. Throws UsageError where its keys are missing;
+ * the store itself is not asked yet.
  */
 export async function openArchive(
   { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests }: NodeTuning,
@@ -28,6 +30,24 @@ export async function openArchive(
       close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node stops`)),
     };
   } catch (cause) {
-    throw new UsageError(cause instanceof Error ? cause.message : String(cause), { cause });
+    throw asUsageError(cause);
   }
+}
+
+/** Throws UsageError for what can be no archive of a node with this data folder. Needs no keys. */
+export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string): void {
+  if (url === undefined) return;
+  try {
+    const place = archivePlace(url);
+    if (!("folder" in place) || !`${place.folder}/`.startsWith(`${resolve(dataDirectory)}/`)) return;
+  } catch (cause) {
+    throw asUsageError(cause);
+  }
+  throw new UsageError(
+    `Cannot use "${url}" as an archive: it would be lost with the data folder ${dataDirectory}; choose a folder outside it`,
+  );
+}
+
+function asUsageError(cause: unknown): UsageError {
+  return new UsageError(cause instanceof Error ? cause.message : String(cause), { cause });
 }

@@ -17,10 +17,14 @@ Deno.test("openArchive() has times and a budget beside the store, and nothing wi
   assert.deepEqual((await openArchive(options(SERVE, "serve --data d"), deps)).options, {});
 });
 
-Deno.test("openArchive() says what can be no archive", async () => {
-  const refused = openArchive(options(SERVE, "serve --data d --archive http://127.0.0.1/a"), deps);
-  await assert.rejects(refused, {
+Deno.test("serve refuses what can be no archive, and a folder that is lost with the data", () => {
+  const read = (archive: string) => () => options(SERVE, `serve --data d --archive ${archive}`);
+  assert.throws(read("s3:/backups"), {
     name: "UsageError",
-    message: /"http:.*must be s3:\/\/BUCKET\/PREFIX, or a folder/,
+    message: /must be s3:\/\/BUCKET\/PREFIX, or a folder/,
   });
+  for (const inside of ["d", "./d/archive"]) {
+    assert.throws(read(inside), { message: /lost with the data folder d/ });
+  }
+  read("d-archive")();
 });

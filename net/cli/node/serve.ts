@@ -11,6 +11,7 @@ import { UsageError } from "../options/usage_error.ts";
 import { type MemberTraits, memberTraits } from "./member_traits.ts";
 import { checkClusterSecret, NODE_TUNING, type NodeTuning, readNodeTuning } from "./node_options.ts";
 import { Insistence } from "./older_folder.ts";
+import { checkArchive } from "./open_archive.ts";
 import {
   checkListeners,
   type ClientAccess,
@@ -185,6 +186,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
   const dataDirectory = reader.required("data");
   const insistence = new Insistence(reader.isOlderFolder(dataDirectory), reader.warnings);
   checkClusterSecret(tuning, insistence);
+  checkArchive(tuning, dataDirectory);
   const certificates = given.raftTls;
   const raftTls = certificates === undefined ? undefined : {
     certificate: `${certificates}/cert.pem`,

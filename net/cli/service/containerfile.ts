@@ -1,20 +1,21 @@
 import { shellWord } from "../backup/shell_word.ts";
-import type { ServiceOptions } from "./service.ts";
+import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
 /** Neither root nor a user that a host is likely to have. The manifest for Kubernetes names it too. */
 export const CONTAINER_USER = 10_001;
 
 /** An image that runs `serve` with these options. */
-export function containerfile({ flags }: ServiceOptions): string {
+export function containerfile({ flags, archive }: ServiceOptions): string {
   const mounts = flags.filter(({ source }) => source !== undefined)
     .map(({ source, value }) => ` --volume ${shellWord(`${source}:${value}:ro`)}`);
   const ports = flags.filter(({ name }) => name === "http")
     .map(({ value }) => value.replace(/.*:/, "")).map((port) => ` --publish ${port}:${port}`);
+  const { words, note } = archiveOf(archive);
   return `# Save as Containerfile beside the one-file executable walraft for Linux. Then:
 #   docker build --tag walraft --file Containerfile .
-#   docker run --volume walraft:/data${[...mounts, ...ports].join("")} walraft
+#   docker run --volume walraft:/data${[...mounts, words, ...ports].join("")} walraft
 # User ${CONTAINER_USER} must be able to read the files named there.
-FROM debian:trixie-slim
+${note}FROM debian:trixie-slim
 COPY --chmod=755 walraft /usr/local/bin/walraft
 RUN useradd --uid ${CONTAINER_USER} --create-home walraft && install -d -o walraft -m 700 /data
 USER ${CONTAINER_USER}
@@ -25,4 +26,17 @@ VOLUME /data
 ENTRYPOINT ["walraft"]
 CMD ${JSON.stringify(["serve", ...flags.map(({ name, value }) => `--${name}=${value}`)])}
 `;
+}
+
+/** What `docker run` needs for an archive. A folder keeps its path, which all members must agree on. */
+function archiveOf(archive: ServiceOptions["archive"]): { words: string; note: string } {
+  if (archive === undefined) return { words: "", note: "" };
+  if ("bucket" in archive) {
+    return { words: " --env-file archive.env", note: `${archiveKeysNote("archive.env")}\n` };
+  }
+  const { folder } = archive;
+  return {
+    words: ` --volume ${shellWord(`${folder}:${folder}`)}`,
+    note: `# That user must be able to write to ${folder}.\n`,
+  };
 }

@@ -2,6 +2,7 @@ import { shellWord } from "../backup/shell_word.ts";
 import { parseHostPort } from "../options/host_port.ts";
 import { CONTAINER_USER } from "./containerfile.ts";
 import {
+  archiveKeysNote,
   CERTIFICATES_FOLDER,
   PODS,
   SECRETS_FOLDER,
@@ -36,6 +37,7 @@ export function kubernetesManifest(options: ServiceOptions): string {
   const ports = portsOf(options.flags);
   const secrets = secretsOf(options).filter(({ files }) => files.length > 0);
   const hasTls = options.flags.some(({ name }) => name === "tls-cert");
+  const hasArchive = options.archive !== undefined;
   return [
     "# Save as walraft.yaml. Then:",
     ...secrets.map(({ name, files }) =>
@@ -43,7 +45,9 @@ export function kubernetesManifest(options: ServiceOptions): string {
         files.map(({ key, source }) => `--from-file=${shellWord(`${key}=${source}`)}`).join(" ")
       }`
     ),
+    ...(hasArchive ? [`#   kubectl create secret generic ${KEYS_SECRET} --from-env-file=archive.env`] : []),
     "#   kubectl apply --filename walraft.yaml",
+    ...(hasArchive ? [archiveKeysNote("archive.env")] : []),
     `# Clients connect to walraft-client:${
       ports.clients[0]?.port
     }. Its image is made with walraft service --container.`,
@@ -52,6 +56,9 @@ export function kubernetesManifest(options: ServiceOptions): string {
     statefulSet(options, ports, secrets),
   ].join("\n");
 }
+
+/** Has the keys of the archive, as variables. */
+const KEYS_SECRET = "walraft-archive";
 
 const CERTIFICATE_HOSTS =
   `# The certificate of walraft-0 names the hosts walraft-client and walraft-0.walraft.NAMESPACE.svc, and so on.`;
@@ -178,12 +185,15 @@ ${secrets.length === 0 ? "" : `      volumes:\n${secrets.map(volume).join("")}`}
 }
 
 function containers(
-  { flags, image }: ServiceOptions,
+  { flags, image, archive }: ServiceOptions,
   { clients, raft }: Ports,
   secrets: readonly Secret[],
 ): string {
   const scheme = flags.some(({ name }) => name === "tls-cert") ? "HTTPS" : "HTTP";
   const probe = (path: string) => `httpGet: { path: ${path}, port: http, scheme: ${scheme} }`;
+  const keys = archive === undefined
+    ? ""
+    : `\n          envFrom:\n            - secretRef: { name: ${KEYS_SECRET} }`;
   // JSON texts are YAML as well.
   return `      containers:
         - name: walraft
@@ -192,7 +202,7 @@ function containers(
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: NAMESPACE
-              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }${keys}
           args:
 ${["serve", ...flags.map(toArgument)].map((word) => `            - ${JSON.stringify(word)}`).join("\n")}
           ports:

@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { type ArchivePlace, archivePlace } from "../../archive/archive_place.ts";
 import { command, EXIT } from "../command.ts";
 import { formatHostPort, parseHostPort } from "../options/host_port.ts";
 import type { OptionReader } from "../options/option_reader.ts";
@@ -45,7 +46,13 @@ export interface ServiceOptions {
   readonly flags: readonly ServiceFlag[];
   /** With one folder for each pod, as `walraft certs` makes it. */
   readonly memberCertificates: string | undefined;
+  /** A folder must be writable; a bucket needs keys, which come as variables from a file or a secret. */
+  readonly archive: ArchivePlace | undefined;
 }
+
+/** For the first lines of each form: what the file with the keys of a bucket holds. */
+export const archiveKeysNote = (file: string): string =>
+  `# ${file} has the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
 
 export const SERVICE = command({
   name: "service",
@@ -106,8 +113,18 @@ function readServiceOptions(
     data: CONTAINER_DATA,
     ...(isKubernetes ? { ...addressesOfPod(reader), ...certificatesOfPod(reader) } : {}),
   };
-  const placed = reader.with(chosen);
-  const { dataDirectory } = SERVE.read(placed);
+  const { dataDirectory, archive: url } = SERVE.read(reader.with(chosen));
+  const archive = url === undefined ? undefined : archivePlace(url);
+  const archiveFolder = archive !== undefined && "folder" in archive
+    ? { archive: archive.folder }
+    : undefined;
+  if (isKubernetes && archiveFolder !== undefined) {
+    throw new UsageError(
+      `Cannot use the folder ${url} as an archive in Kubernetes: each pod would have its own, and lose it; use s3://BUCKET/PREFIX`,
+    );
+  }
+  // A service starts in another folder.
+  const placed = reader.with({ ...chosen, ...archiveFolder });
   const flags = placed.given.filter(({ spec, source }) => source !== "file" && !NOT_WRITTEN.has(spec.name))
     .map((option) => toFlag(option, option.spec.name in chosen, form !== "systemd"));
   const secret = flags.find(({ name }) => SECRETS.has(name))?.name;
@@ -127,7 +144,7 @@ function readServiceOptions(
       `Cannot write ${JSON.stringify(broken)}: it has a line break or another control character`,
     );
   }
-  return { form, image, dataDirectory, flags, memberCertificates };
+  return { form, image, dataDirectory, flags, memberCertificates, archive };
 }
 
 /** Only the ports are chosen by people: names and addresses are those that Kubernetes gives. */

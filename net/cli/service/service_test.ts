@@ -74,6 +74,44 @@ Deno.test("service --kubernetes asks for what makes its ports safe", async () =>
   match((await print(["--kubernetes", "--container"])).error, /one after the other/);
 });
 
+const SAFE_PODS = [
+  "--kubernetes",
+  "--token-file",
+  SECRET_FILE,
+  "--cluster-secret-file",
+  SECRET_FILE,
+  "--insecure",
+  "http",
+];
+
+Deno.test("service gives each form a way to the keys of a bucket, and prints none", async () => {
+  const withBucket = async (words: readonly string[]) => {
+    const { unit } = await print([...words, "--archive", "s3://backups/prod"], {
+      AWS_SECRET_ACCESS_KEY: "geheim",
+    });
+    ok(
+      unit.includes("--archive=s3://backups/prod") && unit.includes("AWS_ACCESS_KEY_ID=") &&
+        !unit.includes("geheim"),
+      unit,
+    );
+    return unit;
+  };
+  match(await withBucket(["--data", "d"]), /^EnvironmentFile=\/etc\/walraft\/archive\.env$/m);
+  match(await withBucket(["--container"]), /^# +docker run .* --env-file archive\.env walraft$/m);
+  const manifest = await withBucket(SAFE_PODS);
+  match(manifest, /^# +kubectl create secret generic walraft-archive /m);
+  const { spec } = parseAllDocuments(manifest).at(-1)!.toJS();
+  deepStrictEqual(spec.template.spec.containers[0].envFrom, [{ secretRef: { name: "walraft-archive" } }]);
+});
+
+Deno.test("service keeps the folder of an archive where it was meant, and outside containers", async () => {
+  const folder = `${Deno.cwd()}/old`;
+  const { unit } = await print(["--data", "d", "--archive", "old"]);
+  ok(unit.includes(` --archive=${folder}\n`) && unit.includes(`700 ${Deno.cwd()}/d ${folder}\n`), unit);
+  ok((await print(["--container", "--archive", "old"])).unit.includes(` --volume ${folder}:${folder} `));
+  match((await print([...SAFE_PODS, "--archive", "old"])).error, /each pod would have its own/);
+});
+
 Deno.test("systemd understands the unit", async (test) => {
   const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const path = `${folder}/walraft.service`;

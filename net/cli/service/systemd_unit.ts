@@ -1,19 +1,30 @@
 import { resolve } from "node:path";
-import type { ServiceOptions } from "./service.ts";
+import { shellWord } from "../backup/shell_word.ts";
+import { archiveKeysNote, type ServiceOptions } from "./service.ts";
+
+/** systemd reads it as root, so nobody else needs to. */
+const KEYS_FILE = "/etc/walraft/archive.env";
 
 /**
  * A systemd unit that runs `serve` with these options.
  *
  * @param program as in `CommandContext.installedCommand`
  */
-export function systemdUnit({ flags, dataDirectory }: ServiceOptions, program: readonly string[]): string {
-  const data = resolve(dataDirectory);
+export function systemdUnit(
+  { flags, dataDirectory, archive }: ServiceOptions,
+  program: readonly string[],
+): string {
+  const folders = [
+    resolve(dataDirectory),
+    ...(archive !== undefined && "folder" in archive ? [archive.folder] : []),
+  ];
+  const needsKeys = archive !== undefined && "bucket" in archive;
   return `# Save as /etc/systemd/system/walraft.service. Then, once:
 #   useradd --system walraft
-#   install -d -o walraft -m 700 ${data}
+#   install -d -o walraft -m 700 ${folders.map(shellWord).join(" ")}
 #   systemctl enable --now walraft
 # The user walraft must be able to read the files named below.
-[Unit]
+${needsKeys ? `${archiveKeysNote(`${KEYS_FILE} (mode 600)`)}\n` : ""}[Unit]
 Description=walraft, a distributed SQLite
 Wants=network-online.target
 After=network-online.target
@@ -23,7 +34,7 @@ User=walraft
 ExecStart=${
     [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quote).join(" ")
   }
-# The program unpacks itself there at its first start.
+${needsKeys ? `EnvironmentFile=${KEYS_FILE}\n` : ""}# The program unpacks itself there at its first start.
 CacheDirectory=walraft
 Environment=XDG_CACHE_HOME=%C/walraft
 Restart=on-failure

@@ -42,8 +42,11 @@ export async function claimArchive(
     owner = await follow(store, owner, clusterId, timeMs);
   }
   if (owner?.clusterId !== clusterId) {
-    const whose = owner === undefined ? "another program, such as Litestream" : `cluster ${owner.clusterId}`;
-    return `${store.name} is the archive of ${whose}; to bring its databases here and continue it, run ` +
+    if (owner === undefined) {
+      return `${store.name} is not empty; give this cluster an empty --archive, or, if that is the archive of another ` +
+        `program, such as Litestream, bring its databases here and continue it with "walraft restore --all ${store.name}"`;
+    }
+    return `${store.name} is the archive of cluster ${owner.clusterId}; to bring its databases here and continue it, run ` +
       `"walraft restore --all ${store.name}", or else give this cluster another --archive`;
   }
   if (await keepsNames(store, owner)) return undefined;

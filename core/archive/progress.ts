@@ -6,6 +6,8 @@ export interface Progress {
   /** Every change of every database up to here is in the archive. */
   readonly index: LogIndex;
   readonly check: CheckProgress;
+  /** A leader has found the archive ahead of its log: the same indexes stand for other changes now. */
+  readonly isForked?: true;
 }
 
 export interface CheckProgress {
@@ -23,6 +25,8 @@ export interface CheckProgress {
 export interface RunningCheck {
   /** Published when it began. */
   readonly index: LogIndex;
+  /** Time of day at which the check before began. */
+  readonly lastMs?: Milliseconds;
   /** Databases up to this id are done. */
   readonly after: DatabaseId;
   readonly provenCount: number;
@@ -49,9 +53,9 @@ export function encodeProgress(progress: Progress): Uint8Array {
 /** Undefined: it is damaged, or of a later version. That costs requests, and nothing else. */
 export function decodeProgress(bytes: Uint8Array): Progress | undefined {
   try {
-    const { version, clusterId, index, check } = JSON.parse(new TextDecoder().decode(bytes));
+    const { version, clusterId, index, check, isForked } = JSON.parse(new TextDecoder().decode(bytes));
     const isWhole = version === VERSION && [index, check.count, check.beganMs].every(Number.isFinite);
-    return isWhole ? { clusterId, index, check } : undefined;
+    return isWhole ? { clusterId, index, check, ...isForked === true && { isForked } } : undefined;
   } catch {
     return undefined;
   }

@@ -1,13 +1,16 @@
 import { Archiver } from "../archive/write/archiver.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
 import type { ArchiveStatus } from "../service/cluster.ts";
 import type { Driver } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
 import type { KnownMembers } from "./members/known_members.ts";
+import type { ReadPath } from "./reads/read_path.ts";
 
 export interface ArchiveDutyDeps extends GroupOptions {
   readonly driver: Pick<Driver, "role" | "leader">;
   readonly known: Pick<KnownMembers, "current">;
+  readonly reads: Pick<ReadPath, "confirm">;
 }
 
 /** What the leader tells each member of the archive. */
@@ -43,13 +46,26 @@ export class ArchiveDuty {
 
   constructor(deps: ArchiveDutyDeps) {
     this.#deps = deps;
-    const { archive, changed, clusterId, store: pages, pool, disk, clock, events } = deps;
+    const { archive, changed, clusterId, store: pages, pool, disk, clock, events, reads } = deps;
     if (archive === undefined || changed === undefined) return;
     const newPath = (): string => {
       disk.makeDirectory("tmp");
       return `tmp/check-${++this.#pathCount}.db`;
     };
-    this.archiver = new Archiver({ archive, changed, clusterId, pages, pool, disk, newPath, clock, events });
+    const isCommitted = async (index: LogIndex): Promise<boolean> =>
+      index <= pages.publishedIndex || index <= await reads.confirm(clock.nowMs() + LIMITS.requestMsDefault);
+    this.archiver = new Archiver({
+      archive,
+      changed,
+      clusterId,
+      pages,
+      pool,
+      disk,
+      newPath,
+      clock,
+      events,
+      isCommitted,
+    });
   }
 
   onRole(): void {

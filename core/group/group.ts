@@ -76,7 +76,7 @@ export class Group implements DriverListener {
     this.branches = new BranchMaker({ ...all, writes, copies: storage.branches });
     const timers = this.timers = new TimerRunner({ ...options, reads, writes });
     ownTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
-    this.archive = new ArchiveDuty(all);
+    this.archive = new ArchiveDuty({ ...all, reads });
     const admin = this.admin = new MemberAdmin({ ...all, writes });
     this.forks = new ForkJudge(options);
     this.#removal = new RemovalCheck(all);

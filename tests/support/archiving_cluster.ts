@@ -1,5 +1,5 @@
 /** A cluster that archives, in one thread: what it has written is restored and compared with the databases, byte by byte. */
-import { deepStrictEqual } from "node:assert/strict";
+import { ok } from "node:assert/strict";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import { unpackFile } from "../../core/archive/files/unpack_file.ts";
 import { decodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
@@ -44,6 +44,14 @@ export class DisturbedStore extends MemoryObjectStore {
 
 export function failStore(reason: string): never {
   throw new NodeError("archive_failed", `Cannot write to memory: ${reason}`);
+}
+
+/** `deepStrictEqual` takes minutes and gigabytes to say how two databases differ. */
+export function mustBeSame(actual: Uint8Array, expected: Uint8Array, what = "the database"): void {
+  ok(
+    Buffer.compare(actual, expected) === 0,
+    `${what} has other bytes: ${actual.length}, expected ${expected.length}`,
+  );
 }
 
 export class ArchivingCluster implements AsyncDisposable {
@@ -136,7 +144,7 @@ export class ArchivingCluster implements AsyncDisposable {
 
   async mustEqual(database = "main"): Promise<void> {
     await this.settle();
-    deepStrictEqual(await this.restored(database), await this.live(database));
+    mustBeSame(await this.restored(database), await this.live(database));
   }
 
   events(name: string): Record<string, unknown>[] {

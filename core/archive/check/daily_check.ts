@@ -6,6 +6,7 @@ import type { Database } from "../../pages/database.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchivePeriods } from "../archive_options.ts";
+import { goneNames } from "../gone_names.ts";
 import { parseDroppedName, parseFileName } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 import type { CheckProgress, RunningCheck } from "../progress.ts";
@@ -38,8 +39,10 @@ export interface DailyCheckDeps extends ProveDeps {
 const TURNS = 30;
 /** The check's part of the requests: the rest is for what has changed. */
 const BUDGET_SHARE = 1 / 4;
-/** After so many failures that were not the store's, a database waits for the next check. */
+/** After so many failures a name waits for the next check. */
 const ATTEMPTS_MAX = 3;
+/** The same where the store fails for one name, although it answers for the claim in between: some minutes. */
+const STORE_ATTEMPTS_MAX = 10;
 
 /** What the archive has of a name. */
 interface Folder {
@@ -55,6 +58,8 @@ interface Folder {
 export class DailyCheck {
   readonly #deps: DailyCheckDeps & { readonly store: RequestBudget };
   readonly #backoff = new Backoff();
+  /** In this check, by name. */
+  readonly #failureCounts = new Map<string, number>();
   #isWorking = false;
   progress: CheckProgress;
 
@@ -88,17 +93,27 @@ export class DailyCheck {
   }
 
   async #run(): Promise<void> {
-    const { pages, clock, events } = this.#deps;
+    const { store, pages, clock, events } = this.#deps;
     if (this.progress.running === undefined) {
-      const running = { index: pages.publishedIndex, after: 0, provenCount: 0, hasGap: false };
+      const running = {
+        index: pages.publishedIndex,
+        after: 0,
+        provenCount: 0,
+        hasGap: false,
+        lastMs: this.progress.beganMs,
+      };
       this.progress = { ...this.progress, beganMs: clock.wallMs(), running };
     }
     for (const database of pages.visible()) {
       if (!this.#isToBeChecked(database)) continue;
-      await this.#visit(database.name);
-      this.#advance({ after: database.id });
+      const { name, id } = database;
+      const isProven = await this.#attempt(name, () => this.#prove(name).then(() => this.#tidy(name)));
+      this.#advance(
+        isProven ? { after: id, provenCount: this.#running.provenCount + 1 } : { after: id, hasGap: true },
+      );
     }
-    await this.#removeDropped();
+    for await (const name of goneNames(store, pages)) await this.#attempt(name, () => this.#tidyGone(name));
+    this.#failureCounts.clear();
     const { count, beganMs, proven } = this.progress;
     const { index, provenCount, hasGap, flaw } = this.#running;
     this.progress = { count: count + 1, beganMs, proven: hasGap ? proven : { index, wallMs: beganMs }, flaw };
@@ -122,18 +137,25 @@ export class DailyCheck {
     return changeIndexOf(database) > (proven?.index ?? 0) || turn === count % TURNS;
   }
 
-  async #visit(name: string): Promise<void> {
+  /**
+   * @returns false when the name is given up: it must not keep the check from the others
+   * @throws what the work throws, while it is to be tried again
+   */
+  async #attempt(name: string, work: () => Promise<void>): Promise<boolean> {
     await this.#deps.store.whenFree();
+    this.#deps.claim.mustHold();
     try {
-      await this.#prove(name);
-      await this.#tidy(name);
-      this.#advance({ provenCount: this.#running.provenCount + 1 });
+      await work();
+      if (this.#failureCounts.delete(name)) this.#backoff.succeeded();
+      return true;
     } catch (error) {
-      if (isOfStore(error) || this.#backoff.count + 1 < ATTEMPTS_MAX) throw error;
+      const count = (this.#failureCounts.get(name) ?? 0) + 1;
+      this.#failureCounts.set(name, count);
+      if (count < (isOfStore(error) ? STORE_ATTEMPTS_MAX : ATTEMPTS_MAX)) throw error;
       this.#found(name, `could not be checked: ${error instanceof Error ? error.message : error}`);
-      this.#advance({ hasGap: true });
+      this.#backoff.succeeded();
+      return false;
     }
-    this.#backoff.succeeded();
   }
 
   /** Where the proof fails, the database is archived anew, and that is proven. */
@@ -170,27 +192,26 @@ export class DailyCheck {
     await archiveOf(name).remove(expired.map((object) => object.name), false);
   }
 
-  /** Removes all files of databases that were dropped before the window. What another cluster has left is not this one's to remove. */
-  async #removeDropped(): Promise<void> {
-    const { store, pages, archiveOf, keepMs } = this.#deps;
-    for await (const name of store.listFolders("")) {
-      if (pages.find(name) !== undefined) continue;
-      await store.whenFree();
-      this.#deps.claim.mustHold();
-      const { files, drops } = await this.#list(name);
-      const drop = drops.at(-1);
-      if (drop === undefined || drop.last < (newestOf(files)?.last ?? 0)) continue;
-      if (drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined) continue;
-      // Should it be broken off, what is left is still noted as dropped; a new database of the name finds no snapshot to build on.
-      const snapshotsFirst = files.toSorted((a, b) => a.first - b.first);
-      await archiveOf(name).remove([...snapshotsFirst, ...drops].map((object) => object.name), true);
-    }
+  /** Removes all files of a database that was dropped before the window. What another cluster has left is not this one's to remove. */
+  async #tidyGone(name: string): Promise<void> {
+    const { pages, archiveOf, keepMs } = this.#deps;
+    const { files, drops } = await this.#list(name);
+    const drop = drops.at(-1);
+    // The file of a deposed leader can arrive behind the note.
+    if ((drop?.last ?? 0) < (newestOf(files)?.last ?? 0)) return await archiveOf(name).noteUnknownDrop();
+    if (
+      drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
+    ) return;
+    // Should it be broken off, what is left is still noted as dropped; a new database of the name finds no snapshot to build on.
+    const snapshotsFirst = files.toSorted((a, b) => a.first - b.first);
+    await archiveOf(name).remove([...snapshotsFirst, ...drops].map((object) => object.name), true);
   }
 
-  /** A clock that is far ahead, here or at the store, removes nothing by itself. */
+  /** A clock that is far ahead removes nothing by itself. A folder has the leader's clock, so the check before counts as a third one. */
   get #keeping(): Keeping {
-    const { clock, claim, keepMs, periods: { mergedKeepMs } } = this.#deps;
-    return { nowMs: Math.min(clock.wallMs(), claim.storeMs), keepMs, mergedKeepMs };
+    const { clock, claim, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;
+    const { lastMs = 0 } = this.#running;
+    return { nowMs: Math.min(clock.wallMs(), claim.storeMs, lastMs + 2 * checkMs), keepMs, mergedKeepMs };
   }
 
   async #list(name: string): Promise<Folder> {

@@ -1,5 +1,11 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { addRows, ArchivingCluster, TABLE } from "../../../tests/support/archiving_cluster.ts";
+import {
+  addRows,
+  ArchivingCluster,
+  failStore,
+  mustBeSame,
+  TABLE,
+} from "../../../tests/support/archiving_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
 import { PageSet } from "../write/page_set.ts";
 
@@ -137,7 +143,7 @@ Deno.test("DailyCheck: every moment of the window stays, what is older goes, and
     await archiving.wait(3_000);
     await archiving.check();
     for (const [wallMs, bytes] of moments.slice(-5)) {
-      deepStrictEqual(await archiving.restored("main", { wallMs }), bytes);
+      mustBeSame(await archiving.restored("main", { wallMs }), bytes);
     }
     if (day < 4) strictEqual(archiving.files("gone").length, 1);
   }
@@ -161,5 +167,66 @@ Deno.test("DailyCheck: a clock that is years ahead for a moment removes nothing"
   await archiving.check(3_000 * DAY_MS);
   await archiving.check();
   clock.stepWall(-3_000 * DAY_MS);
-  deepStrictEqual(await archiving.restored("main", { wallMs }), first);
+  mustBeSame(await archiving.restored("main", { wallMs }), first);
+});
+
+for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 * DAY_MS]] as const) {
+  Deno.test(`DailyCheck: a folder has the leader's clock; when that is years ${direction} for a check, nothing is removed`, async () => {
+    await using archiving = await checked(1);
+    const { store, cluster: { network: { clock } } } = archiving;
+    const put = store.put.bind(store);
+    store.put = (name, pieces) => put(name, pieces, clock.wallMs());
+    const { wallMs } = archiving;
+    const first = await archiving.live();
+    await archiving.wait(100);
+    await change(archiving, "UPDATE t SET name = hex(randomblob(500))");
+    if (stepMs > 0) await archiving.check();
+    await change(archiving);
+    // The time of the store is that of the note before the last one.
+    const get = store.get.bind(store);
+    store.get = (name, range) =>
+      new Promise((resolve) =>
+        void clock.after(name.startsWith("main/") ? 2_000 : 0, () => resolve(get(name, range)))
+      );
+    await archiving.check(stepMs);
+    await archiving.check(-stepMs);
+    await change(archiving);
+    await archiving.check();
+    store.get = get;
+    mustBeSame(await archiving.restored("main", { wallMs }), first);
+  });
+}
+
+Deno.test("DailyCheck: an object that the store never gives is named, and the other databases are checked", async () => {
+  await using archiving = await checked(1);
+  const { store } = archiving;
+  await change(archiving);
+  await archiving.write(TABLE, "other");
+  await archiving.settle();
+  const get = store.get.bind(store);
+  store.get = async (name, range) =>
+    name.startsWith("main/0009/") ? failStore("403") : await get(name, range);
+  strictEqual((await archiving.check()).databases, 1);
+  match(archiving.status.flaw ?? "", /database main could not be checked: .*403/);
+});
+
+Deno.test("DailyCheck: does not look into folders that no database can have", async () => {
+  await using archiving = await checked(1);
+  const { store } = archiving;
+  await store.put("lost+found/1", [], 0);
+  const list = store.list.bind(store);
+  store.list = (prefix, after) =>
+    prefix.startsWith("lost+found") ? failStore("only root may") : list(prefix, after);
+  await archiving.check();
+  strictEqual(archiving.status.flaw, undefined);
+});
+
+Deno.test("DailyCheck: notes the drop of a name that no leader has noted", async () => {
+  await using archiving = await checked(1);
+  await archiving.cluster.finish(archiving.leader.dropDatabase("main", 10_000));
+  archiving.leader.member.group.options.changed!.drops.clear();
+  await archiving.settle();
+  await archiving.restored();
+  await archiving.check();
+  await rejects(archiving.restored(), /it was dropped at/);
 });

@@ -33,10 +33,13 @@ export function needsSnapshot(files: readonly ListedFile[], { nowMs, keepMs }: K
  * @returns 0 when there is none
  */
 export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keeping): number {
-  const before = files.filter(({ level, writtenMs }) =>
-    level === SNAPSHOT_LEVEL && writtenMs <= nowMs - keepMs
+  // A snapshot is no older than the files before it, even if a clock was far behind when it was written.
+  const firstYoung = files.reduce(
+    (least, { last, writtenMs }) => writtenMs > nowMs - keepMs ? Math.min(least, last) : least,
+    Infinity,
   );
-  return newestOf(before)?.last ?? 0;
+  return newestOf(files.filter(({ level, last }) => level === SNAPSHOT_LEVEL && last < firstYoung))?.last ??
+    0;
 }
 
 /**

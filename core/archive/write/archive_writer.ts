@@ -9,6 +9,7 @@ import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchiveOptions } from "../archive_options.ts";
 import { DailyCheck } from "../check/daily_check.ts";
+import { goneNames } from "../gone_names.ts";
 import { clusterHashOf } from "../owners.ts";
 import type { Progress } from "../progress.ts";
 import { Backlog } from "./backlog.ts";
@@ -118,10 +119,9 @@ export class ArchiveWriter {
   }
 
   async #noteUnknownDrops(): Promise<void> {
-    const { store, pages, clock } = this.#deps;
-    for await (const name of store.listFolders("")) {
-      if (pages.find(name) !== undefined) continue;
-      await this.#archiveOf(name).noteDrop({ index: pages.publishedIndex, timeMs: clock.wallMs() });
+    const { store, pages } = this.#deps;
+    for await (const name of goneNames(store, pages)) {
+      await this.#archiveOf(name).noteUnknownDrop();
       await store.whenFree();
       this.claim.mustHold();
     }

@@ -3,10 +3,11 @@ import type { ArchiveStatus } from "../../service/cluster.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
 import { Backoff } from "./backoff.ts";
-import { Claim } from "./claim.ts";
+import { Claim, type ClaimDeps } from "./claim.ts";
 import { RequestBudget } from "./request_budget.ts";
 
-export interface ArchiverDeps extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "claim"> {
+export interface ArchiverDeps
+  extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "claim">, Pick<ClaimDeps, "isCommitted"> {
   readonly archive: ArchiveOptions;
 }
 
@@ -15,7 +16,7 @@ const FLUSH_STEP_MS = 20;
 
 /** Keeps a claim and a writer going while this member is to write the archive, whatever the store does. */
 export class Archiver {
-  readonly #deps: Omit<ArchiveWriterDeps, "claim">;
+  readonly #deps: Omit<ArchiveWriterDeps, "claim"> & Pick<ClaimDeps, "isCommitted">;
   /** The store, and what was asked of it. */
   readonly requests: RequestBudget;
   #writer: ArchiveWriter | undefined;

@@ -4,10 +4,13 @@ import {
   ArchivingCluster,
   DisturbedStore,
   failStore,
+  mustBeSame,
   TABLE,
 } from "../../../tests/support/archiving_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
 import { ownerName, PROGRESS_PREFIX } from "../names.ts";
+
+const DAY_MS = 86_400_000;
 
 /** Three nodes with a database of some 100 pages, archived and checked. */
 async function withData(...options: Parameters<typeof ArchivingCluster.start>): Promise<ArchivingCluster> {
@@ -40,7 +43,7 @@ Deno.test("Archiver: what the leader has written is restored with the same bytes
     await archiving.mustEqual();
     moments.push([archiving.wallMs, await archiving.live()]);
   }
-  for (const [wallMs, bytes] of moments) deepStrictEqual(await archiving.restored("main", { wallMs }), bytes);
+  for (const [wallMs, bytes] of moments) mustBeSame(await archiving.restored("main", { wallMs }), bytes);
   ok(archiving.files().some(({ level }) => level === 1));
 });
 
@@ -174,7 +177,7 @@ Deno.test("Archiver: the last changes of a database that is dropped or replaced 
         : leader.restore("main", ReadableStream.from([first]), 10_000),
     );
     await archiving.settle();
-    deepStrictEqual(await archiving.restored("main", { wallMs }), last, end);
+    mustBeSame(await archiving.restored("main", { wallMs }), last, end);
   }
   await rejects(archiving.restored(), /it was dropped at/);
   strictEqual(archiving.leader.member.group.options.store.gone.size, 0);
@@ -284,5 +287,82 @@ Deno.test("Archiver: a node that stops, and has nobody to hand over to, archives
   await archiving.write(addRows());
   const last = await archiving.live();
   await archiving.cluster.close();
-  deepStrictEqual(await archiving.restored(), last);
+  mustBeSame(await archiving.restored(), last);
+});
+
+Deno.test("Archiver: names that move back and forth between two files keep their bytes", async () => {
+  await using archiving = await withData(3);
+  const { cluster } = archiving;
+  await archiving.write(TABLE, "other");
+  const swap = () =>
+    cluster.finish(
+      archiving.leader.rollback("main", {
+        target: { database: "other" },
+        keepAs: "other",
+        timeoutMs: 10_000,
+      }),
+    );
+  for (const isArchivedBetween of [false, true]) {
+    await swap();
+    await archiving.write(addRows(), "other");
+    if (isArchivedBetween) await archiving.settle();
+    await swap();
+    await archiving.write("UPDATE t SET name = 'x' || id WHERE id = 3");
+    for (const name of ["main", "other"]) await archiving.mustEqual(name);
+  }
+});
+
+Deno.test("Archiver: a write under a clock that was years ahead does not give its time to later ones", async () => {
+  await using archiving = await withData(1);
+  const { clock } = archiving.cluster.network;
+  clock.stepWall(3_000 * DAY_MS);
+  await archiving.write(TABLE, "other");
+  clock.stepWall(-3_000 * DAY_MS);
+  await archiving.write(addRows());
+  await archiving.settle();
+  await archiving.wait(1_000);
+  mustBeSame(await archiving.restored("main", { wallMs: archiving.wallMs }), await archiving.live());
+  await archiving.cluster.finish(archiving.leader.dropDatabase("main", 10_000));
+  await archiving.settle();
+  await rejects(archiving.restored("main", { wallMs: archiving.wallMs }), /it was dropped at/);
+});
+
+Deno.test("Archiver: a data folder that was put back from an older copy writes nothing, however far its log grows", async () => {
+  await using archiving = await withData(1);
+  const { cluster } = archiving;
+  const member = cluster.member(1);
+  cluster.crash(1);
+  const copy = member.disk.clone(1);
+  await cluster.boot(1);
+  await archiving.settle();
+  for (let id = 1; id <= 3; id++) await archiving.write(`UPDATE t SET name = 'lost' WHERE id = ${50 * id}`);
+  await archiving.settle();
+  await archiving.wait(5_000);
+  const before = archiving.files();
+
+  cluster.crash(1);
+  Object.assign(member, { disk: copy });
+  await cluster.boot(1);
+  for (let round = 0; round < 2; round++) {
+    await archiving.wait(3_000);
+    for (let row = 0; row < 10; row++) await archiving.write(addRows(1));
+    await archiving.wait(5_000);
+    deepStrictEqual(archiving.files(), before);
+    match(archiving.status.problem ?? "", /data folders were put back from older copies/);
+    await cluster.restart(1);
+  }
+});
+
+Deno.test("Archiver: a new database goes on behind what a removal that was broken off has left of its name", async () => {
+  await using archiving = await withData(1);
+  const { cluster, store } = archiving;
+  await archiving.write(addRows());
+  await cluster.finish(archiving.leader.dropDatabase("main", 10_000));
+  await archiving.settle();
+  for (const { name } of archiving.files()) store.objects.delete(name);
+  await archiving.wait(5_000);
+  await cluster.restart(1);
+  await archiving.settle();
+  await archiving.write(TABLE);
+  await archiving.mustEqual();
 });

@@ -77,11 +77,6 @@ export class ChangedPages implements PageChanges {
     noted.timeMs = timeMs;
   }
 
-  /** All of the database is new under its name, or nobody knows what has changed in it up to the index. */
-  unknown(id: DatabaseId, index: LogIndex): void {
-    this.#begin(id, index);
-  }
-
   dropped(database: Database): void {
     // An upload that was given up never had the name.
     if (database.visibleFrom !== undefined) this.onGone(database);
@@ -119,9 +114,10 @@ export class ChangedPages implements PageChanges {
     return older;
   }
 
-  /** When the database changed last; undefined when that is not known. */
-  timeOf(id: DatabaseId): Milliseconds | undefined {
-    return this.#databases.get(id)?.timeMs || undefined;
+  /** When the database got its state at the index; undefined when that is not known, or was not by a write. */
+  timeOf(id: DatabaseId, index: LogIndex): Milliseconds | undefined {
+    const noted = this.#databases.get(id);
+    return noted !== undefined && noted.last >= index && noted.timeMs > 0 ? noted.timeMs : undefined;
   }
 
   /** Everything of the database up to the index is in the archive. */

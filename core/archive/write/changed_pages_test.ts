@@ -98,11 +98,9 @@ Deno.test("ChangedPages: what nobody has noted is not known", () => {
   bench.changed.archived(id, bench.pages(id, [1]));
   const before = bench.pages(id, [2]);
   bench.changed.archived(id, before);
-  const last = bench.pages(id, [3]);
+  bench.pages(id, [3]);
   strictEqual(bench.since(id, before - 1), undefined);
   deepStrictEqual(bench.since(id, before), [3]);
-  bench.changed.unknown(id, last);
-  strictEqual(bench.since(id, before), undefined);
 });
 
 Deno.test("ChangedPages: the smallest size since is known", () => {
@@ -144,15 +142,13 @@ Deno.test("ChangedPages: the log that is read at a start fills the notes again, 
   deepStrictEqual(replay(first + 2, last - 1).since(id, last - 1), [6]);
 });
 
-Deno.test("ChangedPages: an upload is new as a whole once it has its name, and drops are noted", () => {
+Deno.test("ChangedPages: a drop is noted, unless another database takes the name", () => {
   const bench = new Bench();
   const old = bench.create("a");
   bench.changed.archived(old, bench.pages(old, [1]));
   const staged = bench.create("a", true);
-  const pages = bench.pages(staged, [1, 2]);
-  bench.changed.archived(staged, Infinity);
+  bench.pages(staged, [1, 2]);
   const named = bench.append(encodeActivate({ databaseId: staged, wallMs: 1 }));
-  strictEqual(bench.since(staged, pages), undefined);
   strictEqual(bench.changed.drops.size, 0, "the name is still taken");
   bench.changed.archived(staged, named);
   strictEqual(bench.changed.count, 0);
@@ -176,4 +172,17 @@ Deno.test("ChangedPages: a name is free from the entry that frees it, however ma
   bench.store.publish(freedA);
   const freed = [...bench.changed.drops.values()].map(({ name, index }) => [name, index]);
   deepStrictEqual(freed, [["b", freedB], ["x", freedX], ["a", freedA]]);
+});
+
+Deno.test("ChangedPages: the time of the last write is not that of a later name", () => {
+  const before = new Bench();
+  const id = before.create("a");
+  const written = before.pages(id, [1]);
+  const renamed = written + 1;
+  const names = [{ name: "a", from: id }, { name: "b", from: renamed }];
+  const databases = [{ id, name: "b", pageSize: PAGE_SIZE, visibleFrom: renamed, names }];
+  const stored = { databaseId: id, name: "a", pageSize: PAGE_SIZE, pageCount: 100, index: written };
+  const started = new Bench([stored], { index: renamed, databases });
+  for (const body of before.entries) started.append(body);
+  deepStrictEqual([written, renamed].map((index) => started.changed.timeOf(id, index)), [1, undefined]);
 });

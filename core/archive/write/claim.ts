@@ -1,5 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
-import type { Milliseconds } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { RecentMap } from "../../base/recent_map.ts";
 import { parseProgressName, PROGRESS_PREFIX, progressName } from "../names.ts";
@@ -12,6 +12,8 @@ export interface ClaimDeps {
   readonly clusterId: string;
   readonly clock: Clock;
   readonly claimMs: Milliseconds;
+  /** Whether the cluster has committed the index, under this leader or another one. */
+  readonly isCommitted: (index: LogIndex) => Promise<boolean>;
 }
 
 /** In `claimMs`: work begins under a claim that is no older than the first, and writes under one that is no older than the second. */
@@ -46,6 +48,12 @@ export class Claim {
     const found = bytes === undefined ? undefined : decodeProgress(bytes);
     const progress = found?.clusterId === clusterId ? found : noProgress(clusterId);
     const claim = new Claim(deps, last?.number ?? 0, progress);
+    if (progress.isForked) throw forked(store, progress);
+    if (!await deps.isCommitted(progress.index)) {
+      // Later leaders could not tell, once the log has grown.
+      await claim.#note({ ...progress, isForked: true }, notes);
+      throw forked(store, progress);
+    }
     // Whoever led before learns from it that this member has written.
     await claim.#note(progress, notes);
     return claim;
@@ -133,6 +141,14 @@ export class Claim {
 
 interface Note extends ObjectInfo {
   readonly number: number;
+}
+
+function forked({ name }: ObjectStore, { index }: Progress): NodeError {
+  return new NodeError(
+    "archive_failed",
+    `Cannot write to ${name}: it has changes up to index ${index} that this cluster has lost, as when data folders were put back ` +
+      "from older copies; keep it for restores, and name another place in --archive",
+  );
 }
 
 async function mustOwn({ store, clusterId, clock }: ClaimDeps): Promise<void> {

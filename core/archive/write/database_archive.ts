@@ -18,7 +18,7 @@ import type { PageSet } from "./page_set.ts";
 export interface DatabaseArchiveDeps {
   readonly store: ObjectStore;
   readonly claim: Pick<Claim, "mustHold" | "mustSucceed">;
-  readonly pages: Pick<PageStore, "publishedIndex" | "times">;
+  readonly pages: Pick<PageStore, "publishedIndex" | "times" | "find">;
   readonly pool: PagePacker;
   readonly changed: ChangedPages;
   readonly clock: Clock;
@@ -38,6 +38,9 @@ export interface ArchivedView {
 
 /** Somebody else writes files of the same database: more often than this there are not that many leaders. */
 const LOST_NAMES_MAX = 10;
+
+/** S3 refuses requests from a clock that is further off. */
+const CLOCK_SKEW_MS_MAX = 15 * 60_000;
 
 /** A file that is to be written, and which pages it has. */
 interface PlannedFile extends ArchiveFile {
@@ -112,10 +115,17 @@ export class DatabaseArchive {
       claim.mustHold();
       await writeDropNote(store, this.#name, {
         index,
-        timeMs: Math.max(timeMs, header.timeMs),
+        timeMs: this.#plausible(timeMs, header.timeMs),
         last: header.last,
       });
     });
+  }
+
+  /** The same where this member does not know of a drop, and the name has no database now. */
+  async noteUnknownDrop(): Promise<void> {
+    const { pages, clock } = this.#deps;
+    if (pages.find(this.#name) !== undefined) return;
+    await this.noteDrop({ index: pages.publishedIndex, timeMs: clock.wallMs() });
   }
 
   /** Removes objects while no file is being written. @param isLast they are all that there is */
@@ -194,10 +204,10 @@ export class DatabaseArchive {
     const { index, pageCount } = fileShapeOf(view);
     // Neither time is before the last change: a restore never shows what came after its moment.
     const changedMs = Math.min(
-      changed.timeOf(id) ?? Infinity,
+      changed.timeOf(id, index) ?? Infinity,
       pages.times.notBefore(index) ?? clock.wallMs(),
     );
-    const timeMs = Math.max(changedMs, (before?.timeMs ?? 0) + 1);
+    const timeMs = this.#plausible(changedMs, (before?.timeMs ?? 0) + 1);
     const next = number + 1;
     return {
       pageSize,
@@ -209,6 +219,15 @@ export class DatabaseArchive {
       clusterHash,
       databaseId: id % 2 ** 32,
     };
+  }
+
+  /**
+   * The log keeps the latest time that any leader's clock has shown. After a clock was far ahead, that would be the time of all files, and
+   * restores would pass them over. A clock that is behind the archive itself is not believed.
+   */
+  #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
+    const nowMs = this.#deps.clock.wallMs();
+    return loggedMs > nowMs + CLOCK_SKEW_MS_MAX && nowMs >= leastMs ? nowMs : Math.max(loggedMs, leastMs);
   }
 
   /** The next file, and those of higher levels that it completes. */

@@ -1,10 +1,17 @@
 import { NodeError } from "../../base/errors.ts";
 import { decodeHeader, HEADER_BYTES, type LtxHeader } from "../ltx/header.ts";
-import { type ArchiveFile, fileName, levelPrefix, parseFileName, SNAPSHOT_LEVEL } from "../names.ts";
+import {
+  type ArchiveFile,
+  fileName,
+  levelPrefix,
+  parseDroppedName,
+  parseFileName,
+  SNAPSHOT_LEVEL,
+} from "../names.ts";
 import type { ObjectStore } from "../object_store.ts";
 
 export interface NewestFile {
-  /** 0: there is no file. */
+  /** The highest that is taken; 0: none is. */
   readonly number: number;
   /** Undefined when there is no file, or a damaged one. */
   readonly header: LtxHeader | undefined;
@@ -15,10 +22,22 @@ export interface NewestFile {
 /** Where an archive of a database ends: two lists, and the first bytes of a file. */
 export async function findNewest(store: ObjectStore, database: string): Promise<NewestFile> {
   const snapshot = await lastOfLevel(store, database, SNAPSHOT_LEVEL, 0);
-  const newest = await lastOfLevel(store, database, 0, snapshot?.last ?? 0) ?? snapshot;
-  if (newest === undefined) return { number: 0, header: undefined, isSound: false };
+  if (snapshot === undefined) return await findLeftovers(store, database);
+  const newest = await lastOfLevel(store, database, 0, snapshot.last) ?? snapshot;
   const header = await readHeader(store, database, newest);
-  return { number: newest.last, header, isSound: snapshot !== undefined && header !== undefined };
+  return { number: newest.last, header, isSound: header !== undefined };
+}
+
+/** Mostly there is nothing. A removal that was broken off leaves files and notes, which must not be taken for those of a new database. */
+async function findLeftovers(store: ObjectStore, database: string): Promise<NewestFile> {
+  let newest: ArchiveFile | undefined;
+  let number = 0;
+  for await (const { name } of store.list(`${database}/`)) {
+    const file = parseFileName(name);
+    if (file !== undefined && file.last > (newest?.last ?? 0)) newest = file;
+    number = Math.max(number, file?.last ?? parseDroppedName(name) ?? 0);
+  }
+  return { number, header: newest && await readHeader(store, database, newest), isSound: false };
 }
 
 async function lastOfLevel(

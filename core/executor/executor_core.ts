@@ -138,6 +138,7 @@ export class ExecutorCore {
       ...this.#options,
       code: this.#code,
       counts: this.#counts,
+      onLoading: (isLoading: boolean) => this.#options.post({ kind: "loading", isLoading }),
       cancel,
       disk,
       segments,

@@ -283,6 +283,12 @@ export interface PageDamaged {
   readonly damage: PageDamage;
 }
 
+/** The executor begins to load the module of a procedure, or has done so. */
+export interface ModuleLoading {
+  readonly kind: "loading";
+  readonly isLoading: boolean;
+}
+
 export interface ExecutorReady {
   readonly kind: "ready";
 }
@@ -303,6 +309,7 @@ export type MessageFromExecutor =
     | TransactionResults
     | JobDone
     | PageDamaged
+    | ModuleLoading
     | ExecutorReady
     | ExecutorFatal
   );

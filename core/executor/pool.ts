@@ -444,6 +444,9 @@ export class SqlPool {
         else job.reject(fromErrorRecord(outcome.error));
         return;
       }
+      case "loading":
+        slot.loadingLooks = message.isLoading ? 0 : undefined;
+        return;
       case "page_damaged":
         this.#options.onPageDamaged?.(message);
         return;

@@ -73,6 +73,8 @@ export class ExecutorSlot {
   readonly transactions = new Set<Database>();
   /** How often the executor was seen with its present message. */
   looks = 0;
+  /** How often it was seen loading a module, which those do not count; undefined: it loads none. */
+  loadingLooks: number | undefined;
   /** Lane of the present message, and when that began. */
   lane: ReadLane | undefined;
   beganMs: Milliseconds = -Infinity;
@@ -245,6 +247,11 @@ const SLOW_LOOKS_LENIENT = 100;
 /** Executors beyond those for short work: with statements that run for long, or kept for a transaction. */
 const EXTRA_MAX = 16;
 
+/** Another executor may start in its place. */
+function loadsLong({ loadingLooks = 0 }: ExecutorSlot): boolean {
+  return loadingLooks >= SLOW_LOOKS_LENIENT;
+}
+
 /** The executors that run queries and writes, all of one kind: who may take what, and when another one starts. */
 export class ExecutorSlots {
   readonly #makeSlot: (name: string) => ExecutorSlot;
@@ -282,7 +289,7 @@ export class ExecutorSlots {
    * short work, unless there never was another.
    */
   forAny(): ExecutorSlot[] {
-    const normal = this.#slots.filter((slot) => !slot.isSlow && !slot.isInTransaction);
+    const normal = this.#slots.filter((slot) => !slot.isSlow && !slot.isInTransaction && !loadsLong(slot));
     const taken = normal.filter((slot) => slot.isBusy && slot.lane !== "short").length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
@@ -311,6 +318,11 @@ export class ExecutorSlots {
   look(): void {
     for (const slot of this.#slots) {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
+      // Its sessions would move if it gave way, and load their modules again, call after call.
+      if (slot.loadingLooks !== undefined) {
+        slot.loadingLooks++;
+        continue;
+      }
       const isLenient = slot.lane === "short" || slot.isNew;
       if (++slot.looks >= (isLenient ? SLOW_LOOKS_LENIENT : SLOW_LOOKS)) this.giveWay(slot);
     }
@@ -340,7 +352,7 @@ export class ExecutorSlots {
   }
 
   #mayStart(): boolean {
-    const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction).length;
+    const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || loadsLong(slot)).length;
     return this.#slots.length < this.#count + Math.min(extra, EXTRA_MAX);
   }
 

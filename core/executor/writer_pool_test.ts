@@ -300,3 +300,32 @@ Deno.test("SqlPool: a call that was tried as a query does not count as long, for
   for (let i = 0; i < 50; i++) bench.clock.advance(10);
   deepStrictEqual([executor.writes.length, executor.givesWay], [1, false]);
 });
+
+Deno.test("SqlPool: a session stays where its module took long to load, and others get another executor meanwhile", () => {
+  const bench = new PoolBench(1);
+  const executor = bench.reader(0);
+  const pass = (ms: number): void => {
+    for (let passed = 0; passed < ms; passed += 10) bench.clock.advance(10);
+  };
+  const request = {
+    kind: "execute",
+    statements: [{ sql: "CALL shop.buy(?)", parameters: [] }],
+    runMsMax: 10_000,
+    ...AS_ROWS,
+  } as const;
+  const call = () => bench.pool.write(bench.database(11), { ...WORK, requests: [request] });
+  executor.answer({ kind: "ready" });
+  call();
+  executor.answer({ kind: "loading", isLoading: true });
+  bench.write(12);
+  pass(3_000);
+  bench.reader(1).answer({ kind: "ready" });
+  bench.reader(1).finishWrite();
+  executor.answer({ kind: "loading", isLoading: false });
+  pass(50);
+  executor.finishWrite();
+  call();
+  deepStrictEqual([executor.givesWay, executor.writes.length], [false, 2]);
+  pass(1_100);
+  strictEqual(executor.givesWay, true, "the call itself counts");
+});

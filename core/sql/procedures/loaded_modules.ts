@@ -27,13 +27,20 @@ export class LoadedModules {
   readonly #deps: ProcedureRunDeps;
   readonly #engine: ScriptEngine | undefined;
   readonly #code: SharedCode;
+  readonly #onLoading: (isLoading: boolean) => void;
   readonly #tables: SessionTables;
   readonly #modules = new Map<string, KnownModule>();
   #memory: ScriptMemory | undefined;
   /** What the scripts speak to. */
   #running: ProcedureRun | undefined;
 
-  constructor(deps: ProcedureRunDeps, engine: ScriptEngine | undefined, code: SharedCode) {
+  constructor(
+    deps: ProcedureRunDeps,
+    engine: ScriptEngine | undefined,
+    code: SharedCode,
+    onLoading: (isLoading: boolean) => void,
+  ) {
+    this.#onLoading = onLoading;
     this.#deps = deps;
     this.#engine = engine;
     this.#code = code;
@@ -48,7 +55,12 @@ export class LoadedModules {
   async prepare(): Promise<void> {
     if (this.isReady) return;
     this.close();
-    this.#memory = await this.#engine?.open();
+    this.#onLoading(true);
+    try {
+      this.#memory = await this.#engine?.open();
+    } finally {
+      this.#onLoading(false);
+    }
   }
 
   /** Gives the memory back. */
@@ -125,10 +137,12 @@ export class LoadedModules {
     };
     const { clock } = this.#deps;
     const beganMs = clock.nowMs();
+    this.#onLoading(true);
     try {
       return run.guard(() => this.#as(run, () => memory.load(code, host)));
     } finally {
       this.#engine.loadingMs += clock.nowMs() - beganMs;
+      this.#onLoading(false);
     }
   }
 

@@ -37,6 +37,8 @@ export interface ProcedureOptions {
   /** What the executor knows of code that databases share. */
   readonly code?: SharedCode | undefined;
   readonly counts?: CallCounts | undefined;
+  /** Hears when QuickJS or a module begins to load, and when that has ended. */
+  readonly onLoading?: ((isLoading: boolean) => void) | undefined;
 }
 
 /** Whether a statement is a CALL that runs JavaScript, and needs `Procedures.prepare`. */
@@ -65,7 +67,8 @@ export class Procedures {
 
   constructor(
     session: SqlSession,
-    { clock, scripts: engine, code = new SharedCode(), counts = new CallCounts() }: ProcedureOptions,
+    { clock, scripts: engine, code = new SharedCode(), counts = new CallCounts(), onLoading = () => {} }:
+      ProcedureOptions,
   ) {
     this.#session = session;
     this.#clock = clock;
@@ -75,6 +78,7 @@ export class Procedures {
       { session, clock, writers: new AnswerWriters(), onPrinted: engine?.onPrinted },
       engine,
       code,
+      onLoading,
     );
   }
 

@@ -3,13 +3,11 @@ import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { nameTaken } from "../group/branches/branch_maker.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
 import type { GroupOptions } from "../group/group_options.ts";
-import type { ReadPath } from "../group/reads/read_path.ts";
 import type { BranchOptions, RestoreAsOfAnswer } from "../service/databases.ts";
 import { isUnknownCall } from "./calls/peer_calls.ts";
 import type { Past } from "./past.ts";
 
-export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
-  readonly reads: ReadPath;
+export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random"> {
   readonly calls: LeaderCalls;
   readonly past: Past;
 }
@@ -45,12 +43,7 @@ export class Branches {
   }
 
   async #restore(from: string, { name, asOf, timeoutMs }: BranchOptions): Promise<RestoreAsOfAnswer> {
-    const { clock, past, reads, store } = this.#deps;
-    await reads.catchUp(clock.nowMs() + timeoutMs);
-    // The archive has databases that were dropped, but they have no present.
-    if (asOf === undefined) reads.find(from);
-    const moment = asOf ?? { index: store.publishedIndex };
-    return await past.restore(name, { from, asOf: moment, replace: false, timeoutMs }).catch((error) => {
+    return await this.#deps.past.restore(name, { from, asOf, replace: false, timeoutMs }).catch((error) => {
       throw error instanceof NodeError && error.code === "database_exists" ? nameTaken(from, name) : error;
     });
   }

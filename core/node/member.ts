@@ -108,7 +108,7 @@ export class Member implements TransportHandler {
     queued.calls = calls;
     const uploads = this.uploads = new Uploads({ ...options, store, pool, calls, quotas });
     this.past = new Past({ ...options, duty: group.archive, store, reads, pool, uploads });
-    this.branches = new Branches({ ...options, store, reads, calls, past: this.past });
+    this.branches = new Branches({ ...options, calls, past: this.past });
     this.#announcements = new Announcements({ ...options, driver, known, versions, calls });
     this.#search = new MemberSearch({ ...options, known });
   }

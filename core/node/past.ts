@@ -125,17 +125,16 @@ export class Past {
     return { index, wallMs: this.#deps.store.times.notBefore(index), source: "log", damaged: [] };
   }
 
-  /** See `Databases.restoreAsOf`. */
+  /** See `Databases.restoreAsOf`. Without a moment, the present is copied. */
   async restore(
     name: string,
-    options: RestoreAsOfOptions,
+    options: Omit<RestoreAsOfOptions, "asOf"> & { readonly asOf?: AsOf | undefined },
     replacing: Replacing | undefined = options.replace ? undefined : 0,
   ): Promise<RestoreAsOfAnswer> {
     const { clock, reads, store, uploads } = this.#deps;
     const { from = name, asOf, replace, timeoutMs } = options;
     const deadlineMs = clock.nowMs() + timeoutMs;
     await reads.catchUp(deadlineMs);
-    this.#mustBeLogged(asOf);
     if (!replace && store.find(name) !== undefined) {
       throw new NodeError(
         "database_exists",
@@ -143,16 +142,18 @@ export class Past {
       );
     }
     await reads.copied(from, deadlineMs);
-    const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
-    if (!(found instanceof NodeError)) {
-      const { pages, pages: { index } } = found;
+    const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
       const chunks = fileChunks(pages);
       // An upload that is refused at once does not read them, and would leave the view open.
       const restored = await uploads.restore(name, chunks, timeoutMs, replacing).finally(() =>
         chunks.return?.()
       );
-      return { ...restored, shows: this.#loggedMoment(index) };
-    }
+      return { ...restored, shows: this.#loggedMoment(pages.index) };
+    };
+    if (asOf === undefined) return await copy(reads.openPages(from));
+    this.#mustBeLogged(asOf);
+    const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
+    if (!(found instanceof NodeError)) return await copy(found.pages);
     let shows: PastMoment | undefined;
     const restored = await uploads.restoreFile(
       name,
@@ -219,9 +220,11 @@ export class Past {
 
   /** An archive that has fallen behind would pass an old state off as that of the moment. */
   #mustHaveReached(name: string, asOf: AsOf, restored: RestoredDatabase): void {
-    const { clock, store, duty: { status } } = this.#deps;
+    const { clock, store, clusterId, duty: { status } } = this.#deps;
     const database = store.find(name);
-    if (status === undefined || (database !== undefined && changeIndexOf(database) <= restored.index)) return;
+    const isPresent = database !== undefined && restored.clusterHash === clusterHashOf(clusterId) &&
+      changeIndexOf(database) <= restored.index;
+    if (status === undefined || isPresent) return;
     const reachedMs = clock.wallMs() - status.behindMs;
     const momentMs = "wallMs" in asOf ? asOf.wallMs : store.times.notBefore(asOf.index) ?? 0;
     if (

@@ -235,3 +235,43 @@ Deno.test("a node fetches few moments from the archive at once, and refuses more
   await cluster.finish(Promise.all(fetching));
   await cluster.finish(restore("one-more"));
 });
+
+Deno.test("the indexes of another cluster's archive do not vouch for a moment that it has not reached", async () => {
+  await using first = await ArchivingCluster.start(1);
+  await first.write(TABLE);
+  for (let count = 0; count < 10; count++) await first.write(addRows(1));
+  await first.settle();
+  await using second = await ArchivingCluster.start(1, { store: first.store }, {}, 2);
+  const { cluster, leader } = second;
+  await second.write(TABLE);
+  await second.wait(10_000);
+  const asOf = { wallMs: second.wallMs };
+  await second.wait(100);
+  await second.write(addRows());
+  await cluster.finish(leader.checkpoint("main", "full", 10_000));
+  const restored = leader.restoreAsOf("copy", { from: "main", asOf, replace: false, timeoutMs: 10_000 });
+  await rejects(cluster.finish(restored), { code: "view_expired", message: /lacks the changes since/ });
+});
+
+Deno.test("a branch of the present that has to be restored never comes from the archive", async () => {
+  await using archiving = await ArchivingCluster.start(1);
+  const { cluster, leader } = archiving;
+  const { reads, newEntries } = leader.member.group;
+  await archiving.write(TABLE);
+  await archiving.settle();
+  await archiving.write(addRows(1));
+  Object.defineProperty(newEntries, "areReadByAll", { value: false });
+  const late = Promise.withResolvers<void>();
+  const copied = reads.copied.bind(reads);
+  reads.copied = () => {
+    reads.copied = copied;
+    return late.promise;
+  };
+  const branched = leader.branch("main", { name: "copy", timeoutMs: 10_000 });
+  await archiving.until(() => reads.copied === copied);
+  await archiving.write(addRows(1));
+  await cluster.finish(leader.checkpoint("main", "full", 10_000));
+  late.resolve();
+  strictEqual((await cluster.finish(branched)).shows.source, "log");
+  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: "copy" }), [[2]]);
+});

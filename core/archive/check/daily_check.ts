@@ -7,7 +7,7 @@ import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchivePeriods } from "../archive_options.ts";
 import { goneNames } from "../gone_names.ts";
-import { parseDroppedName, parseFileName } from "../names.ts";
+import { parseDroppedName, parseFileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 import type { CheckProgress, RunningCheck } from "../progress.ts";
 import { Backoff } from "../write/backoff.ts";
@@ -189,7 +189,7 @@ export class DailyCheck {
     }
     const oldest = oldestKept(files, keeping);
     const expired = [...expiredFiles(files, keeping), ...drops.filter(({ last }) => last < oldest)];
-    await archiveOf(name).remove(expired.map((object) => object.name), false);
+    await archiveOf(name).remove([expired], false);
   }
 
   /** Removes all files of a database that was dropped before the window. What another cluster has left is not this one's to remove. */
@@ -202,9 +202,10 @@ export class DailyCheck {
     if (
       drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
     ) return;
-    // Should it be broken off, what is left is still noted as dropped; a new database of the name finds no snapshot to build on.
-    const snapshotsFirst = files.toSorted((a, b) => a.first - b.first);
-    await archiveOf(name).remove([...snapshotsFirst, ...drops].map((object) => object.name), true);
+    // Wherever this is broken off, the name is still noted as dropped, and a snapshot that is left has all files behind it.
+    const snapshots = files.filter(({ level }) => level === SNAPSHOT_LEVEL).map((file) => [file]);
+    const others = files.filter(({ level }) => level !== SNAPSHOT_LEVEL);
+    await archiveOf(name).remove([...snapshots, others, drops], true);
   }
 
   /** A clock that is far ahead removes nothing by itself. A folder has the leader's clock, so the check before counts as a third one. */

@@ -7,6 +7,7 @@ import {
   TABLE,
 } from "../../../tests/support/archiving_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
+import { NodeError } from "../../base/errors.ts";
 import { PageSet } from "../write/page_set.ts";
 
 const DAY_MS = 86_400_000;
@@ -153,6 +154,37 @@ Deno.test("DailyCheck: every moment of the window stays, what is older goes, and
   ok(files.filter(({ level }) => level === 0).length < 5 * 8, "merged files of level 0 are gone");
   strictEqual(archiving.status.flaw, undefined);
 });
+
+for (const left of ["0009", "0000", "dropped"]) {
+  Deno.test(`DailyCheck: a dropped database stays so, and its name can be used, when the store keeps its folder ${left}`, async () => {
+    await using archiving = await checked(1, { keepMs: DAY_MS / 2 });
+    const { store, cluster } = archiving;
+    for (const sql of [TABLE, addRows()]) {
+      await archiving.write(sql, "gone");
+      await archiving.settle();
+    }
+    await cluster.finish(archiving.leader.dropDatabase("gone", 10_000));
+    await archiving.wait(3_000);
+    const remove = store.remove.bind(store);
+    let hasFailed = false;
+    store.remove = async (names) => {
+      const removed = names.filter((name) => !name.startsWith(`gone/${left}/`));
+      await remove(removed);
+      if (removed.length === names.length) return;
+      hasFailed = true;
+      throw new NodeError("archive_failed", "Some objects were not removed");
+    };
+    while (!hasFailed) {
+      cluster.network.clock.stepWall(DAY_MS);
+      await archiving.wait(3_000);
+    }
+    await rejects(archiving.restored("gone"), { code: "database_not_found" });
+    await archiving.write(TABLE, "gone");
+    await archiving.settle();
+    deepStrictEqual(await archiving.restored("gone"), await archiving.live("gone"));
+    strictEqual(archiving.status.flaw, undefined);
+  });
+}
 
 Deno.test("DailyCheck: a clock that is years ahead for a moment removes nothing", async () => {
   await using archiving = await checked(1, { keepMs: 4 * DAY_MS });

@@ -7,7 +7,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import { writeDropNote } from "../drop_note.ts";
 import type { LtxHeader } from "../ltx/header.ts";
 import { type ArchiveFile, fileName, SNAPSHOT_LEVEL } from "../names.ts";
-import type { ObjectStore } from "../object_store.ts";
+import type { ObjectInfo, ObjectStore } from "../object_store.ts";
 import type { ChangedPages, Drop } from "./changed_pages.ts";
 import type { Claim } from "./claim.ts";
 import { type FilePieces, makeFile, type PagePacker } from "./file_pieces.ts";
@@ -128,12 +128,19 @@ export class DatabaseArchive {
     await this.noteDrop({ index: pages.publishedIndex, timeMs: clock.wallMs() });
   }
 
-  /** Removes objects while no file is being written. @param isLast they are all that there is */
-  remove(names: readonly string[], isLast: boolean): Promise<void> {
+  /**
+   * Removes objects while no file is being written.
+   *
+   * @param steps one after the other; a store that fails may have removed any objects of a step
+   * @param isLast they are all that there is
+   */
+  remove(steps: readonly (readonly ObjectInfo[])[], isLast: boolean): Promise<void> {
     return this.#inTurn(async () => {
       if (isLast) this.#newest = undefined;
-      this.#deps.claim.mustHold();
-      await this.#deps.store.remove(names);
+      for (const objects of steps) {
+        this.#deps.claim.mustHold();
+        await this.#deps.store.remove(objects.map(({ name }) => name));
+      }
     });
   }
 

@@ -64,10 +64,10 @@ export class BranchCopies {
       if (source === undefined && branch.droppedAt === undefined) return onFatal(sourceLost(branch));
       if (source === undefined || source.origin !== undefined || !this.#isWanted(branch)) continue;
       if ((this.#failures.get(branch)?.retryAtMs ?? 0) > clock.nowMs()) continue;
-      const done = this.#copy(branch, source).catch(onFatal).finally(() => {
+      const done = this.#copy(branch, source).then(() => {
         this.#running = undefined;
         this.sweep();
-      });
+      }).catch(onFatal);
       this.#running = { branch, done };
       return;
     }

@@ -72,6 +72,25 @@ Deno.test("a backup that has waited for the copy of a branch names the index tha
   await bench.close();
 });
 
+Deno.test("a member whose disk fails in a copy ends, and does not begin the copy again", async () => {
+  const bench = await withSlowMember();
+  const { cluster } = bench;
+  const { disk, fatal } = cluster.member(3);
+  let failureCount = 0;
+  disk.onOperation = ({ kind, path }) => {
+    if (kind === "rename" && path === "db/test.db" && ++failureCount < 3) {
+      throw new Error("Input/output error");
+    }
+  };
+  bench.releaseCopies(3);
+  await cluster.advance(1_000);
+  deepStrictEqual([fatal.splice(0).length, failureCount], [1, 1]);
+  disk.onOperation = undefined;
+  await cluster.restart(3);
+  await bench.mustHave("test", await bench.pages(1, "test"));
+  await bench.close();
+});
+
 Deno.test("a member that leads before it has copied a branch loses nothing, and needs no other copy (promise 5)", async () => {
   const bench = await withSlowMember();
   const { cluster } = bench;

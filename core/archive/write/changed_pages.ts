@@ -3,7 +3,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Database } from "../../pages/database.ts";
 import type { PagesBody } from "../../pages/entry_body.ts";
 import { Field, FIELDS } from "../../pages/feed.ts";
-import type { PageChanges } from "../../pages/page_store.ts";
+import type { PageChanges } from "../../pages/page_changes.ts";
 import { PageSet } from "./page_set.ts";
 
 /** What has changed in a database since some moment. */

@@ -1,0 +1,78 @@
+import { assert } from "../base/assert.ts";
+import { NodeError } from "../base/errors.ts";
+import type { LogIndex, LogPosition } from "../base/ids.ts";
+import type { Database, LogHold, View } from "./database.ts";
+
+/** The open views of one database, by the index that they show. Each holds the log until it is closed or expired. */
+export class OpenViews {
+  readonly #byIndex = new Map<LogIndex, Set<OpenView>>();
+
+  /** Indexes that are looked at. */
+  get count(): number {
+    return this.#byIndex.size;
+  }
+
+  /** Infinity: no view is open. */
+  get oldest(): LogIndex {
+    let oldest = Infinity;
+    for (const index of this.#byIndex.keys()) oldest = Math.min(oldest, index);
+    return oldest;
+  }
+
+  open(database: Database, index: LogIndex, namedAt: LogIndex): View {
+    const view = database.holdLog(new OpenView(database, index, namedAt, (closed) => this.#remove(closed)));
+    const views = this.#byIndex.get(index);
+    if (views === undefined) this.#byIndex.set(index, new Set([view]));
+    else views.add(view);
+    return view;
+  }
+
+  /** Returns how many views were given up. */
+  expire(isInTheWay: (view: View & LogHold) => boolean): number {
+    const expired = [...this.#byIndex.values()].flatMap((views) => [...views]).filter(isInTheWay);
+    for (const view of expired) {
+      view.isExpired = true;
+      this.#remove(view);
+    }
+    return expired.length;
+  }
+
+  #remove(view: OpenView): void {
+    const views = this.#byIndex.get(view.index);
+    views?.delete(view);
+    if (views?.size === 0) this.#byIndex.delete(view.index);
+    view.database.releaseLog(view);
+  }
+}
+
+class OpenView implements View, LogHold {
+  isExpired = false;
+  readonly holdsFrom: LogPosition;
+  #isOpen = true;
+  readonly #onClose: (view: OpenView) => void;
+
+  constructor(
+    readonly database: Database,
+    readonly index: LogIndex,
+    readonly namedAt: LogIndex,
+    onClose: (view: OpenView) => void,
+  ) {
+    this.holdsFrom = database.oldestPosition ?? Infinity;
+    this.#onClose = onClose;
+  }
+
+  mustBeKept(): void {
+    if (!this.isExpired) return;
+    throw new NodeError(
+      "view_expired",
+      `Cannot go on reading ${this.database.name} at index ${this.index}: the log reached its limit and this state was ` +
+        "given up; read again, or allow more with --log-bytes",
+    );
+  }
+
+  close(): void {
+    assert(this.#isOpen, () => `View of ${this.database.name} closed twice`);
+    this.#isOpen = false;
+    if (!this.isExpired) this.#onClose(this);
+  }
+}

@@ -334,7 +334,7 @@ Deno.test("dot commands explain what they do not understand", async () => {
     [".nope", /Unknown command \.nope/],
     [".mode tabel", /"tabel" for \.mode: choose table, csv/],
     [".asof yesterday", /"yesterday" for \.asof: give a log index, a time such as/],
-    [".asof 2026-11-21T10:00:00", /for \.asof: give/],
+    [".asof 10:00Z", /for \.asof: give/],
     [".asof 2026-11-21T99:00:00Z", /for \.asof: give/],
     [".checkpoint fast", /Unknown mode "fast": \.checkpoint \[full\]/],
     [".open", /Missing argument: \.open NAME/],

@@ -9,6 +9,7 @@ import {
 } from "../../../tests/support/archiving_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
 import { ownerName, PROGRESS_PREFIX } from "../names.ts";
+import { fingerprintOf, takeOverArchive } from "../owners.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -272,6 +273,25 @@ Deno.test("Archiver: a cluster whose archive was taken over writes no more", asy
   await archiving.wait(5_000);
   match(archiving.status.problem ?? "", /is the archive of cluster successor/);
   deepStrictEqual(archiving.files(), before);
+});
+
+Deno.test("Archiver: a cluster that takes over with an older state leaves the time before to the last owner", async () => {
+  await using lost = await withData(1);
+  const { store } = lost;
+  await lost.write(addRows());
+  await lost.settle();
+  const [wallMs, last] = [lost.wallMs + 1_000, await lost.live()];
+  lost.leader.member.group.archive.stop();
+
+  // Its clock begins at the same time, and so its last change is the older one, as after `recover` from a member that was behind.
+  await using next = await ArchivingCluster.start(1, { store }, {}, 2);
+  await next.write(TABLE);
+  next.cluster.network.clock.stepWall(60_000);
+  const { clusterId } = next.leader.member.group.options;
+  ok(await takeOverArchive(store, (await fingerprintOf(store))!, clusterId, next.wallMs));
+  await next.mustEqual();
+  mustBeSame(await next.restored("main", { wallMs }), last);
+  mustBeSame(await next.restored("main", { wallMs: next.wallMs }), await next.live());
 });
 
 Deno.test("Archiver: an archive that was emptied gets all databases again", async () => {

@@ -214,7 +214,10 @@ export class DatabaseArchive {
       changed.timeOf(id, index) ?? Infinity,
       pages.times.notBefore(index) ?? clock.wallMs(),
     );
-    const timeMs = this.#plausible(changedMs, (before?.timeMs ?? 0) + 1);
+    const leastMs = (before?.timeMs ?? 0) + 1;
+    // After `recover` the state may be older than the last one of the cluster before, which counts until now.
+    const isStepBack = before?.clusterHash !== clusterHash && changedMs < leastMs;
+    const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
     const next = number + 1;
     return {
       pageSize,

@@ -38,6 +38,7 @@ export class SqlDatabase {
   readonly random: Random;
   readonly engine: EngineName;
   isCancelled = false;
+  onLoading: (isLoading: boolean) => void = () => {};
   /** The page source is told about batches at once; a test may hold it back. */
   locatesAtOnce = true;
   writer!: WriterSession;
@@ -88,6 +89,7 @@ export class SqlDatabase {
       random,
       limits,
       scripts,
+      onLoading: this.onLoading,
       cancel: { isCancelled: () => this.isCancelled },
     };
   }

@@ -67,3 +67,26 @@ Deno.test("an input that is not in quotes is refused in words", async () => {
   assert.equal(error.code, "statement_refused");
   assert.match(error.message, /put the JSON in quotes/);
 });
+
+Deno.test("what a procedure writes counts against the quota of its database, jobs too", async () => {
+  const database = await shop(`${BUY},
+    grow: () => ask("INSERT INTO item SELECT 8, zeroblob(100000)"),
+    add: () => ask("CALL jobs.add(?)", JSON.stringify({ name: "a", data: "x".repeat(100000) }))`);
+  const { pages } = database;
+  database.writer.limitSize((pages.source().pageCount() + 10) * pages.pageSize);
+  for (const procedure of ["grow", "add"]) {
+    assert.equal(errorOf(() => call(database, procedure)).details.limit?.name, "size_bytes");
+  }
+  assert.deepEqual(call(database, "buy", { item: 7 }).result, { left: 1 });
+});
+
+Deno.test("a session says while it loads QuickJS or a module, also when that fails", async () => {
+  const database = await shop(BUY);
+  const told: boolean[] = [];
+  database.onLoading = (isLoading) => told.push(isLoading);
+  await database.reopenWriter();
+  await database.writer.prepareCalls();
+  for (let i = 0; i < 2; i++) call(database, "buy", { item: 7 });
+  errorOf(() => deployModule(database, "broken", "throw 1"));
+  assert.deepEqual(told, [true, false, true, false, true, false]);
+});

@@ -13,7 +13,6 @@ import type {
   TransactionOptions,
   TransactionRunOptions,
   WriteAnswer,
-  WriteRequest,
 } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { QueuedWrite, QueuedWriteState } from "./queued_writes.ts";

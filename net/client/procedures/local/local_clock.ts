@@ -1,8 +1,15 @@
 import { callText } from "../../../../core/base/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
-import type { TimerRow } from "../../../../core/sql/procedures/built_in/timers.ts";
 import type { LocalModules } from "./local_modules.ts";
 import type { LocalSqlite } from "./sqlite.ts";
+
+/** As `timers.list` gives it. */
+interface Timer {
+  readonly module: string;
+  readonly procedure: string;
+  readonly moment: number;
+  readonly due_ms: number;
+}
 
 /** Of timers, in one step of time: more would take minutes. */
 const RUNS_MAX = 100_000;
@@ -27,7 +34,7 @@ export class LocalClock {
     const beganMs = this.#heldMs = this.nowMs;
     try {
       for (let count = 0;; count++) {
-        const [next] = (call("timers", "list") as TimerRow[]).sort((a, b) => a.due_ms - b.due_ms);
+        const [next] = (call("timers", "list") as Timer[]).sort((a, b) => a.due_ms - b.due_ms);
         if (next === undefined || next.due_ms > beganMs + ms) break;
         if (count === RUNS_MAX) {
           throw new NodeError(

@@ -14,9 +14,8 @@ import type { TransactionSite } from "./transaction_client.ts";
 export const CHANGING = ["p", "q", "r"] as const;
 
 const TIMEOUT_MS: Milliseconds = 3_000;
-/** About as long as a rollback takes without faults. */
-const ROLLBACK_MS: Milliseconds = 150;
-const APPENDS_IN_ROLLBACK = 3;
+/** Without faults, the entry of a branch is logged at once, and that of a rollback when the past is copied. */
+const MEANWHILE_MS_MAX: readonly Milliseconds[] = [0, 20, 150];
 const TABLE = "CREATE TABLE IF NOT EXISTS blobs (x)";
 const LIST = "CREATE TABLE IF NOT EXISTS list (id INTEGER PRIMARY KEY AUTOINCREMENT, item INTEGER)";
 /** Other than that of new databases. */
@@ -48,7 +47,7 @@ export class PastClients {
     this.#clocksJump = plan.faults.clock_jump > 0;
   }
 
-  /** A database grows, shrinks, grows by pages that nobody writes, is replaced by one with other pages, or is dropped. */
+  /** A database grows, shrinks and grows again, is replaced by one with other pages, or is dropped. */
   async reshape(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const name = random.pick(CHANGING);
@@ -63,7 +62,7 @@ export class PastClients {
     else {
       await write(TABLE, "DELETE FROM blobs");
       await write("VACUUM");
-      await write(grow(), "DELETE FROM blobs");
+      await write(grow());
     }
   }
 
@@ -93,10 +92,10 @@ export class PastClients {
     await this.#makeRoom(machine, name);
     const asOf = random.chance(0.3) ? this.#drawMoment(from) : undefined;
     const committed = this.#model.index;
-    const answer = await clients.ask(
-      machine,
-      (node) => node.branch(from, { name, asOf, timeoutMs: TIMEOUT_MS }),
-    );
+    const [answer] = await Promise.all([
+      clients.ask(machine, (node) => node.branch(from, { name, asOf, timeoutMs: TIMEOUT_MS })),
+      this.#meanwhile((machine) => clients.write(machine, from, [TABLE, "INSERT INTO blobs VALUES (1)"])),
+    ]);
     this.#model.check(answer.index, () => {
       this.#mustHaveBeenFree(name, answer.index);
       if (asOf === undefined) this.#mustMissNothing(from, answer.shows.index, committed);
@@ -116,7 +115,7 @@ export class PastClients {
     const target = to === undefined ? this.#drawMoment(name) : { database: to };
     const [{ index, shows }] = await Promise.all([
       clients.ask(machine, (node) => node.rollback(name, { target, keepAs, timeoutMs: TIMEOUT_MS })),
-      this.#appendOften(name),
+      this.#meanwhile((machine) => this.#append(machine, name)),
     ]);
     const mustHaveMoved = (from: string, to: string): void => {
       if (model.stateAt(from, index - 1)?.id === model.stateAt(to, index)?.id) return;
@@ -160,20 +159,20 @@ export class PastClients {
     });
   }
 
-  /** Reads a database on one machine, appends to it on another one, and reads it again. */
+  /** Compares a database on every machine, appends to it, and reads it again. */
   async #use(name: string): Promise<void> {
-    await this.#read(this.#anyone(), name).catch(mustBeAnswer);
+    await Promise.all(this.#cluster.up.map((machine) => this.#compare(machine, name).catch(mustBeAnswer)));
     await this.#append(this.#anyone(), name).catch(mustBeAnswer);
     await this.#read(this.#anyone(), name).catch(mustBeAnswer);
   }
 
-  async #appendOften(name: string): Promise<void> {
+  /** Writes a few times while a branch or a rollback is under way. */
+  async #meanwhile(write: (machine: Machine) => Promise<unknown>): Promise<void> {
     const { pause, random } = this.#site;
-    const appends = Array.from({ length: APPENDS_IN_ROLLBACK }, async () => {
-      await pause(random.integer(0, ROLLBACK_MS));
-      await this.#append(this.#anyone(), name).catch(mustBeAnswer);
-    });
-    await Promise.all(appends);
+    await Promise.all(MEANWHILE_MS_MAX.map(async (msMax) => {
+      await pause(random.integer(0, msMax));
+      await write(this.#anyone()).catch(mustBeAnswer);
+    }));
   }
 
   #anyone(): Machine {
@@ -189,12 +188,19 @@ export class PastClients {
     this.#appended.push({ name, item, index });
   }
 
-  /** What the machine has is what the log says. A database keeps what was appended to it, whichever name it had then. */
+  /** What the machine has is what the log says. */
+  async #compare(machine: Machine, name: string): Promise<{ index: LogIndex; bytes: Uint8Array }> {
+    const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
+    const what = `What machine ${machine.slot} has`;
+    this.#model.check(index, () => this.#model.mustHave(name, index, sumsOfFile(bytes), what));
+    return { index, bytes };
+  }
+
+  /** A database keeps what was appended to it, whichever name it had then. */
   async #read(machine: Machine, name: string): Promise<void> {
     const model = this.#model;
-    const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
+    const { index, bytes } = await this.#compare(machine, name);
     model.check(index, () => {
-      model.mustHave(name, index, sumsOfFile(bytes), `What machine ${machine.slot} has`);
       const { id } = model.stateAt(name, index) ?? {};
       const { items, integrity } = readList([bytes]);
       if (integrity !== "ok") throw new Error(`${name} is malformed at index ${index}: ${integrity}`);

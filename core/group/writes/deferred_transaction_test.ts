@@ -72,6 +72,7 @@ Deno.test("DeferredTransaction: the fate of other writes is not its own (promise
   const view = { database: {}, index: 1, close: () => {} };
   const reads = {
     reach: () => Promise.resolve(),
+    copied: () => Promise.resolve(),
     openView: () => view,
   } as unknown as ReadPath;
   const pool = { read: () => Promise.resolve(rows("1")) } as unknown as SqlPool;

@@ -69,6 +69,23 @@ Deno.test("the past of a name is what had the name then, also after a restart wi
   await cluster.close();
 });
 
+Deno.test("a rollback to a database that is dropped meanwhile says so, and changes nothing", async () => {
+  const bench = await RollbackCluster.start(1);
+  const { cluster } = bench;
+  await bench.write("CREATE TABLE t (a)", "other");
+  await bench.checkpoint("other");
+  const { readerGate, node } = cluster.member(1);
+  readerGate.hold();
+  const rollback = bench.begin({ target: { database: "other" } });
+  await cluster.advance(50);
+  await cluster.finish(node.dropDatabase("other", 10_000));
+  await cluster.advance(500);
+  readerGate.release();
+  await rejects(cluster.finish(rollback), { code: "database_not_found" });
+  await bench.expect({ main: [1, 2] });
+  await cluster.close();
+});
+
 Deno.test("a rollback that cannot be says why, and copies nothing", async () => {
   const bench = await RollbackCluster.start(2);
   await bench.write("CREATE TABLE t (a)", "other");

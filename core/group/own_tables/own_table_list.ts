@@ -182,6 +182,10 @@ export class OwnTableList {
    * @throws NodeError
    */
   async addFrom(database: Database, name = database.name): Promise<readonly string[]> {
+    // Its files may be gone, or be those of another database.
+    if (this.#deps.store.get(database.id) !== database) {
+      throw new NodeError("database_not_found", `Database ${database.name} was dropped`);
+    }
     const view = database.openView();
     try {
       const names = await this.#read(view);

@@ -207,6 +207,8 @@ Deno.test("Archiver: with more busy databases than requests, the interval stretc
       Promise.all(names.map((database) => archiving.cluster.write(1, sql, { database }))),
     );
   await writeAll(TABLE);
+  await archiving.until(() => archiving.status.waitingCount > 16);
+  ok(archiving.status.intervalMs >= 2_000, "the length of the queue tells it at once");
   const [sinceMs, before] = [archiving.wallMs, archiving.store.requests.length];
   for (let second = 0; second < 20; second++) {
     await writeAll("INSERT INTO t (name) VALUES ('x')");

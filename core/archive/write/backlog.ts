@@ -11,6 +11,7 @@ export interface BacklogDeps {
   readonly changed: Pick<ChangedPages, "drops">;
   readonly clock: Clock;
   readonly everyMs: Milliseconds;
+  readonly requestsPerSecond: number;
   /** Whether the store may be asked for more now. */
   readonly mayBegin: () => boolean;
   /** Brings the files of a name up to what is published. */
@@ -67,8 +68,10 @@ export class Backlog {
 
   /** How often a database that changes all the time is written: `everyMs`, or less often where the queue takes longer. */
   get intervalMs(): Milliseconds {
-    const { everyMs } = this.#deps;
-    return everyMs * Math.max(1, Math.ceil(this.#waitedMs / everyMs));
+    const { everyMs, requestsPerSecond } = this.#deps;
+    // The last in the queue has not waited yet, and will for a request of each before it.
+    const waitMs = Math.max(this.#waitedMs, this.#queue.size / requestsPerSecond * 1_000);
+    return everyMs * Math.max(1, Math.ceil(waitMs / everyMs));
   }
 
   /** Why a name could not be written. */

@@ -23,7 +23,7 @@ const ROOM_IN_SIZES = 3;
  * Restores a database from the archive into a file that nobody sees, and compares every page with this node's. Most of that is done
  * without a view, so that the log of a busy database is held only while its pages are read.
  *
- * @returns what is wrong with the archive; undefined when nothing is, or the database is gone
+ * @returns what is wrong with the archive; undefined when nothing is, or the database is gone or replaced
  */
 export async function findFlaw(
   deps: ProveDeps,
@@ -32,7 +32,7 @@ export async function findFlaw(
 ): Promise<string | undefined> {
   const { pages, disk, newPath } = deps;
   const find = () => pages.find(name);
-  const { pageCount = 0, pageSize = 0 } = find() ?? {};
+  const { pageCount = 0, pageSize = 0, visibleFrom } = find() ?? {};
   mustHaveRoom(disk, pageCount * pageSize);
   await archive.update(find);
   const options = { database: name, into: newPath() };
@@ -40,7 +40,8 @@ export async function findFlaw(
   try {
     const begun = await restore(deps, options);
     state = await archive.updateAndOpen(find);
-    if (state === undefined) return undefined;
+    // The name may have had no database for a moment. The next check takes the one that has it now.
+    if (state === undefined || state.view.database.visibleFrom !== visibleFrom) return undefined;
     if (typeof begun === "string") return begun;
     const { last, index, clusterHash } = state.header;
     const restored = begun.last === last

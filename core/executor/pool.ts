@@ -351,7 +351,7 @@ export class SqlPool {
     this.#shares.refuseLate(now);
     for (const slot of this.#slots) {
       if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", true);
-      else if (slot.idleMs(now) > (slot.isSlow ? IDLE_SLOW_MS_MAX : IDLE_MS_MAX)) this.#retire(slot);
+      else if (slot.idleMs(now) > (slot.mayBeLarge ? IDLE_SLOW_MS_MAX : IDLE_MS_MAX)) this.#retire(slot);
     }
     this.#dispatch();
   }

@@ -1,5 +1,6 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { COPY, PoolBench } from "../../tests/support/pool_bench.ts";
+import { CRC_START } from "../archive/ltx/crc64.ts";
 import { LIMITS } from "../base/limits.ts";
 import { packAnswers } from "./packed_answers.ts";
 
@@ -344,4 +345,44 @@ Deno.test("SqlPool.stopQueries() refuses queries for good: no other executor get
   bench.write(11);
   bench.reader(0).answer({ kind: "ready" });
   deepStrictEqual([bench.reader(0).reads.length, bench.pool.waitingReadCount], [0, 0]);
+});
+
+Deno.test("SqlPool starts no executor for each round of the archive, even if packing is slow", async () => {
+  const bench = new PoolBench();
+  const executor = bench.reader(0);
+  executor.answer({ kind: "ready" });
+  const wait = (milliseconds: number): void => {
+    for (let passed = 0; passed < milliseconds; passed += 100) {
+      bench.clock.advance(100);
+      bench.pool.sweep();
+    }
+  };
+  const pack = async (milliseconds: number): Promise<void> => {
+    const packed = bench.pool.packPages(bench.view(), new Uint32Array(100), CRC_START).catch(() => {});
+    wait(milliseconds);
+    executor.finish();
+    await packed;
+  };
+  wait(2_000);
+  await pack(0);
+  await pack(0);
+  strictEqual(bench.executors.length, 1);
+
+  await pack(500);
+  const query = bench.read("a");
+  bench.reader(1).answer({ kind: "ready" });
+  bench.reader(1).finish();
+  await query;
+  wait(2_000);
+  const measured = bench.read("a");
+  bench.reader(1).finish();
+  await measured;
+  wait(10_000);
+  deepStrictEqual([executor.givesWay, executor.isTerminated], [true, false]);
+  // A statement may have taken any amount of memory.
+  const long = bench.read("a");
+  executor.finish();
+  await long;
+  wait(6_000);
+  strictEqual(executor.isTerminated, true);
 });

@@ -242,7 +242,8 @@ export class ReaderPool {
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
-    if (lane !== "short") this.#slots.startAnother();
+    // A start costs as much as packing 10,000 pages, and is worth it only to keep those away from writes.
+    if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.giveWay(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }

@@ -68,6 +68,8 @@ export class ExecutorSlot {
   lostWork: Work | undefined;
   /** The executor gives way to others, and is for statements that take long. */
   isSlow = false;
+  /** It has run such a statement. */
+  mayBeLarge = false;
   /** Databases whose writer session is there, and those of them that have a transaction open. */
   readonly writers = new Set<Database>();
   readonly transactions = new Set<Database>();
@@ -182,13 +184,20 @@ export class ExecutorSlot {
     this.beganMs = nowMs;
     this.looks = 0;
     for (const job of jobs) this.#jobs.set(job.jobId, job);
+    if (this.isSlow && !this.isPacking) this.mayBeLarge = true;
     if (wasIdle) this.#watch(jobs[0]?.jobId ?? 0, nowMs);
   }
 
   /** What it runs takes long. */
   giveWay(): void {
     this.isSlow = true;
+    if (!this.isPacking) this.mayBeLarge = true;
     this.executor.giveWay();
+  }
+
+  /** It only packs pages for the archive: pieces of a known size, which come again every few seconds. */
+  get isPacking(): boolean {
+    return this.jobs.every((job) => job.kind === "query" && job.job.pages?.kind === "pack");
   }
 
   /** A transaction is open there, which must not wait for long. */

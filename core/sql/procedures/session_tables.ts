@@ -40,7 +40,7 @@ export class SessionTables implements OwnTables {
     try {
       return this.#session.examineAgain(sql, values, toRow);
     } catch (error) {
-      if (error instanceof SqliteError && /^no such table: sqlite_walraft_/.test(error.message)) return [];
+      if (isTableMissing(error)) return [];
       throw error;
     }
   }
@@ -49,7 +49,11 @@ export class SessionTables implements OwnTables {
     this.#onWrite("rows");
     const { connection } = this.#session;
     const before = connection.totalChanges();
-    this.#session.examineAgain(sql, values, () => undefined);
+    try {
+      this.#session.examineAgain(sql, values, () => undefined);
+    } catch (error) {
+      if (!isTableMissing(error) || !/^(UPDATE|DELETE) /.test(sql)) throw error;
+    }
     return Number(connection.totalChanges()) - Number(before);
   }
 
@@ -78,6 +82,10 @@ export class SessionTables implements OwnTables {
   #has(name: string): boolean {
     return this.all("SELECT 1 FROM sqlite_schema WHERE name = ?", name).length > 0;
   }
+}
+
+function isTableMissing(error: unknown): boolean {
+  return error instanceof SqliteError && /^no such table: sqlite_walraft_/.test(error.message);
 }
 
 const plainName = (name: string): string => name.slice("sqlite_".length);

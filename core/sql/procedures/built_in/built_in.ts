@@ -28,7 +28,7 @@ export interface BuiltInProcedure {
 export interface OwnTables {
   /** No rows where the table is missing: it is made with the first write. */
   all(sql: string, ...values: readonly SqlParameter[]): readonly OwnRow[];
-  /** @returns how many rows it has changed */
+  /** @returns how many rows it has changed; UPDATE and DELETE change none where the table is missing */
   run(sql: string, ...values: readonly SqlParameter[]): number;
   /** Makes the table where it is missing. */
   open(table: OwnTable): void;

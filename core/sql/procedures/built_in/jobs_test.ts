@@ -284,3 +284,21 @@ Deno.test("everybody reads the jobs, and nobody else changes them", async () => 
   }
   assert.deepEqual(await queue.states(), [["mail", "waiting"]]);
 });
+
+Deno.test("a worker whose job was removed hears the same, whether or not the table went with it", async () => {
+  const outcomes = async (hasOther: boolean): Promise<unknown[]> => {
+    const queue = await Queue.open();
+    queue.add("mail");
+    const { id, lease } = queue.takeOne();
+    if (hasOther) queue.add("other");
+    queue.call("remove", { id });
+    return ["done", "fail", "retry"].map((procedure) => {
+      try {
+        return queue.call(procedure, { id, lease });
+      } catch (error) {
+        return String(error);
+      }
+    });
+  };
+  assert.deepEqual(await outcomes(false), await outcomes(true));
+});

@@ -121,6 +121,7 @@ Deno.test("modules.deploy of what is there says so, and writes nothing", async (
 Deno.test("modules are listed, shown and removed", async () => {
   const database = await open();
   assert.deepEqual(call(database, "list", null), []);
+  assert.equal(errorOf(() => call(database, "remove", { name: "shop" })).code, "not_found");
   const { code, hash } = moduleOf({});
   for (const name of ["shop", "bank"]) call(database, "deploy", moduleOf({}, name));
   const about = (name: string) => ({

@@ -7,6 +7,9 @@ const RENAME =
   `UPDATE sqlite_schema SET name = replace(name, ?1, ?2), tbl_name = ?2, sql = replace(sql, ?1, ?2)
   WHERE tbl_name = ?1`;
 
+const isTableMissing = (error: unknown): boolean =>
+  /no such table: sqlite_walraft_/.test((error as Error).message);
+
 /** Walraft's own tables in a local database. */
 export class LocalTables implements OwnTables {
   readonly #sqlite: LocalSqlite;
@@ -22,13 +25,18 @@ export class LocalTables implements OwnTables {
       const { rows, columns } = this.#sqlite.run({ sql, params: encodeParameters(values) });
       return toRowObjects(decodeRowArrays(rows), columns);
     } catch (error) {
-      if (/no such table: sqlite_walraft_/.test((error as Error).message)) return [];
+      if (isTableMissing(error)) return [];
       throw error;
     }
   }
 
   run(sql: string, ...values: readonly SqlParameter[]): number {
-    return this.#sqlite.run({ sql, params: encodeParameters(values) }).changes;
+    try {
+      return this.#sqlite.run({ sql, params: encodeParameters(values) }).changes;
+    } catch (error) {
+      if (isTableMissing(error) && /^(UPDATE|DELETE) /.test(sql)) return 0;
+      throw error;
+    }
   }
 
   open({ name, definition }: OwnTable): void {

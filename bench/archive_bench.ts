@@ -7,7 +7,7 @@
 import { parseArgs } from "node:util";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../net/client/mod.ts";
-import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { markdownTable } from "./report.ts";
 import { cpuMs, metricIn } from "./usage.ts";
@@ -98,18 +98,10 @@ async function load(
   const endMs = performance.now() + seconds * 1_000;
   let count = 0;
   for (let step = 0; performance.now() < endMs; step++) {
-    const writes = Array.from(
-      { length: Math.ceil(rate * STEP_MS / 1_000) },
-      () => `/v1/databases/d${count++ % databases}/execute`,
-    )
-      .flatMap((path) =>
-        leaders.map(async (leader) => {
-          const { status, body } = await leader.request("POST", path, {
-            sql: "INSERT INTO t (k, v) VALUES (random(), 'a new row')",
-          });
-          if (status !== 200) throw new Error(`Cannot write: ${JSON.stringify(body)}`);
-        })
-      );
+    // Who is asked first gathers other batches.
+    const inTurn = step % 2 === 0 ? leaders : leaders.toReversed();
+    const names = Array.from({ length: Math.ceil(rate * STEP_MS / 1_000) }, () => `d${count++ % databases}`);
+    const writes = names.flatMap((name) => inTurn.map((leader) => insert(leader, name)));
     await Promise.all([...writes, sleep(STEP_MS)]);
     if (step % SAMPLE_STEPS > 0) continue;
     // Both are asked, so that both pay for it.
@@ -117,6 +109,12 @@ async function load(
     behind.push(metricIn(answers.at(-1)?.body, "walraft_archive_behind_seconds") ?? NaN);
   }
   return { count, behind };
+}
+
+async function insert(leader: NodeProcess, database: string): Promise<void> {
+  const sql = "INSERT INTO t (k, v) VALUES (random(), 'a new row')";
+  const { status, body } = await leader.request("POST", `/v1/databases/${database}/execute`, { sql });
+  if (status !== 200) throw new Error(`Cannot write: ${JSON.stringify(body)}`);
 }
 
 if (import.meta.main) {

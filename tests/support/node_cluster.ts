@@ -178,6 +178,8 @@ export class NodeCluster {
   crash(id: NodeId): void {
     this.member(id).kill();
     this.member(id).disk.crash();
+    // The store is the one thing that it would still reach.
+    this.member(id).node.member.group.archive.stop();
   }
 
   #open(shell: Shell): Promise<Node> {

@@ -1,12 +1,16 @@
 /** The source of older versions, out of this repository's own history. */
 import { fail } from "node:assert/strict";
 
-/** Versions that somebody may run, the oldest first: clusters are upgraded from each, and go back to it. */
+/** The released commits, oldest first. Tests upgrade a cluster from each one and downgrade it again. */
 export const RELEASES: readonly string[] = [
   "e4ba31a8c4ee87bb5da9cd273acaa4c22901f282",
   "d8f59a3de960a67902263e694d3df98a9c0d0be4",
   "59d569dc0b9439c22b310d7e3d75e79339a8bbcd",
+  "365f2a9a96a93ac798e61f7ada41337e3ec16170",
 ];
+
+/** The releases up to 0.2, which have no procedures, write options, branches or archive. */
+export const RELEASES_TO_0_2: readonly string[] = RELEASES.slice(0, 3);
 
 /** What runs a node; tests and benches stay behind. */
 const PROGRAM = ["core", "net", "main.ts", "deno.json", "deno.lock"];

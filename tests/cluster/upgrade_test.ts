@@ -7,7 +7,7 @@ import { changeComputed, checkComputed, createComputed, run } from "./build_depe
 import { checkCluster } from "./crash_check.ts";
 import { CrashLoad } from "./crash_load.ts";
 import { CrashModel } from "./crash_model.ts";
-import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { RELEASES, RELEASES_TO_0_2, writeOlderProgram } from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
 const NODE_COUNT = 3;
@@ -239,6 +239,7 @@ fromEachRelease(
     for (const node of cluster.nodes) await node.stop();
     await startAll(cluster, program);
   },
+  RELEASES_TO_0_2,
 );
 
 /** Members mark their folder as soon as they hear of the module or the rollback, or that the last one is gone. */
@@ -333,5 +334,5 @@ fromEachRelease(
     for (const node of cluster.nodes) await restart(node, program);
     await check({ main: [1], undone: [2, 3] });
   },
-  RELEASES.slice(-1),
+  RELEASES_TO_0_2.slice(-1),
 );

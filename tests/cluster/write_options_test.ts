@@ -1,7 +1,7 @@
 /** Options of a write in a cluster whose members have different versions: what one does not know, it must not do without. */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
-import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { RELEASES_TO_0_2, writeOlderProgram } from "./older_program.ts";
 import { walraft } from "./run_walraft.ts";
 import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
@@ -26,7 +26,7 @@ async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
   strictEqual(await cluster.leader(), node);
 }
 
-for (const commit of RELEASES) {
+for (const commit of RELEASES_TO_0_2) {
   Deno.test(`options of a write beside members of ${commit.slice(0, 7)}`, async (test) => {
     const folder = await Deno.makeTempDir({ prefix: "walraft-options-" });
     await using cluster = new ProcessCluster(folder, FLAGS);

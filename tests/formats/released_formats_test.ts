@@ -5,7 +5,7 @@ import { RELEASES, writeOlderProgram } from "../cluster/older_program.ts";
 const FOLDER = "tests/formats";
 const PRESENT = new URL(".", import.meta.url).pathname;
 
-/** Files below the folders `v1`, `v2`, …, by their paths. */
+/** The golden files under `v1`, `v2`, …, `archive` and `modules`, by path. */
 function goldenFiles(root: string): Map<string, string> {
   const found = new Map<string, string>();
   const visit = (folder: string): void => {
@@ -15,7 +15,7 @@ function goldenFiles(root: string): Map<string, string> {
       else found.set(path, Deno.readFileSync(`${root}/${path}`).toHex());
     }
   };
-  for (const { name } of Deno.readDirSync(root)) if (/^v\d+$/.test(name)) visit(name);
+  for (const { name } of Deno.readDirSync(root)) if (/^(v\d+|archive|modules)$/.test(name)) visit(name);
   return found;
 }
 

@@ -10,25 +10,34 @@ import {
 } from "../../core/base/migration_table.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
-import { statementsOf } from "../service/sql_text.ts";
-import type { MigrateOptions, SqlStatement } from "./values/row_types.ts";
+import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";
+import type { MigrateOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, WalraftError } from "./walraft_error.ts";
 
 /** A statement, a script, or a list of both: all of it succeeds or fails together. */
 export type Migration = MigrationStatement | readonly MigrationStatement[];
-type MigrationStatement = string | SqlStatement;
 
 interface Step {
-  readonly statements: readonly MigrationStatement[];
-  /** What the table remembers. */
+  /** Parses the migration. A function, because a script that was already applied must not be rejected later. */
+  readonly statements: () => readonly MigrationStatement[];
+  /** The whole migration as written, which `applied_migration` stores. */
   readonly text: string;
 }
 
 export function toSteps(migrations: readonly Migration[]): Step[] {
-  return migrations.map((migration) => {
-    const statements = [migration].flat() as MigrationStatement[];
-    return { statements: statements.flatMap(cut), text: statements.map(textOf).join(";\n") };
+  return migrations.map((migration, i) => {
+    const parts = [migration].flat() as MigrationStatement[];
+    return { statements: () => parse(parts, i + 1), text: parts.map(textOf).join(";\n") };
   });
+}
+
+function parse(parts: readonly MigrationStatement[], number: number): MigrationStatement[] {
+  try {
+    return forwardStatements(parts);
+  } catch (error) {
+    if (!(error instanceof MigrationScriptError)) throw error;
+    throw invalidMigration(number, `Cannot apply migration ${number}: ${error.message}`);
+  }
 }
 
 /**
@@ -45,8 +54,10 @@ export async function migrate(
   mustExist = false,
 ): Promise<void> {
   let applied = await readApplied(db, options, mustExist);
-  for (const [i, { statements, text }] of steps.entries()) {
+  for (const [i, step] of steps.entries()) {
+    const { text } = step;
     if (applied[i] === undefined) {
+      const statements = step.statements();
       try {
         const own = [CREATE_MIGRATIONS, { sql: ADD_MIGRATION, params: [i + 1, text] }];
         await db.batch([...own, ...statements], options);
@@ -64,11 +75,24 @@ export async function migrate(
   }
 }
 
-/** A text of several statements, such as a file of drizzle-kit or Prisma. */
-function cut(statement: MigrationStatement): MigrationStatement[] {
-  if (typeof statement !== "string") return [statement];
-  const statements = Array.from(statementsOf(statement), ({ text }) => text);
-  return statements.length > 1 ? statements : [statement];
+/**
+ * Records migrations as applied without running them, in one transaction, for a database that another tool has migrated.
+ *
+ * @returns the number of migrations that were not recorded before
+ */
+export async function markApplied(
+  db: Database,
+  steps: readonly Step[],
+  options: MigrateOptions,
+): Promise<number> {
+  const applied = await readApplied(db, options, true);
+  const differing = steps.findIndex(({ text }, i) => i < applied.length && applied[i]?.sql !== text);
+  if (differing >= 0) throw changed(db.name, differing + 1, applied[differing]);
+  const rows = steps.map(({ text }, i) => ({ sql: ADD_MIGRATION, params: [i + 1, text] })).slice(
+    applied.length,
+  );
+  if (rows.length > 0) await db.batch([CREATE_MIGRATIONS, ...rows], options);
+  return rows.length;
 }
 
 function textOf(statement: MigrationStatement): string {
@@ -100,6 +124,10 @@ function placed(number: number, statementCount: number, error: unknown): unknown
 }
 
 function changed(database: string, number: number, applied: AppliedMigration | undefined): Error {
-  const error = invalidArgument(`Cannot migrate ${database}: ${changedMigration(number, applied)}`);
+  return invalidMigration(number, `Cannot migrate ${database}: ${changedMigration(number, applied)}`);
+}
+
+function invalidMigration(number: number, message: string): Error {
+  const error = invalidArgument(message);
   return new WalraftError({ ...error, message: error.message, details: { migration: number } });
 }

@@ -1,4 +1,11 @@
-import { type DatabaseMigration, isWalraftError } from "../../client/mod.ts";
+import { eachDatabase } from "../../client/each_database.ts";
+import { markApplied, toSteps } from "../../client/migrate.ts";
+import {
+  type Client,
+  type DatabaseMigration,
+  isWalraftError,
+  type MigrateAllOptions,
+} from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
@@ -14,11 +21,18 @@ export const MIGRATE = clientCommand({
     { name: "<folder>", help: "folder of .sql files, applied in the order of their names; or one file" },
   ],
   options: [
+    { kind: "text", name: "database", value: "NAME", help: "database to migrate (required, or --databases)" },
     {
       kind: "list",
       name: "databases",
       value: "NAME",
-      help: "names, or patterns such as 'customer-*' for those that exist (required)",
+      help: "names, or patterns such as 'customer-*' for those that exist",
+    },
+    {
+      kind: "text",
+      name: "baseline",
+      value: "FILE",
+      help: "run nothing; record the migrations up to and including this file as applied",
     },
     {
       kind: "integer",
@@ -31,34 +45,46 @@ export const MIGRATE = clientCommand({
     },
   ],
   notes:
-    `Each file is one transaction, and each database remembers which it has: they are never applied twice. After a failure
-the other databases go on. Exit code 1 when one has failed; the same command then does what is left. Programs can do the
-same with db.migrate() and client.migrateAll().`,
-  read(given) {
-    if (given.databases.length === 0) {
-      throw new UsageError(
-        "Cannot migrate: say which databases, such as --databases shop or --databases 'customer-*'",
-      );
+    `Each file is one transaction and is applied once per database. Files and sections that undo a migration are skipped.
+If a database fails, the others continue and the exit code is 1; run the command again to finish. For a database that
+another tool has migrated, run it once with --baseline. Programs can use db.migrate() and client.migrateAll().`,
+  read({ database, databases, ...given }, reader) {
+    // A flag overrides the other option's variable, so WALRAFT_DATABASE never adds a database to --databases.
+    const isFlag = (name: string): boolean => reader.source(name) === "flag";
+    const usesSingle = database !== undefined && (isFlag("database") || databases.length === 0);
+    if (usesSingle) {
+      return { ...given, databases: isFlag("databases") ? [database, ...databases] : [database] };
     }
-    return given;
+    if (databases.length > 0) return { ...given, databases };
+    throw new UsageError(
+      "Cannot migrate: specify the databases, such as --database shop or --databases 'customer-*'",
+    );
   },
   /** Says what became of each database as soon as it is known. */
-  async run({ folder, databases, concurrency }, { client, output, signal }) {
+  async run({ folder, databases, baseline, concurrency }, { client, output, signal }) {
     const { readMigrationFiles } = await import("./migration_files.ts");
-    const files = await readMigrationFiles(folder);
+    const files = await readMigrationFiles(
+      folder,
+      (name, reason) => output.stderr(`Skipped ${name}: ${reason}\n`),
+    );
     const counts = { changed: 0, same: 0, failed: 0, left: 0 };
     const onProgress = ({ database, applied, error }: DatabaseMigration, left: number): void => {
       counts.left = left;
       counts[error !== undefined ? "failed" : applied > 0 ? "changed" : "same"]++;
       if (applied > 0) {
-        output.stdout(`${database}: applied ${applied === 1 ? "1 migration" : `${applied} migrations`}\n`);
+        const count = applied === 1 ? "1 migration" : `${applied} migrations`;
+        output.stdout(
+          `${database}: ${baseline === undefined ? `applied ${count}` : `recorded ${count} as applied`}\n`,
+        );
       }
       if (error !== undefined) {
-        output.stderr(`${database}: ${placeOf(error, files)}${describeError(error)}\n`);
+        output.stderr(`${database}: ${placeOf(error, files)}${describeError(error)}${hintFor(error)}\n`);
       }
     };
     try {
-      await client.migrateAll(databases, files.map(({ sql }) => sql), { concurrency, signal, onProgress });
+      const options = { concurrency, signal, onProgress };
+      if (baseline === undefined) await client.migrateAll(databases, files.map(({ sql }) => sql), options);
+      else await recordBaseline(client, databases, scriptsUpTo(baseline, files), options);
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof AggregateError)) throw error;
@@ -72,6 +98,41 @@ same with db.migrate() and client.migrateAll().`,
     return failed === 0 ? EXIT.ok : EXIT.failure;
   },
 });
+
+function scriptsUpTo(baseline: string, files: readonly MigrationFile[]): string[] {
+  const path = `/${baseline.replace(/\/$/, "")}`;
+  const last = files.findIndex(({ name }) =>
+    path.endsWith(`/${name}`) || path.endsWith(`/${name.split("/")[0]}`)
+  );
+  if (last >= 0) return files.slice(0, last + 1).map(({ sql }) => sql);
+  throw new UsageError(
+    `Cannot use "${baseline}" for --baseline: name one of the migrations, such as ${files.at(-1)?.name}`,
+  );
+}
+
+function recordBaseline(
+  client: Client,
+  databases: readonly string[],
+  scripts: readonly string[],
+  { concurrency, onProgress, ...call }: MigrateAllOptions,
+): Promise<unknown> {
+  const steps = toSteps(scripts);
+  const work = (database: string): Promise<number> => markApplied(client.database(database), steps, call);
+  return eachDatabase(
+    client,
+    databases,
+    "migrate",
+    { ...call, concurrency },
+    work,
+    ({ result = 0, ...rest }, left) => onProgress?.({ ...rest, applied: result }, left),
+  );
+}
+
+function hintFor(error: Error): string {
+  return isWalraftError(error, "sql_error") && /already exists|duplicate column/.test(error.message)
+    ? "; if another tool applied this migration, record that with --baseline FILE"
+    : "";
+}
 
 /** The file of a migration that failed. */
 function placeOf(error: Error, files: readonly MigrationFile[]): string {

@@ -1,46 +1,75 @@
 import { decodeScript } from "../scripts/decode_script.ts";
 import { openStream, statOf } from "../backup/file_stream.ts";
 import { messageOf } from "../terminal/describe_error.ts";
+import { undoFiles } from "./undo_files.ts";
 
 export interface MigrationFile {
-  /** As found below the folder. */
+  /** The path relative to the directory. */
   readonly name: string;
   readonly sql: string;
 }
 
-/** How files are called that undo a migration; `drop_down.sql` may be one itself. */
-const DOWN = /(^|[._-])down\.sql$/i;
-/** The order that people read: 9 comes before 10. The same on every machine, whatever its language. */
+const SQL = /\.sql$/i;
+/** Prisma and Diesel give each migration a directory of its own. */
+const IN_DIRECTORY = [/^migration\.sql$/i, /^up\.sql$/i];
+/** Files that start with a version are probably migrations, even if they are written in another language. */
+const VERSIONED = /^v?\d.*\.(?!(?:md|txt|json)$)\w+$/i;
+/** Sorts 9 before 10, independently of the machine's locale. */
 const ORDER = new Intl.Collator("en", { numeric: true });
 
-/** The migrations of a folder, in their order. @throws Error that says what is missing */
-export async function readMigrationFiles(path: string): Promise<MigrationFile[]> {
+/**
+ * Reads the migrations in a directory, in order.
+ *
+ * @param onSkipped receives each file that looks like a migration but is not applied, with the reason
+ */
+export async function readMigrationFiles(
+  path: string,
+  onSkipped: (name: string, reason: string) => void,
+): Promise<MigrationFile[]> {
   const { isDirectory } = await Deno.stat(path).catch((cause) => {
     throw new Error(`Cannot read the migrations: ${messageOf(cause)}`, { cause });
   });
-  const names = isDirectory ? await findNames(path) : [""];
-  if (names.length === 0) throw new Error(`Cannot migrate: ${path} has no .sql files`);
-  return await Promise.all(names.map(async (name) => {
-    const file = name === "" ? path : `${path}/${name}`;
-    const pieces = await Array.fromAsync(decodeScript(openStream(file)));
-    // Git may check a file out with other line ends. It is the same migration all the same.
-    return { name: name === "" ? path : name, sql: pieces.join("").replaceAll("\r\n", "\n") };
-  }));
+  if (!isDirectory) return [{ name: path, sql: await readScript(path) }];
+  const names = await findNames(path, onSkipped);
+  if (names.length === 0) throw new Error(`Cannot migrate: ${path} has no .sql files to apply`);
+  const files: MigrationFile[] = [];
+  for (const name of names) files.push({ name, sql: await readScript(`${path}/${name}`) });
+  return files;
 }
 
-async function findNames(folder: string): Promise<string[]> {
+async function readScript(path: string): Promise<string> {
+  // Git may check a file out with other line endings, which must not make it a different migration.
+  const text = (await Array.fromAsync(decodeScript(openStream(path)))).join("").replaceAll("\r\n", "\n");
+  // SQLite ends a comment only at \n, so with bare \r it would ignore the rest of the file.
+  return !text.includes("\n") && text.includes("--") ? text.replaceAll("\r", "\n") : text;
+}
+
+async function findNames(
+  directory: string,
+  onSkipped: (name: string, reason: string) => void,
+): Promise<string[]> {
   const names: string[] = [];
-  for await (const { name, isDirectory } of Deno.readDir(folder)) {
-    // Prisma gives each migration a folder of its own.
-    const found = isDirectory ? `${name}/migration.sql` : name;
-    if (!found.endsWith(".sql")) continue;
-    if (!isDirectory || await statOf(`${folder}/${found}`) !== undefined) names.push(found);
+  for (const name of await list(directory)) {
+    if ((await statOf(`${directory}/${name}`))?.isDirectory !== true) {
+      if (SQL.test(name)) names.push(name);
+      else if (VERSIONED.test(name)) onSkipped(name, "only .sql files are applied");
+      continue;
+    }
+    const scripts = (await list(`${directory}/${name}`)).filter((file) => SQL.test(file));
+    const [main] = IN_DIRECTORY.flatMap((pattern) => scripts.filter((file) => pattern.test(file)));
+    if (main !== undefined) names.push(`${name}/${main}`);
+    for (const file of scripts.filter((file) => file !== main && !/^down\.sql$/i.test(file))) {
+      onSkipped(`${name}/${file}`, "in a subdirectory, only migration.sql or up.sql is applied");
+    }
   }
-  // Beside `3_add-down.sql` there is `3_add-up.sql` or `3_add.sql`.
-  const undoes = (name: string) =>
-    /\.down\.sql$/i.test(name) ||
-    (DOWN.test(name) && ["$1up.sql", ".sql"].some((end) => names.includes(name.replace(DOWN, end))));
-  return names.filter((name) => !undoes(name)).sort((left, right) =>
+  const undoing = undoFiles(names);
+  return names.filter((name) => !undoing.has(name)).sort((left, right) =>
     ORDER.compare(left, right) || (left < right ? -1 : 1)
   );
+}
+
+/** Omits the `._NAME` metadata files that macOS adds to archives and shared drives. */
+async function list(directory: string): Promise<string[]> {
+  const entries = await Array.fromAsync(Deno.readDir(directory));
+  return entries.map(({ name }) => name).filter((name) => !name.startsWith("._")).sort();
 }

@@ -15,7 +15,7 @@ export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): obje
   const every = Object.entries(timers).map(([name, timer]) => [name, { every_ms: toMs(name, timer?.every) }]);
   const steps = toSteps(migrations).map(({ text, statements }) => ({
     text,
-    statements: statements.map((statement) => {
+    statements: statements().map((statement) => {
       const { sql, params = [] } = typeof statement === "string" ? { sql: statement } : statement;
       return { sql, params: encodeParameters(params) };
     }),

@@ -1,0 +1,130 @@
+/**
+ * Selects the statements of a migration that must run. Scripts written for other migration tools often contain a second section
+ * that undoes the first, and their own BEGIN and COMMIT.
+ */
+import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../service/sql_text.ts";
+import type { SqlStatement } from "./values/row_types.ts";
+
+export type MigrationStatement = string | SqlStatement;
+
+/** The script cannot be applied as written. The message gives the reason and a fix. */
+export class MigrationScriptError extends Error {
+  override readonly name = "MigrationScriptError";
+}
+
+/** `undo` is a heading such as `-- Rollback`, which forward migrations use too. */
+type Marker = "up" | "down" | "undo";
+
+/** Markers that only a migration tool writes: goose, sql-migrate, micrate, dbmate, Play, MyBatis, dbdeploy and tern. */
+const TOOL_MARKERS: readonly (readonly [RegExp, Marker])[] = [
+  [/^(?:\+\s*\w+\s+up|@?migrate\s*:\s*up|(?:-+\s*)?!ups)\b/i, "up"],
+  [/^(?:\+\s*\w+\s+down|@?migrate\s*:\s*down|(?:-+\s*)?!downs|\/\/\s*@undo)\b/i, "down"],
+  [/^-*\s*create above \/ drop below\b/i, "down"],
+];
+
+/** Headings, reduced to their words: `-- Up`, `-- Down Migration`, `-- ==== ROLLBACK ====`. */
+const HEADINGS: readonly (readonly [RegExp, Marker])[] = [
+  [/^(?:migrat(?:e|ion) )?(?:up|upgrade|forwards?)(?: migration| script| section)?$/, "up"],
+  [/^(?:migrat(?:e|ion) )?down(?: migration| script| section)?$/, "down"],
+  [
+    /^(?:migrat(?:e|ion) )?(?:undo|downgrade|roll ?back|revert|reverse|backwards?)(?: migration| script| section)?$/,
+    "undo",
+  ],
+];
+/** `-- Down: drop the table` and `-- Down (rollback)` are headings only in a script that has an up marker. */
+const ANNOTATED_HEADING = /\s*(?:[:(]| - ).*$/;
+
+const COMMENT_LINE = /^(?:--|#)(.*)$|^\/\*(.*)\*\/$/;
+const GOOSE_VARIABLES = /^\+goose\s+envsub\s+on\b/i;
+
+/** Replaces BEGIN and COMMIT, so that errors number the statements as the script does. */
+const PLACEHOLDER = "SELECT NULL";
+
+/**
+ * The statements to send as one transaction.
+ *
+ * @throws MigrationScriptError
+ */
+export function forwardStatements(parts: readonly MigrationStatement[]): MigrationStatement[] {
+  const statements = parts.flatMap((part): MigrationStatement[] =>
+    typeof part === "string" ? forwardSection(part) : [part]
+  );
+  return withoutTransactionControl(statements);
+}
+
+function forwardSection(script: string): string[] {
+  const scanner = new StatementScanner();
+  const statements: string[] = [];
+  let isForward = true;
+  let hasUpMarker = false;
+  let ambiguousLine: number | undefined;
+  let hasSkipped = false;
+  const keep = (text: string | undefined): void => {
+    if (text === undefined) return;
+    if (!isForward) hasSkipped = true;
+    else if (ambiguousLine === undefined) statements.push(text);
+    else throw ambiguousHeading(ambiguousLine);
+  };
+  for (const [i, line] of script.split("\n").entries()) {
+    const marker = markerOf(line, scanner.open, hasUpMarker);
+    if (marker === undefined) {
+      for (const { text } of scanner.push(`${line}\n`)) keep(text);
+      continue;
+    }
+    keep(scanner.finish().last?.text);
+    hasUpMarker ||= marker === "up";
+    if (marker !== "undo" || hasUpMarker) isForward = marker === "up";
+    else if (statements.length > 0) ambiguousLine ??= i + 1;
+  }
+  keep(scanner.finish().last?.text);
+  if (statements.length > 0 || hasUpMarker || !hasSkipped) return statements;
+  throw new MigrationScriptError("it has only a down section; remove the marker to run these statements");
+}
+
+/** Headings count only between statements: inside CREATE TABLE, `-- down` may describe a column. */
+function markerOf(line: string, open: OpenPart, hasUpMarker: boolean): Marker | undefined {
+  if (open === "string" || open === "comment") return undefined;
+  const [, afterDashes, inBlock] = COMMENT_LINE.exec(line.trim()) ?? [];
+  const comment = (afterDashes ?? inBlock)?.trim();
+  if (comment === undefined) return undefined;
+  if (GOOSE_VARIABLES.test(comment)) {
+    throw new MigrationScriptError(
+      "goose's ENVSUB is not supported; replace the variables with their values and remove the annotation",
+    );
+  }
+  const marker = TOOL_MARKERS.find(([pattern]) => pattern.test(comment))?.[1];
+  if (marker !== undefined || open !== "nothing") return marker;
+  const title = comment.replace(/^[^\p{L}\p{N}]+/u, "");
+  const heading = headingOf(title.replace(ANNOTATED_HEADING, ""));
+  return heading === "up" || hasUpMarker ? heading : headingOf(title);
+}
+
+function headingOf(title: string): Marker | undefined {
+  const words = title.toLowerCase().match(/[\p{L}\p{N}]+/gu)?.join(" ") ?? "";
+  return HEADINGS.find(([pattern]) => pattern.test(words))?.[1];
+}
+
+function ambiguousHeading(line: number): MigrationScriptError {
+  return new MigrationScriptError(
+    `the comment on line ${line} may start a section that undoes the migration; ` +
+      `change it to "-- Down" to skip the statements below it, or reword it to run them`,
+  );
+}
+
+/** A migration is already one transaction. */
+function withoutTransactionControl(statements: readonly MigrationStatement[]): MigrationStatement[] {
+  let isOpen = false;
+  const result = statements.map((statement) => {
+    const sql = typeof statement === "string" ? statement : statement.sql;
+    if (!["BEGIN", "COMMIT", "END", "ROLLBACK"].includes(keywordOf(sql))) return statement;
+    const [first, second] = statementsOf(sql);
+    if (first === undefined || second !== undefined || first.kind === "savepoint") return statement;
+    if (first.kind === "rollback") {
+      throw new MigrationScriptError("it contains ROLLBACK; remove the statements that must not be applied");
+    }
+    isOpen = first.kind !== "commit";
+    return PLACEHOLDER;
+  });
+  if (isOpen) throw new MigrationScriptError("it has BEGIN but no COMMIT; check that the script is complete");
+  return result;
+}

@@ -1,0 +1,69 @@
+import { deepEqual, throws } from "node:assert/strict";
+import { forwardStatements } from "./migration_script.ts";
+
+const [CREATE, DROP] = ["CREATE TABLE a (id)", "DROP TABLE a"];
+
+Deno.test("forwardStatements() skips the undo section of each tool's format", () => {
+  const markers = [
+    ["-- +goose Up", "-- +goose Down"],
+    ["-- +migrate Up notransaction", "--+migrate down"],
+    ["-- migrate:up transaction:false", "-- migrate:down"],
+    ["-- Up", "-- Down"],
+    ["", "  -- DOWN\r"],
+    ["-- Up Migration", "-- Down Migration"],
+    ["-- ==== UP ====", "-- ==== ROLLBACK ===="],
+    ["-- Up: create the table", "-- Down (drop it again)"],
+    ["/* up */", "/* down */"],
+    ["# --- !Ups", "# --- !Downs"],
+    ["-- // create a", "-- //@UNDO"],
+    ["", "---- create above / drop below ----"],
+  ];
+  for (const [up, down] of markers) {
+    deepEqual(forwardStatements([`${up}\n${CREATE};\n\n${down}\n${DROP};\n`]), [CREATE], down);
+  }
+  deepEqual(forwardStatements([`-- Down\n${DROP};\n-- Up\n${CREATE}`]), [CREATE]);
+  deepEqual(
+    forwardStatements([`-- migrate:up\n${CREATE}\n-- migrate:down\n${DROP}\n-- migrate:up\nSELECT 1`]),
+    [
+      CREATE,
+      "SELECT 1",
+    ],
+  );
+});
+
+Deno.test("forwardStatements() keeps comments and strings that only resemble markers", () => {
+  const statements = [
+    "CREATE TABLE vote (\n  -- up\n  up INT,\n  -- down\n  down INT\n)",
+    "INSERT INTO help VALUES ('\n-- +goose Down\n')",
+    "CREATE TRIGGER t AFTER INSERT ON vote BEGIN\n  SELECT 1;\n  -- rollback\n  SELECT RAISE(ROLLBACK, 'no');\nEND",
+  ];
+  const comments = [
+    "-- down the road, add an index",
+    "/*\n-- Down\n*/",
+    "--rollback DROP TABLE a;",
+    "-- Down: 5 %",
+  ];
+  for (const comment of comments) {
+    deepEqual(forwardStatements([statements.join(`;\n${comment}\n`)]), statements, comment);
+  }
+  deepEqual(forwardStatements([`-- Revert\n${DROP};\n-- Rollback\n-- ${CREATE};`]), [DROP]);
+});
+
+Deno.test("forwardStatements() replaces BEGIN and COMMIT and keeps the statement numbers", () => {
+  const expected = ["SELECT NULL", CREATE, "SELECT NULL"];
+  deepEqual(forwardStatements([`BEGIN IMMEDIATE TRANSACTION; ${CREATE}; END;`]), expected);
+  deepEqual(forwardStatements(["begin", CREATE, { sql: "COMMIT", params: [] }]), expected);
+  deepEqual(forwardStatements(["SAVEPOINT s; ROLLBACK TO s"]), ["SAVEPOINT s", "ROLLBACK TO s"]);
+  deepEqual(forwardStatements(["-- Nothing to do.\n"]), []);
+});
+
+Deno.test("forwardStatements() rejects scripts whose meaning is unclear", () => {
+  throws(
+    () => forwardStatements([`${CREATE};\n-- Rollback\n${DROP};`]),
+    /comment on line 2 may start a section/,
+  );
+  throws(() => forwardStatements([`-- Down\n${DROP};`]), /only a down section/);
+  throws(() => forwardStatements([`BEGIN; ${CREATE}; ROLLBACK;`]), /contains ROLLBACK/);
+  throws(() => forwardStatements([`BEGIN; ${CREATE};`]), /BEGIN but no COMMIT/);
+  throws(() => forwardStatements(["-- +goose ENVSUB ON\nSELECT '${HOME}'"]), /ENVSUB is not supported/);
+});

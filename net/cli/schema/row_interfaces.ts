@@ -9,16 +9,25 @@ export interface ColumnInfo {
   /** As declared; empty where nothing is. */
   readonly type: string;
   readonly isNullable: boolean;
+  /** The SQL of its DEFAULT clause. */
+  readonly defaultSql: string | null;
 }
 
-/** The first that a declared type contains decides. Affinity, and what people mean by the names that SQLite does not know. */
-const TYPES: readonly (readonly [RegExp, string])[] = [
-  [/INT|SERIAL/, "integer"],
-  [/CHAR|CLOB|TEXT|STRING|DATE|TIME|JSON|UUID|ENUM/, "string"],
-  [/BLOB|BINARY/, "Uint8Array"],
-  [/BOOL/, "integer"],
-  [/REAL|FLOA|DOUB|DEC|NUM/, "number"],
+/**
+ * The first pattern that matches the declared type decides. Names that SQLite does not know have numeric affinity, so a DATETIME
+ * or JSON column stores `'12'` as a number, and a DECIMAL column stores `2.0` as an integer.
+ */
+const TYPES: readonly (readonly [RegExp, readonly string[]])[] = [
+  [/INT|SERIAL/, ["integer"]],
+  [/CHAR|CLOB|TEXT|UUID/, ["string"]],
+  [/STRING|DATE|TIME|JSON|ENUM/, ["string", "number", "integer"]],
+  [/BLOB|BINARY/, ["Uint8Array"]],
+  [/BOOL/, ["integer"]],
+  [/REAL|FLOA|DOUB/, ["number"]],
+  [/DEC|NUM/, ["number", "integer"]],
 ];
+/** Defaults that remain strings in a numeric column, as in `BOOLEAN DEFAULT 'false'`. */
+const STRING_DEFAULT = /^(?:'(?![+-]?\d+(?:\.\d*)?')|current_(?:date|time)|(?:date|time|datetime)\s*\()/i;
 /** Of a column that may hold anything. */
 const ANY = "SqlValue";
 
@@ -39,11 +48,14 @@ export function rowInterfaces(
   return [head + (needs ? `import type { ${ANY} } from "walraft";\n` : ""), ...interfaces].join("\n");
 }
 
-function typeOf({ type, isNullable }: ColumnInfo, integers: IntegerType): string {
+function typeOf({ type, isNullable, defaultSql }: ColumnInfo, integers: IntegerType): string {
   const declared = type.toUpperCase();
-  const found = TYPES.find(([pattern]) => pattern.test(declared))?.[1] ?? ANY;
-  const name = found === "integer" ? integers : found;
-  return isNullable && name !== ANY ? `${name} | null` : name;
+  const found = TYPES.find(([pattern]) => pattern.test(declared))?.[1];
+  if (found === undefined) return ANY;
+  const names = new Set(found.map((name) => name === "integer" ? integers : name));
+  if (STRING_DEFAULT.test(defaultSql ?? "")) names.add("string");
+  if (isNullable) names.add("null");
+  return [...names].join(" | ");
 }
 
 /** `order item` as `OrderItem`. Names that would be the same get a number. */

@@ -69,7 +69,7 @@ Deno.test("migrate needs databases and files, and says so", async () => {
   await using folder = await folderOf({ "notes.txt": "" });
   match(
     (await runCommand("migrate", node.url, folder.path)).err,
-    /say which databases, such as --databases shop/,
+    /specify the databases, such as --database shop/,
   );
   match((await runCommand("migrate", node.url, folder.path, "--databases", "a")).err, /has no \.sql files/);
   match(
@@ -81,6 +81,113 @@ Deno.test("migrate needs databases and files, and says so", async () => {
     (await runCommand("migrate", node.url, folder.path, "--databases", "a*")).err,
     /^No database is called a\*: a name without \* makes one\n$/,
   );
+});
+
+const [CREATE, DROP] = ["CREATE TABLE a (id);", "DROP TABLE IF EXISTS a;"];
+const TABLES = "SELECT name FROM sqlite_schema WHERE name <> 'applied_migration' ORDER BY name";
+
+Deno.test("migrate skips the undo files of other tools", async () => {
+  await using node = new SqliteNode();
+  const layouts = [
+    ["1.do.create.sql", "1.undo.drop.sql"],
+    ["V1__a.sql", "U1__a.sql"],
+    ["1_a/up.sql", "1_a/down.sql"],
+    ["1_a.UP.SQL", "1_a.DOWN.SQL"],
+    ["1_a.sql", "1_a.rollback.sql"],
+    ["1_a.sql", "1_a_undo.sql"],
+    ["1_a.sql", "1_rollback.sql"],
+    ["1_up_a.sql", "1_down_a.sql"],
+    ["1_create_a_up.sql", "1_drop_a_down.sql"],
+    ["up.sql", "down.sql"],
+    ["1_a.sql", "._1_a.sql"],
+  ];
+  for (const [i, [up, down]] of layouts.entries()) {
+    await using folder = await folderOf({ [up!]: CREATE, [down!]: DROP });
+    const { out, err } = await runCommand("migrate", node.url, folder.path, "--database", `d${i}`);
+    deepEqual([out.split("\n")[0], err, node.rows(`d${i}`, TABLES)], [`d${i}: applied 1 migration`, "", [{
+      name: "a",
+    }]], down);
+  }
+});
+
+Deno.test("migrate applies files that only resemble undo files, and reports the files it skips", async () => {
+  await using node = new SqliteNode();
+  await using folder = await folderOf({
+    "1_empty.sql": "-- Nothing to do.\n",
+    "2_revert_prices.sql": CREATE,
+    "2_taxes.SQL": "-- An old Mac file\rCREATE TABLE b (id);\r",
+    "3_seed.go": "package migrations",
+    "4_nested/change.sql": DROP,
+    "add_down_payment.sql": "CREATE TABLE c (id)",
+    "add_payment.sql": "BEGIN;\nCREATE TABLE d (id);\nCOMMIT;\n",
+    "README.md": "",
+  });
+  deepEqual(await runCommand("migrate", node.url, folder.path, "--database", "shop"), {
+    code: 0,
+    out: "shop: applied 5 migrations\ndatabases: 1 changed, 0 unchanged, 0 failed\n",
+    err: "Skipped 3_seed.go: only .sql files are applied\n" +
+      "Skipped 4_nested/change.sql: in a subdirectory, only migration.sql or up.sql is applied\n",
+  });
+  deepEqual(node.rows("shop", TABLES), [..."abcd"].map((name) => ({ name })));
+});
+
+Deno.test("migrate records the whole file, and never rejects a file that is already applied", async () => {
+  await using node = new SqliteNode();
+  const files = {
+    "1.sql": `-- +goose Up\n${CREATE}\n-- +goose Down\n${DROP}\n`,
+    "2.sql": "SELECT 1;\n-- Undo\nSELECT 2;",
+  };
+  await using folder = await folderOf(files);
+  const migrate = () => runCommand("migrate", node.url, folder.path, "--database", "shop");
+  match(
+    (await migrate()).err,
+    /^shop: 2\.sql: Cannot apply migration 2: the comment on line 2 may start a section/,
+  );
+  deepEqual(node.rows("shop", TABLES), [{ name: "a" }]);
+  deepEqual(node.rows("shop", "SELECT sql FROM applied_migration"), [{ sql: files["1.sql"] }]);
+  await connect(node.url).database("shop").execute("INSERT INTO applied_migration (sql) VALUES (?)", [
+    files["2.sql"],
+  ]);
+  equal((await migrate()).code, 0);
+});
+
+Deno.test("migrate --baseline takes over a database that another tool has migrated", async () => {
+  await using node = new SqliteNode();
+  await using folder = await folderOf({ "1_a/up.sql": CREATE, "2_b.sql": "CREATE TABLE b (id)" });
+  await connect(node.url).database("shop").execute(CREATE);
+  const migrate = (...flags: string[]) =>
+    runCommand("migrate", node.url, folder.path, "--database", "shop", ...flags);
+  match((await migrate()).err, /already exists.*--baseline FILE\n$/);
+  match((await migrate("--baseline", "1")).err, /name one of the migrations, such as 2_b\.sql/);
+  match((await migrate("--baseline", "1_a")).out, /^shop: recorded 1 migration as applied\n/);
+  deepEqual(node.rows("shop", TABLES), [{ name: "a" }]);
+  match((await migrate("--baseline", `${folder.path}/1_a/up.sql`)).out, /^databases: 0 changed, 1 unchanged/);
+  match((await migrate()).out, /^shop: applied 1 migration\n/);
+  deepEqual(node.rows("shop", TABLES), [{ name: "a" }, { name: "b" }]);
+});
+
+Deno.test("types covers the values that SQLite lets a column store, and skips a broken view", async () => {
+  await using node = new SqliteNode();
+  await connect(node.url, { database: "shop" }).batch([
+    "CREATE TABLE gone (a)",
+    "CREATE VIEW broken AS SELECT a FROM gone",
+    "DROP TABLE gone",
+    "CREATE TABLE t (k TEXT PRIMARY KEY, j JSON, done BOOLEAN NOT NULL DEFAULT 'false', n INT NOT NULL DEFAULT '0')",
+    "CREATE TABLE pair (a INT, b INT NOT NULL, PRIMARY KEY (a, b))",
+    "CREATE TABLE exact (k TEXT PRIMARY KEY) STRICT",
+  ]);
+  const { code, out, err } = await runCommand("types", node.url, "shop");
+  deepEqual(out.match(/\w+: [^;]+/g), [
+    "k: string | null",
+    "j: string | number | null",
+    "done: number | string",
+    "n: number",
+    "a: number | null",
+    "b: number",
+    "k: string",
+  ]);
+  match(err, /^Skipped view broken, .*no such table: main\.gone/);
+  equal(code, 0);
 });
 
 Deno.test("types prints what the client gives for the rows of each table and view", async () => {
@@ -107,8 +214,8 @@ export interface OrderItem {
   "the name": string;
   photo: Uint8Array | null;
   any_value: SqlValue;
-  at: string | null;
-  price: number | null;
+  at: string | number | bigint | null;
+  price: number | bigint | null;
   twice: bigint | null;
 }
 

@@ -1,18 +1,28 @@
+import { isWalraftError } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { type ColumnInfo, rowInterfaces } from "./row_interfaces.ts";
 import { OF_USERS } from "./user_objects.ts";
 
-/** Without tables that belong to others, such as those of a full-text index, and without columns that are no part of `*`. */
-const COLUMNS = `
-  SELECT relation.name AS relation, col.name, col.type, col."notnull" = 0 AND col.pk = 0 AS nullable
+/** The user's tables and views, without the shadow tables of virtual tables. */
+const RELATIONS = `
+  SELECT made.name, relation.type
   FROM sqlite_schema AS made
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
-    JOIN pragma_table_xinfo(relation.name) AS col ON col.hidden <> 1
-  WHERE relation.type <> 'shadow' AND made.name <> 'applied_migration'
+  WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow' AND made.name <> 'applied_migration'
     AND made.name NOT GLOB 'applied_migration_*' AND ${OF_USERS.replaceAll("name", "made.name")}
-  ORDER BY made.rowid, col.cid`;
+  ORDER BY made.rowid`;
+
+/** The columns of `SELECT *`. A primary key can be NULL unless it is the rowid, which has no index of its own. */
+const COLUMNS = `
+  SELECT name, type, dflt_value AS defaultSql,
+    "notnull" = 0 AND (pk = 0 OR EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')) AS nullable
+  FROM pragma_table_xinfo(?1) WHERE hidden <> 1 ORDER BY cid`;
+
+interface ColumnRow extends Pick<ColumnInfo, "name" | "type" | "defaultSql"> {
+  readonly nullable: number;
+}
 
 export const TYPES = clientCommand({
   name: "types",
@@ -31,13 +41,23 @@ export const TYPES = clientCommand({
   notes: `Example: walraft types shop > shop_schema.ts, then db.query<Customer>("SELECT * FROM customer").`,
   endsWithReader: true,
   async run({ database, integers }, { client, output, signal }) {
-    const { rows } = await client.database(database).query<
-      { relation: string; name: string; type: string; nullable: number }
-    >(COLUMNS, [], { signal });
-    const columns = rows.map(({ nullable, ...column }): ColumnInfo => ({
-      ...column,
-      isNullable: nullable === 1,
-    }));
+    const db = client.database(database);
+    const relations = await db.query<{ name: string; type: string }>(RELATIONS, [], { signal });
+    const columns: ColumnInfo[] = [];
+    for (const { name: relation, type } of relations.rows) {
+      try {
+        const { rows } = await db.query<ColumnRow>(COLUMNS, [relation], { signal });
+        for (const { nullable, ...column } of rows) {
+          columns.push({ ...column, relation, isNullable: nullable === 1 });
+        }
+      } catch (error) {
+        if (!isWalraftError(error, "sql_error")) throw error;
+        const kind = type === "view" ? "view" : "table";
+        output.stderr(
+          `Skipped ${kind} ${relation}, which cannot be queried; fix or drop it: ${error.message}\n`,
+        );
+      }
+    }
     output.stdout(rowInterfaces(database, columns, integers));
     return EXIT.ok;
   },

@@ -139,6 +139,9 @@ Deno.test("WireDatabase makes more calls than it may have connections, and none 
   strictEqual(wire.server.connectionCount, 2);
   await rejects(db.execute("INSERT INTO t VALUES (?)", ["a\0b"]), /params\[0\].*NUL/);
   await rejects(db.query("SELECT 1", [], { level: "stale", index: 1 }), /belongs to level index/);
+  for (const asOf of ["2025-11-31T10:00:00Z", "last night"]) {
+    await rejects(db.query("SELECT 1", [], { asOf }), /asOf must be a valid time/);
+  }
   await rejects(db.execute("INSERT INTO t VALUES (1)", [], { dryRun: true }), /dry_run.*client of HTTP/);
   await rejects(db.batch(["DELETE FROM t"], { guard: true }), /guard.*client of HTTP/);
   await rejects(

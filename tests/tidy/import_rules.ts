@@ -210,7 +210,12 @@ const AREAS: readonly Area[] = [
   {
     // The client of walraft's own calls: that of HTTP with another way to send.
     path: "net/dqlite/wire/",
-    may: [code("net/dqlite/"), code("net/client/"), code("core/base/call_statement.ts")],
+    may: [
+      code("net/dqlite/"),
+      code("net/client/"),
+      code("core/base/call_statement.ts"),
+      code("core/base/time_text.ts"),
+    ],
     packages: [],
   },
   {

@@ -45,7 +45,7 @@ export function readState(
   throw new UsageError(
     `Cannot use "${given}" for ${
       reader.origin("as-of")
-    }: give a log index, or a time such as ${TIME_EXAMPLE}, "yesterday 14:30" or 10m`,
+    }: specify a log index, or a date and time that exist, such as ${TIME_EXAMPLE}, "yesterday 14:30" or 10m`,
   );
 }
 

@@ -1,5 +1,6 @@
 /** Requests of the HTTP client as calls of `call.ts`, and the answers to them as those of HTTP: `wire_database.ts`. */
 import { callText } from "../../../core/base/call_statement.ts";
+import { isCalendarDay } from "../../../core/base/time_text.ts";
 import { decodeValue, encodeParameter } from "../../client/values/json_values.ts";
 import type { SqlValue } from "../../client/values/row_types.ts";
 import { invalidArgument, WalraftError, type WalraftErrorFields } from "../../client/walraft_error.ts";
@@ -109,10 +110,19 @@ function levelOf(
     throw invalidArgument(`Cannot query at level ${level} with a value that belongs to level ${needed}`);
   }
   if (typeof as_of === "number") return { level: "as_of_index", at: as_of };
-  if (as_of !== undefined) return { level: "as_of_time", at: Date.parse(as_of) };
+  if (as_of !== undefined) return { level: "as_of_time", at: parseTime(as_of) };
   if (level === "index") return { level, at: index ?? 0 };
   if (level !== "stale") return { level: "linearizable", at: 0 };
   return max_age_ms === undefined ? { level, at: 0 } : { level: "stale_within", at: max_age_ms };
+}
+
+function parseTime(text: string): number {
+  const timeMs = Date.parse(text);
+  const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? [];
+  if (!Number.isNaN(timeMs) && (day === undefined || isCalendarDay(day))) return timeMs;
+  throw invalidArgument(
+    `Cannot read as of "${text}": asOf must be a valid time, such as 2026-11-21T10:00:00Z`,
+  );
 }
 
 /** Takes the messages of one answer. */

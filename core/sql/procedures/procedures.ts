@@ -11,6 +11,7 @@ import type { SqlSession } from "../sql_session.ts";
 import type { AnswerTarget } from "../answers/result_encoder.ts";
 import type { EncodedFields, SqlParameters, SqlValue, Statement } from "../values.ts";
 import { BUILT_IN, type BuiltInModule, type OwnRow, type UserStatement } from "./built_in/built_in.ts";
+import { WriteFence } from "./built_in/write_fence.ts";
 import { CallCounts, type JobCount } from "./call_counts.ts";
 import { LoadedModules } from "./loaded_modules.ts";
 import { ANSWER_LIMITS, type ProcedureAnswer, type RunStatement, toParameters } from "./procedure_run.ts";
@@ -64,6 +65,7 @@ export class Procedures {
   #deployed: SharedModule[] = [];
   /** What the open transaction has done to jobs. */
   readonly #uncommitted: (readonly [what: JobCount, amount: number])[] = [];
+  #fence = new WriteFence();
 
   constructor(
     session: SqlSession,
@@ -113,6 +115,12 @@ export class Procedures {
 
   beginTransaction(): void {
     if (this.#uncommitted.length > 0) this.#uncommitted.length = 0;
+    this.#fence = new WriteFence();
+  }
+
+  /** Called before each statement that writes. @throws NodeError if the transaction ended a job that it does not hold */
+  beforeWrite(): void {
+    this.#fence.beforeWrite();
   }
 
   /** Counts what the transaction has done to jobs. */
@@ -226,7 +234,9 @@ export class Procedures {
     if (found === undefined) throw noProcedure(call);
     if (onWrite === undefined && found.reads !== true) throw mayWrite(call);
     const count = (what: JobCount, amount = 1) => void this.#uncommitted.push([what, amount]);
-    const tables = new SessionTables(this.#session, this.#clock, onWrite, count);
+    if (found.reads !== true && found.isRetryable !== true) this.beforeWrite();
+    const forbid = (error: NodeError) => this.#fence.forbid(error);
+    const tables = new SessionTables(this.#session, this.#clock, onWrite, count, forbid);
     const host = {
       pack: (code: string, name: string) => this.#pack(tables, code, name),
       unpack: (stored: SqlValue | undefined, name: string) => this.#code.unpack(stored, name),

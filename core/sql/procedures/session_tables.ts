@@ -19,13 +19,16 @@ export class SessionTables implements OwnTables {
   readonly #clock: Clock;
   readonly #onWrite: OnOwnWrite;
   readonly count: OwnTables["count"];
+  readonly forbidOtherWrites: OwnTables["forbidOtherWrites"];
 
   constructor(
     session: SqlSession,
     clock: Clock,
     onWrite: OnOwnWrite = () => {},
     count: OwnTables["count"] = () => {},
+    forbidOtherWrites: OwnTables["forbidOtherWrites"] = () => {},
   ) {
+    this.forbidOtherWrites = forbidOtherWrites;
     this.count = count;
     this.#session = session;
     this.#clock = clock;

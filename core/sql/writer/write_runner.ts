@@ -294,6 +294,7 @@ export class WriteRunner {
   }
 
   #note(compiled: CompiledStatement): void {
+    if (!compiled.isReadOnly) this.procedures.beforeWrite();
     this.#changedSchema ||= compiled.facts.changesSchema;
     this.#isReadOnly &&= compiled.isReadOnly;
     if (compiled.facts.adds) this.#wal.onlyDeletes = false;

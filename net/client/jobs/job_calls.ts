@@ -1,7 +1,8 @@
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
-import { callBuiltIn, callStatement, readResult } from "./built_in_call.ts";
+import { WalraftError } from "../walraft_error.ts";
+import { callStatement, readResult } from "./built_in_call.ts";
 import type { HeldJob, JobCalls, TakenJob } from "./job.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -48,7 +49,17 @@ export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, 
     doneWith: (work, job: HeldJob) =>
       db.transaction(async (tx) => {
         await work(tx);
-        await callBuiltIn((sql, values) => tx.run(sql, values), "jobs.done", job);
+        // `jobs.done` accepts a job that is gone, because the call may be a retry. `jobs.extend` reports it, on nodes of any version.
+        const calls = [callStatement("jobs.extend", job), callStatement("jobs.done", job)];
+        const { results: [extended] } = await tx.batch<{ result: string }>(calls);
+        const { lost } = readResult(extended!.rows[0]!.result) as { lost: number[] };
+        if (lost.length > 0) throw lostLease(job);
       }),
   };
+}
+
+function lostLease({ id }: HeldJob): WalraftError {
+  const message = `Cannot end the job ${id}: its lease has ended, and another worker may have run it; ` +
+    "the transaction was rolled back";
+  return new WalraftError({ code: "not_found", message, retry: "never", mayHaveCommitted: false });
 }

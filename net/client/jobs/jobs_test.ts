@@ -101,3 +101,24 @@ Deno.test("a loop ends with an error that will not pass by itself", () =>
     };
     await assert.rejects(loop(), (error) => isWalraftError(error, "bad_request"));
   }));
+
+Deno.test("done() with a transaction fails when another worker has completed the job", () =>
+  withCluster(async ({ db }) => {
+    await db.jobs.add("mail");
+    for await (const job of db.jobs("mail")) {
+      const held = [JSON.stringify(job.held)];
+      await db.execute("CALL jobs.done(?)", held);
+      const isLost = (error: unknown) => isWalraftError(error, "not_found");
+      await assert.rejects(job.done((tx) => tx.run("INSERT INTO mail VALUES (1)")), isLost);
+      await assert.rejects(job.done((tx) => tx.run("SELECT 1")), isLost);
+      // Older clients send this, and rely on the node.
+      const older = db.transaction(async (tx) => {
+        await tx.run("INSERT INTO mail VALUES (2)");
+        await tx.run("CALL jobs.done(?)", held);
+      });
+      await assert.rejects(older, isLost);
+      await job.done();
+      break;
+    }
+    assert.deepEqual((await db.query("SELECT item FROM mail")).rows, []);
+  }));

@@ -51,7 +51,7 @@ export interface JobOptions {
   readonly delayMs?: number;
   readonly runAt?: Date;
   readonly retries?: number;
-  /** While a job with this text is waiting, no second one is added. */
+  /** Replaces the job with the same name and key, including its data, time and options. A running job runs again at the new time. */
   readonly unique?: string;
 }
 

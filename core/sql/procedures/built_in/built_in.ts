@@ -1,3 +1,4 @@
+import type { NodeError } from "../../../base/errors.ts";
 import type { SqlParameter, SqlValue } from "../../values.ts";
 import type { JobCount } from "../call_counts.ts";
 import { JOB_TABLE } from "./job_table.ts";
@@ -16,6 +17,8 @@ export interface BuiltInModule {
 export interface BuiltInProcedure {
   /** It changes nothing, so any member runs it. */
   readonly reads?: true;
+  /** Workers retry it without an idempotency key, so `OwnTables.forbidOtherWrites` does not apply to it. */
+  readonly isRetryable?: true;
   /**
    * @param input as its caller sent it: anything that JSON can say
    * @returns what JSON can say
@@ -36,6 +39,8 @@ export interface OwnTables {
   close(table: OwnTable): void;
   /** The leader is to look at these tables again, once what is in them now is committed. */
   tellLeader(): void;
+  /** Makes the other writes of this transaction fail with `error`. @throws error if the transaction has already written */
+  forbidOtherWrites(error: NodeError): void;
   /** For the metrics, if the transaction is committed. */
   count(what: JobCount, amount?: number): void;
   /** The wall clock. */

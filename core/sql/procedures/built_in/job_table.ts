@@ -8,7 +8,9 @@ export const PRIORITY_MAX = 10;
 /**
  * The jobs of a database. `due_ms` says when somebody may take a job: when it is its turn, or, while one runs, when the lease of
  * its worker ends. So what was lost is taken again by the same search as what is new. A job that has failed for good has none.
- * `is_new` says that it was added since somebody took it last: a unique job may be, while it runs.
+ *
+ * `is_new` is 0 unless the job was added after it was last taken, which can happen to a unique job while it runs. In that case a value
+ * above 1 is the time at which the replacement is due. Versions that do not know this treat it as 1.
  */
 export const JOB_TABLE: OwnTable = {
   name: "sqlite_walraft_jobs",

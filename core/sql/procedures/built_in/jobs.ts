@@ -32,6 +32,8 @@ const PATTERNS_MAX = 16;
 /** With many delayed jobs, to find all that run would take long. */
 const RUNNING_SOUGHT_MAX = 10_000;
 const LOST_WORKER = "Its worker was lost: it has neither ended the job nor asked for more time";
+/** Ends a run. The job is due at the time given as a parameter, but not before a replacement that was added during the run. */
+const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 
 /** A queue of jobs. Each is done at least once: whoever takes one has it until its lease ends, and then others may. */
 export const JOBS: BuiltInModule = {
@@ -44,7 +46,7 @@ export const JOBS: BuiltInModule = {
       return fieldsOf(input).jobs === undefined ? { id: ids[0] } : { ids };
     },
   },
-  take: { run: takeJobs },
+  take: { isRetryable: true, run: takeJobs },
   next: {
     reads: true,
     run(tables, input) {
@@ -63,6 +65,7 @@ export const JOBS: BuiltInModule = {
     },
   },
   extend: {
+    isRetryable: true,
     run(tables, input) {
       const dueMs = tables.nowMs + leaseMsOf(fieldsOf(input));
       const lost = jobsOf(input).map(toHeldJob).filter((job) =>
@@ -71,26 +74,16 @@ export const JOBS: BuiltInModule = {
       return { lost: lost.map(({ id }) => id) };
     },
   },
-  done: {
-    run(tables, input) {
-      const job = toHeldJob(fieldsOf(input));
-      const { id, lease } = job;
-      const isDone =
-        tables.run(`DELETE FROM ${TABLE} WHERE id = ? AND lease = ? AND is_new = 0`, id, lease) > 0 ||
-        changeHeld(tables, job, "taken_ms = NULL, error = NULL, due_ms = ?", tables.nowMs);
-      if (isDone) tables.count("doneJobs");
-      else if (tables.all(`SELECT 1 FROM ${TABLE} WHERE id = ?`, id).length > 0) mustBeRepeated(tables, job);
-      return null;
-    },
-  },
-  fail: { run: failJob },
+  done: { isRetryable: true, run: finishJob },
+  fail: { isRetryable: true, run: failJob },
   retry: {
+    isRetryable: true,
     run(tables, input) {
       const fields = fieldsOf(input);
       const dueMs = tables.nowMs + numberOf(fields, "delay_ms", 0, 0, DELAY_MS_MAX);
       if (fields.lease !== undefined) {
         const job = toHeldJob(fields);
-        const isHeld = changeHeld(tables, job, "taken_ms = NULL, attempt = attempt - 1, due_ms = ?", dueMs);
+        const isHeld = changeHeld(tables, job, `${RELEASE}, attempt = attempt - 1`, dueMs);
         if (!isHeld) mustBeRepeated(tables, job);
         return { count: 1, has_more: false };
       }
@@ -150,7 +143,7 @@ interface JobsOfName {
 function addJob(tables: OwnTables, job: NewJob): number {
   const { name, data, priority, dueMs, retries, uniqueKey } = job;
   const known = uniqueKey === null ? undefined : tables.all(
-    `SELECT id, state, data, is_new FROM ${TABLE} WHERE unique_key = ? AND name = ?`,
+    `SELECT id, state, due_ms FROM ${TABLE} WHERE unique_key = ? AND name = ?`,
     uniqueKey,
     name,
   )[0];
@@ -173,9 +166,22 @@ function addJob(tables: OwnTables, job: NewJob): number {
     const values = [data, priority, dueMs, retries, tables.nowMs, id];
     const revive = "data = ?, priority = ?, due_ms = ?, retries = ?, added_ms = ?, error = NULL, is_new = 1";
     tables.run(`UPDATE ${TABLE} SET ${revive} WHERE id = ?`, ...values);
-  } else if (known.data !== data || known.is_new !== 1) {
-    tables.run(`UPDATE ${TABLE} SET data = ?, is_new = 1 WHERE id = ?`, data, id);
+    return id;
   }
+  const { nowMs } = tables;
+  const isRunning = known.state === "running";
+  // A running job keeps its lease. A job that is due keeps its place, or frequent replacements would starve it.
+  const keepsTime = isRunning || (dueMs === nowMs && Number(known.due_ms) <= nowMs);
+  const columns = "(data, priority, retries, due_ms, is_new)";
+  tables.run(
+    `UPDATE ${TABLE} SET ${columns} = (?1, ?2, ?3, ?4, ?5) WHERE id = ?6 AND ${columns} != (?1, ?2, ?3, ?4, ?5)`,
+    data,
+    priority,
+    retries,
+    keepsTime ? Number(known.due_ms) : dueMs,
+    isRunning && dueMs > nowMs ? dueMs : 1,
+    id,
+  );
   return id;
 }
 
@@ -197,6 +203,11 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
         job as unknown as TakenRow;
       if (isNew === 0 && attempt > retries) {
         giveUp(tables, id, LOST_WORKER);
+        continue;
+      }
+      if (takenMs !== null && isNew > tables.nowMs) {
+        tables.run(`UPDATE ${TABLE} SET ${RELEASE} WHERE id = ?`, tables.nowMs, id);
+        tables.count("failedJobs");
         continue;
       }
       room -= data.length;
@@ -291,6 +302,19 @@ function nextMs(tables: OwnTables, scopes: readonly JobScope[]): number | null {
   return times.length === 0 ? null : Math.max(0, Math.min(...times) - tables.nowMs);
 }
 
+function finishJob(tables: OwnTables, input: unknown): null {
+  const job = toHeldJob(fieldsOf(input));
+  const [known] = tables.all(`SELECT lease, taken_ms, is_new FROM ${TABLE} WHERE id = ?`, job.id);
+  if (known !== undefined && known.lease !== job.lease) throw lostLease(job);
+  if (known === undefined || known.taken_ms === null) tables.forbidOtherWrites(lostLease(job));
+  if (known === undefined) return null;
+  const isDone = known.is_new === 0
+    ? tables.run(`DELETE FROM ${TABLE} WHERE id = ?`, job.id) > 0
+    : changeHeld(tables, job, `${RELEASE}, error = NULL`, tables.nowMs);
+  if (isDone) tables.count("doneJobs");
+  return null;
+}
+
 function failJob(tables: OwnTables, input: unknown): unknown {
   const fields = fieldsOf(input);
   const job = toHeldJob(fields);
@@ -304,11 +328,11 @@ function failJob(tables: OwnTables, input: unknown): unknown {
   const delayMs = isLast ? null : numberOf(fields, "delay_ms", pauseMs, 0, DELAY_MS_MAX);
   const dueMs = delayMs === null ? null : tables.nowMs + delayMs;
   const values = [dueMs, text?.slice(0, ERROR_LENGTH_MAX) ?? null];
-  const isHeld = changeHeld(tables, job, "taken_ms = NULL, due_ms = ?, error = ?", ...values);
+  const isHeld = changeHeld(tables, job, `${RELEASE}, error = ?`, ...values);
   if (isHeld) tables.count("failedJobs");
   else mustBeRepeated(tables, job);
   if (isHeld && isLast) tables.count("givenUpJobs");
-  return { next_ms: delayMs };
+  return { next_ms: delayMs === null ? null : Math.max(delayMs, Number(known.is_new) - tables.nowMs) };
 }
 
 /** @returns whether the caller still had the job */
@@ -326,11 +350,12 @@ function changeHeld(
 function mustBeRepeated(tables: OwnTables, job: HeldJob): void {
   const same = `SELECT 1 FROM ${TABLE} WHERE id = ? AND lease = ? AND taken_ms IS NULL`;
   if (tables.all(same, job.id, job.lease).length === 0) throw lostLease(job);
+  tables.forbidOtherWrites(lostLease(job));
 }
 
 function lostLease({ id }: HeldJob): NodeError {
-  const message =
-    `Cannot end the job ${id}: its lease has ended, and others may have it now; ask for more time with jobs.extend`;
+  const message = `Cannot end the job ${id}: its lease has ended, and another worker may have run it; ` +
+    "renew leases in time with jobs.extend, or take jobs with a longer lease";
   return new NodeError("not_found", message);
 }
 

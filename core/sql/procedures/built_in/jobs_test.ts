@@ -302,3 +302,80 @@ Deno.test("a worker whose job was removed hears the same, whether or not the tab
   };
   assert.deepEqual(await outcomes(false), await outcomes(true));
 });
+
+const HOUR_MS = 3_600_000;
+
+Deno.test("a transaction that ends a job it no longer holds fails and writes nothing", async () => {
+  const losses: { readonly [how: string]: (queue: Queue, job: Taken) => unknown } = {
+    "done by another worker": (queue) => {
+      queue.database.clock.advance(30_000);
+      queue.call("done", queue.takeOne());
+    },
+    "done before": (queue, job) => queue.call("done", job),
+    "handed back": (queue, job) => queue.call("retry", job),
+    "failed": (queue, job) => queue.call("fail", job),
+    "replaced, then done": (queue, job) => {
+      queue.add("pay", { unique: "u" });
+      queue.call("done", job);
+    },
+    "removed, and its table created again": (queue, { id }) => {
+      queue.call("remove", { id });
+      assert.notEqual(queue.add("other"), id);
+    },
+  };
+  const queue = await Queue.open();
+  const { database } = queue;
+  database.execute("CREATE TABLE payment(amount)");
+  for (const [how, lose] of Object.entries(losses)) {
+    queue.add("pay", { unique: "u" });
+    const job = queue.takeOne();
+    lose(queue, job);
+    const input = [JSON.stringify(job)];
+    for (const write of ["INSERT INTO payment VALUES (100)", `CALL jobs.add('{"name":"receipt"}')`]) {
+      for (const procedure of ["done", "fail", "retry"]) {
+        const end: [string, string[]] = [callText("jobs", procedure), input];
+        assert.equal(errorOf(() => database.batch([write, end])).code, "not_found", how);
+        assert.equal(errorOf(() => database.batch([end, write])).code, "not_found", how);
+      }
+    }
+    // Workers retry this batch without an idempotency key.
+    database.batch([["CALL jobs.done(?)", input], `CALL jobs.take('{"names":"*"}')`, "SELECT 1"]);
+    assert.deepEqual(await database.rows("SELECT * FROM payment"), [], how);
+    assert.deepEqual(queue.call("list", { names: "receipt" }), [], how);
+    queue.call("remove", { names: "*" });
+  }
+});
+
+Deno.test("a waiting unique job takes the time and options of its replacement", async () => {
+  const queue = await Queue.open();
+  const { clock } = queue.database;
+  const id = queue.add("turn", { unique: "u", delay_ms: 5_000 });
+  queue.add("turn", { unique: "u", delay_ms: HOUR_MS, priority: 3, retries: 1 });
+  const [job] = queue.call("list", { id });
+  assert.deepEqual([job.due_ms - clock.wallMs(), job.priority, job.retries], [HOUR_MS, 3, 1]);
+  queue.add("turn", { unique: "u" });
+  clock.advance(1);
+  queue.add("other");
+  clock.advance(1);
+  queue.add("turn", { unique: "u" });
+  assert.equal(queue.takeOne().id, id, "a job that is already due keeps its place in the queue");
+});
+
+Deno.test("a unique job that reschedules itself runs at the new time, however its run ends", async () => {
+  for (const end of ["done", "fail", "retry", "crash"]) {
+    const queue = await Queue.open();
+    const { clock } = queue.database;
+    queue.add("poll", { unique: "u" });
+    const job = queue.takeOne();
+    queue.add("poll", { unique: "u", data: 2, delay_ms: HOUR_MS, priority: 1 });
+    assert.deepEqual(queue.call("extend", job), { lost: [] });
+    if (end !== "crash") queue.call(end, job);
+    clock.advance(HOUR_MS - 1);
+    assert.deepEqual(queue.call("take", { names: "*" }), { jobs: [], next_ms: 1 }, end);
+    clock.advance(1);
+    const next = queue.takeOne();
+    assert.deepEqual([next.data, next.attempt], [2, 1], end);
+    queue.call("done", next);
+    assert.deepEqual(await queue.states(), [], end);
+  }
+});

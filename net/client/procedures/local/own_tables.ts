@@ -58,6 +58,9 @@ export class LocalTables implements OwnTables {
   /** There is none: `advance` runs the timers. */
   tellLeader(): void {}
 
+  /** `job.done()` checks the lease itself, which is enough for a local database. */
+  forbidOtherWrites(): void {}
+
   /** There are no metrics. */
   count(): void {}
 

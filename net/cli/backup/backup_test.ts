@@ -143,7 +143,7 @@ Deno.test("backup --as-of saves the past of one database or of all", async () =>
       .map((query) => [query.get("as_of"), query.get("level")]);
     assert.deepEqual(asked, [[time, null], ["12", "stale"], ["12", "stale"]]);
     const { code, err } = await run("backup URL main DIR/b.db --as-of yesterday");
-    assert.deepEqual([code, /"yesterday" for --as-of: give a log index, or a time/.test(err)], [2, true]);
+    assert.deepEqual([code, /"yesterday" for --as-of: specify a log index/.test(err)], [2, true]);
   });
 });
 

@@ -10,9 +10,9 @@ interface Ended {
 /** Runs one command of the real program to its end, with the permissions that users give it. */
 export async function walraft(
   args: readonly string[],
-  options: { input?: string | Uint8Array; env?: Record<string, string> } = {},
+  options: { input?: string | Uint8Array; env?: Record<string, string>; program?: string } = {},
 ): Promise<Ended> {
-  const [program = "", ...own] = selfCommand({}, Deno.execPath(), PRESENT_PROGRAM);
+  const [program = "", ...own] = selfCommand({}, Deno.execPath(), options.program ?? PRESENT_PROGRAM);
   const child = new Deno.Command(program, {
     args: [...own, ...args],
     stdin: "piped",

@@ -182,3 +182,20 @@ Deno.test("a larger quota holds although the first attempt to read it failed, an
   await run(cluster, "full", fill(MIB / 2));
   await cluster.close();
 });
+
+Deno.test("a rollback applies the size quota to a chosen name, but not to the default name", async () => {
+  const cluster = await NodeCluster.start(1, { retainMs: 60_000 });
+  for (const name of ["big", "small"]) await run(cluster, name, "CREATE TABLE t (v)");
+  const { index } = await cluster.finish(cluster.write(1, fill(MIB), { database: "big" }));
+  await setQuota(cluster, "*", { size: MIB });
+  await setQuota(cluster, "big", { size: 0 });
+  const rollBack = (keepAs: string, target: { index: number } | { database: string } = { index }) =>
+    cluster.finish(cluster.node(1).rollback("big", { target, keepAs, timeoutMs: 10_000 }));
+  for (const keepAs of ["copy", "other-undone-20261220-101500"]) {
+    const { code, limit } = await refusal(rollBack(keepAs));
+    deepStrictEqual([code, limit], ["database_full", { name: "size_bytes", value: MIB }]);
+  }
+  strictEqual((await refusal(rollBack("small", { database: "small" }))).code, "database_full");
+  await rollBack("big-undone-20261220-101500");
+  await cluster.close();
+});

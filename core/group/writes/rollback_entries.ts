@@ -2,6 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import { isUndoneNameOf } from "../../base/undone_name.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodeRollback } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
@@ -113,7 +114,20 @@ export class RollbackEntries {
       );
     }
     newEntries.mustBeReadByAll(`Cannot roll back ${name}`);
+    // The default name is exempt: the quota for all databases must not prevent the rollback of a larger one.
+    if (!isUndoneNameOf(name, keepAs)) this.#mustFitAs(undone, keepAs);
     return undone;
+  }
+
+  #mustFitAs({ name, tipPageCount, pageSize }: Database, keepAs: string): void {
+    try {
+      this.#deps.quotas.mustFit(keepAs, tipPageCount * pageSize);
+    } catch (error) {
+      if (!(error instanceof NodeError)) throw error;
+      const message =
+        `${error.message}. Raise that quota, or roll back ${name} without choosing a name to keep it as`;
+      throw new NodeError(error.code, message, error.details, { cause: error });
+    }
   }
 
   #findVisible(name: string, to: string): Database {

@@ -1,6 +1,6 @@
 /** Databases as they were. */
 import { NodeError } from "../../../core/base/errors.ts";
-import { LIMITS } from "../../../core/base/limits.ts";
+import { undoneName } from "../../../core/base/undone_name.ts";
 import type { PastMoment, RestoreAsOfAnswer } from "../../../core/service/databases.ts";
 import type { AnswerBody } from "../../api/answer_schemas.ts";
 import {
@@ -77,13 +77,6 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
       if (!isTaken || chosen !== undefined || count === SAME_SECOND_MAX) throw error;
     }
   }
-}
-
-/** `shop-undone-20261220-101500`, in UTC; a long name loses its end. */
-function undoneName(name: string, wallMs: number, count: number): string {
-  const time = new Date(wallMs).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
-  const ending = `-undone-${time}${count === 1 ? "" : `-${count}`}`;
-  return name.slice(0, LIMITS.databaseNameLengthMax - ending.length) + ending;
 }
 
 /** `GET /v1/databases/{database}/history` */

@@ -1,0 +1,25 @@
+/** Default names for the database that a rollback keeps. */
+import { LIMITS } from "./limits.ts";
+import { timeText } from "./time_text.ts";
+
+const SUFFIX = /-undone-\d{8}-\d{6}(?:-\d+)?$/;
+
+/**
+ * Returns a name such as `shop-undone-20261220-101500`, with the time in UTC. A long name is truncated.
+ *
+ * @param count distinguishes rollbacks within one second, starting at 1
+ */
+export function undoneName(name: string, wallMs: number, count: number): string {
+  const time = timeText(wallMs).slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
+  return withSuffix(name, `-undone-${time}${count === 1 ? "" : `-${count}`}`);
+}
+
+/** Whether `keepAs` has the form that `undoneName` returns for this database. */
+export function isUndoneNameOf(name: string, keepAs: string): boolean {
+  const [suffix] = SUFFIX.exec(keepAs) ?? [];
+  return suffix !== undefined && keepAs === withSuffix(name, suffix);
+}
+
+function withSuffix(name: string, suffix: string): string {
+  return name.slice(0, LIMITS.databaseNameLengthMax - suffix.length) + suffix;
+}

@@ -101,15 +101,27 @@ export class CatalogChanges {
     this.#madeForWrites.delete(id);
   }
 
-  /** Drops a database that was created for a write that failed: what fails has changed nothing (promise 5). */
-  async dropUnused(database: Database, deadlineMs: Milliseconds): Promise<void> {
+  /** Whether the database was created for a write, and no write to it has succeeded yet. */
+  isUnused({ id }: Database): boolean {
+    return this.#madeForWrites.has(id);
+  }
+
+  /**
+   * Drops a database that was created for a write that failed, so that the failure changes nothing (promise 5).
+   *
+   * @returns false if an empty database that such a write created may remain
+   */
+  async dropUnused(database: Database, deadlineMs: Milliseconds): Promise<boolean> {
     const { store, writers } = this.#deps;
-    if (!this.#madeForWrites.has(database.id)) return;
+    if (database.tipPageCount > 0) return true;
+    // Only the leader that created a database knows whether it was created for a write.
+    if (!this.isUnused(database)) return this.#log.isOfOwnTerm(database.id);
     // Without room in the log, what was written to it may still be on its way there.
-    if (this.#log.appendProposed() !== undefined || database.tipPageCount > 0) return;
-    if (writers.find(database.id)?.isIdle === false || store.findAtTip(database.name) !== database) return;
-    // When no majority confirms that in time, an empty database may stay.
-    await this.drop(database.name, deadlineMs).catch(() => {});
+    if (this.#log.appendProposed() !== undefined) return false;
+    // The last of the waiting writes decides.
+    if (database.tipPageCount > 0 || writers.find(database.id)?.isIdle === false) return true;
+    if (store.findAtTip(database.name) !== database) return true;
+    return await this.drop(database.name, deadlineMs).then(() => true, () => false);
   }
 
   /** Begins a database that nobody sees until `finishImport`. */

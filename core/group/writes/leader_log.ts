@@ -105,6 +105,12 @@ export class LeaderLog {
     return this.#log.termAt(index);
   }
 
+  /** Whether this node is the leader and appended the entry during its current term. */
+  isOfOwnTerm(index: LogIndex): boolean {
+    const { role, term } = this.#driver.raft;
+    return role === "leader" && this.termAt(index) === term;
+  }
+
   /** Resolves when the entry is committed. */
   committed(at: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
     return new Promise((resolve, reject) => {

@@ -1,6 +1,8 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock, EndOfTurn } from "../../base/ports.ts";
+import { replacing } from "../../base/replacing.ts";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Log } from "../../log/log.ts";
 import type { Database } from "../../pages/database.ts";
@@ -118,8 +120,8 @@ export class WritePath {
     const database = this.catalog.forWrite(request.database, request.isDry !== true) ??
       await this.catalog.notFound(request.database, deadlineMs);
     const { bundle } = request;
-    quotas.countWrite(database, bundle?.count);
     try {
+      quotas.countWrite(database, bundle?.count);
       const { result, index, committedMs } = await new Promise<WriteCommitted>((resolve, reject) => {
         const bytes = statementsSize(request.statements) + (bundle?.sealed.length ?? 0);
         const write: PendingWrite = { request, runsAlone, bytes, deadlineMs, queuedMs, resolve, reject };
@@ -127,15 +129,49 @@ export class WritePath {
         onQueued();
       });
       if (runsAlone) suspects.acquit(request);
-      if (request.isDry === true) await this.catalog.dropUnused(database, deadlineMs);
+      const hasFailed = bundle !== undefined && result.fields.count === 0;
+      if (request.isDry === true || hasFailed) await this.catalog.dropUnused(database, deadlineMs);
       else this.catalog.keep(database);
       // Changed quotas apply before the answer.
       if (request.database === SETTINGS_DATABASE) await quotas.reading;
       return { ...result, index, committedMs: isPassedOn ? undefined : committedMs };
     } catch (error) {
-      await this.catalog.dropUnused(database, deadlineMs);
-      throw error;
+      throw await this.#afterFailure(database, error, deadlineMs);
     }
+  }
+
+  /** Drops the database if the failed write created it. Returns the error to throw, which mentions a database that may remain. */
+  async #afterFailure(database: Database, error: unknown, deadlineMs: Milliseconds): Promise<unknown> {
+    const isClean = await this.catalog.dropUnused(database, deadlineMs);
+    // Protocols and applications match SQLite's messages, so those stay unchanged.
+    if (isClean || !(error instanceof NodeError) || error.details.sqlite_code !== undefined) return error;
+    const message = `${error.message}. Database ${database.name} may have been created, and is empty`;
+    return new NodeError(error.code, message, error.details, { cause: error });
+  }
+
+  /** Wraps a transaction that created its database, so that the database is dropped unless the transaction commits. */
+  #asFirstWrite(transaction: Transaction, database: Database): Transaction {
+    const deadline = (): Milliseconds => this.#deps.clock.nowMs() + LIMITS.requestMsDefault;
+    let isCommitting = false;
+    const onFailed = async (error: unknown): Promise<never> => {
+      throw transaction.isOpen ? error : await this.#afterFailure(database, error, deadline());
+    };
+    return replacing(transaction, {
+      run: (statement, options) => transaction.run(statement, options).catch(onFailed),
+      commit: async (timeoutMs) => {
+        isCommitting = true;
+        const committed = await transaction.commit(timeoutMs).catch(onFailed).finally(() =>
+          isCommitting = false
+        );
+        this.catalog.keep(database);
+        return committed;
+      },
+      rollback: async () => {
+        await transaction.rollback();
+        // A commit that changed no page may still be waiting for its confirmation.
+        if (!isCommitting) await this.catalog.dropUnused(database, deadline());
+      },
+    });
   }
 
   /** A change that walraft itself makes to the settings database, or to an upload that is to take its place. */
@@ -183,7 +219,10 @@ export class WritePath {
     if (this.#isStopped) throw stopping();
     if (signal?.aborted === true) throw gaveUp();
     if (access === "write") {
-      return await this.#turn(name, deadlineMs, (turn) => ({ ...own, ...turn }), signal);
+      const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
+      const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn });
+      const transaction = await this.#turn(database, deadlineMs, pendingOf, signal);
+      return this.catalog.isUnused(database) ? this.#asFirstWrite(transaction, database) : transaction;
     }
     return new DeferredTransaction(name, { access, ...own }, { ...this.#deps, writes: this });
   }
@@ -195,28 +234,34 @@ export class WritePath {
     deadlineMs: Milliseconds,
   ): Promise<PageWriter> {
     if (this.#isStopped) throw stopping();
-    return await this.#turn(name, deadlineMs, (turn) => ({ ...turn, holder, holdMs }));
+    const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
+    return await this.#turn(database, deadlineMs, (turn) => ({ ...turn, holder, holdMs }));
+  }
+
+  #forTurn(name: string): Database | undefined {
+    this.#log.mustLead();
+    mustBeName(name);
+    return this.catalog.forWrite(name);
   }
 
   async #turn<T>(
-    name: string,
+    database: Database,
     deadlineMs: Milliseconds,
     pendingOf: (turn: Turn<T>) => Pending,
     signal?: CancelSignal,
   ): Promise<T> {
-    this.#log.mustLead();
-    mustBeName(name);
-    const database = this.catalog.forWrite(name) ?? await this.catalog.notFound(name, deadlineMs);
     const queuedMs = this.#deps.clock.nowMs();
-    this.#deps.quotas.countWrite(database);
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const pending = pendingOf({ deadlineMs, queuedMs, resolve, reject });
     const writer = this.#writers.open(database);
-    writer.add(pending);
     const giveUp = (): void => writer.withdraw(pending, gaveUp());
-    signal?.addEventListener("abort", giveUp);
     try {
+      this.#deps.quotas.countWrite(database);
+      writer.add(pending);
+      signal?.addEventListener("abort", giveUp);
       return await promise;
+    } catch (error) {
+      throw await this.#afterFailure(database, error, deadlineMs);
     } finally {
       signal?.removeEventListener("abort", giveUp);
     }

@@ -1,8 +1,11 @@
-/** Four names go from database to database, while members crash, stop, checkpoint and fall behind. */
+/**
+ * Four names move between databases while nodes crash, stop, checkpoint and fall behind. Three of the names differ only in case, and odd
+ * seeds use case-insensitive disks.
+ */
 import { RollbackCluster } from "../../tests/support/rollback_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 
-const NAMES = ["main", "a", "b", "c"];
+const NAMES = ["main", "Main", "MAIN", "a"];
 const SEED_COUNT = Number(Deno.env.get("ROLLBACK_SEEDS") ?? 2);
 const STEP_COUNT = 60;
 
@@ -66,7 +69,7 @@ class Shuffle {
 
 for (let seed = 1; seed <= SEED_COUNT; seed++) {
   Deno.test(`every member has each database under its name, seed ${seed}`, async () => {
-    const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
+    const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024, foldsCase: seed % 2 === 1 });
     const shuffle = new Shuffle(bench, new SeededRandom(seed));
     for (let step = 0; step < STEP_COUNT; step++) {
       await (shuffle.random.chance(0.6) ? shuffle.changeDatabases() : shuffle.disturb());

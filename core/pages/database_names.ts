@@ -5,6 +5,8 @@ import type { Database } from "./database.ts";
 /** Databases by name. Uploads, drops and rollbacks let several have one name at different indexes, and a database several names. */
 export class DatabaseNames {
   readonly #byName = new SortedMap<Database[]>();
+  /** The names in `#byName` that contain uppercase letters, by their lowercase form. */
+  readonly #spellings = new Map<string, Set<string>>();
   /** Databases whose files may have a name that is not theirs. */
   readonly #renamed = new Set<Database>();
 
@@ -43,10 +45,12 @@ export class DatabaseNames {
     );
   }
 
-  /** Whether the files of another database have the name of this one. */
+  /** Whether the files of another database have this database's name. Case is ignored, as some file systems ignore it. */
   isFileNameTaken(database: Database): boolean {
-    return [...this.get(database.name) ?? [], ...this.#renamed].some((other) =>
-      other !== database && other.fileName === database.name && other.checkpoint.index > 0
+    const folded = database.name.toLowerCase();
+    const named = [folded, ...this.#spellings.get(folded) ?? []].flatMap((name) => this.get(name) ?? []);
+    return [...named, ...this.#renamed].some((other) =>
+      other !== database && other.hasFiles && other.fileName.toLowerCase() === folded
     );
   }
 
@@ -55,14 +59,23 @@ export class DatabaseNames {
       const named = this.#byName.get(name);
       if (named === undefined) this.#byName.set(name, [database]);
       else if (!named.includes(database)) named.push(database);
+      const folded = name.toLowerCase();
+      if (folded !== name) this.#spellings.set(folded, (this.#spellings.get(folded) ?? new Set()).add(name));
     }
   }
 
   #unlist(database: Database): void {
     for (const { name } of database.names ?? [database]) {
       const named = (this.get(name) ?? []).filter((other) => other !== database);
-      if (named.length === 0) this.#byName.delete(name);
+      if (named.length === 0) this.#forget(name);
       else this.#byName.set(name, named);
     }
+  }
+
+  #forget(name: string): void {
+    this.#byName.delete(name);
+    const folded = name.toLowerCase();
+    const spellings = this.#spellings.get(folded);
+    if (spellings?.delete(name) && spellings.size === 0) this.#spellings.delete(folded);
   }
 }

@@ -22,6 +22,7 @@ import { ExecutorCore } from "../../core/executor/executor_core.ts";
 import type { Executor, StartExecutor } from "../../core/executor/slots.ts";
 import { MemoryNetwork, MemoryTransport } from "./memory_transport.ts";
 import { SeededRandom } from "./seeded_random.ts";
+import { CaseFoldingDisk } from "./case_folding_disk.ts";
 import { SimDisk } from "./sim_disk.ts";
 
 export const SHORT_WORK = shortWork(enginesOf());
@@ -103,7 +104,10 @@ export type NodeTuning = Partial<
     | "slowMs"
     | "leadershipReturnMs"
     | "archive"
-  >
+  > & {
+    /** The disks are case-insensitive. */
+    foldsCase: boolean;
+  }
 >;
 
 export class NodeCluster {
@@ -154,7 +158,7 @@ export class NodeCluster {
   /** @param wanted the role and traits it is started with, and further addresses */
   async add(id: NodeId, wanted: Partial<NewMember> = {}): Promise<Member> {
     this.wanted.set(id, wanted);
-    const disk = new SimDisk({ seed: this.#random.word() });
+    const disk = new (this.#tuning.foldsCase ? CaseFoldingDisk : SimDisk)({ seed: this.#random.word() });
     const gates = { writerGate: new Gate(), readerGate: new Gate(), branchGate: new Gate() };
     const shell: Shell = { id, disk, groupDisks: new Map(), ...gates, fatal: [], kill: () => {} };
     const member = Object.assign(shell, { node: await this.finish(this.#open(shell)) });

@@ -13,7 +13,7 @@ import { removeFiles } from "./checkpoints.ts";
  */
 export async function settleFileNames(disk: Disk, store: PageStore): Promise<void> {
   // What a failed first checkpoint has left must not pass for a file that was moved.
-  for (const { name } of withoutRecord(new Set(disk.list("db")))) removeFiles(disk, name);
+  for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
   const move = async (database: Database, to: string): Promise<void> => {
     // A node that starts may not know yet that the last entries are committed: the files may have the new name already.
     if (database.isBeingRenamed) return;
@@ -23,7 +23,13 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
     database.fileName = to;
   };
   // Out of the way first: after a rollback, two databases may have the names of each other.
-  for (const database of store.misnamed) await move(database, `${database.name}~${database.id}`);
+  for (const database of store.misnamed) {
+    const { name, id, fileName } = database;
+    const to = `${name}~${id}`;
+    // A change of case needs two steps: on a case-insensitive file system, both names are the same files.
+    if (to.toLowerCase() === fileName.toLowerCase()) await move(database, `${name}-~${id}`);
+    await move(database, to);
+  }
   for (const database of store.visible()) {
     const { name, fileName, checkpoint } = database;
     if (fileName !== name && checkpoint.index > 0 && store.mayHavePlainFile(database)) {
@@ -47,7 +53,7 @@ export async function finishRenames(disk: Disk): Promise<void> {
 /** A file `NAME~ID` without a record belongs to the record of that id which lacks such a file. */
 async function finishRenamesToId(disk: Disk): Promise<void> {
   const entries = new Set(disk.list("db"));
-  const recordless = new Map(withoutRecord(entries).map(({ id, name }) => [id, name]));
+  const recordless = new Map(withoutRecord(disk, entries).map(({ id, name }) => [id, name]));
   if (recordless.size === 0) return;
   for (const entry of entries) {
     const [, from] = /^(.*)\.meta$/.exec(entry) ?? [];
@@ -60,10 +66,11 @@ async function finishRenamesToId(disk: Disk): Promise<void> {
 }
 
 /** The `NAME~ID` of files in the folder that have no record. */
-function withoutRecord(entries: ReadonlySet<string>): { id: DatabaseId; name: string }[] {
+function withoutRecord(disk: Disk, entries: ReadonlySet<string>): { id: DatabaseId; name: string }[] {
   return [...entries].flatMap((entry) => {
     const [, name, id] = /^(.+~(\d+))\.(?:db|sum)$/.exec(entry) ?? [];
-    return name === undefined || entries.has(`${name}.meta`) ? [] : [{ id: Number(id), name }];
+    // On a case-insensitive file system, the record may be listed with another spelling.
+    return name === undefined || disk.exists(metaFile(name)) ? [] : [{ id: Number(id), name }];
   });
 }
 

@@ -85,11 +85,13 @@ export class SnapshotFetch {
     const wanted = new Set(databases.map(({ id }) => stagedFile(id)));
     removeStaged(disk, (path) => wanted.has(path));
     const staged: StagedDatabase[] = [];
+    const ambiguous = ambiguousNames(databases);
     const bring = async (database: SnapshotDatabase): Promise<void> => {
       if (database.pageCount === 0 || await isCurrent(database)) return;
       await this.#stage(sessionId, database);
       const { id: databaseId, pageSize, pageCount, index, visibleFrom } = database;
-      const name = visibleFrom === undefined ? `${database.name}~${databaseId}` : database.name;
+      const needsId = visibleFrom === undefined || ambiguous.has(database.name.toLowerCase());
+      const name = needsId ? `${database.name}~${databaseId}` : database.name;
       staged.push({ databaseId, name, pageSize, pageCount, index, hasSums: true });
     };
     await forEachAtOnce(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
@@ -179,6 +181,16 @@ export class SnapshotFetch {
     this.keptPages += count - positions.length;
     return positions.length;
   }
+}
+
+/** The lowercase names that several visible databases share when case is ignored. */
+function ambiguousNames(databases: readonly SnapshotDatabase[]): Set<string> {
+  const [seen, ambiguous] = [new Set<string>(), new Set<string>()];
+  for (const { name, visibleFrom } of databases) {
+    const folded = name.toLowerCase();
+    if (visibleFrom !== undefined) (seen.has(folded) ? ambiguous : seen).add(folded);
+  }
+  return ambiguous;
 }
 
 function isOneChunk({ pageCount, pageSize }: SnapshotDatabase): boolean {

@@ -47,6 +47,11 @@ export interface MysqlConnectionDeps extends ServedMessagesDeps {
 const BEFORE_GREETING = -1;
 /** What some clients without a password send in the place of a token; others send nothing. */
 const NO_PASSWORD = 0;
+/**
+ * MariaDB's client library sends this name when it could not load the authentication plugin, which happens when its threads connect
+ * concurrently. It then expects a plugin switch and answers it, even if the server requires no password.
+ */
+const PLUGIN_NOT_LOADED = "dummy_fallback_auth";
 
 /** Serves one client of MySQL's protocol: a greeting and a login, then commands. */
 export class MysqlConnection extends ServedMessages<Packet> {
@@ -151,8 +156,8 @@ export class MysqlConnection extends ServedMessages<Packet> {
       const login = read(packet.payload);
       let { token } = login;
       const { access, clock, connectionId, connections, createDatabases, locks, memory } = this.#deps;
-      const isOther = login.plugin !== PLUGIN;
-      if (isOther && !access.isOpen) {
+      const keepsOtherPlugin = access.isOpen && login.plugin !== PLUGIN && login.plugin !== PLUGIN_NOT_LOADED;
+      if (login.plugin !== PLUGIN && !keepsOtherPlugin) {
         // The token was made for another plugin.
         await this.stream.write(pluginSwitch(this.#deps.nonce, number + 1));
         const answer = await this.stream.next();
@@ -184,7 +189,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       this.#commands = commands;
       const reply = this.#replyTo(number);
       // The password itself need not be sent: the token was enough.
-      if (token.length > 0 && !(isOther && access.isOpen)) {
+      if (token.length > 0 && !keepsOtherPlugin) {
         await reply.packet((writer) => writer.append(FAST_PATH));
       }
       await reply.done(Status.autocommit);

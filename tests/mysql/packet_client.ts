@@ -32,6 +32,8 @@ export class PacketClient {
   readonly #socket: Deno.TcpConn;
   readonly #reader = new PacketReader(1 << 24);
   readonly #chunk = new Uint8Array(4_096);
+  /** Packets that the server sent between the login request and its result. */
+  readonly loginSteps: string[] = [];
 
   constructor(socket: Deno.TcpConn) {
     this.#socket = socket;
@@ -68,11 +70,15 @@ export class PacketClient {
     await this.send(writer.take());
     let answer = await this.next();
     if (answer?.payload[0] === 0xfe) {
+      this.loginSteps.push("plugin switch");
       await this.send(packet(proof, answer.number + 1));
       answer = await this.next();
     }
     // The password was right; OK follows.
-    if (answer?.payload[0] === 1) answer = await this.next();
+    if (answer?.payload[0] === 1) {
+      this.loginSteps.push("fast authentication");
+      answer = await this.next();
+    }
     return answer?.payload[0];
   }
 

@@ -1,4 +1,4 @@
-import { match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
 import { Command } from "../../net/mysql/packets/protocol.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
@@ -35,6 +35,24 @@ Deno.test("the user is the id of a token, or admin, and the token is the passwor
       else if (user === id) {
         strictEqual(await client.ask(Command.query, "CREATE TABLE t (a)"), ERROR, "it may only read");
       } else strictEqual(await client.value("SELECT USER()"), "admin@%");
+      client.close();
+    }
+  });
+});
+
+Deno.test("a client that could not load its plugin is asked to switch, even by a server without tokens", async () => {
+  await withServer(undefined, async (port) => {
+    for (
+      const [plugin, password, steps] of [
+        ["dummy_fallback_auth", "", ["plugin switch"]],
+        ["dummy_fallback_auth", "any password", ["plugin switch", "fast authentication"]],
+        ["mysql_native_password", "any password", []],
+      ] as const
+    ) {
+      const client = await PacketClient.connect(port);
+      strictEqual(await client.logIn("anyone", password, plugin), 0);
+      deepStrictEqual(client.loginSteps, steps);
+      strictEqual(await client.value("SELECT 1"), "1");
       client.close();
     }
   });

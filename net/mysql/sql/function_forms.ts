@@ -4,6 +4,7 @@
  */
 import { MYSQL_FUNCTIONS, PREFIX } from "../functions/mysql_functions.ts";
 import { unsupported } from "../failure.ts";
+import { asOperand } from "./top_level.ts";
 
 /** Takes as many values as it names; one that names none takes any number. */
 export type Rewrite = (...values: readonly string[]) => string;
@@ -45,7 +46,8 @@ function hex(value: string): string {
 function substring(...[text = "", start = "", ...length]: readonly string[]): string {
   const call = `substr(${[text, start, ...length].join()})`;
   if (/^\s*[1-9]\d*\s*$/.test(start)) return call;
-  return `iif(${start} = 0 OR ${start} < -length(${text}), '', ${call})`;
+  const position = asOperand(start);
+  return `iif(${position} = 0 OR ${position} < -length(${text}), '', ${call})`;
 }
 
 function timestampDifference(unit: string, from: string, to: string): string {
@@ -64,7 +66,7 @@ function placed(text: string, values: readonly string[]): string {
 /** SQLite's `->>` gives 1 for `true`, and NULL for `null`. */
 function unquotedAt(document: string, path: string): string {
   const type = `json_type(${document}, ${path})`;
-  return `iif(${type} IN ('true', 'false', 'null'), ${type}, (${document}) ->> ${path})`;
+  return `iif(${type} IN ('true', 'false', 'null'), ${type}, (${document}) ->> ${asOperand(path)})`;
 }
 
 const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
@@ -107,7 +109,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   STDDEV: aggregate("group_deviation", 0),
   STDDEV_POP: aggregate("group_deviation", 0),
   STDDEV_SAMP: aggregate("group_deviation", 1),
-  STRCMP: (a, b) => `((${a}) COLLATE NOCASE > (${b})) - ((${a}) COLLATE NOCASE < (${b}))`,
+  STRCMP: (a, b) => `(((${a}) COLLATE NOCASE > (${b})) - ((${a}) COLLATE NOCASE < (${b})))`,
   SUBSTR: substring,
   SUBSTRING: substring,
   TIMESTAMPADD: (unit, amount, moment) => own("date_add", [moment, amount, `'${unit.trim()}'`]),

@@ -1,7 +1,7 @@
 /** MySQL's functions that clients send by themselves, in SQLite's words. All others are SQLite's, or an error. */
 import { unsupported } from "../failure.ts";
 import { FUNCTION_FORMS, own, RANDOM, type Rewrite, UUID } from "./function_forms.ts";
-import { positionOf, splitList } from "./top_level.ts";
+import { asOperand, positionOf, splitList } from "./top_level.ts";
 
 /** Without arguments. */
 export const CALLS: ReadonlyMap<string, string> = new Map([
@@ -31,7 +31,7 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["ADDDATE", (moment, interval) => moved(moment, inDays(interval), 1)],
   ["CAST", cast],
   ["CHAR_LENGTH", (text) => `length(${text})`],
-  ["CONCAT", (...texts) => `(${texts.length === 1 ? `${texts[0]} || ''` : texts.join(" || ")})`],
+  ["CONCAT", (...texts) => concatenated(texts.length === 1 ? [...texts, "''"] : texts)],
   ["CONVERT", convert],
   ["CONVERT_TZ", inOtherZone],
   ["DATE_ADD", (moment, interval) => moved(moment, interval, 1)],
@@ -49,7 +49,7 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["GROUP_CONCAT", groupConcat],
   ["HOUR", part("%H")],
   ["IF", (condition, yes, no) => `iif(${condition},${yes},${no})`],
-  ["ISNULL", (value) => `(${value} IS NULL)`],
+  ["ISNULL", (value) => `(${asOperand(value)} IS NULL)`],
   ["LAST_INSERT_ID", (value) => `(${value})`],
   ["LCASE", (text) => `lower(${text})`],
   ["LEAST", (...values) => `min(${values.join()})`],
@@ -78,6 +78,10 @@ export function rewritten(name: string, values: readonly string[]): string {
   const rewrite = FUNCTIONS.get(name)!;
   if (rewrite.length === 0 || rewrite.length === values.length) return rewrite(...values);
   throw unsupported(`${name} with ${values.length} instead of ${rewrite.length} values`);
+}
+
+function concatenated(values: readonly string[]): string {
+  return `(${values.map(asOperand).join(" || ")})`;
 }
 
 /** CHARSET and the like may follow. */
@@ -196,7 +200,7 @@ function groupConcat(texts: string, order: string, separator: string): string {
   if (parts.length === 2 && parts[1]!.startsWith("'") && separator === "") {
     return `group_concat(${texts}${sorted})`;
   }
-  const joined = distinct + (parts.length === 1 ? all : ` (${parts.join(" || ")})`);
+  const joined = distinct + (parts.length === 1 ? all : ` ${concatenated(parts)}`);
   if (separator === "" || separator.trim() === "','") return `group_concat(${joined}${sorted})`;
   if (distinct === "") return `group_concat(${joined}, ${separator.trim()}${sorted})`;
   return own("group_texts", [`json_group_array(${joined}${sorted})`, separator]);

@@ -31,11 +31,9 @@ const literal = fc.constantFrom(
   "TRUE",
 );
 const column = fc.constantFrom("t.a", "`t`.`b`", "c", "main.t.b", "t . a");
-const operator = fc.constantFrom(
-  "+",
-  "-",
-  "*",
-  "||",
+const operator = fc.constantFrom("+", "-", "*", "||", " AND ", " OR ");
+/** MySQL and SQLite rank these differently, so each use is parenthesized. */
+const comparisonOrBitwise = fc.constantFrom(
   "=",
   "<>",
   "!=",
@@ -45,8 +43,6 @@ const operator = fc.constantFrom(
   "|",
   " IS ",
   " IS NOT ",
-  " AND ",
-  " OR ",
   " LIKE ",
   " NOT LIKE ",
   " GLOB ",
@@ -65,9 +61,11 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
       column,
       of(e, space, operator, space, e),
       of(e, operator, e),
+      of("(", e, space, comparisonOrBitwise, space, e, ")"),
+      of("(", e, comparisonOrBitwise, e, ")"),
       of("(", e, ")"),
       // MySQL compares a column of texts and a number as numbers.
-      of("(", e, fc.constantFrom(") < (", ") >= ("), e, ")"),
+      of("((", e, fc.constantFrom(") < (", ") >= ("), e, "))"),
       of("- ", e),
       of("NOT ", e),
       of(
@@ -90,8 +88,8 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
       of("CAST(", e, " AS ", fc.constantFrom("INTEGER", "TEXT", "REAL", "BLOB", "NUMERIC"), ")"),
       of("(SELECT ", e, " FROM u WHERE u.a = t.a LIMIT 1)"),
       of("EXISTS (SELECT 1 FROM u WHERE ", e, ")"),
-      of(e, " IN (", e, ",", e, ")"),
-      of(e, " BETWEEN ", e, " AND ", e),
+      of("(", e, " IN (", e, ",", e, "))"),
+      of("(", e, " BETWEEN ", e, " AND ", e, ")"),
       of(e, " COLLATE NOCASE"),
       of("sum(", e, ") OVER (PARTITION BY t.a ORDER BY ", e, " ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)"),
     ),

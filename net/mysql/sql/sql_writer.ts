@@ -14,8 +14,9 @@ import { PREFIX } from "../functions/mysql_functions.ts";
 import { CALLS, FUNCTIONS, rewritten } from "./functions.ts";
 import { callOf } from "./grammar/arguments.ts";
 import { listOf } from "./grammar/clauses.ts";
+import { withSqliteOperators } from "./grammar/expressions.ts";
 import { asJson } from "./grammar/json_values.ts";
-import { operandEnd, withoutOperators } from "./grammar/operators.ts";
+import { operandEnd } from "./grammar/operators.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
 import { isName, type TableName, tableNameAt } from "./grammar/tables.ts";
 import { asName, blob, ownVariable, plainName, quoted, toBinary, toText } from "./literals.ts";
@@ -27,6 +28,7 @@ import {
 } from "./parameter_sources.ts";
 import { QueryTablesReader } from "./query_tables.ts";
 import { serverTable } from "./server_tables.ts";
+import { asOperand } from "./top_level.ts";
 
 /** What a text can ask the server for. */
 export interface ServerFacts {
@@ -245,7 +247,7 @@ export class SqlWriter {
   expression(list: Tokens): string {
     // Operators may stand in parentheses here that the client has not written.
     if (++this.#depth > LIMITS.parserDepthMax) throw tooLong();
-    const own = this.statement.hasOperators ? withoutOperators(list) : list;
+    const own = withSqliteOperators(list, () => this.#joinsTexts);
     const tokens = this.statement.hasMoments ? this.#moments.fitted(own) : own;
     const cursor: Cursor = { tokens, at: 0, text: "", last: "" };
     while (cursor.at < tokens.length) this.#take(cursor, tokens[cursor.at++]!);
@@ -348,8 +350,6 @@ export class SqlWriter {
         return emit(cursor, gap, " IS ");
       case "&&":
         return emit(cursor, gap, " AND ");
-      case "||":
-        return emit(cursor, gap, this.#joinsTexts ? "||" : " OR ");
       case "/":
         // SQLite would leave out the rest of whole numbers.
         return emit(cursor, gap, "* 1.0 /");
@@ -483,7 +483,7 @@ export class SqlWriter {
     const texts = values.map((value) => this.expression(ofJson ? asJson(value) ?? value : value));
     // A schema is shown to clients as MySQL writes it.
     const written = this.isDefinition && UNQUOTED.test(name)
-      ? texts.map((text) => text.trim()).join("->>")
+      ? texts.map((text) => asOperand(text.trim())).join("->>")
       : rewritten(name, texts);
     if (this.isDefinition && written.includes(PREFIX)) throw notInSchema(word);
     this.#growth += written.length - texts.reduce((sum, { length }) => sum + length, 0);

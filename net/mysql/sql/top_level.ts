@@ -45,3 +45,15 @@ export function positionOfAny(words: ReadonlySet<string>, text: string): number 
   }
   return undefined;
 }
+
+/** Longer expressions are parenthesized without being examined, because each enclosing call would scan them again. */
+const EXAMINED_LENGTH_MAX = 1_000;
+
+/** An expression that is safe to place next to any operator: parenthesized, unless it is a single value or call. */
+export function asOperand(text: string): string {
+  if (text.length > EXAMINED_LENGTH_MAX) return `(${text})`;
+  const [first = "", second, ...rest] = piecesOf(text);
+  const isCall = /^(?!NOT$)\w+$/i.test(first) && second?.startsWith("(");
+  const isSingle = rest.length === 0 && (second === undefined || first === "?" || isCall);
+  return isSingle ? text : `(${text})`;
+}

@@ -3,6 +3,7 @@
  * a client or a function of JSON gets it, and a plain one where it is compared.
  */
 import { listOf } from "./clauses.ts";
+import { primaryEnd } from "./operators.ts";
 import { called, grouped, made, type Token } from "./statement.ts";
 
 type Tokens = readonly Token[];
@@ -19,12 +20,17 @@ export function asJson(value: Tokens): Tokens | undefined {
     const [document, path, ...more] = listOf(second.inner);
     // Several values are an array already.
     if (path === undefined || more.length > 0) return undefined;
-    return [grouped(document!, first.gap), made("sqlite", "->"), ...path, ...value.slice(2)];
+    return [grouped(document!, first.gap), made("sqlite", "->"), ...operand(path), ...value.slice(2)];
   }
   const at = value.findIndex(({ word }) => word === "->");
   const isColumn = at > 0 && isPath(value[at + 1]) && isEnd(value[at + 2]) &&
     value.slice(0, at).every(({ kind, word }, place) => place % 2 === 0 ? kind !== "symbol" : word === ".");
   return isColumn ? value.with(at, made("sqlite", "->")) : undefined;
+}
+
+/** Parenthesizes an argument that becomes the operand of an arrow, unless it is a single value or call. */
+function operand(value: Tokens): Tokens {
+  return primaryEnd(value, 0) >= value.length && value[0]?.word !== "NOT" ? value : [grouped(value, " ")];
 }
 
 /** Nothing follows, or the column's other name. */
@@ -57,7 +63,8 @@ export function unquoted(document: Tokens, path: Tokens, behind: Tokens): Tokens
   const [sign, text] = behind;
   if (sign?.word === "=" && text?.kind === "string" && !OTHER_VALUE.test(text.text)) {
     // An index on this very expression can be used.
-    return [{ ...document[0]!, gap: " " }, ...document.slice(1), made("sqlite", "->>"), ...path];
+    const [first, ...rest] = operand(document);
+    return [{ ...first!, gap: " " }, ...rest, made("sqlite", "->>"), ...operand(path)];
   }
   const isText = /^(?:=|<>|!=|<=>|IN|NOT|LIKE)$/.test(sign?.word ?? "");
   return called(isText ? "JSON_TEXT_AT" : "JSON_VALUE_AT", document, path);

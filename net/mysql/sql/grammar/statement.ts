@@ -12,8 +12,6 @@ export interface Statement {
   readonly isPrepared: boolean;
   /** How many there are. */
   readonly parameterCount: number;
-  /** It has words or signs that `grammar/operators.ts` replaces. */
-  readonly hasOperators: boolean;
   /** It has a text that is a day or a moment, or a parameter, which may be one. */
   readonly hasMoments: boolean;
   /** What the client wrote from one token to another. */
@@ -22,24 +20,6 @@ export interface Statement {
 
 /** SQLite would read a parameter or a quoted name where MySQL has no such thing. */
 const REFUSED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
-const OPERATORS: ReadonlySet<string> = new Set(
-  [
-    "!",
-    "%",
-    "->",
-    "->>",
-    "ALL",
-    "ANY",
-    "BINARY",
-    "DIV",
-    "INTERVAL",
-    "JSON_UNQUOTE",
-    "MATCH",
-    "MOD",
-    "SOME",
-    "XOR",
-  ],
-);
 /** TRIGGER is among the first words: `CREATE DEFINER=a@b TRIGGER`. */
 const HEAD_LENGTH = 8;
 
@@ -56,7 +36,6 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let list = tokens;
   let count = 0;
   let parameterCount = 0;
-  let hasOperators = false;
   let hasMoments = false;
   let isTrigger = false;
   for (let token = source.next(); token !== undefined; token = source.next()) {
@@ -65,7 +44,6 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
     // Texts are read on the thread that sends heartbeats, as the values of other requests are.
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
-      hasOperators ||= OPERATORS.has(word);
       isTrigger ||= word === "BEGIN" && tokens[0]?.word === "CREATE" &&
         tokens.slice(0, HEAD_LENGTH).some((each) => each.word === "TRIGGER");
     } else if (kind === "symbol") {
@@ -90,7 +68,6 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
         list.push({ ...token, kind: "parameter", text: String(parameterCount++), word: "" });
         continue;
       }
-      hasOperators ||= OPERATORS.has(word);
     } else if (kind === "string") hasMoments ||= mayBeMoment(token.text);
     // `t.order` is a column, whatever its name means elsewhere.
     list.push(kind === "word" && list.at(-1)?.word === "." ? { ...token, word: "" } : token);
@@ -98,7 +75,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   if (open.length > 0) throw syntaxFailure('The text has a "(" that is not closed');
   const textOf = (start: number, end: number): string => source.textOf(start, end);
   hasMoments ||= parameterCount > 0;
-  return { tokens, isPrepared, parameterCount, hasOperators, hasMoments, textOf };
+  return { tokens, isPrepared, parameterCount, hasMoments, textOf };
 }
 
 /** The statements in a trigger end with semicolons, too; the trigger ends with `; END`. */

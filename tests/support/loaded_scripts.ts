@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { compileQuickJs } from "../../core/sql/procedures/quickjs_instance.ts";
 import type { ScriptEngine } from "../../core/sql/procedures/script_engine.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 
@@ -9,6 +10,6 @@ export async function loadedScripts(): Promise<ScriptEngine> {
   const { quickJs } = await import("../../core/sql/procedures/quickjs.ts");
   return {
     loadingMs: 0,
-    open: quickJs(() => compiled ??= new WebAssembly.Module(readFileSync(scriptFile()))),
+    open: quickJs(() => compiled ??= compileQuickJs(readFileSync(scriptFile()))),
   };
 }

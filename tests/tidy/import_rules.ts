@@ -58,6 +58,11 @@ const AREAS: readonly Area[] = [
     packages: ["quickjs-emscripten-core", "@jitl/quickjs-wasmfile-release-sync/*"],
   },
   {
+    path: "core/sql/procedures/async_work.ts",
+    may: [code("core/sql/")],
+    packages: ["quickjs-emscripten-core"],
+  },
+  {
     path: "core/sql/procedures/packed_code.ts",
     may: [code("core/sql/"), BASE],
     packages: ["node:zlib"],

@@ -3,7 +3,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { refused } from "../sql_errors.ts";
 import { parseStoredFacts } from "./built_in/module_facts.ts";
 import { MODULE_TABLE } from "./built_in/modules.ts";
-import { NO_STATEMENTS, ProcedureRun, type ProcedureRunDeps, type RunningScript } from "./procedure_run.ts";
+import { ProcedureRun, type ProcedureRunDeps, type RunningScript, whileLoading } from "./procedure_run.ts";
 import type { Script, ScriptEngine, ScriptMemory } from "./script_engine.ts";
 import { SessionTables } from "./session_tables.ts";
 import type { SharedCode } from "./shared_code.ts";
@@ -96,10 +96,10 @@ export class LoadedModules {
 
   /** @throws NodeError when it does not run any more */
   scriptOf(module: KnownModule): Script {
-    if (module.script !== undefined) return module.script;
+    if (module.script?.isClosed === false) return module.script;
     const { name, toSource } = module;
     const [row] = this.#tables.all(`SELECT code FROM ${TABLE} WHERE name = ?`, name);
-    return module.script = this.#start(loading(name, toSource), this.#code.unpack(row?.code, name));
+    return module.script = this.#start(this.#loading(name, toSource), this.#code.unpack(row?.code, name));
   }
 
   /** Without a deadline: an error has to be told. */
@@ -114,7 +114,7 @@ export class LoadedModules {
   }
 
   #try(name: string, code: string, map: string | null): string {
-    const running = loading(name, linesOf(() => map));
+    const running = this.#loading(name, linesOf(() => map));
     const script = this.#start(running, code);
     try {
       const [facts] = this.run(running, () => script.run("", ""));
@@ -123,6 +123,11 @@ export class LoadedModules {
     } finally {
       script.close();
     }
+  }
+
+  #loading(name: string, toSource: RunningScript["toSource"]): RunningScript {
+    const limit = { name: "module_load_ms", value: LIMITS.moduleLoadMsMax };
+    return { title: `Module ${name}`, limit, toSource, runStatement: whileLoading(this.#deps.session) };
   }
 
   #start(running: RunningScript, code: string): Script {
@@ -167,11 +172,6 @@ export class NotPrepared extends NodeError {
   constructor() {
     super("internal", "Cannot run a procedure: its memory is not open");
   }
-}
-
-function loading(name: string, toSource: RunningScript["toSource"]): RunningScript {
-  const limit = { name: "module_load_ms", value: LIMITS.moduleLoadMsMax };
-  return { title: `Module ${name}`, limit, toSource, runStatement: NO_STATEMENTS };
 }
 
 /** Most errors of most modules are never asked where they come from: the map is read with the first one. */

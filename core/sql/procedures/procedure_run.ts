@@ -95,7 +95,8 @@ export class ProcedureRun implements ScriptHost {
   }
 
   #failed(message: string, thrown: Thrown): NodeError {
-    const [, missing] = MISSING.exec(message.replace(/^ReferenceError: /, "")) ?? [];
+    const [, missing] =
+      MISSING.exec(message.replace(/^(ReferenceError|Unhandled promise rejection): /, "")) ?? [];
     const wayOut = missing === undefined
       ? ""
       : ": a procedure waits for nothing, so add a job, and let a program that takes it do this";
@@ -190,10 +191,25 @@ export class ProcedureRun implements ScriptHost {
   }
 }
 
-/** While a module is loaded. */
-export const NO_STATEMENTS: RunStatement = () => {
-  throw refused("a module has no database while it is loaded, only its procedures have");
-};
+/** The statement behind the `crypto` global of stored modules. */
+const RANDOM_BYTES = "SELECT hex(randomblob(?)) AS hex";
+/** The Web Crypto limit for `getRandomValues`. This statement runs without a deadline. */
+const RANDOM_BYTES_MAX = 65_536;
+
+/** A module that is loading has no database, but may request random bytes: ID generators seed themselves on import. */
+export function whileLoading(session: SqlSession): RunStatement {
+  return ({ sql, parameters }) => {
+    if (sql !== RANDOM_BYTES) {
+      throw refused("a module has no database while it is loaded, only its procedures have");
+    }
+    const [count] = Object.values(parameters ?? []);
+    if (typeof count !== "number" || count > RANDOM_BYTES_MAX) {
+      throw refused(`a loading module requested ${count} random bytes; the limit is ${RANDOM_BYTES_MAX}`);
+    }
+    const hex = session.internal(sql, [count], (row) => UTF8.decode(row.columnText(0)));
+    return { format: "json", count: 1, bytes: new TextEncoder().encode(`"rows":[{"hex":"${hex}"}]`) };
+  };
+}
 
 /** @throws NodeError for what the library of a module never sends */
 function parseValues(values: string): SqlParameters {

@@ -8,7 +8,11 @@ import {
 } from "quickjs-emscripten-core";
 import { QuickJSFFI } from "@jitl/quickjs-wasmfile-release-sync/ffi";
 import loadModule from "@jitl/quickjs-wasmfile-release-sync/emscripten-module";
+import { describeRejection, PENDING_WORK } from "../../base/async_failure.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { AsyncWork } from "./async_work.ts";
+import { INSTALL_LOCALE_METHODS, runLocaleMethod } from "./locale_methods.ts";
+import { QuickJsInstance } from "./quickjs_instance.ts";
 import {
   type Script,
   SCRIPT_FILE_NAME,
@@ -22,6 +26,9 @@ import {
 const PAGE_BYTES = 65_536;
 /** What the engine itself was built to begin with. */
 const FIRST_PAGES = 256;
+
+/** Promise jobs to run between two checks of the time limit. */
+const JOBS_PER_CHECK = 64;
 
 const NO_BYTES = new Uint8Array();
 const UTF8 = new TextEncoder();
@@ -72,7 +79,7 @@ const BUILD = {
 /**
  * QuickJS as WebAssembly. Its own limit of memory does not bind, so the memory itself has one.
  *
- * @param compile of `emscripten-module.wasm`; called once
+ * @param compile returns the result of `compileQuickJs`; called once
  */
 export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"] {
   let wasmModule: WebAssembly.Module | undefined;
@@ -82,8 +89,14 @@ export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"]
     wasmModule ??= compile();
     const maximum = LIMITS.procedureMemoryBytesMax / PAGE_BYTES;
     const wasmMemory = new WebAssembly.Memory({ initial: FIRST_PAGES, maximum });
-    const engine = await newQuickJSWASMModuleFromVariant(newVariant(BUILD, { wasmModule, wasmMemory }));
-    const memory = new Memory(engine, wasmMemory, open);
+    const instance = new QuickJsInstance(wasmModule, wasmMemory);
+    const instantiateWasm = (imports: WebAssembly.Imports, done: (made: WebAssembly.Instance) => void) => {
+      const made = instance.instantiate(imports);
+      done(made);
+      return made.exports;
+    };
+    const variant = newVariant(BUILD, { wasmMemory, emscriptenModule: { instantiateWasm } });
+    const memory = new Memory(await newQuickJSWASMModuleFromVariant(variant), instance, open);
     for (const oldest of open) {
       if (open.size <= LIMITS.procedureMemoriesMax) break;
       oldest.close();
@@ -94,24 +107,25 @@ export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"]
 
 class Memory implements ScriptMemory {
   #engine: QuickJSWASMModule | undefined;
-  #bytes: WebAssembly.Memory | undefined;
+  #instance: QuickJsInstance | undefined;
   readonly #open: Set<Memory>;
   readonly #scripts = new Set<QuickJsScript>();
 
-  constructor(engine: QuickJSWASMModule, bytes: WebAssembly.Memory, open: Set<Memory>) {
+  constructor(engine: QuickJSWASMModule, instance: QuickJsInstance, open: Set<Memory>) {
     this.#engine = engine;
-    this.#bytes = bytes;
+    this.#instance = instance;
     this.#open = open;
     open.add(this);
   }
 
   get isSpent(): boolean {
-    return this.#bytes === undefined || this.#bytes.buffer.byteLength > LIMITS.procedureMemoryKeptBytesMax;
+    return this.#instance === undefined ||
+      this.#instance.memory.buffer.byteLength > LIMITS.procedureMemoryKeptBytesMax;
   }
 
   /** The collector takes it when nobody knows it any more. */
   close(): void {
-    this.#engine = this.#bytes = undefined;
+    this.#engine = this.#instance = undefined;
     this.#open.delete(this);
     for (const script of this.#scripts) script.forget();
     this.#scripts.clear();
@@ -121,7 +135,7 @@ class Memory implements ScriptMemory {
     const engine = this.#engine;
     if (engine === undefined) throw new ScriptError("The memory of the scripts is closed");
     return this.use(() => {
-      const script = new QuickJsScript(engine, host, this);
+      const script = new QuickJsScript(engine, this.#instance!, host, this);
       this.#scripts.add(script);
       try {
         script.load(code);
@@ -154,12 +168,14 @@ class QuickJsScript implements Script {
   readonly #memory: Memory;
   #context: QuickJSContext | undefined;
   #function: QuickJSHandle | undefined;
+  #asyncWork: AsyncWork | undefined;
   #wasStopped = false;
+  readonly #shouldStop: () => boolean;
 
-  constructor(engine: QuickJSWASMModule, host: ScriptHost, memory: Memory) {
+  constructor(engine: QuickJSWASMModule, instance: QuickJsInstance, host: ScriptHost, memory: Memory) {
     this.#memory = memory;
+    this.#shouldStop = () => this.#wasStopped ||= host.shouldStop();
     const runtime = engine.newRuntime({ maxStackSizeBytes: LIMITS.procedureStackBytesMax });
-    runtime.setInterruptHandler(() => this.#wasStopped ||= host.shouldStop());
     const context = this.#context = runtime.newContext();
     const { global } = context;
     context.newFunction(
@@ -170,29 +186,93 @@ class QuickJsScript implements Script {
       .consume((ask) => context.setProp(global, "walraftAsk", ask));
     context.newFunction("walraftPrint", (line = context.undefined) => host.print(context.getString(line)))
       .consume((print) => context.setProp(global, "walraftPrint", print));
+    this.#asyncWork = new AsyncWork(context, instance, () => this.#abortIfStopped());
+    this.#installLocaleMethods(context);
+    runtime.setInterruptHandler(this.#shouldStop);
+  }
+
+  get isClosed(): boolean {
+    return this.#context === undefined;
+  }
+
+  #installLocaleMethods(context: QuickJSContext): void {
+    using install = this.#take(context.evalCode(INSTALL_LOCALE_METHODS, "walraft"));
+    using run = context.newFunction("intl", (settings, values) => {
+      // QuickJS checks the time limit only every few thousand calls, which can take seconds here.
+      if (this.#shouldStop()) throw new Error("interrupted");
+      return context.newString(runLocaleMethod(context.getString(settings), context.getString(values)));
+    });
+    this.#take(context.callFunction(install, context.undefined, run)).dispose();
   }
 
   load(code: string): void {
     const context = this.#mustBeOpen();
     this.#take(context.evalCode(code, SCRIPT_FILE_NAME)).dispose();
+    // Loading cannot write, so a rejected or pending promise loses nothing.
+    this.#runJobs();
+    this.#asyncWork!.reset();
     this.#function = context.getProp(context.global, "walraft");
     if (context.typeof(this.#function) === "function") return;
     throw new ScriptError("The text defines no function walraft: walraft deploy makes one that does");
   }
 
   run(name: string, input: string): string {
-    const context = this.#mustBeOpen();
+    this.#mustBeOpen();
     this.#wasStopped = false;
     return this.#memory.use(() => {
-      const given = [context.newString(name), context.newString(input)];
-      const result = context.callFunction(this.#function!, context.undefined, ...given);
-      for (const handle of given) handle.dispose();
-      const text = this.#take(result).consume((returned) =>
-        context.typeof(returned) === "string" ? context.getString(returned) : undefined
-      );
-      if (text !== undefined) return text;
-      throw new ScriptError("The function walraft has returned no text; it cannot be async");
+      try {
+        const text = this.#call(name, input);
+        const failure = text.startsWith("=") ? this.#finishAsyncWork() : undefined;
+        this.#endCall();
+        return failure === undefined ? text : `!${JSON.stringify(failure)}`;
+      } catch (error) {
+        // After any other error, the instance must not be used again.
+        if (error instanceof ScriptError || error instanceof ScriptStopped) this.#endCall();
+        throw error;
+      }
     });
+  }
+
+  #call(name: string, input: string): string {
+    const context = this.#mustBeOpen();
+    const given = [context.newString(name), context.newString(input)];
+    const result = context.callFunction(this.#function!, context.undefined, ...given);
+    for (const handle of given) handle.dispose();
+    const text = this.#take(result).consume((returned) =>
+      context.typeof(returned) === "string" ? context.getString(returned) : undefined
+    );
+    if (text !== undefined) return text;
+    throw new ScriptError("The function walraft has returned no text; it cannot be async");
+  }
+
+  /** @returns the error of the call, if its asynchronous work failed or cannot finish */
+  #finishAsyncWork(): object | undefined {
+    this.#runJobs();
+    const { rejection, isPending } = this.#asyncWork!;
+    if (rejection !== undefined) return describeRejection(rejection.reason);
+    return isPending ? { message: PENDING_WORK } : undefined;
+  }
+
+  #runJobs(): void {
+    const { runtime } = this.#mustBeOpen();
+    while (runtime.hasPendingJob() && !this.#shouldStop()) {
+      const { error } = runtime.executePendingJobs(JOBS_PER_CHECK);
+      if (error !== undefined) throw this.#toError(error);
+    }
+    if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
+  }
+
+  /** An async function turns an interrupt into a rejection, and its caller continues. Unwinding stops it but ruins the instance. */
+  #abortIfStopped(): void {
+    if (!this.#wasStopped) return;
+    this.#memory.close();
+    throw new ScriptStopped("The script was stopped", "");
+  }
+
+  /** Unfinished work must not resume in another call, and only closing the runtime discards it. */
+  #endCall(): void {
+    if (this.#asyncWork?.isPending) this.close();
+    else this.#asyncWork?.reset();
   }
 
   #mustBeOpen(): QuickJSContext {
@@ -202,16 +282,21 @@ class QuickJsScript implements Script {
 
   #take(result: ReturnType<QuickJSContext["callFunction"]>): QuickJSHandle {
     if (result.error === undefined) return result.value;
-    const thrown = result.error.consume((error) => this.#mustBeOpen().dump(error));
+    throw this.#toError(result.error);
+  }
+
+  #toError(handle: QuickJSHandle): Error {
+    const thrown = handle.consume((error) => this.#mustBeOpen().dump(error));
     const { name = "Error", message = String(thrown), stack = "" } = thrown ?? {};
-    if (this.#wasStopped) throw new ScriptStopped("The script was stopped", String(stack));
-    throw new ScriptError(`${name}: ${message}`, String(stack));
+    if (this.#wasStopped) return new ScriptStopped("The script was stopped", String(stack));
+    return new ScriptError(`${name}: ${message}`, String(stack));
   }
 
   close(): void {
     const context = this.#context;
     this.#memory.leave(this);
     try {
+      this.#asyncWork?.close();
       this.#function?.dispose();
       context?.dispose();
       context?.runtime.dispose();
@@ -226,5 +311,6 @@ class QuickJsScript implements Script {
   forget(): void {
     this.#context = undefined;
     this.#function = undefined;
+    this.#asyncWork = undefined;
   }
 }

@@ -28,8 +28,11 @@ export interface ScriptMemory {
 }
 
 export interface Script {
+  /** A script closes itself when a failed call leaves asynchronous work behind. Load it again for the next call. */
+  readonly isClosed: boolean;
   /**
-   * Calls `walraft(name, input)`, and returns the text that it gives.
+   * Calls `walraft(name, input)`, runs the promise jobs that it queued, and returns its text. If a rejection is unhandled or work
+   * cannot finish, returns `!` and that error instead.
    *
    * @throws ScriptError, ScriptStopped
    */

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 // Not used: `import.meta.resolve` knows only packages that a module of this process imports.
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
+import { compileQuickJs } from "./quickjs_instance.ts";
 import type { ScriptEngine, ScriptMemory } from "./script_engine.ts";
 
 /** As the bundled build calls it. */
@@ -25,7 +26,7 @@ export function scriptsOf(
     loadingMs: 0,
     async open() {
       const { quickJs } = await import("./quickjs.ts");
-      open ??= quickJs(() => new WebAssembly.Module(readFileSync(file)));
+      open ??= quickJs(() => compileQuickJs(readFileSync(file)));
       return await open();
     },
   };

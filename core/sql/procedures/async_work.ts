@@ -1,0 +1,86 @@
+import type { QuickJSContext, QuickJSHandle } from "quickjs-emscripten-core";
+import type { QuickJsInstance } from "./quickjs_instance.ts";
+
+/** `await` and `then` both read a promise's `constructor`, so a getter sees every promise that code waits for. */
+const WATCH_AWAITS = `(onAwait) => {
+  const original = Promise;
+  Object.defineProperty(original.prototype, "constructor", {
+    get() { onAwait(this); return original; },
+    set(value) { Object.defineProperty(this, "constructor", { value, writable: true, configurable: true }); },
+  });
+}`;
+
+/** The promises of one call that were awaited, or rejected without a handler. */
+export class AsyncWork {
+  readonly #context: QuickJSContext;
+  readonly #stopTracking: () => void;
+  /** Holds a raw value for as long as it takes to make a handle from it. */
+  readonly #slot: QuickJSHandle;
+  /** By raw value. The handle keeps the promise alive, so that its address is not reused. */
+  readonly #unhandled = new Map<bigint, QuickJSHandle>();
+  readonly #awaited: QuickJSHandle[] = [];
+
+  /**
+   * @param context the only context of a new runtime
+   * @param onRejection called from inside QuickJS when a promise without a handler is rejected
+   */
+  constructor(context: QuickJSContext, instance: QuickJsInstance, onRejection: () => void) {
+    this.#context = context;
+    const { runtime } = context;
+    // If memory grows during a job, the library loses the job's context and would create and leak a new one.
+    runtime.newContext = () => context;
+    this.#slot = context.newNumber(0);
+    const address = (runtime as unknown as { rt: { value: number } }).rt.value;
+    this.#stopTracking = instance.trackRejections(address, (promise, isHandled) => {
+      if (isHandled) {
+        this.#unhandled.get(promise)?.dispose();
+        this.#unhandled.delete(promise);
+        return;
+      }
+      onRejection();
+      instance.view.setBigInt64(this.#slot.value, promise, true);
+      this.#unhandled.set(promise, this.#slot.dup());
+      instance.view.setBigInt64(this.#slot.value, 0n, true);
+    });
+    using watch = context.unwrapResult(context.evalCode(WATCH_AWAITS, "walraft"));
+    using onAwait = context.newFunction("onAwait", (promise) => {
+      if (this.#isPending(promise)) this.#awaited.push(promise.dup());
+    });
+    context.unwrapResult(context.callFunction(watch, context.undefined, onAwait)).dispose();
+  }
+
+  /** Whether jobs are queued, or code still waits for a promise. */
+  get isPending(): boolean {
+    return this.#context.runtime.hasPendingJob() || this.#awaited.some((promise) => this.#isPending(promise));
+  }
+
+  /** The first rejection without a handler, with its reason copied out of QuickJS. */
+  get rejection(): { readonly reason: unknown } | undefined {
+    const [promise] = this.#unhandled.values();
+    if (promise === undefined) return undefined;
+    const state = this.#context.getPromiseState(promise);
+    // The handle is empty if there was no memory for it.
+    return { reason: state.type === "rejected" ? state.error.consume(this.#context.dump) : "out of memory" };
+  }
+
+  /** Prepares for the next call. */
+  reset(): void {
+    for (const promise of this.#awaited) promise.dispose();
+    for (const promise of this.#unhandled.values()) promise.dispose();
+    this.#awaited.length = 0;
+    this.#unhandled.clear();
+  }
+
+  close(): void {
+    this.#stopTracking();
+    this.reset();
+    this.#slot.dispose();
+  }
+
+  #isPending(promise: QuickJSHandle): boolean {
+    const state = this.#context.getPromiseState(promise);
+    if (state.type === "rejected") state.error.dispose();
+    else if (state.type === "fulfilled" && !state.notAPromise) state.value.dispose();
+    return state.type === "pending";
+  }
+}

@@ -1,0 +1,132 @@
+/** QuickJS ignores the locale and options of `toLocale…` and `localeCompare`. These replacements use the host's `Intl`. */
+import { RecentMap } from "../../base/recent_map.ts";
+
+/** Defaults that do not depend on the node's environment. */
+const [DEFAULT_LOCALE, DEFAULT_TIME_ZONE] = ["en-US", "UTC"];
+/** Maximum JSON length of locales and options. Real ones are far shorter, and ICU cannot be interrupted while it parses them. */
+const SETTINGS_LENGTH_MAX = 2_048;
+/** Creating a formatter costs about as much as using it 50 times, and a module uses only a few. */
+const FORMATTERS_MAX = 64;
+
+/**
+ * Runs in QuickJS before the module. Its argument calls `runLocaleMethod`. Without arguments, the formatting methods keep QuickJS's
+ * output, which the standard leaves to the implementation. Strings that first differ in an ASCII character are compared here, because
+ * a host call makes sorting several times slower.
+ */
+export const INSTALL_LOCALE_METHODS = `(host) => {
+  const { parse, stringify } = JSON;
+  const call = (method, locales, options, values) => {
+    const { result, name, message } = parse(host(stringify([method, locales ?? [], options ?? {}]), stringify(values)));
+    if (name === undefined) return result;
+    throw new (name === "TypeError" ? TypeError : RangeError)(message);
+  };
+  const define = (owner, name, value) =>
+    Object.defineProperty(owner, name, { value, writable: true, configurable: true });
+  const replace = (owner, name, format) => {
+    const original = owner[name];
+    define(owner, name, function (locales, options) {
+      return locales === undefined && options === undefined ? original.call(this) : format(this, locales, options);
+    });
+  };
+  const delegate = ({ prototype }, name, method, toText) =>
+    replace(prototype, name, (value, locales, options) => call(method, locales, options, [toText(value)]));
+  const time = (date) => String(Date.prototype.getTime.call(date));
+  delegate(Date, "toLocaleString", "dateTime", time);
+  delegate(Date, "toLocaleDateString", "date", time);
+  delegate(Date, "toLocaleTimeString", "time", time);
+  delegate(Number, "toLocaleString", "number", (number) => Object.is(+number, -0) ? "-0" : String(+number));
+  delegate(BigInt, "toLocaleString", "bigint", String);
+  delegate(String, "toLocaleLowerCase", "lowerCase", String);
+  delegate(String, "toLocaleUpperCase", "upperCase", String);
+  for (const owner of [Array.prototype, Object.getPrototypeOf(Uint8Array.prototype)]) {
+    replace(owner, "toLocaleString", (list, locales, options) =>
+      Array.from(list, (each) => each?.toLocaleString(locales, options) ?? "").join(","));
+  }
+  const ORDER = " _-,;:!?.'\\"()[]{}@*/\\\\&#%\`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
+  const ranks = { undefined: -1 }; // The end of a string sorts first.
+  for (let i = 0; i < ORDER.length; i++) ranks[ORDER[i]] = ranks[ORDER[i].toUpperCase()] = i;
+  define(String.prototype, "localeCompare", function (other, locales, options) {
+    "use strict";
+    if (this === undefined || this === null) throw new TypeError("Cannot call localeCompare on " + this);
+    const a = \`\${this}\`, b = \`\${other}\`;
+    if (options === undefined && (locales === undefined || locales === "en" || locales === "en-US")) {
+      if (a === b) return 0;
+      for (let i = 0, byCase = 0; ; i++) {
+        const x = a[i], y = b[i];
+        if (x === y) {
+          if (x === undefined) return byCase;
+          continue;
+        }
+        const difference = ranks[x] - ranks[y];
+        if (difference < 0) return -1;
+        if (difference > 0) return 1;
+        if (difference !== 0) break; // One of the characters is not printable ASCII.
+        byCase ||= x > y ? -1 : 1;
+      }
+    }
+    return call("compare", locales, options, [a, b]);
+  });
+}`;
+
+type Formatter = (value: string, other: string) => string | number;
+type Options = { readonly [name: string]: unknown };
+
+const formatters = new RecentMap<string, Formatter>(FORMATTERS_MAX);
+
+/**
+ * @param settings JSON: the method, locales and options
+ * @param values JSON: one or two strings
+ * @returns JSON: `result`, or the `name` and `message` of an error
+ */
+export function runLocaleMethod(settings: string, values: string): string {
+  try {
+    let format = formatters.get(settings);
+    if (format === undefined) {
+      if (settings.length > SETTINGS_LENGTH_MAX) {
+        throw new RangeError(
+          `Locales and options have ${settings.length} characters; the limit is ${SETTINGS_LENGTH_MAX}`,
+        );
+      }
+      const [method, locales, options] = JSON.parse(settings) as [string, string | string[], Options];
+      format = createFormatter(method, [locales, DEFAULT_LOCALE].flat(), options);
+      formatters.set(settings, format);
+    }
+    const [value, other] = JSON.parse(values) as [string, string];
+    return JSON.stringify({ result: format(value, other) });
+  } catch (error) {
+    const { name, message } = error as Error;
+    return JSON.stringify({ name, message });
+  }
+}
+
+function createFormatter(method: string, locales: string[], options: Options): Formatter {
+  if (method === "compare") return new Intl.Collator(locales, options).compare;
+  if (method === "lowerCase") return (text) => text.toLocaleLowerCase(locales);
+  if (method === "upperCase") return (text) => text.toLocaleUpperCase(locales);
+  if (method === "number" || method === "bigint") {
+    const { format } = new Intl.NumberFormat(locales, options);
+    return (text) => format(method === "number" ? Number(text) : BigInt(text));
+  }
+  const { format } = new Intl.DateTimeFormat(locales, withDateDefaults(method, options));
+  return (ms) => ms === "NaN" ? "Invalid Date" : format(Number(ms));
+}
+
+const DATE_FIELDS = ["weekday", "year", "month", "day", "dateStyle"];
+const TIME_FIELDS = ["dayPeriod", "hour", "minute", "second", "fractionalSecondDigits", "timeStyle"];
+
+/** Each of the three `Date` methods shows its own default fields unless the options select some (ECMA-402). */
+function withDateDefaults(method: string, options: Options): Options {
+  const [hasDate, hasTime] = [method !== "time", method !== "date"];
+  const excluded = !hasDate ? "dateStyle" : !hasTime ? "timeStyle" : undefined;
+  if (excluded !== undefined && options[excluded] !== undefined) {
+    throw new TypeError(`Cannot format only the ${method} with ${excluded}; use toLocaleString()`);
+  }
+  const fields = [...hasDate ? DATE_FIELDS : [], ...hasTime ? TIME_FIELDS : []];
+  const needsDefaults = fields.every((field) => options[field] === undefined);
+  return {
+    timeZone: DEFAULT_TIME_ZONE,
+    ...options,
+    ...(needsDefaults && hasDate && { year: "numeric", month: "numeric", day: "numeric" }),
+    ...(needsDefaults && hasTime && { hour: "numeric", minute: "numeric", second: "numeric" }),
+  };
+}

@@ -31,16 +31,23 @@ export const SHAPE = {
   dayOrMonth: 1 << 13,
   /** 31/12/99. */
   shortYear: 1 << 14,
+  /** `192.168.100.200`: an IP address, or a number with grouped digits. */
+  address: 1 << 15,
+  /** `2024.1.3`, `6.1.7601`: valid as a date, but more likely a version or a part number. */
+  version: 1 << 16,
+  /** `Inf`, `-Infinity`. */
+  infinity: 1 << 17,
   /** Everything else. */
-  text: 1 << 15,
+  text: 1 << 18,
 } as const;
 
 export const INTEGERS = SHAPE.integer | SHAPE.long;
 export const POINTS = SHAPE.point | SHAPE.commaGroups;
 export const COMMAS = SHAPE.comma | SHAPE.pointGroups;
 export const NUMBERS = INTEGERS | POINTS | COMMAS | SHAPE.pointOrGroup | SHAPE.commaOrGroup | SHAPE.spaced |
-  SHAPE.code;
-export const DATES = SHAPE.date | SHAPE.dayFirst | SHAPE.monthFirst | SHAPE.dayOrMonth | SHAPE.shortYear;
+  SHAPE.code | SHAPE.address | SHAPE.infinity;
+export const DATES = SHAPE.date | SHAPE.dayFirst | SHAPE.monthFirst | SHAPE.dayOrMonth | SHAPE.shortYear |
+  SHAPE.version;
 
 const INT64_MAX = "9223372036854775807";
 /** All integers with so many digits are exact in a REAL. */
@@ -49,6 +56,7 @@ const EXACT_DIGITS = 15;
 const REAL_DIGITS_MAX = 17;
 
 const EXPONENT = /^-?(\d+)([.,]\d+)?[eE]([+-]?)\d{1,3}$/;
+const INFINITY = /^-?(?:Inf|inf|Infinity)$/;
 const DECIMAL = /^-?(\d*)([.,])(\d+)$/;
 /** Thousands in groups, with a decimal part or without. `\u00a0`, `\u202f` and `\u2009` are spaces of typesetters. */
 const GROUPED = /^-?([1-9]\d{0,2})(?:([.,' \u00a0\u202f\u2009\u2019])\d{3})(?:\2\d{3})*(?:([.,])(\d+))?$/;
@@ -61,6 +69,7 @@ export function shapeOf(text: string): number {
   if (text.length > LENGTH_MAX) return SHAPE.text;
   const code = text.charCodeAt(0);
   const isDigit = code >= 48 && code <= 57;
+  if (!isDigit && INFINITY.test(text)) return SHAPE.infinity;
   if (!isDigit && code !== 45 && code !== 46 && code !== 44) {
     return isMonthFirstName(text) ? dateShape(text) : SHAPE.text;
   }
@@ -87,8 +96,21 @@ function numberShape(text: string): number {
   const exponent = EXPONENT.exec(text);
   if (exponent === null) return 0;
   const [, whole = "", fraction, sign] = exponent;
+  if (!fitsReal(text.replace(",", "."))) return SHAPE.text;
   if (fraction !== undefined) return fraction.startsWith(",") ? SHAPE.comma : SHAPE.point;
   return sign === "" || whole.length > 1 ? SHAPE.code : SHAPE.point;
+}
+
+/** Whether a REAL holds this number without overflow, underflow or a loss of digits. */
+export function fitsReal(literal: string): boolean {
+  const digits = literal.replace(/[eE].*|\D/g, "").replace(/^0+/, "");
+  if (digits === "") return true;
+  const value = Number(literal);
+  if (!Number.isFinite(value) || value === 0) return false;
+  if (!/[1-9]/.test(digits.slice(REAL_DIGITS_MAX))) return true;
+  // NumPy and C print more digits than a REAL needs. They are all correct.
+  return digits.length <= LENGTH_MAX &&
+    value.toExponential(digits.length - 1).replace(/e.*|\D/g, "") === digits;
 }
 
 function decimalShape([, whole = "", sign, fraction = ""]: RegExpExecArray): number {
@@ -106,7 +128,11 @@ function groupedShape([text, , group, decimal]: RegExpExecArray): number {
   if (decimal === ".") return group === " " ? SHAPE.point | SHAPE.spaced : SHAPE.point;
   if (decimal === ",") return group === " " ? SHAPE.comma | SHAPE.spaced : SHAPE.comma;
   if (group === ",") return SHAPE.commaGroups;
-  if (group === ".") return SHAPE.pointGroups;
+  if (group === ".") {
+    const parts = text.split(".").map(Number);
+    const isAddress = parts.length === 4 && parts.every((part) => part >= 0 && part <= 255);
+    return isAddress ? SHAPE.address : SHAPE.pointGroups;
+  }
   return group === " " ? SHAPE.spaced : SHAPE.integer;
 }
 
@@ -123,7 +149,7 @@ const NAMED_FIRST = new RegExp(`^${MONTH} (\\d{1,2}),? (\\d{4})${TIME}`, "i");
 const SURE_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
 
 /** What SQLite's date functions read: without `PM`, `UTC` or a zone such as `+0100`. */
-const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|[+-]\d\d:\d\d))?)?$/;
+export const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|[+-]\d\d:\d\d))?)?$/;
 
 const isMonthFirstName = (text: string): boolean => text.length <= 50 && NAMED_FIRST.test(text);
 
@@ -180,7 +206,22 @@ function readDate(text: string, order: "dmy" | "mdy"): DateParts | undefined {
 
 const monthOf = (name = ""): number => MONTHS.indexOf(name.slice(0, 3).toLowerCase()) + 1;
 
+/** Years outside this range suggest a version or a part number. 9999 is a common placeholder for "never". */
+const PLAUSIBLE_YEAR = /^(?:1[5-9]\d\d|2[01]\d\d|9999|0001)$/;
+
+function mayBeVersion(text: string): boolean {
+  const [, first = "", sign, second = "", third = ""] = /^(\d+)([-/.])(\d+)\2(\d+)$/.exec(text) ?? [];
+  if (sign === undefined || ISO_DATE.test(text)) return false;
+  if (first.length < 4) return third.length === 4 && !PLAUSIBLE_YEAR.test(third);
+  return !PLAUSIBLE_YEAR.test(first) || (sign === "." && second.length + third.length < 4);
+}
+
 function dateShape(text: string): number {
+  const shape = calendarShape(text);
+  return shape !== SHAPE.text && mayBeVersion(text) ? shape | SHAPE.version : shape;
+}
+
+function calendarShape(text: string): number {
   if (text.length > 50) return SHAPE.text;
   const last = YEAR_LAST.exec(text);
   if (last === null) return readDate(text, "dmy") === undefined ? SHAPE.text : SHAPE.date;
@@ -225,7 +266,11 @@ export function toNumberLiteral(text: string, decimal: "." | ","): string | unde
   const trimmed = text.trim();
   const isPlain = decimal === "." ? /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/ : /^-?(?:0|[1-9]\d*)$/;
   if (isPlain.test(trimmed)) return trimmed;
+  if (INFINITY.test(trimmed)) return trimmed.startsWith("-") ? "-1e999" : "1e999";
   if (!NUMBER[decimal].test(trimmed)) return undefined;
   const plain = trimmed.replace(GROUP_SIGNS[decimal], "").replace(",", ".").replace("+", "");
   return plain.replace(/^(-?)0*(?=\d)/, "$1").replace(/^(-?)\./, "$10.").replace(/e(?=\d)/i, "e+");
 }
+
+/** Text that SQLite converts to a number in a column with numeric affinity. */
+export const SQLITE_NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/;

@@ -1,15 +1,26 @@
 /** From the shapes of all cells of a file to the types of its columns, and to what has to be asked. Pure. */
-import { COMMAS, DATES, INTEGERS, NUMBERS, POINTS, SHAPE, shapeOf } from "./cell_shape.ts";
+import {
+  COMMAS,
+  DATES,
+  INTEGERS,
+  ISO_DATE,
+  NUMBERS,
+  POINTS,
+  SHAPE,
+  shapeOf,
+  SQLITE_NUMBER,
+  toIsoDate,
+  toNumberLiteral,
+} from "./cell_shape.ts";
 import type { Cell } from "./csv_scanner.ts";
-import type { ColumnType, Question, ReadOptions } from "./tabular_types.ts";
+import { CHOSEN, type ColumnType, type Place, type Question, type ReadOptions } from "./tabular_types.ts";
 
 const EXAMPLES_MAX = 3;
 const EXAMPLE_LENGTH_MAX = 40;
 
-interface Place {
-  readonly line: number;
-  readonly value: string;
-}
+/** Column names that suggest identifiers, for which spelling matters more than numeric value. */
+const IDENTIFIER_NAME =
+  /(?:^|[^a-z])(?:version|(?:tele)?phone|tel|fax|zip|zipcode|postcode|isbn|sku|ports|ids)(?:$|[ _-]?(?:number|no|code)$)/i;
 
 const FRACTIONS = SHAPE.point | SHAPE.comma | SHAPE.pointOrGroup | SHAPE.commaOrGroup;
 
@@ -25,8 +36,11 @@ export class ColumnProfile {
   #isUneven = false;
   #hasGroups = false;
   #zero: Place | undefined;
+  /** The first number or date that SQLite would not read as it is written. */
+  #localized: Place | undefined;
 
-  add(cell: Cell, line: number): void {
+  /** @param knownShape the shape of the cell, if the caller has computed it */
+  add(cell: Cell, line: number, knownShape?: number): void {
     if (cell === null) return;
     this.count++;
     if (this.examples.length < EXAMPLES_MAX && !this.examples.includes(cut(cell))) {
@@ -36,7 +50,10 @@ export class ColumnProfile {
     if (this.shapes & SHAPE.text) return;
     const text = cell.trim();
     if (text === "") return;
-    const shape = shapeOf(text);
+    const shape = knownShape ?? shapeOf(text);
+    if (this.#localized === undefined && shape !== SHAPE.infinity) {
+      if (!(shape & DATES ? ISO_DATE : SQLITE_NUMBER).test(text)) this.#localized = { line, value: text };
+    }
     if (shape & FRACTIONS) this.#noteFraction(text, line);
     if ((this.shapes & shape) === shape) return;
     for (let bit = 1; bit <= SHAPE.text; bit <<= 1) {
@@ -61,6 +78,15 @@ export class ColumnProfile {
     return this.#isUneven && !this.#hasGroups ? this.#zero : undefined;
   }
 
+  get hasTrailingZero(): boolean {
+    return this.#zero !== undefined;
+  }
+
+  /** The first cell that is stored with a different spelling when the column holds numbers or dates. */
+  firstConverted(decimal: "." | ","): Place | undefined {
+    return this.#localized ?? (decimal === "," ? this.firstOf(SHAPE.pointOrGroup) : undefined);
+  }
+
   /** The first cell that has one of these shapes. */
   firstOf(shapes: number): Place | undefined {
     return [...this.#first].filter(([bit]) => bit & shapes).map(([, place]) => place)
@@ -72,10 +98,10 @@ export class ColumnProfile {
   }
 }
 
-const cut = (text: string): string =>
+export const cut = (text: string): string =>
   text.length <= EXAMPLE_LENGTH_MAX ? text : `${text.slice(0, EXAMPLE_LENGTH_MAX)}…`;
 
-const place = (at: Place | undefined): string =>
+export const place = (at: Place | undefined): string =>
   at === undefined ? "" : `line ${at.line} has ${quoted(at.value)}`;
 export const quoted = (value: string): string => JSON.stringify(value);
 
@@ -89,6 +115,17 @@ export interface Decision {
 export interface Decisions {
   readonly columns: readonly Decision[];
   readonly questions: readonly Question[];
+  readonly notes: readonly string[];
+}
+
+export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
+  readonly delimiter: string;
+  /** For each column, the type that the user or the table requires. */
+  readonly given: readonly (ColumnType | undefined)[];
+  /** The columns exist already, so their names are no hint, and integers can be stored next to fractions. */
+  readonly isExisting: boolean;
+  /** Whether `1.234` in this column is a fraction when the file has no other evidence. */
+  readonly assumesPoint?: (position: number) => boolean;
 }
 
 /** A column says it by its own values, else the user, else the other columns of the file. */
@@ -126,13 +163,22 @@ class Habit<T> {
 export function decideTypes(
   profiles: readonly ColumnProfile[],
   names: readonly string[],
-  options: Pick<ReadOptions, "decimal" | "dates" | "types">,
+  options: TypeOptions,
 ): Decisions {
-  const given = names.map((name) => options.types?.[name]);
-  const kinds = profiles.map((profile, i) => given[i] ?? kindOf(profile, options));
+  const { given } = options;
+  const isIdentifier = (profile: ColumnProfile, i: number) =>
+    !options.isExisting && IDENTIFIER_NAME.test(names[i] ?? "") && kindOf(profile, options) === "number" &&
+    (profile.hasTrailingZero || profile.firstConverted(".") !== undefined);
+  const kinds = profiles.map((profile, i) =>
+    given[i] ?? (isIdentifier(profile, i) ? "text" : kindOf(profile, options))
+  );
   const numbers = profiles.filter((_, i) => ["number", "integer", "real"].includes(kinds[i] as string));
   const dated = profiles.filter((_, i) => kinds[i] === "date");
-  const decimals = new Habit<"." | ",">([POINTS, COMMAS], [".", ","], options.decimal, numbers);
+  // In a comma-separated file, 12.345.678 is too weak a reason to read 1.250 in another column as 1250.
+  const witnesses = numbers.filter((each) =>
+    options.delimiter !== "," || each.has(SHAPE.comma) || !each.has(SHAPE.pointGroups)
+  );
+  const decimals = new Habit<"." | ",">([POINTS, COMMAS], [".", ","], options.decimal, witnesses);
   const orders = new Habit<"dmy" | "mdy">(
     [SHAPE.dayFirst, SHAPE.monthFirst],
     ["dmy", "mdy"],
@@ -143,8 +189,12 @@ export function decideTypes(
   const mayGroup = SHAPE.pointOrGroup | SHAPE.commaOrGroup;
   // Among 3 and 12, 1,000 is rather a thousand, also where other columns have 3,99.
   const isWhole = (each: ColumnProfile) => each.has(SHAPE.integer) && each.has(SHAPE.commaOrGroup);
+  const isAssumed = (each: ColumnProfile) =>
+    each.has(SHAPE.pointOrGroup) && decimals.of(each) === undefined &&
+    !numbers.some((other) => other.has(COMMAS | SHAPE.commaOrGroup)) &&
+    options.assumesPoint?.(profiles.indexOf(each)) === true;
   const unclear = numbers.find((each) =>
-    each.has(mayGroup) &&
+    each.has(mayGroup) && !isAssumed(each) &&
     (decimals.of(each) === undefined ||
       (isWhole(each) && decimals.of(each, false) === undefined && decimals.of(each) === ","))
   );
@@ -154,17 +204,53 @@ export function decideTypes(
   const columns = profiles.map((profile, i) => {
     const style = { decimal: decimals.of(profile) ?? ".", dates: orders.of(profile) ?? "dmy" } as const;
     const type = given[i];
-    if (type !== undefined) return { type, why: "as you said", ...style };
+    if (type !== undefined) return { type, why: CHOSEN, ...style };
     const kind = kinds[i] as ColumnType | "number";
-    const decision = kind === "number"
-      ? numberDecision(profile, style.decimal)
-      : { type: kind, why: whyOf(profile, kind) };
+    const decision = kind === "number" ? numberDecision(profile, style.decimal) : {
+      type: kind,
+      why: isIdentifier(profile, i) ? "its name suggests an identifier" : whyOf(profile, kind),
+    };
     return { ...decision, ...style };
   });
-  return { columns, questions };
+  const notes = profiles.flatMap((profile, i) =>
+    given[i] === undefined
+      ? conversionNotes(profile, names[i] as string, columns[i] as Decision, options)
+      : []
+  );
+  const assumed = numbers.find(isAssumed)?.firstOf(SHAPE.pointOrGroup);
+  if (assumed !== undefined) {
+    notes.push(`${place(assumed)}, which is read as a fraction; if the point groups digits, use --decimal ,`);
+  }
+  return { columns, questions, notes };
 }
 
-function kindOf(profile: ColumnProfile, options: Pick<ReadOptions, "dates">): ColumnType | "number" {
+/** `--type name=text`, quoted for a shell if necessary. */
+export const typeOption = (name: string, type: ColumnType): string =>
+  /^\w+$/.test(name) ? `--type ${name}=${type}` : `--type '${name.replaceAll("'", "'\\''")}=${type}'`;
+
+/** Reports a column whose values are stored with a different spelling. */
+function conversionNotes(
+  profile: ColumnProfile,
+  name: string,
+  { type, decimal, dates }: Decision,
+  { isExisting }: TypeOptions,
+): string[] {
+  if (type === "text") return [];
+  const found = type === "real" && !isExisting
+    ? profile.lostZero ?? profile.firstConverted(decimal)
+    : profile.firstConverted(decimal);
+  if (found === undefined) return [];
+  const literal = type === "date" ? toIsoDate(found.value, dates) : toNumberLiteral(found.value, decimal);
+  const stored = type === "date"
+    ? `the date ${literal}`
+    : `the number ${type === "real" ? Number(literal) : literal}`;
+  return [
+    `column ${quoted(name)}: ${place(found)}, which is stored as ${stored}; to keep the values as written, ` +
+    `use the type text (${typeOption(name, "text")})`,
+  ];
+}
+
+function kindOf(profile: ColumnProfile, options: TypeOptions): ColumnType | "number" {
   const { shapes } = profile;
   if (shapes === 0 || shapes & SHAPE.text) return "text";
   if (!(shapes & ~NUMBERS)) {
@@ -174,16 +260,20 @@ function kindOf(profile: ColumnProfile, options: Pick<ReadOptions, "dates">): Co
     const isCode = profile.has(SHAPE.code) && !hasFraction;
     // Common spaces group the digits of telephone numbers too.
     const isSpaced = profile.has(SHAPE.spaced) && !hasFraction;
-    const isTooLong = profile.has(SHAPE.long) && profile.has(NUMBERS & ~INTEGERS);
-    return isMixed || isCode || isSpaced || isTooLong ? "text" : "number";
+    const isTooLong = !options.isExisting && profile.has(SHAPE.long) && profile.has(NUMBERS & ~INTEGERS);
+    const isAddress = profile.has(SHAPE.address) && !profile.has(COMMAS);
+    const isWord = !options.isExisting && shapes === SHAPE.infinity;
+    return isMixed || isCode || isSpaced || isTooLong || isAddress || isWord ? "text" : "number";
   }
   if (shapes & ~DATES) return "text";
   const isMixed = profile.has(SHAPE.dayFirst) && profile.has(SHAPE.monthFirst);
-  return isMixed || (profile.has(SHAPE.shortYear) && options.dates === undefined) ? "text" : "date";
+  return isMixed || (profile.has(SHAPE.shortYear | SHAPE.version) && options.dates === undefined)
+    ? "text"
+    : "date";
 }
 
 function numberDecision(profile: ColumnProfile, decimal: "." | ","): Pick<Decision, "type" | "why"> {
-  const fractions = SHAPE.code |
+  const fractions = SHAPE.code | SHAPE.infinity |
     (decimal === "." ? SHAPE.point | SHAPE.pointOrGroup : SHAPE.comma | SHAPE.commaOrGroup);
   const first = profile.firstOf(fractions);
   if (first === undefined) return { type: "integer", why: "all values are whole numbers" };
@@ -198,6 +288,11 @@ function whyOf(profile: ColumnProfile, kind: ColumnType): string {
   if (kind === "date") return "all values are dates";
   if (profile.shapes === 0) return "it has no values";
   if (profile.has(SHAPE.text)) return `${place(profile.firstOf(SHAPE.text))}, which is text`;
+  if (profile.shapes === SHAPE.infinity) return `${place(profile.firstOf(SHAPE.infinity))}, which is text`;
+  if (profile.has(SHAPE.address)) {
+    return `${place(profile.firstOf(SHAPE.address))}, which may be an IP address`;
+  }
+  if (profile.has(SHAPE.version)) return `${place(profile.firstOf(SHAPE.version))}, which may be a version`;
   if (profile.has(SHAPE.shortYear)) return `${place(profile.firstOf(SHAPE.shortYear))}: a year of two digits`;
   if (profile.has(SHAPE.code)) return `${place(profile.firstOf(SHAPE.code))}, which may be a code`;
   if (profile.has(SHAPE.spaced)) return `${place(profile.firstOf(SHAPE.spaced))}, which may be a code`;

@@ -1,10 +1,20 @@
 /** How a CSV file is cut, found out from its beginning. Pure. */
 import { NUMBERS, SHAPE, shapeOf } from "./cell_shape.ts";
-import { type Cell, type CsvDialect, CsvScanner } from "./csv_scanner.ts";
-import { type Question, type ReadOptions, TabularError } from "./tabular_types.ts";
+import { type Cell, type CsvDialect, CsvScanner, type Row } from "./csv_scanner.ts";
+import {
+  type FileLayout,
+  type Question,
+  type ReadOptions,
+  TabularError,
+  type TargetTable,
+} from "./tabular_types.ts";
+import { convertsNothing, findColumn, namesByPosition, plainName } from "./target_table.ts";
 
 /** Commas stand in numbers and sentences too: the others decide first when they fit as well. */
 const DELIMITERS = ["\t", ";", "|", ","] as const;
+const DELIMITER_NAMES: Readonly<Record<string, string>> = { none: "", tab: "\t" };
+/** A comment, a label, or a phrase that is too long for a column name. */
+const TITLE_TEXT = /^\s*(?:#|\/\/)|:|\S\s+\S+\s+\S|\S\s+\d/;
 /** Titles, dates and empty rows above a table; more of them are data. */
 const TITLE_ROWS_MAX = 20;
 
@@ -14,6 +24,10 @@ export interface CsvLayout extends CsvDialect {
   readonly names: readonly string[];
   /** A space stands behind each separator. */
   readonly spaced: boolean;
+  readonly tracksQuotes: boolean;
+  readonly blank: FileLayout["blank"];
+  /** The file begins as `export` would write the target table: all of its column names, then a line feed. */
+  readonly looksExported: boolean;
   readonly questions: readonly Question[];
   readonly notes: readonly string[];
 }
@@ -32,14 +46,58 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
   const named = /^\ufeff?"?sep=(.)"?\r?\n/i.exec(sample)?.[1];
   const quote = options.quote ?? '"';
   const escape = options.escape ?? "";
-  const given = options.delimiter ?? named;
+  const given = DELIMITER_NAMES[options.delimiter ?? ""] ?? options.delimiter ?? named;
   const candidates = given === undefined ? DELIMITERS : [given];
-  const tried = candidates.map((delimiter) => tryDelimiter(sample, isWhole, { delimiter, quote, escape }));
-  const best = tried.reduce((a, b) => b.score > a.score ? b : a);
-  if (best.rows.length === 0 && best.failure !== undefined) throw best.failure;
+  const attempt = (delimiter: string) =>
+    tryDelimiter(sample, isWhole, { delimiter, quote, escape, tracksQuotes: true });
+  const tried = candidates.map(attempt);
   const above = options.skip ?? (named === undefined ? 0 : 1);
-  const { delimiter } = best.dialect;
-  return { ...findHeader(best.rows, above, options), delimiter, quote, escape, spaced: isSpaced(best.rows) };
+  const { target } = options;
+  const matching = options.header === false
+    ? []
+    : tried.filter(({ rows }) => namesColumns(rows[above], target));
+  let best = (matching.length > 0 ? matching : tried).reduce((a, b) => b.score > a.score ? b : a);
+  // Under the name of a single column, separators belong to the values.
+  const isOneColumn = matching.length > 0 && best.rows[above]?.length === 1 && usualWidth(best.rows) > 1;
+  if (given === undefined && (isOneColumn || (best.score === 0 && best.rows[above]?.length === 1))) {
+    const whole = attempt("");
+    if (whole.failure === undefined) best = whole;
+  }
+  if (best.rows.length === 0 && best.failure !== undefined) throw best.failure;
+  const { rows, dialect: { delimiter } } = best;
+  const sure = matching.length > 0 ? { skip: above, header: true } : {};
+  const header = findHeader(
+    rows,
+    above,
+    { ...options, ...sure },
+    given === undefined ? delimiter : undefined,
+  );
+  const looksExported = matching.length > 0 && above === 0 && !/^[^\n]*\r/.test(sample) &&
+    header.names.length === target?.columns.length;
+  // Some programs quote every cell, and then quotes carry no information.
+  const tracksQuotes = target?.columns.some(({ kind }) => convertsNothing(kind)) === true &&
+    rows.some((row) => row.some((cell, i) => cell !== null && row.quoted?.has(i) !== true));
+  const blank = options.blank ?? blankRule(header.names, target, looksExported);
+  return { ...header, delimiter, quote, escape, spaced: isSpaced(rows), tracksQuotes, blank, looksExported };
+}
+
+/** Whether the row consists of column names of the table, and of empty cells at its end. */
+function namesColumns(row: readonly Cell[] | undefined, target: TargetTable | undefined): boolean {
+  if (row === undefined || target === undefined) return false;
+  const names = row.slice(0, row.findLastIndex((cell) => cell !== null) + 1);
+  return names.length > 0 && names.every((cell) => findColumn(target, cell ?? "") !== undefined);
+}
+
+/** Spreadsheets pad files with empty rows. But in a single column or an export, an empty row is the only way to write NULL. */
+function blankRule(
+  names: readonly string[],
+  target: TargetTable | undefined,
+  looksExported: boolean,
+): FileLayout["blank"] {
+  if (target !== undefined && names.some((name) => findColumn(target, name)?.isNullable === false)) {
+    return "skip";
+  }
+  return looksExported ? "keep" : names.length === 1 ? "inner" : "skip";
 }
 
 /** Spaces that stand before every cell belong to the separators. Cells in quotes have lost theirs. */
@@ -54,7 +112,7 @@ function isSpaced(rows: readonly (readonly Cell[])[]): boolean {
 
 interface Trial {
   readonly dialect: CsvDialect;
-  readonly rows: readonly (readonly Cell[])[];
+  readonly rows: readonly Row[];
   readonly score: number;
   readonly failure: unknown;
 }
@@ -62,7 +120,7 @@ interface Trial {
 /** The share of rows that have as many cells as most have; none for a delimiter that divides nothing. */
 function tryDelimiter(sample: string, isWhole: boolean, dialect: CsvDialect): Trial {
   const scanner = new CsvScanner(dialect);
-  let rows: Cell[][] = [];
+  let rows: Row[] = [];
   let failure: unknown;
   try {
     rows = scanner.push(sample).cells;
@@ -88,36 +146,121 @@ function usualWidth(rows: readonly (readonly Cell[])[]): number {
   return [...counts].reduce((a, b) => b[1] > a[1] || (b[1] === a[1] && b[0] > a[0]) ? b : a, [0, 0])[0];
 }
 
-type Header = Omit<CsvLayout, "spaced" | keyof CsvDialect>;
+type Header = Pick<CsvLayout, "skip" | "header" | "names" | "questions" | "notes">;
 
-/** @param above rows that are no part of the table for sure */
-function findHeader(all: readonly (readonly Cell[])[], above: number, options: ReadOptions): Header {
-  const notes: string[] = [];
+/**
+ * @param above the number of rows that are certainly not part of the table
+ * @param guessed the delimiter, unless the user or the file specified it
+ */
+function findHeader(
+  all: readonly (readonly Cell[])[],
+  above: number,
+  options: ReadOptions,
+  guessed: string | undefined,
+): Header {
+  const width = usualWidth(all);
+  const { skip, question } = findStart(all, above, options, guessed);
+  const notes = all.slice(above, skip).flatMap((row, i) =>
+    isBlank(row)
+      ? []
+      : [`row ${above + i + 1} stands above the table and is left out: ${JSON.stringify(firstOf(row))}`]
+  );
+  const first = all[skip] ?? [];
+  const below = all.slice(skip + 1).filter((row) => !isBlank(row));
+  const found = options.header ?? (namesColumns(first, options.target) || judgeHeader(first, below));
+  // R leaves out the name of the first column, others that of the last one.
+  const lacksName = found === true && options.header === undefined &&
+    below.some((row) => row.slice(first.length, width).some((cell) => cell !== null));
+  const isUnclear = found === undefined || lacksName;
+  const questions = question !== undefined
+    ? [question]
+    : isUnclear
+    ? [askHeader(first, skip, lacksName)]
+    : [];
+  const header = found ?? true;
+  const byPosition = header ? undefined : namesByPosition(options.target, width, options.header === false);
+  if (byPosition !== undefined && options.header === undefined) {
+    notes.push(`the file has no header, so its columns are matched by position: ${byPosition.join(", ")}`);
+  }
+  const names = nameColumns(
+    header ? first : byPosition ?? [],
+    header ? Math.max(width, first.length) : width,
+  );
+  return { skip, header, names, questions, notes: [...notes, ...header ? renamingNotes(first, names) : []] };
+}
+
+/** Finds the first row of the table. Asks if the row before it could be either a title or data. */
+function findStart(
+  all: readonly (readonly Cell[])[],
+  above: number,
+  options: ReadOptions,
+  guessed: string | undefined,
+): { readonly skip: number; readonly question?: Question } {
   const width = usualWidth(all);
   let skip = above;
   for (; skip < Math.min(all.length - 1, above + TITLE_ROWS_MAX); skip++) {
     const row = all[skip] as readonly Cell[];
-    const isTitle = options.skip === undefined && width > 1 && !isBlank(row) &&
+    const mayBeTitle = options.skip === undefined && width > 1 && !isBlank(row) &&
       (row.length !== width || options.header !== false) && isAboveTable(row, all.slice(skip + 1), width);
-    if (isTitle) {
-      notes.push(`row ${skip + 1} stands above the table and is left out: ${JSON.stringify(firstOf(row))}`);
-    } else if (!isBlank(row)) break;
+    if (!mayBeTitle && !isBlank(row)) break;
   }
-  const first = all[skip] ?? [];
-  const below = all.slice(skip + 1).filter((row) => !isBlank(row));
-  const found = options.header ?? judgeHeader(first, below);
-  // R leaves out the name of the first column, others that of the last one.
-  const lacksName = found === true && options.header === undefined &&
-    below.some((row) => row.slice(first.length, width).some((cell) => cell !== null));
-  const questions: Question[] = found === undefined || lacksName ? [askHeader(first, skip, lacksName)] : [];
-  const header = found ?? true;
-  const cells = header ? first : new Array<Cell>(width).fill(null);
+  const [first = [], ...below] = all.slice(skip).filter((row) => !isBlank(row));
+  const isNamed = first.some((cell, i) => shapeOfCell(cell) & SHAPE.text && isTypedColumn(below, i));
+  if (namesColumns(first, options.target) || (isNamed && options.header !== false)) return { skip };
+  const isData = options.header === false || judgeHeader(first, below) === false;
+  for (; skip > above && !isBlank(all[skip - 1] ?? []); skip--) {
+    const row = all[skip - 1] as readonly Cell[];
+    const isSingleText = valuesOf(row) === 1 && !row.some(isTyped);
+    if (TITLE_TEXT.test(firstOf(row)) && !isTyped(firstOf(row)) && (isSingleText || row.length < width)) {
+      break;
+    }
+    if (row.length === 1 && isSingleText) {
+      return guessed === undefined ? { skip } : { skip, question: askDelimiter(row, first, skip, guessed) };
+    }
+    if (isSingleText && (!isData || isTypedColumn(below, row.findIndex((cell) => cell !== null)))) break;
+    if (isSingleText || !isData) return { skip, question: askSkip(row, skip) };
+  }
+  return { skip };
+}
+
+/** One `NA` among numbers does not make the column text. */
+function isTypedColumn(rows: readonly (readonly Cell[])[], position: number): boolean {
+  const column = rows.map((row) => row[position] ?? null).filter((cell) => shapeOfCell(cell) !== 0);
+  return column.filter(isTyped).length > column.length / 2;
+}
+
+/** @param rowNumber of `single`, counted from 1 */
+function askDelimiter(
+  single: readonly Cell[],
+  next: readonly Cell[],
+  rowNumber: number,
+  delimiter: string,
+): Question {
+  const name = JSON.stringify(firstOf(single));
+  const value = JSON.stringify(next.join(delimiter).slice(0, 60));
   return {
-    skip,
-    header,
-    names: nameColumns(cells, header ? Math.max(width, first.length) : width),
-    questions,
-    notes,
+    option: "delimiter",
+    text: `row ${rowNumber} has ${name}, which may be the name of the only column or a title above ${value}`,
+    choices: [
+      { value: "none", meaning: "each line is one value" },
+      {
+        value: delimiter === "\t" ? "tab" : delimiter,
+        meaning: `${next.length} columns, without row ${rowNumber}`,
+      },
+    ],
+  };
+}
+
+function askSkip(row: readonly Cell[], rowNumber: number): Question {
+  return {
+    option: "skip",
+    text: `row ${rowNumber} has few values and may be a title or part of the table: ${
+      JSON.stringify(firstOf(row))
+    }`,
+    choices: [
+      { value: String(rowNumber - 1), meaning: "it is part of the table" },
+      { value: String(rowNumber), meaning: "it is a title and is skipped" },
+    ],
   };
 }
 
@@ -144,9 +287,7 @@ function judgeHeader(first: readonly Cell[], below: readonly (readonly Cell[])[]
   if (below.length === 0) return !first.some(isTyped);
   let [hasNames, hasValues, isRepeated] = [false, false, false];
   for (const [i, shape] of own.entries()) {
-    const column = below.map((row) => row[i] ?? null).filter((cell) => shapeOfCell(cell) !== 0);
-    // One NA among numbers makes no text of them.
-    const areTyped = column.length > 0 && column.filter(isTyped).length > column.length / 2;
+    const areTyped = isTypedColumn(below, i);
     if (areTyped && shape & SHAPE.text) hasNames = true;
     else if (areTyped && shape !== 0) hasValues = true;
     else if (shape & SHAPE.text && below.some((row) => row[i] === first[i])) isRepeated = true;
@@ -181,10 +322,22 @@ function askHeader(first: readonly Cell[], skip: number, lacksName: boolean): Qu
 export function nameColumns(cells: readonly Cell[], width: number): string[] {
   const taken = new Set<string>();
   return Array.from({ length: width }, (_, i) => {
-    const own = (cells[i] ?? "").replace(/[\s\0]+/g, " ").trim() || `column_${i + 1}`;
+    const own = plainName(cells[i] ?? "") || `column_${i + 1}`;
     let name = own;
     for (let n = 2; taken.has(name.toLowerCase()); n++) name = `${own}_${n}`;
     taken.add(name.toLowerCase());
     return name;
+  });
+}
+
+/** Reports columns that `nameColumns` numbered because their names repeat. */
+export function renamingNotes(cells: readonly Cell[], names: readonly string[]): string[] {
+  return cells.flatMap((cell, i) => {
+    const own = plainName(cell ?? "");
+    return own === "" || own === names[i] ? [] : [
+      `the column name ${JSON.stringify(own)} repeats, so column ${i + 1} is named ${
+        JSON.stringify(names[i])
+      }`,
+    ];
   });
 }

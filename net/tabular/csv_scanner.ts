@@ -4,13 +4,17 @@ import { TabularError } from "./tabular_types.ts";
 /** Undefined cells of a row do not exist: null is an empty cell without quotes, `""` one with quotes. */
 export type Cell = string | null;
 
+/** `quoted` has the positions of quoted cells, if the dialect tracks them and the row has any. */
+export type Row = Cell[] & { quoted?: Set<number> };
+
 export interface Rows {
-  readonly cells: Cell[][];
+  readonly cells: Row[];
   /** In which line each row begins, counted from 1. */
   readonly lines: number[];
 }
 
 export interface CsvDialect {
+  /** Empty: each line is one cell. */
   readonly delimiter: string;
   /** Empty: quotes are ordinary characters. */
   readonly quote: string;
@@ -18,6 +22,7 @@ export interface CsvDialect {
   readonly escape: string;
   /** A space stands behind each separator, and belongs to it. Those within quotes belong to the cell. */
   readonly spaced?: boolean;
+  readonly tracksQuotes?: boolean;
 }
 
 /** A cell with line breaks may be long; a quote that nobody closes must not take all memory. */
@@ -39,10 +44,11 @@ export class CsvScanner {
   /** -1: quotes are doubled. */
   readonly #escapeCode: number;
   readonly #isSpaced: boolean;
+  readonly #tracksQuotes: boolean;
   #state: State = "start";
   /** What earlier pieces had of the present cell. */
   #before = "";
-  #row: Cell[] = [];
+  #row: Row = [];
   #line = 1;
   #rowLine = 1;
   #quoteLine = 1;
@@ -50,12 +56,13 @@ export class CsvScanner {
   #skipsLf = false;
   #rows: Rows = { cells: [], lines: [] };
 
-  constructor({ delimiter, quote, escape, spaced = false }: CsvDialect) {
-    this.#delimiter = delimiter.charCodeAt(0);
+  constructor({ delimiter, quote, escape, spaced = false, tracksQuotes = false }: CsvDialect) {
+    this.#delimiter = delimiter === "" ? -1 : delimiter.charCodeAt(0);
     this.#quote = quote;
     this.#quoteCode = quote === "" ? -1 : quote.charCodeAt(0);
     this.#escapeCode = escape === "" || escape === quote ? -1 : escape.charCodeAt(0);
     this.#isSpaced = spaced;
+    this.#tracksQuotes = tracksQuotes;
   }
 
   /** The rows that end in this piece. Throws TabularError. */
@@ -118,6 +125,7 @@ export class CsvScanner {
       if (text.charCodeAt(at) === this.#quoteCode && this.#before.trim() === "") {
         this.#before = "";
         this.#quoteLine = this.#line;
+        if (this.#tracksQuotes) (this.#row.quoted ??= new Set()).add(this.#row.length);
         this.#state = "quoted";
         return at + 1;
       }

@@ -7,6 +7,8 @@ import {
   type SqlRowArray,
   type SqlValue,
 } from "../client/mod.ts";
+import { ExportNotes } from "./export_notes.ts";
+import { describeTable } from "./target_table.ts";
 import { quoteName } from "./value_text.ts";
 import { type ExportFormat, rowWriter, type WriterOptions } from "./row_writer.ts";
 import { TabularError } from "./tabular_types.ts";
@@ -22,6 +24,12 @@ export interface ExportOptions extends WriterOptions {
   readonly timeoutMs?: number;
   readonly asOf?: AsOf;
   readonly onRows?: (rows: number) => void;
+}
+
+export interface ExportResult {
+  readonly rows: number;
+  /** Values that the format does not preserve. */
+  readonly notes: readonly string[];
 }
 
 /** Rows of one request: some MiB, where a row has a KiB. */
@@ -47,7 +55,7 @@ export async function exportRows(
   format: ExportFormat,
   take: (text: string) => Promise<void> | void,
   options: ExportOptions = {},
-): Promise<{ readonly rows: number }> {
+): Promise<ExportResult> {
   const { signal, timeoutMs, asOf } = options;
   const call = {
     rows: "arrays",
@@ -81,12 +89,14 @@ async function writeAnswer(
   format: ExportFormat,
   take: (text: string) => Promise<void> | void,
   options: ExportOptions,
-): Promise<{ readonly rows: number }> {
+): Promise<ExportResult> {
   const { columns, rows } = await run(sql, params);
   const writer = rowWriter(format, columns, options);
   await take(writer.begin() + writer.rows(rows) + writer.end());
   options.onRows?.(rows.length);
-  return { rows: rows.length };
+  const notes = new ExportNotes(format, columns, options);
+  notes.add(rows);
+  return { rows: rows.length, notes: notes.list() };
 }
 
 async function writeTable(
@@ -95,7 +105,7 @@ async function writeTable(
   format: ExportFormat,
   take: (text: string) => Promise<void> | void,
   options: ExportOptions,
-): Promise<{ readonly rows: number }> {
+): Promise<ExportResult> {
   const { columns: [first, ...others], keys } = await readKeys(run, table);
   if (first === undefined) throw new TabularError(`Cannot export ${table}: there is no such table`);
   const names = [first, ...others];
@@ -104,7 +114,9 @@ async function writeTable(
   if (keys.length === 0) {
     return await writeAnswer(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
   }
-  const writer = rowWriter(format, names, { table, ...options });
+  const writing = { table, ...options, definition: await describeTable(run, table) };
+  const writer = rowWriter(format, names, writing);
+  const notes = new ExportNotes(format, names, writing);
   await take(writer.begin());
   const keyList = keys.join(", ");
   const select = `SELECT ${keyList}, ${names.map(quoteName).join(", ")} ${from}`;
@@ -121,7 +133,9 @@ async function writeTable(
     });
     if (rows === undefined) size = Math.ceil(size / 8);
     else {
-      await take(writer.rows(rows.map((row) => row.slice(keys.length))));
+      const values = rows.map((row) => row.slice(keys.length));
+      notes.add(values);
+      await take(writer.rows(values));
       count += rows.length;
       options.onRows?.(count);
       last = rows.at(-1)?.slice(0, keys.length) ?? last;
@@ -129,7 +143,7 @@ async function writeTable(
     }
   }
   await take(writer.end());
-  return { rows: count };
+  return { rows: count, notes: notes.list() };
 }
 
 /** What tells the rows of a table apart, in their order: the rowid, else the primary key; nothing for a view. */

@@ -2,10 +2,20 @@
 import { type CallOptions, type Database, isWalraftError, type SqlStatement } from "../client/mod.ts";
 import { columnDefinition, columnValue, RowEncoder } from "./row_encoder.ts";
 import { quoteName } from "./value_text.ts";
-import { readRows } from "./read_rows.ts";
+import { nameColumns } from "./csv_layout.ts";
+import { inspectFile } from "./inspect_file.ts";
+import { isUneven, readRows } from "./read_rows.ts";
+import { findRejectedLine, isRejectedRow, rejectedRowError, withMessage } from "./rejected_row.ts";
 import { clearLeftovers, newStagingName } from "./staging_tables.ts";
-import { matchColumns, readTable, type TargetTable } from "./target_table.ts";
-import { type ColumnPlan, type FileSource, type Inspection, TabularError } from "./tabular_types.ts";
+import { readTable } from "./target_table.ts";
+import {
+  CHOSEN,
+  type ColumnPlan,
+  type FileSource,
+  type Inspection,
+  TabularError,
+  type TargetTable,
+} from "./tabular_types.ts";
 
 /** Characters of rows in one statement, and statements in one request, which may have 16 MiB. Measured: more is slower. */
 const STATEMENT_CHARACTERS = 1024 * 1024;
@@ -46,7 +56,19 @@ export type ImportDatabase = Pick<Database, "query" | "batch" | "transaction" | 
 
 /** What is needed where nothing can be in the way. */
 export interface BatchTarget {
-  batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<{ readonly index: number }>;
+  batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<BatchOutcome>;
+}
+
+interface BatchOutcome {
+  readonly index: number;
+  readonly results?: readonly { readonly changes: number }[];
+}
+
+interface Written {
+  readonly rows: number;
+  readonly index: number;
+  /** Rows that the table's conflict clauses or triggers ignored. */
+  readonly ignored: number;
 }
 
 /** A table that exists, and its database. */
@@ -69,10 +91,34 @@ export async function importRows(
 ): Promise<ImportResult> {
   const target = await readTable(database, table, options);
   const destination = target === undefined ? undefined : { ...target, database };
-  const { rows, index } = await writeRows(database, table, destination, source, inspection, options);
+  const isPlanned = JSON.stringify(target) === JSON.stringify(inspection.options.target);
+  const plan = isPlanned ? inspection : await inspectAgain(source, inspection, target, options);
+  const { rows, index, ignored } = await writeRows(database, table, destination, source, plan, options);
   // The rows are there: whoever heard of a failure now would import them again.
-  const notes = await clearLeftovers(database).catch(() => []);
-  return { rows, index, isAppended: target !== undefined, notes };
+  const leftovers = await clearLeftovers(database).catch(() => []);
+  const notes = plan.notes.filter((note) => !inspection.notes.includes(note)).concat(leftovers);
+  if (ignored > 0) {
+    notes.push(`${ignored} of ${rows} rows were ignored by an ON CONFLICT clause or a trigger of ${table}`);
+  }
+  return { rows: rows - ignored, index, isAppended: target !== undefined, notes };
+}
+
+/** Reads the file again for a table that the first inspection did not know. Keeps the names and types that the caller chose. */
+function inspectAgain(
+  source: FileSource,
+  { layout, columns, options }: Inspection,
+  target: TargetTable | undefined,
+  { signal }: ImportOptions,
+): Promise<Inspection> {
+  const names = nameColumns(layout.names, layout.names.length);
+  const nameOf = ({ position }: ColumnPlan) => names[position] as string;
+  const chosen = columns.filter(({ why }) => why === CHOSEN);
+  return inspectFile(source, {
+    ...options,
+    target,
+    renamed: new Map(columns.map((column) => [nameOf(column), column.name])),
+    types: Object.fromEntries(chosen.map((column) => [nameOf(column), column.type])),
+  }, signal === undefined ? {} : { signal });
 }
 
 /** The same for a database that has no tables, such as a new file. */
@@ -93,7 +139,7 @@ async function writeRows(
   source: FileSource,
   inspection: Inspection,
   options: ImportOptions,
-): Promise<{ readonly rows: number; readonly index: number }> {
+): Promise<Written> {
   let job: ImportJob | undefined;
   try {
     const [question] = inspection.questions;
@@ -101,7 +147,17 @@ async function writeRows(
     job = new ImportJob(database, table, target, inspection, options);
     return await job.run(source);
   } catch (cause) {
+    const line = isRejectedRow(cause) ? await job?.findLine(cause) : undefined;
     await job?.cleanUp();
+    if (isRejectedRow(cause)) throw rejectedRowError(cause, source.name, line);
+    if (isWalraftError(cause) && cause.mayHaveCommitted) {
+      const outcome = job?.isCommitting
+        ? `the rows may have been imported (all or none); before retrying, run SELECT count(*) FROM ${
+          quoteName(table)
+        }`
+        : "nothing was imported";
+      throw withMessage(cause, `Cannot confirm the import of ${source.name}: ${cause.message}; ${outcome}`);
+    }
     const [broken] = cause instanceof Error ? /error in (?:view|trigger) .*/.exec(cause.message) ?? [] : [];
     if (broken !== undefined) {
       throw new TabularError(
@@ -119,6 +175,8 @@ async function writeRows(
 const isTooLarge = (error: unknown): boolean => isWalraftError(error, "transaction_too_large");
 
 class ImportJob {
+  /** Whether the step that makes the rows visible has begun. */
+  isCommitting = false;
   readonly #database: BatchTarget;
   readonly #table: string;
   readonly #target: Destination | undefined;
@@ -135,6 +193,9 @@ class ImportJob {
   /** Numbers of the last rows of each `SLICE_STATEMENTS` statements. */
   readonly #sliceEnds: number[] = [];
   #insertCount = 0;
+  #rowCount = 0;
+  /** Statements that filled the staging table in the same request as the copy, and were rolled back with it. */
+  #rolledBack: readonly SqlStatement[] = [];
 
   constructor(
     database: BatchTarget,
@@ -148,20 +209,22 @@ class ImportJob {
     this.#target = target;
     this.#inspection = inspection;
     this.#options = options;
-    this.#columns = target === undefined ? inspection.columns : matchColumns(inspection.columns, target);
+    this.#columns = inspection.columns;
     const staging = newStagingName(this.#table);
     this.#staging = quoteName(staging);
     this.#firstName = quoteName(`${staging}_`);
-    const values = this.#columns.map(columnValue).join(", ");
+    // Rows for an existing table end with their line number, for errors.
+    const line = target === undefined ? [] : [`value->>${this.#columns.length}`];
+    const values = [...this.#columns.map(columnValue), ...line].join(", ");
     this.#insert = `INSERT INTO ${this.#staging} SELECT ${values} FROM jsonb_each(?1)`;
   }
 
-  async run(source: FileSource): Promise<{ rows: number; index: number }> {
+  async run(source: FileSource): Promise<Written> {
     const { signal, onProgress } = this.#options;
-    // Names of one's own: a column may be called rowid.
-    const definitions = this.#columns.map(({ name, type }, i) =>
-      columnDefinition(this.#target === undefined ? name : `c${i}`, type)
-    );
+    // For an existing table, the columns have no type, so that only that table converts values. Their names cannot hide rowid.
+    const definitions = this.#target === undefined
+      ? this.#columns.map(({ name, type }) => columnDefinition(name, type))
+      : [...this.#columns.map((_, i) => `c${i}`), "line"];
     // SQLite renames no table beside a view that does not work: better to hear of it now than after all rows.
     this.#statements.push(
       { sql: `CREATE TABLE ${this.#firstName} (${definitions.join(", ")})` },
@@ -175,11 +238,10 @@ class ImportJob {
       signal?.throwIfAborted();
       for (let i = 0; i < piece.cells.length; i++) {
         const cells = piece.cells[i] as (string | null)[];
-        if (skipsUneven && cells.length !== width && !cells.slice(width).every((cell) => cell === null)) {
-          continue;
-        }
-        if (skipsUneven && cells.length < width) continue;
-        const text = encoder.encode(cells, piece.lines[i] as number);
+        if (skipsUneven && isUneven(cells, width)) continue;
+        const line = piece.lines[i] as number;
+        const values = encoder.encode(cells, line);
+        const text = this.#target === undefined ? values : `${values.slice(0, -1)},${line}]`;
         parts.push(text);
         rows++;
         characters += text.length;
@@ -190,7 +252,8 @@ class ImportJob {
       onProgress?.({ rows, bytes: piece.bytes });
     }
     await this.#add(parts, rows);
-    return { rows, index: await this.#finish(rows) };
+    this.#rowCount = rows;
+    return { rows, ...await this.#finish(rows) };
   }
 
   /** While a request is under way, the rows of the next one are prepared. */
@@ -204,7 +267,7 @@ class ImportJob {
     this.#sent.catch(() => {});
   }
 
-  #send(): Promise<{ readonly index: number }> {
+  #send(): Promise<BatchOutcome> {
     const statements = this.#statements;
     this.#statements = [];
     this.#hasSent = true;
@@ -215,46 +278,87 @@ class ImportJob {
     });
   }
 
-  async #finish(rowCount: number): Promise<number> {
+  async #finish(rowCount: number): Promise<Omit<Written, "rows">> {
     await this.#sent;
     await this.#options.beforeEnd?.();
+    this.isCommitting = true;
     if (this.#target === undefined) {
       this.#statements.push({ sql: `ALTER TABLE ${this.#staging} RENAME TO ${quoteName(this.#table)}` });
-      return (await this.#send()).index;
+      return { index: (await this.#send()).index, ignored: 0 };
     }
     try {
       if (this.#hasSent) return await this.#copy(this.#target.database, rowCount);
       // All of it in one request.
-      this.#statements.push(...this.#copying([rowCount]));
-      return (await this.#send()).index;
+      this.#rolledBack = this.#statements;
+      this.#statements = [
+        ...this.#statements,
+        ...this.#preparing(),
+        this.#copying(0, rowCount),
+        this.#dropping(),
+      ];
+      const { index, results } = await this.#send();
+      return { index, ignored: Math.max(0, rowCount - (results?.at(-2)?.changes ?? rowCount)) };
     } catch (error) {
       throw isTooLarge(error) ? this.#tooLarge(error) : error;
     }
   }
 
-  /** From the gathered rows to the table, up to each of these rows in a statement. */
-  #copying(ends: readonly number[]): SqlStatement[] {
-    const table = quoteName(this.#table);
-    const names = this.#columns.map(({ name }) => quoteName(name)).join(", ");
-    const copy =
-      `INSERT INTO ${table} (${names}) SELECT * FROM ${this.#staging} WHERE rowid > ? AND rowid <= ? ORDER BY rowid`;
+  #preparing(defersForeignKeys = true): SqlStatement[] {
     return [
       // A row may refer to a later one.
-      { sql: "PRAGMA defer_foreign_keys = ON" },
-      ...(this.#options.replace === true ? [{ sql: `DELETE FROM ${table}` }] : []),
-      ...ends.map((end, i) => ({ sql: copy, params: [ends[i - 1] ?? 0, end] })),
-      { sql: `DROP TABLE ${this.#staging}` },
+      ...(defersForeignKeys ? [{ sql: "PRAGMA defer_foreign_keys = ON" }] : []),
+      ...(this.#options.replace === true ? [{ sql: `DELETE FROM ${quoteName(this.#table)}` }] : []),
     ];
   }
 
+  /** Copies the staged rows after `from`, up to and including `to`, into the table. */
+  #copying(from: number, to: number): SqlStatement {
+    const names = this.#columns.map(({ name }) => quoteName(name)).join(", ");
+    const values = this.#columns.map(({ target }, i) =>
+      target?.fallback === undefined ? `c${i}` : `coalesce(c${i}, ${target.fallback})`
+    );
+    const select = `SELECT ${
+      values.join(", ")
+    } FROM ${this.#staging} WHERE rowid > ? AND rowid <= ? ORDER BY rowid`;
+    return { sql: `INSERT INTO ${quoteName(this.#table)} (${names}) ${select}`, params: [from, to] };
+  }
+
+  #dropping(): SqlStatement {
+    return { sql: `DROP TABLE ${this.#staging}` };
+  }
+
   /** One transaction of several requests: each may take as long as nodes let a statement run. */
-  async #copy(database: ImportDatabase, rowCount: number): Promise<number> {
+  async #copy(database: ImportDatabase, rowCount: number): Promise<Omit<Written, "rows">> {
     if (this.#statements.length > 0) await this.#send();
+    const ends = [...this.#sliceEnds, rowCount];
+    const copied = await database.transaction(async (tx) => {
+      const run = ({ sql, params }: SqlStatement) => tx.run(sql, params);
+      let changes = 0;
+      for (const statement of this.#preparing()) await run(statement);
+      for (const [i, end] of ends.entries()) {
+        changes += (await run(this.#copying(ends[i - 1] ?? 0, end))).changes;
+      }
+      await run(this.#dropping());
+      return changes;
+    }, this.#transactionOptions());
+    return { index: database.lastIndex, ignored: Math.max(0, rowCount - copied) };
+  }
+
+  #transactionOptions(): { readonly timeoutMs: number; readonly signal?: AbortSignal } {
     const { signal, timeoutMs = COPY_MS_MAX } = this.#options;
-    await database.transaction(async (tx) => {
-      for (const { sql, params } of this.#copying([...this.#sliceEnds, rowCount])) await tx.run(sql, params);
-    }, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
-    return database.lastIndex;
+    return { timeoutMs, ...(signal === undefined ? {} : { signal }) };
+  }
+
+  /** The line of the row that caused `error`; undefined if it cannot be determined. */
+  async findLine(error: Error): Promise<number | undefined> {
+    if (this.#target === undefined) return undefined;
+    return await findRejectedLine(this.#target.database, error, {
+      table: this.#table,
+      staging: this.#staging,
+      prepare: (defersForeignKeys) => [...this.#rolledBack, ...this.#preparing(defersForeignKeys)],
+      copy: (from, to) => this.#copying(from, to),
+      ends: [...this.#sliceEnds, this.#rowCount],
+    }, this.#transactionOptions());
   }
 
   #tooLarge(cause: unknown): TabularError {

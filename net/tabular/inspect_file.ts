@@ -1,7 +1,8 @@
 /** Reads a whole file once and says what is in it, before anything is written. */
-import { ColumnProfile, decideTypes, quoted } from "./column_types.ts";
-import { findLayout, nameColumns } from "./csv_layout.ts";
-import type { Cell } from "./csv_scanner.ts";
+import { type ColumnSurvey, CsvColumns, JsonColumns } from "./column_plans.ts";
+import { quoted } from "./column_types.ts";
+import { findLayout } from "./csv_layout.ts";
+import type { Cell, Row } from "./csv_scanner.ts";
 import {
   encodingOf,
   judgeWestern,
@@ -10,11 +11,9 @@ import {
   SAMPLE_BYTES,
   WrongEncoding,
 } from "./file_text.ts";
-import { JsonProfile } from "./json_types.ts";
 import { rowDepthOf } from "./json_rows.ts";
-import { type LeftOut, readRows } from "./read_rows.ts";
+import { isUneven, type LeftOut, readRows } from "./read_rows.ts";
 import {
-  type ColumnPlan,
   type FileFormat,
   type FileLayout,
   type FileSource,
@@ -98,11 +97,14 @@ async function inspectAs(
     spaced: found?.spaced ?? false,
     skip: found?.skip ?? 0,
     header: found?.header ?? false,
+    blank: found?.blank ?? "skip",
+    tracksQuotes: found?.tracksQuotes ?? false,
     names: found?.names ?? [],
     rowDepth: format === "ndjson" && rowDepthOf(text) === 2 ? 0 : rowDepthOf(text),
     key: options.key,
   };
-  const survey = new Survey(layout, isAssumed, options.nullText);
+  const columns = found === undefined ? new JsonColumns(options) : new CsvColumns(found, options);
+  const survey = new Survey(layout, isAssumed, columns, options.uneven);
   const names = [...layout.names];
   for await (const piece of readRows(source, layout, names, survey.leftOut)) {
     call.signal?.throwIfAborted();
@@ -124,9 +126,8 @@ class Survey {
   readonly leftOut: LeftOut = { blank: 0, headers: [] };
   readonly #layout: FileLayout;
   readonly #isEncodingAssumed: boolean;
-  readonly #nullText: string | undefined;
-  readonly #profiles: ColumnProfile[] = [];
-  readonly #jsonProfiles: JsonProfile[] = [];
+  readonly #columns: ColumnSurvey;
+  readonly #unevenRule: ReadOptions["uneven"];
   #rows = 0;
   #last: { readonly line: number; readonly row: readonly Cell[] } | undefined;
   #uneven: { readonly line: number; readonly row: readonly Cell[] } | undefined;
@@ -134,37 +135,34 @@ class Survey {
   /** A word with letters beyond ASCII, where the encoding is assumed. */
   #word: { readonly word: string; readonly isForeign: boolean; readonly line: number } | undefined;
 
-  constructor(layout: FileLayout, isEncodingAssumed: boolean, nullText: string | undefined) {
+  constructor(
+    layout: FileLayout,
+    isEncodingAssumed: boolean,
+    columns: ColumnSurvey,
+    unevenRule: ReadOptions["uneven"],
+  ) {
     this.#layout = layout;
-    this.#nullText = nullText;
     this.#isEncodingAssumed = isEncodingAssumed;
+    this.#columns = columns;
+    this.#unevenRule = unevenRule;
   }
 
-  add(cells: readonly (readonly Cell[])[], lines: readonly number[]): void {
+  add(cells: readonly Row[], lines: readonly number[]): void {
     const isCsv = this.#layout.format === "csv";
     const width = this.#layout.names.length;
     cells.forEach((row, i) => {
       const line = lines[i] as number;
-      if (isCsv) this.#addRow(row, line, width);
-      else row.forEach((cell, at) => (this.#jsonProfiles[at] ??= new JsonProfile()).add(cell));
+      if (isCsv && isUneven(row, width)) {
+        this.#unevenCount++;
+        this.#uneven ??= { line, row };
+        if (this.#unevenRule === "skip") return;
+      }
+      this.#rows++;
+      this.#columns.add(row, line);
       if (this.#isEncodingAssumed && this.#word?.isForeign !== true) this.#judge(row, line);
     });
-    this.#rows += cells.length;
     const last = cells.length - 1;
     if (last >= 0) this.#last = { line: lines[last] as number, row: cells[last] as Cell[] };
-  }
-
-  #addRow(row: readonly Cell[], line: number, width: number): void {
-    for (let at = 0; at < row.length; at++) {
-      const cell = row[at] as Cell;
-      if (cell !== this.#nullText) (this.#profiles[at] ??= new ColumnProfile()).add(cell, line);
-    }
-    // Separators at the end of a row divide nothing.
-    if (row.length === width || (row.length > width && row.slice(width).every((cell) => cell === null))) {
-      return;
-    }
-    this.#unevenCount++;
-    this.#uneven ??= { line, row };
   }
 
   #judge(row: readonly Cell[], line: number): void {
@@ -181,66 +179,28 @@ class Survey {
     options: ReadOptions,
     found: { readonly questions: readonly Question[]; readonly notes: readonly string[] },
   ): Inspection {
-    const isCsv = this.#layout.format === "csv";
-    const { columns, questions } = isCsv
-      ? this.#csvColumns(names, options)
-      : this.#jsonColumns(names, options);
-    if (columns.length === 0) {
-      throw new TabularError(
-        isCsv ? "it has no columns" : "it holds no objects; an array of objects is a table",
-      );
-    }
-    const unknown = Object.keys(options.types ?? {}).find((name) =>
-      !columns.some((column) => column.name === name)
-    );
-    if (unknown !== undefined) {
-      const known = columns.map(({ name }) => name).join(", ");
-      throw new TabularError(
-        `it has no column ${quoted(unknown)}, for which a type is given; it has ${known}`,
-      );
-    }
+    const layoutQuestions = [
+      ...found.questions,
+      ...this.#askEncoding(options),
+      ...this.#askKey(),
+      ...this.#askUneven(names.length, options),
+    ];
+    const { columns, questions, notes, problem } = this.#columns.conclude(names, this.#rows);
+    // The answers may change the columns, and with them the problem.
+    if (problem !== undefined && layoutQuestions.length === 0) throw new TabularError(problem);
+    // Questions about rows and values make sense only when it is clear where the table begins.
+    const first = found.questions.filter(({ option }) => option === "delimiter" || option === "skip");
     return {
       layout: { ...this.#layout, names },
       columns,
       rows: this.#rows,
-      questions: [
-        ...found.questions,
-        ...this.#askEncoding(options),
-        ...this.#askKey(),
-        ...this.#askUneven(names.length, options),
-        ...questions,
-      ],
-      notes: [...found.notes, ...this.#notes()],
+      questions: first.length > 0 ? first : [...layoutQuestions, ...questions],
+      notes: [...found.notes, ...this.#notes(), ...notes],
       uneven: options.uneven ?? "fit",
       empty: options.empty ?? "null",
       nullText: options.nullText,
+      options,
     };
-  }
-
-  #csvColumns(names: readonly string[], options: ReadOptions) {
-    const profiles = names.map((_, i) => this.#profiles[i] ?? new ColumnProfile());
-    const { columns, questions } = decideTypes(profiles, names, options);
-    const plans = columns.map((column, i): ColumnPlan => ({
-      ...column,
-      name: names[i] as string,
-      position: i,
-      examples: (profiles[i] as ColumnProfile).examples,
-    }));
-    // A separator at the end of each row makes a column without a name and without values.
-    const isUsed = ({ name, position }: ColumnPlan) =>
-      name !== `column_${position + 1}` || (profiles[position] as ColumnProfile).count > 0;
-    return { columns: plans.filter(isUsed), questions };
-  }
-
-  #jsonColumns(keys: readonly string[], options: ReadOptions) {
-    const names = nameColumns(keys, keys.length);
-    const columns = names.map((name, position): ColumnPlan => {
-      const profile = this.#jsonProfiles[position] ?? new JsonProfile();
-      const given = options.types?.[name];
-      const decision = given === undefined ? profile.decide() : { type: given, why: "as you said" };
-      return { ...decision, name, position, examples: profile.examples, decimal: ".", dates: "dmy" };
-    });
-    return { columns, questions: [] };
   }
 
   #askEncoding({ encoding }: ReadOptions): Question[] {
@@ -281,10 +241,23 @@ class Survey {
   }
 
   #notes(): string[] {
-    const { blank, headers } = this.leftOut;
-    const notes: string[] = [];
+    const { blank, keptBlank, headers } = this.leftOut;
+    const notes = [...this.leftOut.notes ?? []];
     if (blank > 0) {
       notes.push(`${blank} ${blank === 1 ? "row without values is" : "rows without values are"} left out`);
+    }
+    if (keptBlank !== undefined) {
+      const rows = keptBlank.count === 1
+        ? "1 row without values is"
+        : `${keptBlank.count} rows without values are`;
+      notes.push(`${rows} loaded as NULL, starting at line ${keptBlank.line}; --blank skip omits such rows`);
+    }
+    if (this.#uneven !== undefined && this.#unevenRule !== undefined) {
+      const rows = this.#unevenCount === 1 ? "1 row has" : `${this.#unevenCount} rows have`;
+      const fate = this.#unevenRule === "skip" ? "skipped" : "padded with NULL or truncated";
+      notes.push(
+        `${rows} too few or too many cells, starting at line ${this.#uneven.line}; such rows are ${fate}`,
+      );
     }
     if (headers.length > 0) {
       notes.push(`the header comes again in line ${headers.slice(0, 5).join(", ")}, and is left out there`);

@@ -162,7 +162,7 @@ Deno.test("inspectFile() says which zeros a number loses", async () => {
   const whyOf = async (text: string) => (await inspectFile(memoryFile(text))).columns[0]?.why;
   assert.equal(await whyOf("price,a\n1.90,a\n1.10,a\n"), 'all values are numbers, and line 2 has "1.90"');
   assert.match(
-    await whyOf("version,a\n1.9,a\n1.10,a\n") ?? "",
+    await whyOf("size,a\n1.9,a\n1.10,a\n") ?? "",
     /line 3 has "1\.10", which would lose its zero; as a version or code it needs the type text$/,
   );
 });

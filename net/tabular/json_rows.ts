@@ -1,21 +1,14 @@
 /** Rows of JSON files: an array of objects, an object around one, or an object a line. Pure. */
 import type { Rows } from "./csv_scanner.ts";
-import { isTooLong } from "./row_encoder.ts";
-import { TabularError } from "./tabular_types.ts";
+import { endOfString, readMembers, toLiteral } from "./json_members.ts";
+import { type Place, TabularError } from "./tabular_types.ts";
 
 /** One row; what is longer is no table. */
 const ROW_CHARACTERS_MAX = 64 * 1024 * 1024;
 
-/** A number that JavaScript may not hold exactly. */
-const LONG_NUMBER = /\d{16}/;
-
-interface JsonWithSource {
-  parse(
-    text: string,
-    reviver: (key: string, value: unknown, context?: { readonly source?: string }) => unknown,
-  ): unknown;
-  rawJSON?(text: string): unknown;
-}
+/** The most names or characters that a note lists. */
+const SHOWN_KEYS_MAX = 10;
+const SHOWN_CHARACTERS_MAX = 60;
 
 /** By hand: a regular expression has too small a stack for texts of some MB. */
 function withoutTexts(json: string): string {
@@ -24,79 +17,10 @@ function withoutTexts(json: string): string {
     const start = json.indexOf('"', at);
     if (start < 0) return rest + json.slice(at);
     rest += `${json.slice(at, start)}""`;
-    let end = json.indexOf('"', start + 1);
-    while (end >= 0 && isEscaped(json, end)) end = json.indexOf('"', end + 1);
+    const end = endOfString(json, start + 1);
     if (end < 0) return rest;
     at = end + 1;
   }
-}
-
-/** Python writes numbers so that JSON has no name for. */
-const withoutNan = (text: string): string =>
-  text.replace(
-    /"[^"\\]*(?:\\.[^"\\]*)*"|\bNaN\b|\bInfinity\b/g,
-    (part) => part === "NaN" ? "null" : part === "Infinity" ? "1e999" : part,
-  );
-
-function parseObject(text: string): unknown {
-  try {
-    return parseExactly(text);
-  } catch (error) {
-    if (!/NaN|Infinity/.test(text)) throw error;
-    return parseExactly(withoutNan(text));
-  }
-}
-
-/** Integers keep all their digits, in nested values too. */
-function parseExactly(text: string): unknown {
-  if (!LONG_NUMBER.test(text) || !LONG_NUMBER.test(withoutTexts(text))) return JSON.parse(text);
-  const { parse, rawJSON } = JSON as unknown as JsonWithSource;
-  if (rawJSON === undefined) {
-    throw new TabularError("has numbers that this browser would round: use a newer one, or walraft load");
-  }
-  return parse(text, (_, value, context) => {
-    const source = context?.source;
-    return typeof value === "number" && source !== undefined && /^-?\d{16,}$/.test(source)
-      ? rawJSON(source)
-      : value;
-  });
-}
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
-
-/** A value as the JSON that SQLite is given: nested values are texts. Null for NULL. */
-function toLiteral(value: unknown): string | null {
-  switch (typeof value) {
-    case "string":
-      return JSON.stringify(value);
-    case "number":
-      return Number.isFinite(value) ? JSON.stringify(value) : value > 0 ? "1e999" : "-1e999";
-    case "boolean":
-      return value ? "1" : "0";
-    case "object": {
-      if (value === null) return null;
-      const text = JSON.stringify(value);
-      // Without quotes: a number that `parseExactly` has kept. SQLite would round one of more than 64 bits.
-      if (/^-?\d/.test(text)) return isTooLong(text) ? JSON.stringify(text) : text;
-      const [key, ...others] = Object.keys(value);
-      const content = (value as Record<string, unknown>)[key ?? ""];
-      const isTagged = others.length === 0 && typeof content === "string";
-      if (isTagged && key === "int64" && /^-?\d{1,19}$/.test(content)) return content;
-      if (isTagged && key === "real" && /^-?Infinity$/.test(content)) {
-        return content.replace("Infinity", "1e999");
-      }
-      if (isTagged && key === "base64" && /^[A-Za-z0-9+/]*={0,2}$/.test(content)) return `x${toHex(content)}`;
-      return JSON.stringify(text);
-    }
-  }
-  return null;
-}
-
-function toHex(base64: string): string {
-  let text = "";
-  for (const char of atob(base64)) text += char.charCodeAt(0).toString(16).padStart(2, "0");
-  return text;
 }
 
 /** 0: objects one after the other; 1: in an array; 2: in an array within an object. */
@@ -119,30 +43,43 @@ export function rowDepthOf(text: string): RowDepth {
   return hasRows ? 2 : 0;
 }
 
-/** Characters kept between rows: a key may stand there. */
-const KEPT = 300;
-const KEY = /"((?:[^"\\]|\\.)*)"\s*:\s*$/;
+/** Whitespace, commas and the record separator of RFC 7464 may appear between rows. */
+const SEPARATORS = " \t\r\n,\x1e\ufeff";
+const ROW_SIGNS = /["{}[\]\n]/g;
 
-/** Finds the objects that are rows, and gives their values in the order of `names`. */
+/** Finds the objects that are rows, and returns their values in the order of `names`. Reports everything else in the file. */
 export class JsonScanner {
   /** Grows with each key that is new. */
   readonly names: string[];
-  readonly #positions = new Map<string, number>();
-  readonly #rowDepth: RowDepth;
-  #rest = "";
-  /** Where to go on looking in `#rest`. */
-  #at = 0;
-  #depth = 0;
-  #inText = false;
-  /** Of the object that is open; -1: none. */
-  #start = -1;
-  #line = 1;
-  #startLine = 1;
   /** Keys of the outermost object that lead to rows. */
   readonly keys = new Set<string>();
+  readonly #positions = new Map<string, number>();
+  readonly #rowDepth: RowDepth;
   readonly #wantedKey: string | undefined;
-  /** Whose array is open. */
-  #key: string | undefined;
+  /** The open row or string, and the text that has not been scanned. */
+  #rest = "";
+  #at = 0;
+  #depth = 0;
+  /** Where the open row and the open string begin in `#rest`; -1 if there is none. */
+  #start = -1;
+  #stringStart = -1;
+  #line = 1;
+  #startLine = 1;
+  /** The last string directly inside the outermost object, and the key of its current member. */
+  #lastString = "";
+  #key = "";
+  readonly #members = new Set<string>();
+  /** Whether the scanner is inside an array that may hold rows. */
+  #inArray = false;
+  /** The first element of that array that is not an object, and whether the array has rows. */
+  #stray: number | undefined;
+  #hasRows = false;
+  /** Text outside of any JSON value. */
+  #skipped: { readonly line: number; value: string } | undefined;
+  #skippedLines = 0;
+  #lastSkippedLine = 0;
+  #inComment = false;
+  #nan: Place | undefined;
 
   /** @param key of the array with the rows, where an object is around several */
   constructor(rowDepth: RowDepth, names: readonly string[] = [], key?: string) {
@@ -156,94 +93,175 @@ export class JsonScanner {
   push(text: string): Rows {
     const rows: Rows = { cells: [], lines: [] };
     const rest = this.#rest + text;
-    const signs = /["{}[\]\n]/g;
-    signs.lastIndex = this.#at;
-    for (let match = signs.exec(rest); match !== null; match = signs.exec(rest)) {
-      const at = match.index;
-      const sign = match[0];
-      if (sign === "\n") this.#line++;
-      else if (this.#inText) this.#inText = sign !== '"' || isEscaped(rest, at);
-      else if (sign === '"') this.#inText = true;
-      else if (sign === "{" || sign === "[") this.#open(sign, at, rest);
-      else {
-        this.#depth--;
-        if (this.#depth === 1) this.#key = undefined;
-        if (this.#start < 0 || this.#depth !== this.#rowDepth) continue;
-        rows.cells.push(this.#toRow(rest.slice(this.#start, at + 1)));
-        rows.lines.push(this.#startLine);
-        this.#start = -1;
-      }
+    let at = this.#at;
+    while (at < rest.length) {
+      if (this.#stringStart >= 0) at = this.#inString(rest, at);
+      else if (this.#start >= 0) at = this.#inRow(rest, at, rows);
+      else this.#outside(rest[at] as string, at++);
     }
-    // Between objects only a few characters are worth keeping: a key may be open there, with an escape at its end.
-    const from = this.#start >= 0 ? this.#start : Math.max(0, rest.length - KEPT);
+    const from = this.#start >= 0 ? this.#start : this.#stringStart >= 0 ? this.#stringStart : rest.length;
     this.#rest = rest.slice(from);
     this.#at = this.#rest.length;
-    if (this.#start >= 0) this.#start = 0;
+    if (this.#start >= 0) this.#start -= from;
+    if (this.#stringStart >= 0) this.#stringStart -= from;
     if (this.#rest.length > ROW_CHARACTERS_MAX) {
-      throw new TabularError(
-        `the object in line ${this.#startLine} has more than ${ROW_CHARACTERS_MAX} characters`,
-      );
+      const line = this.#start >= 0 ? this.#startLine : this.#line;
+      throw new TabularError(`the value in line ${line} has more than ${ROW_CHARACTERS_MAX} characters`);
     }
     return rows;
   }
 
-  #open(sign: string, at: number, rest: string): void {
-    if (this.#depth === 1 && sign === "[") {
-      this.#key = KEY.exec(rest.slice(Math.max(0, at - KEPT), at))?.[1] ?? "";
+  #inString(rest: string, at: number): number {
+    const end = endOfString(rest, at);
+    if (rest.slice(at, end < 0 ? undefined : end).includes("\n")) {
+      throw new TabularError(`line ${this.#line} is not valid JSON: a string has no closing quote`);
     }
-    if (sign === "{" && this.#depth === this.#rowDepth && this.#isWanted()) {
-      this.#start = at;
-      this.#startLine = this.#line;
+    if (end < 0) return rest.length;
+    if (this.#start < 0 && this.#depth === 1) this.#lastString = rest.slice(this.#stringStart + 1, end);
+    this.#stringStart = -1;
+    return end + 1;
+  }
+
+  #inRow(rest: string, from: number, rows: Rows): number {
+    ROW_SIGNS.lastIndex = from;
+    if (!ROW_SIGNS.test(rest)) return rest.length;
+    const at = ROW_SIGNS.lastIndex - 1;
+    const sign = rest[at];
+    if (sign === "\n") this.#line++;
+    else if (sign === '"') this.#stringStart = at;
+    else if (sign === "{" || sign === "[") this.#depth++;
+    else if (--this.#depth === this.#rowDepth) {
+      rows.cells.push(this.#toRow(rest.slice(this.#start, at + 1)));
+      rows.lines.push(this.#startLine);
+      this.#start = -1;
     }
+    return at + 1;
+  }
+
+  /** Handles one character that belongs to no row and no string. */
+  #outside(char: string, at: number): void {
+    if (char === "\n") {
+      this.#line++;
+      this.#inComment = false;
+    } else if (this.#inComment) this.#skip(char);
+    else if (SEPARATORS.includes(char)) {
+      if (this.#lastSkippedLine === this.#line) this.#skip(char);
+    } else if ((char === "/" || char === "#") && this.#rowDepth > 0) {
+      this.#inComment = true;
+      this.#skip(char);
+    } else if (this.#depth === 0) this.#atTop(char, at);
+    else if (this.#inArray && this.#depth === this.#rowDepth && char !== "]") this.#atElement(char, at);
+    else this.#inWrapper(char, at);
+  }
+
+  #atTop(char: string, at: number): void {
+    if (char === (this.#rowDepth === 1 ? "[" : "{")) {
+      if (this.#rowDepth === 0) return this.#openRow(at);
+      this.#inArray = this.#rowDepth === 1;
+      this.#depth++;
+    } else if (char === "}" || (this.#rowDepth > 0 && "{[]".includes(char))) {
+      throw new TabularError(
+        `line ${this.#line} has an unexpected "${char}"; a file must hold an array of objects or one object per line`,
+      );
+    } else this.#skip(char);
+  }
+
+  #atElement(char: string, at: number): void {
+    const isWanted = this.#rowDepth < 2 || (this.#wantedKey ?? this.#key) === this.#key;
+    if (char === "{" && this.#rowDepth === 2) this.keys.add(this.#key);
+    if (char === "{" && isWanted) {
+      this.#hasRows = true;
+      return this.#openRow(at);
+    }
+    if (isWanted && "nul".includes(char) && this.#stray === undefined) return this.#skip(char);
+    if (isWanted) this.#stray ??= this.#line;
+    this.#inWrapper(char, at);
+  }
+
+  #inWrapper(char: string, at: number): void {
+    const isMember = this.#rowDepth === 2 && this.#depth === 1;
+    if (char === '"') this.#stringStart = at;
+    else if (char === ":" && isMember) {
+      this.#key = unescapeKey(this.#lastString);
+      this.#members.add(this.#key);
+    } else if (char === "{" || char === "[") {
+      if (isMember) this.#inArray = char === "[";
+      this.#depth++;
+    } else if ((char === "}" || char === "]") && this.#depth-- === this.#rowDepth) this.#closeArray();
+  }
+
+  #closeArray(): void {
+    if (this.#stray !== undefined && (this.#hasRows || this.#rowDepth === 1)) {
+      throw new TabularError(
+        `line ${this.#stray} has an array element that is not an object; each row must be an object`,
+      );
+    }
+    [this.#inArray, this.#hasRows, this.#stray] = [false, false, undefined];
+  }
+
+  #openRow(at: number): void {
+    this.#start = at;
+    this.#startLine = this.#line;
     this.#depth++;
   }
 
-  #isWanted(): boolean {
-    if (this.#rowDepth < 2) return true;
-    if (this.#key === undefined) return false;
-    this.keys.add(this.#key);
-    return this.#wantedKey === undefined || this.#wantedKey === this.#key;
+  #skip(char: string): void {
+    if (this.#lastSkippedLine !== this.#line) this.#skippedLines++;
+    this.#lastSkippedLine = this.#line;
+    const first = this.#skipped ??= { line: this.#line, value: "" };
+    if (first.line === this.#line && first.value.length < SHOWN_CHARACTERS_MAX) first.value += char;
   }
 
   #toRow(text: string): (string | null)[] {
-    let value: unknown;
-    try {
-      value = parseObject(text);
-    } catch (cause) {
-      if (cause instanceof TabularError) {
-        throw new TabularError(`line ${this.#startLine} ${cause.message}`, { cause });
-      }
-      throw new TabularError(
-        `line ${this.#startLine} is no JSON: ${cause instanceof Error ? cause.message : cause}`,
-        {
-          cause,
-        },
-      );
-    }
-    if (!isRecord(value)) throw new TabularError(`line ${this.#startLine} holds no object`);
     const row = new Array<string | null>(this.names.length).fill(null);
-    for (const [key, each] of Object.entries(value)) {
+    const { members, hasNan } = readMembers(text, this.#startLine);
+    if (hasNan) this.#nan ??= { line: this.#startLine, value: "NaN" };
+    for (const [key, source] of members) {
       let position = this.#positions.get(key);
       if (position === undefined) {
         position = this.names.push(key) - 1;
         this.#positions.set(key, position);
       }
-      row[position] = toLiteral(each);
+      row[position] = toLiteral(source);
     }
     return row;
   }
 
-  finish(): void {
+  /** Returns notes about everything that was skipped or converted. Throws TabularError if the file is truncated. */
+  finish(): string[] {
     if (this.#start >= 0 || this.#depth !== 0) {
       throw new TabularError(
         `it ends within the object that begins in line ${this.#startLine}: it is not whole`,
       );
     }
+    const notes: string[] = [];
+    const loaded = this.#wantedKey ?? [...this.keys][0];
+    const others = [...this.#members].filter((key) => key !== loaded).map((key) => JSON.stringify(key));
+    if (loaded !== undefined && others.length > 0) {
+      const more = others.length > SHOWN_KEYS_MAX ? ` and ${others.length - SHOWN_KEYS_MAX} more` : "";
+      notes.push(
+        `only the array ${JSON.stringify(loaded)} is loaded, without ${
+          others.slice(0, SHOWN_KEYS_MAX).join(", ")
+        }` +
+          `${more}; to load the enclosing object as one row, use --format ndjson`,
+      );
+    }
+    if (this.#skipped !== undefined) {
+      const { line, value } = this.#skipped;
+      const more = this.#skippedLines > 1 ? ` (${this.#skippedLines} such lines in all)` : "";
+      notes.push(
+        `line ${line} has ${JSON.stringify(value.trim())}, which is not an object and is skipped${more}`,
+      );
+    }
+    if (this.#nan !== undefined) notes.push(`line ${this.#nan.line} has NaN, which is stored as NULL`);
+    return notes;
   }
 }
 
-function isEscaped(text: string, at: number): boolean {
-  let count = 0;
-  while (text.charCodeAt(at - 1 - count) === 92) count++;
-  return count % 2 === 1;
+function unescapeKey(source: string): string {
+  try {
+    return JSON.parse(`"${source}"`) as string;
+  } catch {
+    return source;
+  }
 }

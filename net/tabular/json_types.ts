@@ -1,5 +1,6 @@
 /** What the values of one key are in all objects of a JSON file. Pure. */
-import type { ColumnType } from "./tabular_types.ts";
+import { fitsReal, SQLITE_NUMBER } from "./cell_shape.ts";
+import type { ColumnType, Place } from "./tabular_types.ts";
 
 const EXAMPLES_MAX = 3;
 const EXAMPLE_LENGTH_MAX = 40;
@@ -11,22 +12,41 @@ function kindOf(literal: string): Kind {
   const code = literal.charCodeAt(0);
   if (code === 34) return "text";
   if (code === 120) return "blob";
+  if (literal === "true" || literal === "false") return "integer";
   if (!/^-?\d+$/.test(literal)) return "real";
   return Number.isSafeInteger(Number(literal)) ? "integer" : "long";
 }
 
 export class JsonProfile {
   readonly examples: string[] = [];
-  readonly #kinds = new Set<Kind>();
+  /** The number of values that are not null. */
+  count = 0;
+  /** The first value of each kind. */
+  readonly first = new Map<Kind, Place>();
+  /** The first number that a REAL cannot hold. */
+  rounded: Place | undefined;
+  /** The first string, such as "0049", that a numeric column would store with a different spelling. */
+  coerced: Place | undefined;
 
-  add(literal: string | null): void {
+  add(literal: string | null, line: number): void {
     if (literal === null) return;
-    this.#kinds.add(kindOf(literal));
+    this.count++;
+    const kind = kindOf(literal);
+    if (!this.first.has(kind)) this.first.set(kind, { line, value: exampleOf(literal) });
     if (this.examples.length < EXAMPLES_MAX) this.examples.push(exampleOf(literal));
+    if (kind === "real" && this.rounded === undefined && !/^-?1e999$/.test(literal) && !fitsReal(literal)) {
+      this.rounded = { line, value: exampleOf(literal) };
+    }
+    if (kind === "text" && this.coerced === undefined) {
+      const text = literal.slice(1, -1).trim();
+      if (SQLITE_NUMBER.test(text) && String(Number(text)) !== text) {
+        this.coerced = { line, value: exampleOf(literal) };
+      }
+    }
   }
 
   decide(): { readonly type: ColumnType; readonly why: string } {
-    const kinds = [...this.#kinds];
+    const kinds = [...this.first.keys()];
     const all = (...allowed: readonly Kind[]) => kinds.every((kind) => allowed.includes(kind));
     if (kinds.length === 0) return { type: "any", why: "it has no values" };
     if (all("integer", "long")) return { type: "integer", why: "all values are whole numbers" };

@@ -1,6 +1,6 @@
 /** The rows of a file, once its layout is known. */
 import { isBlank } from "./csv_layout.ts";
-import { type Cell, CsvScanner, type Rows } from "./csv_scanner.ts";
+import { type Cell, CsvScanner, type Row, type Rows } from "./csv_scanner.ts";
 import { fileText } from "./file_text.ts";
 import { JsonScanner } from "./json_rows.ts";
 import type { FileLayout, FileSource } from "./tabular_types.ts";
@@ -13,10 +13,14 @@ export interface RowPiece extends Rows {
 export interface LeftOut {
   /** Rows without a value. */
   blank: number;
+  /** Rows without a value that are loaded as NULLs. */
+  keptBlank?: { count: number; readonly line: number };
   /** Lines in which the header comes again, as in files that were joined. */
   readonly headers: number[];
   /** Of a JSON file with several tables. */
   keys?: ReadonlySet<string>;
+  /** What the JSON scanner skipped or converted. */
+  notes?: readonly string[];
 }
 
 /**
@@ -36,10 +40,10 @@ export async function* readRows(
     leftOut.keys = scanner.keys;
     for await (const piece of text) {
       const rows = scanner.push(piece);
-      names.push(...scanner.names.slice(names.length));
+      for (const name of scanner.names.slice(names.length)) names.push(name);
       if (rows.cells.length > 0) yield { ...rows, bytes };
     }
-    scanner.finish();
+    leftOut.notes = scanner.finish();
     return;
   }
   const scanner = new CsvScanner(layout);
@@ -60,6 +64,8 @@ class RowFilter {
   readonly #leftOut: LeftOut;
   #above: number;
   #header: readonly Cell[] | undefined;
+  /** Blank rows that count only if a row with values follows. They are on consecutive lines. */
+  #pending = 0;
 
   constructor(layout: FileLayout, leftOut: LeftOut) {
     this.#layout = layout;
@@ -72,14 +78,30 @@ class RowFilter {
     for (const [i, row] of rows.cells.entries()) {
       if (this.#above > 0) this.#above--;
       else if (this.#layout.header && this.#header === undefined) this.#header = row;
-      else if (mayBeBlank(row[0]) && isBlank(row)) this.#leftOut.blank++;
+      else if (mayBeBlank(row[0]) && isBlank(row)) this.#addBlank(kept, row, rows.lines[i] as number);
       else if (this.#isHeader(row)) this.#leftOut.headers.push(rows.lines[i] as number);
       else {
+        const line = rows.lines[i] as number;
+        this.#leftOut.blank -= this.#pending;
+        for (; this.#pending > 0; this.#pending--) this.#keepBlank(kept, [null], line - this.#pending);
         kept.cells.push(row);
-        kept.lines.push(rows.lines[i] as number);
+        kept.lines.push(line);
       }
     }
     return kept;
+  }
+
+  #addBlank(kept: Rows, row: Row, line: number): void {
+    const { blank, names } = this.#layout;
+    if (blank === "keep" && row.length === names.length) return this.#keepBlank(kept, row, line);
+    this.#leftOut.blank++;
+    if (blank === "inner") this.#pending++;
+  }
+
+  #keepBlank(kept: Rows, row: Row, line: number): void {
+    if (row.every((cell) => cell === null)) (this.#leftOut.keptBlank ??= { count: 0, line }).count++;
+    kept.cells.push(row);
+    kept.lines.push(line);
   }
 
   /** One cell that equals its header may well be a value. */
@@ -90,3 +112,7 @@ class RowFilter {
       row.every((cell, i) => cell === header[i]);
   }
 }
+
+/** Whether a CSV row has too few cells, or values beyond the last column. */
+export const isUneven = (row: readonly Cell[], width: number): boolean =>
+  row.length < width || (row.length > width && row.slice(width).some((cell) => cell !== null));

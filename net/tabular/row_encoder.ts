@@ -1,6 +1,8 @@
 /** Rows of a file as JSON arrays, which SQLite takes apart. Pure. */
-import { toIsoDate, toNumberLiteral } from "./cell_shape.ts";
-import type { Cell } from "./csv_scanner.ts";
+import { NUMBERS, shapeOf, toIsoDate, toNumberLiteral } from "./cell_shape.ts";
+import type { Cell, Row } from "./csv_scanner.ts";
+import { blobDigits, booleanOf, classifyCell } from "./target_cells.ts";
+import { convertsNothing } from "./target_table.ts";
 import { quoteName } from "./value_text.ts";
 import { type ColumnPlan, type ColumnType, type Inspection, TabularError } from "./tabular_types.ts";
 
@@ -17,9 +19,12 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
 export const columnDefinition = (name: string, type: ColumnType): string =>
   `${quoteName(name)} ${SQL_TYPES[type]}`.trimEnd();
 
-/** How one column is taken out of `value`, the array of a row. */
-export const columnValue = ({ type }: ColumnPlan, position: number): string =>
-  type === "blob" ? `unhex(value->>${position})` : `value->>${position}`;
+/** The SQL that extracts one column from `value`, the array of a row. In a column of mixed types, a blob is `["00ff"]`. */
+export function columnValue({ type }: ColumnPlan, position: number): string {
+  const plain = `value->>${position}`;
+  if (type === "any") return `coalesce(unhex(value->>'$[${position}][0]'), ${plain})`;
+  return type === "blob" ? `unhex(${plain})` : plain;
+}
 
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n } as const;
 
@@ -42,21 +47,24 @@ export class RowEncoder {
   }
 
   /** Throws TabularError, which names line and value, when a value does not fit its column. */
-  encode(row: readonly Cell[], line: number): string {
+  encode(row: Readonly<Row>, line: number): string {
     let text = "[";
     for (let i = 0; i < this.#columns.length; i++) {
       const column = this.#columns[i] as ColumnPlan;
       const cell = row[column.position] ?? null;
-      const literal = this.#isJson ? this.#ofJson(cell, column, line) : this.#ofCell(cell, column, line);
+      const literal = this.#isJson
+        ? this.#ofJson(cell, column, line)
+        : this.#ofCell(cell, column, line, row.quoted?.has(column.position) === true);
       text += i === 0 ? literal : `,${literal}`;
     }
     return `${text}]`;
   }
 
-  #ofCell(cell: Cell, column: ColumnPlan, line: number): string {
-    if (cell === null) return column.type === "text" || column.type === "any" ? this.#empty : "null";
+  #ofCell(cell: Cell, column: ColumnPlan, line: number, isQuoted: boolean): string {
+    const { type, mixed } = column;
+    if (cell === null) return type === "text" || (type === "any" && !mixed?.numbers) ? this.#empty : "null";
     if (cell === this.#nullText) return "null";
-    return toLiteral(cell, column, line);
+    return mixed === undefined ? toLiteral(cell, column, line) : toMixedLiteral(cell, column, line, isQuoted);
   }
 
   #ofJson(literal: string | null, column: ColumnPlan, line: number): string {
@@ -65,12 +73,27 @@ export class RowEncoder {
     const isText = literal.startsWith('"');
     if (literal.startsWith("x")) {
       if (type === "blob") return `"${literal.slice(1)}"`;
+      if (type === "any") return `["${literal.slice(1)}"]`;
       throw misfit(line, "a blob", column, "is among values of other kinds");
     }
-    if (type === "any" || (isText && type === "text")) return literal;
-    if (!isText && (type === "integer" || type === "real")) return literal;
-    return toLiteral(isText ? JSON.parse(literal) as string : literal, column, line);
+    if (type === "text") return isText ? literal : `"${literal}"`;
+    const value = literal === "true" ? "1" : literal === "false" ? "0" : literal;
+    if (type === "any" || (!isText && (type === "integer" || type === "real"))) return value;
+    return toLiteral(isText ? JSON.parse(literal) as string : value, column, line);
   }
+}
+
+/** For an existing column in which each cell has its own storage class. */
+function toMixedLiteral(cell: string, column: ColumnPlan, line: number, isQuoted: boolean): string {
+  const kind = column.target?.kind ?? "untyped";
+  const found = classifyCell(cell, kind, isQuoted);
+  if (found === "blob") return `["${blobDigits(cell)}"]`;
+  if (found === "boolean") return String(booleanOf(cell));
+  if (found === "text" || !column.mixed?.numbers) return JSON.stringify(cell);
+  if (cell.trim() === "") return convertsNothing(kind) ? JSON.stringify(cell) : "null";
+  return shapeOf(cell.trim()) & NUMBERS
+    ? toLiteral(cell, { ...column, type: "real" }, line)
+    : JSON.stringify(cell);
 }
 
 function toLiteral(cell: string, column: ColumnPlan, line: number): string {
@@ -83,9 +106,11 @@ function toLiteral(cell: string, column: ColumnPlan, line: number): string {
     return `"${date}"`;
   }
   if (type === "blob") {
-    const hex = /^(?:x'([0-9a-f]*)'|([0-9a-f]*))$/i.exec(cell.trim());
-    if (hex === null) throw misfit(line, JSON.stringify(cell), column, "is no blob such as x'00ff'");
-    return `"${hex[1] ?? hex[2]}"`;
+    const hex = blobDigits(cell.trim()) ?? cell.trim();
+    if (hex.length % 2 !== 0 || /[^0-9a-f]/i.test(hex)) {
+      throw misfit(line, JSON.stringify(cell), column, "is no blob such as x'00ff'");
+    }
+    return `"${hex}"`;
   }
   const literal = toNumberLiteral(cell, decimal);
   if (literal === undefined || isTooLong(literal)) {

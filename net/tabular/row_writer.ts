@@ -1,5 +1,8 @@
 /** Rows as CSV, JSON, NDJSON or SQL, piece by piece. Pure. */
 import type { SqlRowArray, SqlValue } from "../client/mod.ts";
+import type { TargetTable } from "./tabular_types.ts";
+import { looksTyped } from "./target_cells.ts";
+import { convertsNothing, findColumn } from "./target_table.ts";
 import { csvField, formatValue, jsonLiteral, quoteName, sqlLiteral } from "./value_text.ts";
 
 export type ExportFormat = "csv" | "json" | "ndjson" | "sql";
@@ -14,6 +17,8 @@ export interface WriterOptions {
   readonly guardsFormulas?: boolean;
   /** Of SQL. */
   readonly table?: string;
+  /** The table that the rows come from; undefined for a query or a view. */
+  readonly definition?: TargetTable | undefined;
 }
 
 export interface RowWriter {
@@ -25,7 +30,7 @@ export interface RowWriter {
 /** Excel takes text without it for Windows-1252. */
 const BYTE_ORDER_MARK = "\ufeff";
 /** What spreadsheets take for a formula, which could send away what stands in other cells. */
-const FORMULA = /^[=+\-@\t\r]/;
+export const FORMULA = /^[=+\-@\t\r]/;
 
 export function rowWriter(
   format: ExportFormat,
@@ -46,10 +51,13 @@ export function rowWriter(
       };
     }
     case "sql": {
-      const start = `INSERT INTO ${quoteName(options.table ?? "table")} (${
-        names.map(quoteName).join(", ")
-      }) VALUES (`;
-      const toLine = (row: SqlRowArray) => `${start}${row.map(sqlLiteral).join(",")});\n`;
+      const { definition, table = "table" } = options;
+      const isStored = names.map((name) =>
+        definition === undefined || !findColumn(definition, name)?.isGenerated
+      );
+      const stored = <T>(values: readonly T[]) => values.filter((_, i) => isStored[i]);
+      const start = `INSERT INTO ${quoteName(table)} (${stored(names).map(quoteName).join(", ")}) VALUES (`;
+      const toLine = (row: SqlRowArray) => `${start}${stored(row).map(sqlLiteral).join(",")});\n`;
       return { begin: () => "", rows: (rows) => rows.map(toLine).join(""), end: () => "" };
     }
   }
@@ -58,13 +66,19 @@ export function rowWriter(
 /** RFC 4180 with line feeds. */
 function csvWriter(
   names: readonly string[],
-  { header = true, delimiter = ",", nullText = "", guardsFormulas = false }: WriterOptions,
+  { header = true, delimiter = ",", nullText = "", guardsFormulas = false, definition }: WriterOptions,
 ): RowWriter {
-  const field = (value: SqlValue): string => {
+  const kinds = names.map((name) => definition && findColumn(definition, name)?.kind);
+  /** Quotes mark text in a column without a type. In a single column, they keep a value from being split. */
+  const needsQuotes = (text: string, kind: typeof kinds[number]): boolean =>
+    (kind !== undefined && convertsNothing(kind) && looksTyped(text, kind)) ||
+    (definition !== undefined && names.length === 1 && /[\t;|,]/.test(text));
+  const field = (value: SqlValue, position: number): string => {
     if (value === null) return nullText;
     const isFormula = guardsFormulas && typeof value === "string" && FORMULA.test(value);
     const text = (isFormula ? "'" : "") + formatValue(value);
-    return text === nullText ? `"${text}"` : csvField(text, delimiter);
+    const isQuoted = text === nullText || (typeof value === "string" && needsQuotes(text, kinds[position]));
+    return isQuoted ? `"${text.replaceAll('"', '""')}"` : csvField(text, delimiter);
   };
   const rows = (rows: readonly SqlRowArray[]) =>
     rows.map((row) => row.map(field).join(delimiter) + "\n").join("");

@@ -22,6 +22,7 @@ export interface ReadOptions {
   readonly format?: FileFormat;
   /** A label that `TextDecoder` knows, such as `windows-1252`. */
   readonly encoding?: string;
+  /** One character, `tab`, or `none` for a file with one column. */
   readonly delimiter?: string;
   /** `""`: quotes are ordinary characters. */
   readonly quote?: string;
@@ -38,12 +39,51 @@ export interface ReadOptions {
   readonly uneven?: "fit" | "skip";
   /** What empty cells without quotes are. Default: `null`. */
   readonly empty?: "null" | "text";
+  /** Whether CSV rows without any value are loaded as rows of NULLs. */
+  readonly blank?: "keep" | "skip";
   /** A text that stands for NULL, such as `NA`. */
   readonly nullText?: string;
   /** Of a JSON file that has several tables: the key of the one that is meant. */
   readonly key?: string;
   /** By the name of the column: instead of what its values look like. */
   readonly types?: Readonly<Record<string, ColumnType>>;
+  /** The existing table that receives the rows. Its columns determine how values are read. */
+  readonly target?: TargetTable | undefined;
+  /** The column of `target` for each column of the file that has a different name. */
+  readonly renamed?: ReadonlyMap<string, string>;
+}
+
+/**
+ * What a declared type is meant to hold. `boolean`, `decimal`, `date` and `numeric` (any other name) have NUMERIC
+ * affinity. `blob` and `untyped` columns convert nothing.
+ */
+export type TargetKind =
+  | "text"
+  | "integer"
+  | "real"
+  | "boolean"
+  | "decimal"
+  | "date"
+  | "numeric"
+  | "blob"
+  | "untyped";
+
+export interface TargetColumn {
+  readonly name: string;
+  /** The declared type. */
+  readonly type: string;
+  readonly kind: TargetKind;
+  readonly isGenerated: boolean;
+  /** False for NOT NULL columns and for the rowid. */
+  readonly isNullable: boolean;
+  /** The SQL expression that replaces NULL: the default of a NOT NULL column. */
+  readonly fallback: string | undefined;
+}
+
+export interface TargetTable {
+  /** As the schema spells it. */
+  readonly name: string;
+  readonly columns: readonly TargetColumn[];
 }
 
 /** One column of a file, and what becomes of it. Callers may change `name` and `type`. */
@@ -58,11 +98,24 @@ export interface ColumnPlan {
   readonly why: string;
   readonly decimal: "." | ",";
   readonly dates: "dmy" | "mdy";
+  /** The column of an existing table that receives the values. */
+  readonly target?: TargetColumn;
+  /** Set when each CSV cell has its own storage class. `numbers` is false if cells that look like numbers stay text. */
+  readonly mixed?: { readonly numbers: boolean };
 }
+
+/** A value and its line in the file, for messages. */
+export interface Place {
+  readonly line: number;
+  readonly value: string;
+}
+
+/** The `why` of a column whose type the user chose. */
+export const CHOSEN = "as you said";
 
 /** What the file does not tell. Ask again with the option set to one of the choices. */
 export interface Question {
-  readonly option: "decimal" | "dates" | "header" | "uneven" | "encoding" | "key";
+  readonly option: "decimal" | "dates" | "header" | "uneven" | "encoding" | "key" | "delimiter" | "skip";
   /** A sentence with the line and the value. */
   readonly text: string;
   readonly choices: readonly { readonly value: string; readonly meaning: string }[];
@@ -83,6 +136,10 @@ export interface FileLayout {
   /** Rows above the header, such as a title or `sep=;`. */
   readonly skip: number;
   readonly header: boolean;
+  /** Which rows without a value are loaded. `inner` omits those at the end of the file. */
+  readonly blank: "keep" | "inner" | "skip";
+  /** Whether rows record their quoted cells, which are text in a column without a type. */
+  readonly tracksQuotes: boolean;
   /** Keys of JSON, or names of the columns. */
   readonly names: readonly string[];
   /** Of JSON: 0 for objects one after the other, 1 in an array, 2 in an array within an object. */
@@ -102,6 +159,13 @@ export interface Inspection {
   readonly uneven: "fit" | "skip";
   readonly empty: "null" | "text";
   readonly nullText: string | undefined;
+  /** The options that produced this result. */
+  readonly options: ReadOptions;
+}
+
+/** The option that a choice sets. */
+export function toAnswer(option: Question["option"], value: string): ReadOptions {
+  return { [option]: option === "header" ? value === "true" : option === "skip" ? Number(value) : value };
 }
 
 /** A file that cannot be read as it is, or a value that does not fit. The message names the line. */

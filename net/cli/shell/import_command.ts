@@ -34,13 +34,12 @@ export async function importFile(
   if (dryRun) throw new Error("Cannot import in a dry run: the rows would be written");
   const target = await readTable(database, table, { signal });
   const read = toReadOptions(new OptionReader(READ_OPTIONS, { flags }).valuesOf(READ_OPTIONS));
-  const names = target === undefined ? undefined : [...target.columns.values()].map(({ name }) => name);
   const input = { isTerminal: false, bytes: () => new ReadableStream<Uint8Array<ArrayBuffer>>() };
   const context = { input, output: session.output, signal };
   const source = await openSource(path, context);
-  const load = { table, read, names, replace: false, timeoutMs: TIMEOUT_MS };
+  const load = { table, read, isPositional: true, replace: false, timeoutMs: TIMEOUT_MS };
   const summary = await loadTable(database, source, load, context).catch((cause: Error) => {
-    if (names === undefined || !/\bline 1 has\b/.test(cause.message)) throw cause;
+    if (target === undefined || !/\bline 1 has\b/.test(cause.message)) throw cause;
     throw new Error(`${cause.message}; when the first row has names, say .import --skip 1`, { cause });
   });
   if (session.isInteractive) session.output.stdout(`${summary}\n`);

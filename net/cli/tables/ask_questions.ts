@@ -1,5 +1,5 @@
 /** What a file does not tell is asked in a terminal, and refused where nobody can answer. */
-import type { Question, ReadOptions } from "../../tabular/tabular_types.ts";
+import { type Question, type ReadOptions, toAnswer } from "../../tabular/tabular_types.ts";
 import type { CommandContext } from "../command.ts";
 import { visible } from "../terminal/table_format.ts";
 import { optionFor } from "./table_options.ts";
@@ -18,11 +18,11 @@ export async function askQuestions(
     throw new Error(`Cannot load ${name}: ${all.join("\nAlso: ")}`);
   }
   const lines = readLines(input.bytes());
-  const answers: Record<string, string | boolean> = {};
+  let answers: ReadOptions = {};
   try {
     for (const question of questions) {
       const value = await ask(question, lines, output);
-      answers[question.option] = question.option === "header" ? value === "true" : value;
+      answers = { ...answers, ...toAnswer(question.option, value) };
     }
   } finally {
     await lines.return(undefined);

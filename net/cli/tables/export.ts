@@ -54,7 +54,7 @@ export const EXPORT = clientCommand({
       kind: "text",
       name: "delimiter",
       value: "CHARACTER",
-      default: ",",
+      defaultText: "tab for a .tsv file, else a comma",
       help: "between cells of CSV; tab for a tab",
     },
     {
@@ -73,14 +73,17 @@ copied into the folder for temporary files first, and removed after that.
   walraft export shop shop.sql
 
 SQL keeps every value exactly; sqlite3 and \`walraft load\` read it. In CSV an empty cell is NULL and "" an empty text, a blob
-is written as x'00ff', and infinity as Inf.`,
+is written as x'00ff', and infinity as Inf. CSV cannot represent a value whose type differs from the column's type, such as
+a blob in a TEXT column. A note names each column that \`walraft load\` would not read back unchanged.`,
   read({ file = "-", ...given }, reader): ExportOptions {
     const { database, table, query } = given;
     if (table !== undefined && query !== undefined) {
       throw new UsageError("Cannot use --table with --query: name one of them");
     }
     const isWhole = table === undefined && query === undefined;
-    const byName = FORMATS.find((format) => file.toLowerCase().endsWith(`.${format}`));
+    const byName = /\.jsonl$/i.test(file)
+      ? "ndjson"
+      : FORMATS.find((format) => file.toLowerCase().endsWith(`.${format}`));
     if (given.format === undefined) refuseOtherFile(file, database);
     const format = given.format ?? byName ?? (isWhole ? "sql" : "csv");
     if (isWhole && format !== "sql") {
@@ -88,7 +91,10 @@ is written as x'00ff', and infinity as Inf.`,
         `Cannot write a whole database as ${format}: name a --table or a --query, or use --format sql`,
       );
     }
-    const delimiter = given.delimiter.replace(/^(?:tab|\\t)$/, "\t");
+    const delimiter = (given.delimiter ?? (/\.(?:tsv|tab)$/i.test(file) ? "tab" : ",")).replace(
+      /^(?:tab|\\t)$/,
+      "\t",
+    );
     if (delimiter.length !== 1) {
       throw new UsageError(`Cannot use "${delimiter}" for --delimiter: it must be one character`);
     }

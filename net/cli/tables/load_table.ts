@@ -3,6 +3,7 @@ import { type ImportOptions, type ImportResult, importRows } from "../../tabular
 import { encodingOf } from "../../tabular/file_text.ts";
 import { inspectFile } from "../../tabular/inspect_file.ts";
 import { storedForm } from "../../tabular/row_encoder.ts";
+import { readTable } from "../../tabular/target_table.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
 import type { Database } from "../../client/mod.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
@@ -19,8 +20,8 @@ export interface TableLoad {
   /** Rows that the table has are replaced. */
   readonly replace: boolean;
   readonly timeoutMs: number;
-  /** Of the columns of a table that exists, where the file has none: by position. */
-  readonly names?: readonly string[] | undefined;
+  /** As in sqlite3's `.import`: for an existing table, a CSV file has no header unless `read` says so. */
+  readonly isPositional?: boolean;
   /** Another way to write the rows of a file with so many bytes; undefined where there is none. */
   readonly ownWriter?: (bytes: number) => Promise<RowWriter | undefined>;
 }
@@ -58,18 +59,20 @@ export function tableNameOf(source: Source): string {
 export async function loadTable(
   database: Database,
   source: Source,
-  { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, names, ownWriter }: TableLoad,
+  { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, isPositional, ownWriter }: TableLoad,
   context: Pick<CommandContext, "input" | "output" | "signal">,
 ): Promise<string> {
   return await withTableFile(source, async (file) => {
-    const options = names === undefined ? read : { header: false, ...read };
+    const target = await readTable(database, table, context);
+    const isQuiet = isPositional === true && target !== undefined;
+    let options: ReadOptions = { ...(isQuiet ? { header: false } : {}), ...read, target };
     let inspection = await inspect(file, options, context);
-    if (inspection.questions.length > 0) {
-      const answers = await askQuestions(inspection.questions, source.name, context);
-      inspection = await inspect(file, { ...options, ...answers }, context);
+    // An answer can raise another question. This ends, because each answer sets a different option.
+    while (inspection.questions.length > 0) {
+      options = { ...options, ...await askQuestions(inspection.questions, source.name, context) };
+      inspection = await inspect(file, options, context);
     }
-    if (names === undefined) context.output.stderr(describePlan(inspection, context.output.columns));
-    else inspection = nameByPosition(inspection, names, table);
+    if (!isQuiet) context.output.stderr(describePlan(inspection, context.output.columns));
     tell(context.output, [...inspection.notes, ...encodingAdvice(inspection, read)]);
     const write = await ownWriter?.(file.bytes ?? 0) ??
       ((...args: Parameters<RowWriter>) => importRows(database, ...args));
@@ -85,21 +88,6 @@ export async function loadTable(
     tell(context.output, result.notes);
     return summaryOf(result, table);
   });
-}
-
-/** The columns of JSON have names of their own. */
-function nameByPosition(inspection: Inspection, names: readonly string[], table: string): Inspection {
-  if (inspection.layout.format !== "csv" || inspection.layout.header) return inspection;
-  const { columns } = inspection;
-  if (columns.length > names.length) {
-    throw new Error(
-      `Cannot add to ${table}: the file has ${columns.length} columns, the table ${names.length}`,
-    );
-  }
-  return {
-    ...inspection,
-    columns: columns.map((column) => ({ ...column, name: names[column.position] ?? column.name })),
-  };
 }
 
 function summaryOf({ rows, isAppended, index }: ImportResult, table: string): string {

@@ -1,5 +1,6 @@
 /** How CSV and JSON files are read, as options of a command line and of the shell's `.import`. */
 import type { ColumnType, ReadOptions } from "../../tabular/tabular_types.ts";
+import { shellWord } from "../backup/shell_word.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { UsageError } from "../options/usage_error.ts";
 
@@ -19,7 +20,7 @@ export const READ_OPTIONS = [
     name: "delimiter",
     value: "CHARACTER",
     defaultText: "found out: comma, semicolon, tab or |",
-    help: "what separates cells; tab for a tab",
+    help: "separator between cells; tab for a tab, none for a file with one column",
   },
   {
     kind: "text",
@@ -67,6 +68,14 @@ export const READ_OPTIONS = [
     choices: ["fit", "skip"],
     help: "rows with too few or too many cells: fill or cut them, or leave them out",
   },
+  {
+    kind: "text",
+    name: "blank",
+    value: "WHAT",
+    choices: ["keep", "skip"],
+    defaultText: "keep in a single column or an export of the table, else skip",
+    help: "whether CSV rows without any value are loaded as NULLs",
+  },
   { kind: "text", name: "null", value: "TEXT", help: "a text that means NULL, such as NA" },
   {
     kind: "text",
@@ -106,7 +115,7 @@ export function toReadOptions(given: OptionValues<typeof READ_OPTIONS>): ReadOpt
   const separator = delimiter === undefined ? undefined : DELIMITERS[delimiter] ?? delimiter;
   for (
     const [name, value] of Object.entries({
-      delimiter: separator,
+      delimiter: separator === "none" ? undefined : separator,
       quote: quote === "none" ? '"' : quote,
       escape,
     })
@@ -155,4 +164,4 @@ function readType(text: string): [string, ColumnType] {
 export const optionFor = (
   option: string,
   choices: readonly { readonly value: string; readonly meaning: string }[],
-) => choices.map(({ value, meaning }) => `--${option} ${value} (${meaning})`).join(" or ");
+) => choices.map(({ value, meaning }) => `--${option} ${shellWord(value)} (${meaning})`).join(" or ");

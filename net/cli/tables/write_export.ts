@@ -1,25 +1,50 @@
 /** `walraft export`: rows as text, from one moment and of any size. */
 import { type Client, type Database, isWalraftError, type SqlRowArray } from "../../client/mod.ts";
 import { quoteName } from "../../tabular/value_text.ts";
+import { ExportNotes } from "../../tabular/export_notes.ts";
+import type { TargetTable } from "../../tabular/tabular_types.ts";
+import { describeTable } from "../../tabular/target_table.ts";
 import { exportRows } from "../../tabular/export_rows.ts";
 import { rowWriter } from "../../tabular/row_writer.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { isStandardOutput, saveText, targetName } from "../backup/save_database.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
-import { formatBytes } from "../terminal/table_format.ts";
+import { formatBytes, visible } from "../terminal/table_format.ts";
 import { type CopiedDatabase, withCopy } from "./copied_database.ts";
 import { dumpDatabase } from "./dump_database.ts";
 import type { ExportOptions as OwnOptions } from "./export.ts";
 
 type ExportOptions = OwnOptions & Pick<ConnectionOptions, "timeoutMs">;
 
+interface WritingOptions extends ExportOptions {
+  readonly definition: TargetTable | undefined;
+  /** Receives the notes about values that the format does not preserve. */
+  readonly onNotes: (notes: readonly string[]) => void;
+}
+
 /** Exit code 1 when not everything was written; a file is there whole or not at all. */
 export async function runExport(options: ExportOptions, context: ClientContext): Promise<number> {
   const { output } = context;
-  const bytes = await writeExport(context.client, options, context);
+  let notes: readonly string[] = [];
+  const definition = await readDefinition(context.client.database(options.database), options, context.signal);
+  const writing: WritingOptions = { ...options, definition, onNotes: (found) => notes = found };
+  const bytes = await writeExport(context.client, writing, context);
+  for (const note of notes) output.stderr(`Note: ${visible(note)}\n`);
   if (!isStandardOutput(options.file)) output.stderr(`${targetName(options.file)}: ${formatBytes(bytes)}\n`);
   return EXIT.ok;
+}
+
+/** Undefined for a query, a view or a whole database. */
+async function readDefinition(
+  database: Database,
+  { table, asOf, level, timeoutMs }: ExportOptions,
+  signal: AbortSignal,
+): Promise<TargetTable | undefined> {
+  if (table === undefined) return undefined;
+  const call = { rows: "arrays", ...(asOf === undefined ? { level } : { asOf }), timeoutMs, signal } as const;
+  const found = await describeTable((sql, params) => database.query(sql, params, call), table);
+  return found?.isView ? undefined : found;
 }
 
 /** A larger database is not copied for one of its tables: their rows are asked for in pages, for ten minutes at most. */
@@ -27,7 +52,7 @@ const COPIED_BYTES_MAX = 1024 * 1024 * 1024;
 
 async function writeExport(
   client: Client,
-  options: ExportOptions,
+  options: WritingOptions,
   { output, signal }: CommandContext,
 ): Promise<number> {
   const { file, replace, query, table } = options;
@@ -74,7 +99,9 @@ async function askDatabase(
 export async function* tablePages(
   database: Database,
   table: string,
-  { format, header, delimiter, spreadsheet, asOf }: OwnOptions,
+  { format, header, delimiter, spreadsheet, asOf, onNotes }:
+    & OwnOptions
+    & Partial<Pick<WritingOptions, "onNotes">>,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const { readable, writable } = new TransformStream<string, string>();
@@ -82,7 +109,10 @@ export async function* tablePages(
   const moment = asOf === undefined ? {} : { asOf };
   const writing = { header, delimiter, guardsFormulas: spreadsheet, table, signal, ...moment };
   const done = exportRows(database, { table }, format, (text) => writer.write(text), writing).then(
-    () => writer.close(),
+    ({ notes }) => {
+      onNotes?.(notes);
+      return writer.close();
+    },
     (error) => writer.abort(error),
   );
   yield* readable;
@@ -92,7 +122,7 @@ export async function* tablePages(
 async function* toPieces(
   copy: CopiedDatabase,
   sql: string | undefined,
-  options: ExportOptions,
+  options: WritingOptions,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const answer = sql === undefined ? undefined : copy.query(sql);
@@ -106,11 +136,17 @@ async function* toPieces(
 async function* toText(
   columns: readonly string[],
   pieces: Iterable<readonly SqlRowArray[]>,
-  options: ExportOptions,
+  options: WritingOptions,
 ): AsyncGenerator<string> {
-  const { format, header, delimiter, spreadsheet, table = "result" } = options;
-  const writer = rowWriter(format, columns, { header, delimiter, guardsFormulas: spreadsheet, table });
+  const { format, header, delimiter, spreadsheet, table = "result", definition } = options;
+  const writing = { header, delimiter, guardsFormulas: spreadsheet, table, definition };
+  const writer = rowWriter(format, columns, writing);
+  const notes = new ExportNotes(format, columns, writing);
   yield writer.begin();
-  for (const rows of pieces) yield writer.rows(rows);
+  for (const rows of pieces) {
+    notes.add(rows);
+    yield writer.rows(rows);
+  }
   yield writer.end();
+  options.onNotes(notes.list());
 }

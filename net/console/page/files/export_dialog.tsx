@@ -57,6 +57,7 @@ export function ExportDialog({ database, asOf, name, subjects, onClose }: Export
     const done = await exportRows(database, subject, format, take, options);
     saveFile(`${name}.${format}`, new Blob(parts));
     tell(`Saved ${formatNumberOf(done.rows, "row")} as ${name}.${format}`);
+    for (const note of done.notes) tell(note);
   };
   return (
     <ConfirmDialog title="Export rows" action="Export" onConfirm={save} onClose={onClose}>

@@ -3,6 +3,7 @@ import type { Database } from "../../../client/mod.ts";
 import { importRows } from "../../../tabular/import_rows.ts";
 import { inspectFile } from "../../../tabular/inspect_file.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../../tabular/tabular_types.ts";
+import { readTable } from "../../../tabular/target_table.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { messageOf, tell } from "../parts/messages.ts";
@@ -24,11 +25,12 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
   const [file, setFile] = useState<File>();
   const [name, setName] = useState(table ?? "");
   const [rows, setRows] = useState<number>();
-  const { plan, error, options, setOptions, setPlan } = useInspection(file);
+  const { plan, error, options, setOptions, setPlan } = useInspection(file, database, table);
   const end = useRef(new AbortController());
   useEffect(() => () => end.current.abort(), []);
   const run = async () => {
     if (file === undefined) return;
+    if (error !== undefined) throw new Error(error);
     if (plan === undefined) throw new Error("The file is still being read; wait a moment");
     const { signal } = end.current;
     const done = await importRows(database, name, sourceOf(file), plan, {
@@ -83,7 +85,7 @@ function sourceOf(file: File): FileSource {
 }
 
 /** What is in the file, read again with each answer to what it leaves open. */
-function useInspection(file: File | undefined) {
+function useInspection(file: File | undefined, database: Database, table: string | undefined) {
   const [options, setOptions] = useState<ReadOptions>({});
   const [plan, setPlan] = useState<Inspection>();
   const [error, setError] = useState<string>();
@@ -93,7 +95,11 @@ function useInspection(file: File | undefined) {
     setError(undefined);
     if (Object.keys(options).length === 0) setPlan(undefined);
     if (file !== undefined) {
-      inspectFile(sourceOf(file), options, { signal }).then(
+      const inspect = async () => {
+        const target = table === undefined ? undefined : await readTable(database, table, { signal });
+        return await inspectFile(sourceOf(file), { ...options, target }, { signal });
+      };
+      inspect().then(
         (found) => signal.aborted || setPlan(found),
         (thrown) => signal.aborted || setError(messageOf(thrown)),
       );

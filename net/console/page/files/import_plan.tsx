@@ -1,5 +1,13 @@
+import { nameColumns } from "../../../tabular/csv_layout.ts";
 import { ENCODINGS } from "../../../tabular/inspect_file.ts";
-import type { ColumnPlan, ColumnType, Inspection, ReadOptions } from "../../../tabular/tabular_types.ts";
+import {
+  CHOSEN,
+  type ColumnPlan,
+  type ColumnType,
+  type Inspection,
+  type ReadOptions,
+  toAnswer,
+} from "../../../tabular/tabular_types.ts";
 
 interface ImportPlanProps {
   readonly plan: Inspection;
@@ -15,6 +23,11 @@ const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob",
 export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
   const change = (column: ColumnPlan, change: Partial<ColumnPlan>) =>
     onPlan({ ...plan, columns: plan.columns.map((each) => each === column ? { ...each, ...change } : each) });
+  const chooseType = (column: ColumnPlan, type: ColumnType) => {
+    if (isNew) return change(column, { type, why: CHOSEN });
+    const name = nameColumns(plan.layout.names, plan.layout.names.length)[column.position] ?? column.name;
+    onAnswer({ types: { ...plan.options.types, [name]: type } });
+  };
   return (
     <>
       {plan.questions.map(({ option, text, choices }) => (
@@ -24,7 +37,7 @@ export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
             <button
               key={value}
               type="button"
-              onClick={() => onAnswer({ [option]: option === "header" ? value === "true" : value })}
+              onClick={() => onAnswer(toAnswer(option, value))}
             >
               {meaning}
             </button>
@@ -60,7 +73,7 @@ export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
                   <select
                     aria-label={`Type of ${column.name}`}
                     value={column.type}
-                    onChange={(event) => change(column, { type: event.currentTarget.value as ColumnType })}
+                    onChange={(event) => chooseType(column, event.currentTarget.value as ColumnType)}
                   >
                     {TYPES.map((type) => <option key={type} value={type}>{type}</option>)}
                   </select>

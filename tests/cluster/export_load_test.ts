@@ -1,0 +1,176 @@
+/** `export` followed by `load`, against the SQLite build that a real node runs. */
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { connect, type Database, type SqlValue } from "../../net/client/mod.ts";
+import { runCommand } from "../support/run_command.ts";
+import { ProcessCluster } from "./process_cluster.ts";
+
+const SEED = 20_261_226;
+const RUNS = 12;
+
+const integer = fc.oneof(
+  fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
+  fc.bigInt({ min: -2n, max: 2_030n }),
+);
+const real = fc.oneof(fc.double({ noNaN: true }), fc.constantFrom(1.234, 3, 0.1, 1e15, Infinity, -Infinity));
+const blob = fc.uint8Array({ maxLength: 6 });
+const MISLEADING = [
+  ...["", " ", "0049", "12", "1.50", "1.234", "1,5", "1e5", "+47", "Inf", "true", "NULL", "x'00ff'", "\\x00"],
+  ...[
+    "31.12.2024",
+    "01/02/2024",
+    "2024-01-31",
+    "2024.1.3",
+    "192.168.100.200",
+    "a|b",
+    "a;b",
+    "a, b",
+    "a\tb",
+    " a ",
+  ],
+  ...['"', "'", "=1+1", "a\r\nb", "a\n", "a\0b", "\ufeffa", "c0", "sep=;", '{"base64":"AP8="}', "[1, 2]"],
+];
+const text = fc.oneof(fc.string({ unit: "grapheme", maxLength: 6 }), fc.constantFrom(...MISLEADING));
+const anything = fc.oneof(integer, real, text, blob);
+
+/** The values that each declared type is meant for. */
+const VALUES: Readonly<Record<string, fc.Arbitrary<SqlValue>>> = {
+  INTEGER: integer,
+  REAL: real,
+  TEXT: text,
+  BLOB: blob,
+  ANY: anything,
+  "": anything,
+  "VARCHAR(10)": text,
+  "DECIMAL(10,2)": fc.oneof(integer, real),
+  BOOLEAN: fc.constantFrom(0n, 1n),
+  DATETIME: fc.constantFrom<SqlValue>("2024-01-31", "2024-01-31 10:00:00", 1_700_000_000n),
+  JSON: fc.constantFrom<SqlValue>('{"a": [1, 2]}', '"x"', "true", 12n),
+};
+const STRICT_TYPES = ["INTEGER", "REAL", "TEXT", "BLOB", "ANY"];
+
+interface Table {
+  readonly definition: string;
+  readonly rows: readonly (readonly SqlValue[])[];
+}
+
+/** @param isMismatched whether any column may hold any storage class */
+const tables = (isMismatched: boolean): fc.Arbitrary<Table> =>
+  fc.record({
+    isStrict: fc.boolean().map((is) => is && !isMismatched),
+    isKeyed: fc.boolean(),
+    isComputed: fc.boolean(),
+  })
+    .chain(({ isStrict, isKeyed, isComputed }) => {
+      const names = isStrict ? STRICT_TYPES : Object.keys(VALUES).filter((type) => type !== "ANY");
+      return fc.array(fc.constantFrom(...names), { minLength: 1, maxLength: 4 }).chain((types) => {
+        const columns = types.map((type, i) => `c${i} ${type}`);
+        if (isKeyed) columns.push('"the key" INTEGER PRIMARY KEY');
+        if (isComputed) columns.push("computed TEXT AS (typeof(c0))");
+        const options = [...isStrict ? ["STRICT"] : [], ...isKeyed ? ["WITHOUT ROWID"] : []];
+        const values = types.map((type) =>
+          fc.option(isMismatched ? anything : VALUES[type] ?? anything, { freq: 4 })
+        );
+        return fc.array(fc.tuple(...values), { minLength: 1, maxLength: 6 }).map((rows) => ({
+          definition: `(${columns.join(", ")}) ${options.join(", ")}`,
+          rows: rows.map((row, i) => isKeyed ? [...row, BigInt(i)] : row),
+        }));
+      });
+    });
+
+const rowsOf = async (database: Database) =>
+  (await database.query("SELECT * FROM t", [], { rows: "arrays", integers: "bigint" })).rows;
+
+Deno.test("load reads back what export wrote", async (test) => {
+  await using cluster = await ProcessCluster.start(1);
+  const url = cluster.nodes[0]?.url ?? "";
+  const database = connect(url, { database: "shop", discover: false });
+
+  /** Checks every format that export has no note for. Returns the formats with notes. */
+  async function roundTrip({ definition, rows }: Table): Promise<string[]> {
+    const insert = (row: readonly SqlValue[]) => ({
+      sql: `INSERT INTO t VALUES (${row.map(() => "?")})`,
+      params: row.map((value) => typeof value === "number" ? { real: value } : value),
+    });
+    await database.batch(["DROP TABLE IF EXISTS t", `CREATE TABLE t ${definition}`, ...rows.map(insert)]);
+    const expected = await rowsOf(database);
+    const [exact, noted]: [string[], string[]] = [[], []];
+    for (const format of ["csv", "tsv", "json", "jsonl", "sql"]) {
+      const file = `${cluster.folder}/t.${format}`;
+      const { code, err } = await runCommand("export", url, "shop", file, "--table", "t", "--replace");
+      assert.equal(code, 0, err);
+      (err.includes("Note:") ? noted : exact).push(format);
+    }
+    for (const format of exact) {
+      const file = `${cluster.folder}/t.${format}`;
+      await database.execute("DELETE FROM t");
+      const { code, err } = await runCommand("load", url, "shop", file);
+      assert.equal(code, 0, `${format}: ${err}`);
+      assert.deepEqual({ format, rows: await rowsOf(database) }, { format, rows: expected });
+    }
+    return noted;
+  }
+
+  const settings = { seed: SEED, numRuns: RUNS, endOnFailure: true };
+
+  await test.step("values that match their columns survive every format", async () => {
+    await fc.assert(
+      fc.asyncProperty(tables(false), async (table) => assert.deepEqual(await roundTrip(table), [])),
+      settings,
+    );
+  });
+
+  await test.step("other values survive, or export reports them", async () => {
+    await fc.assert(
+      fc.asyncProperty(tables(true), async (table) => !(await roundTrip(table)).includes("sql")),
+      settings,
+    );
+  });
+
+  await test.step("export reports what CSV does not preserve", async () => {
+    const cases: readonly Table[] = [
+      { definition: "(a TEXT)", rows: [[new Uint8Array(1)]] },
+      { definition: "(a DATE)", rows: [["31.12.2024"]] },
+      { definition: "(a INTEGER)", rows: [[1n], [""]] },
+      { definition: "(a TEXT, b TEXT)", rows: [["a", "b"]] },
+    ];
+    for (const table of cases) assert.deepEqual(await roundTrip(table), ["csv", "tsv"], table.definition);
+    await roundTrip({ definition: "(a TEXT, b)", rows: [["=1", 2n]] });
+    assert.equal(await Deno.readTextFile(`${cluster.folder}/t.tsv`), "a\tb\n=1\t2\n");
+    assert.match(
+      (await runCommand("export", url, "shop", "--table", "t", "--spreadsheet")).err,
+      /gets a leading '/,
+    );
+  });
+
+  await test.step("a row that violates a constraint is named by its line", async () => {
+    await database.batch([
+      "CREATE TABLE parent (id INTEGER PRIMARY KEY)",
+      "INSERT INTO parent VALUES (1)",
+      "CREATE TABLE child (id INTEGER PRIMARY KEY, p INT REFERENCES parent, n INT CHECK (n > 0), s TEXT NOT NULL) STRICT",
+    ]);
+    const file = `${cluster.folder}/child.csv`;
+    const cases = [
+      ["1,1,1,x", "UNIQUE", 1],
+      ["0,1,1,", "NOT NULL", 1],
+      ["0,1,0,x", "CHECK", 1],
+      ["0,2,1,x", "FOREIGN KEY", 1],
+      ["0,1,1.5,x", "cannot store REAL", 1],
+      ["0.5,1,1,x", "datatype mismatch", 1],
+      // Large enough for several requests.
+      ["1,1,1,x", "UNIQUE", 200_000],
+    ] as const;
+    for (const [row, problem, length] of cases) {
+      const good = Array.from({ length: 40 }, (_, i) => `${i + 1},1,1,"a\n${"b".repeat(length)}"\n`);
+      await Deno.writeTextFile(
+        file,
+        `id,p,n,s\n${good.slice(0, 30).join("")}${row}\n${good.slice(30).join("")}`,
+      );
+      const { code, err } = await runCommand("load", url, "shop", file);
+      assert.equal(code, 1);
+      assert.match(err, new RegExp(`child\\.csv: line 62: ${problem}.*nothing was imported`));
+    }
+    const left = "SELECT id FROM child UNION ALL SELECT name FROM sqlite_schema WHERE name GLOB 'importing*'";
+    assert.deepEqual((await database.query(left)).rows, []);
+  });
+});

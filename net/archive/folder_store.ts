@@ -1,7 +1,9 @@
+import { withoutCaseSuffix } from "../../core/base/case_suffix.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "../../core/archive/object_store.ts";
+import { DatabaseDirectories } from "./database_directories.ts";
 import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
 
 /** Objects that are being written. Lists leave it out, since no name of an object begins with a dot. */
@@ -14,11 +16,13 @@ const STANDSTILL_MS_MAX = 15 * 60_000;
 export class FolderStore implements ObjectStore {
   readonly name: string;
   readonly #clock: Pick<Clock, "wallMs">;
+  readonly #directories: DatabaseDirectories;
   #isPrepared = false;
 
   constructor(folder: string, clock: Pick<Clock, "wallMs">) {
     this.#clock = clock;
     this.name = folder;
+    this.#directories = new DatabaseDirectories(folder, clock);
   }
 
   async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
@@ -32,12 +36,11 @@ export class FolderStore implements ObjectStore {
     };
     return await this.#run(`write ${name} to`, async () => {
       if (!this.#isPrepared) await this.#prepare();
-      const path = this.#pathOf(name);
       const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
       try {
         await writeWhole(unfinished, pieces, timeMs, step);
         step();
-        return await this.#link(unfinished, path);
+        return await this.#link(unfinished, name);
       } finally {
         await Deno.remove(unfinished).catch(() => {});
       }
@@ -46,7 +49,7 @@ export class FolderStore implements ObjectStore {
 
   async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {
     return await this.#run(`read ${name} from`, async () => {
-      using file = await unlessMissing(Deno.open(this.#pathOf(name)));
+      using file = await unlessMissing(Deno.open(await this.#pathOf(name)));
       if (file === undefined) return undefined;
       const { size } = await file.stat();
       const from = range === undefined ? 0 : "last" in range ? Math.max(0, size - range.last) : range.from;
@@ -64,9 +67,11 @@ export class FolderStore implements ObjectStore {
   }
 
   async *list(prefix: string, after = ""): AsyncGenerator<ObjectInfo> {
-    for await (const name of this.#namesBelow(prefix.slice(0, prefix.lastIndexOf("/") + 1), prefix, after)) {
+    for await (
+      const { name, path } of this.#objectsBelow(prefix.slice(0, prefix.lastIndexOf("/") + 1), prefix, after)
+    ) {
       // It may have been removed since its folder was read.
-      const info = await this.#run("list", () => unlessMissing(Deno.stat(this.#pathOf(name))));
+      const info = await this.#run("list", () => unlessMissing(Deno.stat(path)));
       if (info === undefined) continue;
       const writtenMs = (info.ctime ?? info.mtime)?.getTime() ?? 0;
       yield { name, bytes: info.size, writtenMs };
@@ -75,7 +80,7 @@ export class FolderStore implements ObjectStore {
 
   async *listFolders(prefix: string): AsyncGenerator<string> {
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    for (const name of await this.#entries(folder)) {
+    for (const name of (await this.#entries(folder)).names) {
       if (!name.endsWith("/") || !(folder + name).startsWith(prefix)) continue;
       yield (folder + name).slice(prefix.length, -1);
     }
@@ -83,7 +88,7 @@ export class FolderStore implements ObjectStore {
 
   async remove(names: readonly string[]): Promise<void> {
     for (const name of names) {
-      const path = this.#pathOf(name);
+      const path = await this.#run(`remove ${name} from`, () => this.#pathOf(name));
       await this.#run(`remove ${name} from`, () => unlessMissing(Deno.remove(path)));
       await this.#removeEmptyFolders(path);
     }
@@ -94,6 +99,7 @@ export class FolderStore implements ObjectStore {
     for (let end = path.lastIndexOf("/"); end > this.name.length; end = path.lastIndexOf("/", end - 1)) {
       try {
         await Deno.remove(path.slice(0, end));
+        this.#directories.removed(path.slice(this.name.length + 1, end));
       } catch {
         return;
       }
@@ -113,9 +119,11 @@ export class FolderStore implements ObjectStore {
   }
 
   /** Unlike a rename it fails where something is. */
-  async #link(from: string, path: string): Promise<boolean> {
-    const folder = path.slice(0, path.lastIndexOf("/"));
+  async #link(from: string, name: string): Promise<boolean> {
+    let folder: string;
     for (let isLast = false;; isLast = true) {
+      const path = await this.#pathOf(name, "claim");
+      folder = path.slice(0, path.lastIndexOf("/"));
       await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
       try {
         await Deno.link(from, path);
@@ -135,33 +143,43 @@ export class FolderStore implements ObjectStore {
   }
 
   /** All objects below a folder in the order of their names. */
-  async *#namesBelow(folder: string, prefix: string, after: string): AsyncGenerator<string> {
-    for (const name of await this.#entries(folder)) {
+  async *#objectsBelow(
+    folder: string,
+    prefix: string,
+    after: string,
+  ): AsyncGenerator<{ name: string; path: string }> {
+    const { path, names } = await this.#entries(folder);
+    for (const name of names) {
       const whole = folder + name;
       const isWanted = whole.startsWith(prefix) || prefix.startsWith(whole);
       // All that is below a folder comes before `after` when the folder does and `after` is not in it.
       if (!isWanted || whole <= after && !after.startsWith(whole)) continue;
-      if (name.endsWith("/")) yield* this.#namesBelow(whole, prefix, after);
-      else if (whole > after) yield whole;
+      if (name.endsWith("/")) yield* this.#objectsBelow(whole, prefix, after);
+      else if (whole > after) yield { name: whole, path: path + name };
     }
   }
 
-  /** What is in a folder of names, in their order; folders with a `/` at the end. */
-  async #entries(folder: string): Promise<string[]> {
+  /** The path of a directory, and its entries in order. Directory names end with `/`. */
+  async #entries(folder: string): Promise<{ path: string; names: string[] }> {
     const names: string[] = [];
-    const path = this.#pathOf(folder);
+    const path = await this.#run("list", () => this.#pathOf(folder));
     await this.#run("list", () => unlessMissing(addEntries(path, "", names)));
     const levels = names.indexOf(LEVELS);
     if (levels >= 0 && /^[^/]+\/$/.test(folder)) {
       names.splice(levels, 1);
       await this.#run("list", () => unlessMissing(addEntries(path + LEVELS, "000", names)));
     }
-    return names.sort();
+    if (folder !== "") return { path, names: names.sort() };
+    const databases = names.map((name) => name.replace(/^.+(?=\/$)/, withoutCaseSuffix));
+    return { path, names: [...new Set(databases)].sort() };
   }
 
-  /** Litestream has other names in folders than in S3: `shop/ltx/9/` for `shop/0009/`. */
-  #pathOf(name: string): string {
-    return `${this.name}/${name.replace(/^([^/]+)\/000([0-9])\//, `$1/${LEVELS}$2/`)}`;
+  /** Litestream uses different names in directories than in S3: `shop/ltx/9/` for `shop/0009/`. */
+  async #pathOf(name: string, lookUp: "find" | "claim" = "find"): Promise<string> {
+    const slash = name.indexOf("/");
+    if (slash < 0) return `${this.name}/${name}`;
+    const directory = await this.#directories[lookUp](name.slice(0, slash));
+    return `${this.name}/${directory}${name.slice(slash).replace(/^\/000([0-9])\//, `/${LEVELS}$1/`)}`;
   }
 
   /** Errors of the system say which archive it is; those of what is written stay as they are. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { foldCaseBelow } from "../../tests/support/case_folding_directory.ts";
 import { FolderStore } from "./folder_store.ts";
 
 const TIME_MS = Date.parse("2026-03-04T05:06:07.890Z");
@@ -67,4 +68,62 @@ Deno.test("FolderStore names the place of an error", () =>
       code: "archive_failed",
       message: /^Cannot list .*file: /,
     });
+  }));
+
+const SPELLINGS = ["SHOP", "Shop", "shop"];
+
+function fileOf(database: string): string {
+  return NAME.replace("shop", database);
+}
+
+function putOwnName(store: FolderStore, database: string): Promise<boolean> {
+  return store.put(fileOf(database), [new TextEncoder().encode(database)], TIME_MS);
+}
+
+async function expectDatabases(store: FolderStore, databases: readonly string[]): Promise<void> {
+  assert.deepEqual(await Array.fromAsync(store.listFolders("")), databases);
+  assert.deepEqual(await Array.fromAsync(store.list(""), ({ name }) => name), databases.map(fileOf));
+  for (const database of SPELLINGS) {
+    const bytes = await store.get(fileOf(database));
+    assert.equal(bytes && new TextDecoder().decode(bytes), databases.find((each) => each === database));
+  }
+}
+
+function directoriesIn(folder: string): string[] {
+  return Array.from(Deno.readDirSync(folder), ({ name }) => name).filter((name) => name[0] !== ".").sort();
+}
+
+Deno.test("FolderStore separates names that differ only in case on a case-insensitive file system", () =>
+  inFolder(async (folder) => {
+    const store = new FolderStore(folder, CLOCK);
+    {
+      using _ = foldCaseBelow(folder);
+      await putOwnName(store, "Shop");
+      await store.remove([fileOf("shop")]);
+      await expectDatabases(store, ["Shop"]);
+      for (const name of ["shop", "SHOP"]) assert.equal(await putOwnName(store, name), true);
+      assert.deepEqual(directoriesIn(folder), ["SHOP~case-f", "Shop", "shop~case-0"]);
+      await expectDatabases(new FolderStore(folder, CLOCK), SPELLINGS);
+      await store.remove([fileOf("Shop")]);
+      assert.equal(await putOwnName(store, "shop"), false, "it stays in its directory");
+    }
+    // As if it had been copied to a case-sensitive file system.
+    await expectDatabases(new FolderStore(folder, CLOCK), ["SHOP", "shop"]);
+  }));
+
+Deno.test("FolderStore separates spellings whose first files are written concurrently", () =>
+  inFolder(async (folder) => {
+    using _ = foldCaseBelow(folder);
+    await Promise.all(SPELLINGS.map((name) => putOwnName(new FolderStore(folder, CLOCK), name)));
+    await expectDatabases(new FolderStore(folder, CLOCK), SPELLINGS);
+  }));
+
+Deno.test("FolderStore uses plain names for all spellings on a case-sensitive file system", {
+  ignore: Deno.build.os !== "linux",
+}, () =>
+  inFolder(async (folder) => {
+    const store = new FolderStore(folder, CLOCK);
+    for (const name of SPELLINGS) await putOwnName(store, name);
+    assert.deepEqual(directoriesIn(folder), SPELLINGS);
+    await expectDatabases(store, SPELLINGS);
   }));

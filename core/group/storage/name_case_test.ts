@@ -28,8 +28,8 @@ Deno.test("names that differ only in case get separate files, also in one round 
   await create(bench, "shop", 5);
   // Stopping checkpoints both in one round.
   await bench.stop(1);
+  deepStrictEqual(bench.files(1).length, 4);
   await bench.cluster.boot(1);
-  await bench.expect({ main: [1, 2], Main: [3], Shop: [4], shop: [5] });
   await expectInFiles(bench, { main: [1, 2], Main: [3], Shop: [4], shop: [5] });
   ok(bench.files(1).includes(`Main~${main}.db`));
 

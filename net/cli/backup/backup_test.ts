@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
+import { foldCaseBelow } from "../../../tests/support/case_folding_directory.ts";
 import { answer } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { options } from "../../../tests/support/parsed_line.ts";
@@ -251,5 +252,27 @@ Deno.test("the cron line in the help of backup is understood", async () => {
     // Cron takes a bare % for the end of the line.
     const { database, path } = options(BACKUP, line.replace("$(date +\\%F)", "2026-12-18"));
     assert.deepEqual([database, path], [undefined, "/var/backups/walraft/2026-12-18"]);
+  });
+});
+
+Deno.test("backup --all and restore --all keep names that differ only in case on a case-insensitive file system", async () => {
+  await withScene(async ({ node, folder, run, files }) => {
+    using _ = foldCaseBelow(folder);
+    const db = new DatabaseSync(":memory:");
+    db.exec("CREATE TABLE t (a); INSERT INTO t VALUES ('Main')");
+    node.databases.set("Main", db);
+    for (const line of ["backup URL --all DIR/all", "backup URL --all DIR/all --replace"]) {
+      assert.equal((await run(line)).code, 0);
+      assert.deepEqual(files("all"), ["Main~case-1.db", "main.db", "stock.db"]);
+    }
+    for (const each of node.databases.values()) each.exec("UPDATE t SET a = 'changed'");
+    assert.equal((await run("restore URL --all DIR/all --replace")).code, 0);
+    for (const name of ["Main", "main"]) {
+      assert.equal(node.databases.get(name)?.prepare("SELECT a FROM t").get()?.a, name);
+    }
+
+    Deno.copyFileSync(`${folder}/all/main.db`, `${folder}/all/main~case-0.db`);
+    const ambiguous = await run("restore URL --all DIR/all --replace");
+    assert.match(ambiguous.err, /main\.db and main~case-0\.db .* remove one/);
   });
 });

@@ -1,16 +1,18 @@
 /** Databases as files: `backup` and `restore`. */
+import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { CopyOptions, StateOptions } from "./file_options.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
+import { entriesOf, pathForName } from "./named_files.ts";
 import { openSource } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes, visible } from "../terminal/table_format.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 
-/** A database and its file. */
+/** A database and its file; for `backup --all`, its directory. */
 interface Copy {
   readonly name: string;
   readonly file: string;
@@ -32,7 +34,13 @@ export async function runBackup(
   else if (asOf === undefined && !present.has(database)) {
     throw new Error(`There is no database ${database}; "status" lists them`);
   }
-  return await copyEach(copiesOf(options, [...present.keys()]), context, async ({ name, file }) => {
+  const entries = database === undefined ? await entriesOf(path) : undefined;
+  const copies = (database === undefined ? [...present.keys()] : [database]).map((name) => ({
+    name,
+    file: path,
+  }));
+  return await copyEach(copies, context, async ({ name }) => {
+    const file = entries === undefined ? path : await pathForName(path, entries, name, ".db");
     using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name) : undefined);
     const moment = asOf === undefined ? {} : { asOf };
     const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...moment };
@@ -43,8 +51,8 @@ export async function runBackup(
 
 export async function runRestore(options: Connected<CopyOptions>, context: ClientContext): Promise<number> {
   const { database, path, replace, timeoutMs } = options;
-  const names = database === undefined ? await namesIn(path) : [];
-  return await copyEach(copiesOf(options, names), context, async ({ name, file }) => {
+  const copies = database === undefined ? await copiesIn(path) : [{ name: database, file: path }];
+  return await copyEach(copies, context, async ({ name, file }) => {
     const source = await openSource(file, context);
     await checkSource(source, context);
     const { bytes: old, index } = await findContent(context.client, name, {
@@ -71,16 +79,22 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
   });
 }
 
-function copiesOf({ database, path }: CopyOptions, names: readonly string[]): Copy[] {
-  if (database !== undefined) return [{ name: database, file: path }];
-  return names.map((name) => ({ name, file: `${path}/${name}.db` }));
-}
-
-async function namesIn(folder: string): Promise<string[]> {
-  const names: string[] = [];
-  for await (const { name } of Deno.readDir(folder)) if (name.endsWith(".db")) names.push(name.slice(0, -3));
-  if (names.length === 0) throw new Error(`Nothing to restore: ${folder} has no file NAME.db`);
-  return names.sort();
+async function copiesIn(folder: string): Promise<Copy[]> {
+  const files = new Map<string, string>();
+  for await (const { name: file } of Deno.readDir(folder)) {
+    if (!file.endsWith(".db")) continue;
+    const name = withoutCaseSuffix(file.slice(0, -".db".length));
+    const other = files.get(name);
+    if (other !== undefined) {
+      const both = [file, other].sort().join(" and ");
+      throw new Error(
+        `Cannot restore from ${folder}: ${both} are both backups of ${name}; remove one of them`,
+      );
+    }
+    files.set(name, file);
+  }
+  if (files.size === 0) throw new Error(`Nothing to restore: ${folder} has no file NAME.db`);
+  return [...files.keys()].sort().map((name) => ({ name, file: `${folder}/${files.get(name)}` }));
 }
 
 /** One that fails does not keep the others from being copied. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
+import { foldCaseBelow } from "../../../tests/support/case_folding_directory.ts";
 import { hostsOf } from "./authority.ts";
 import { CERTS } from "./certs.ts";
 
@@ -57,5 +58,16 @@ Deno.test("certs never replaces half of an authority", async () => {
     await CERTS.run(options, CONTEXT);
     Deno.removeSync(`${folder}/ca-key.pem`);
     await assert.rejects(() => CERTS.run(options, CONTEXT), /there is .*ca\.pem, but not .*ca-key\.pem/);
+  });
+});
+
+Deno.test("certs does not replace the certificate of a name that differs only in case", async () => {
+  await withFolder(async (folder) => {
+    using _ = foldCaseBelow(folder);
+    for (const name of ["admin", "Admin", "Admin"]) {
+      await CERTS.run({ folder, name, hosts: [], days: 1 }, CONTEXT);
+    }
+    assert.equal(parsed(`${folder}/admin/cert.pem`).subject, "CN=admin");
+    assert.equal(parsed(`${folder}/Admin~case-1/cert.pem`).subject, "CN=Admin");
   });
 });

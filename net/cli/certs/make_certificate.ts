@@ -1,4 +1,5 @@
 import { chmod, mkdir, rename, writeFile } from "node:fs/promises";
+import { entriesOf, pathForName } from "../backup/named_files.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { Authority, hostsOf } from "./authority.ts";
 import type { CertsOptions } from "./certs.ts";
@@ -12,7 +13,7 @@ export async function runCerts(
   { output, readFile }: CommandContext,
 ): Promise<number> {
   const authority = await openAuthority(folder, readFile);
-  const own = `${folder}/${name}`;
+  const own = await pathForName(folder, await entriesOf(folder), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
   // A node would be refused with the certificate of a client, which this would be without hosts.
   const hosts = named.length > 0 || earlier === undefined ? named : hostsOf(earlier);

@@ -9,11 +9,15 @@ export interface ProcedureCall {
   readonly procedure: string;
   /** An expression of SQL with its parentheses, which gives the input as JSON: `(?)`, `('{"item":7}')`, `()`. */
   readonly argument: string;
+  /** Input and result are plain JSON, not tagged JSON: `CALL module.procedure(input, 'plain')`. */
+  readonly isPlain?: true;
 }
 
 const HEAD = /^\s*CALL\s+([A-Za-z_]\w*)\s*\.\s*([A-Za-z_]\w*)\s*(?=\()/i;
 /** Libraries that trace statements add a comment at the end. */
 const COMMENT = /^\/\*[^*()]*\*\/$/;
+/** The optional second argument, which is always a literal. */
+const JSON_MODE = /,\s*'(plain|tagged)'\s*\)$/i;
 const BEGINS_WITH_CALL = /^\s*CALL\b/i;
 const BEGINS_WITH_COMMENT = /^\s*(?:--|\/\*)/;
 
@@ -35,12 +39,16 @@ export function parseCall(text: string): ProcedureCall | undefined {
   const end = sql.lastIndexOf(")") + 1;
   const rest = sql.slice(end).trim().replace(/^;/, "").trim();
   if (end <= head.length || (rest !== "" && !COMMENT.test(rest))) return undefined;
-  return { module, procedure, argument: sql.slice(head.length, end) };
+  const list = sql.slice(head.length, end);
+  const [suffix, mode] = JSON_MODE.exec(list) ?? [];
+  if (suffix === undefined) return { module, procedure, argument: list };
+  const argument = `${list.slice(0, -suffix.length).trimEnd()})`;
+  return { module, procedure, argument, ...(mode?.toLowerCase() === "plain" && { isPlain: true }) };
 }
 
 /** With the input as its only parameter. */
-export function callText(module: string, procedure: string): string {
-  return `CALL ${module}.${procedure}(?)`;
+export function callText(module: string, procedure: string, json?: "plain" | "tagged"): string {
+  return `CALL ${module}.${procedure}(${json === "plain" ? "?, 'plain'" : "?"})`;
 }
 
 /** Modules that every database has, and the right that their procedures need which write. */

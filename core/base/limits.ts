@@ -226,6 +226,8 @@ export const LIMITS = {
   sharedCodeKeptMs: 30 * 86_400_000,
   /** What a procedure prints travels with its answer. */
   procedurePrintedLengthMax: 16 * KIB,
+  /** Nesting of a procedure's input, a job's data or a cached value. SQLite has the same limit; much more overflows the stack of readers. */
+  jsonDepthMax: 1_000,
   /** Of one job, as JSON: it is written anew whenever its state changes. What is taken at once has no more together. */
   jobDataLengthMax: 256 * KIB,
   /** Names of jobs, and what makes one unique, are parts of indexes. */

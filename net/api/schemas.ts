@@ -129,8 +129,11 @@ export const BatchRequestBody = z.strictObject({
   ...WRITE_OPTIONS,
 });
 
-/** Whatever JSON can say, with the forms of `net/client/values/packed_json.ts` for the rest. Where the SQL runs it is checked. */
-const CallInput = z.unknown();
+/** It is validated where the procedure runs. */
+const CallInput = z.unknown().describe(
+  'Any JSON value. Unless json=plain is set, {"int64":"…"} is a bigint, {"base64":"…"} is bytes, {"real":"Infinity"} is a ' +
+    'number, and {"object":{…}} is the inner object. Results use the same encoding.',
+);
 
 export const CreateDatabaseRequestBody = z.strictObject({ name: DatabaseName, timeout_ms: TimeoutMs });
 
@@ -271,6 +274,10 @@ export const CallQuery = TimeoutQuery.extend({
   wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).optional(),
   /** Run it on the leader and take everything back, as `execute` does. */
   dry_run: z.enum(["true", "false"]).optional(),
+  json: z.enum(["tagged", "plain"]).optional().describe(
+    "Encoding of the input and the result. tagged (the default): an object whose only key is int64, base64, real or object is a " +
+      "tag. plain: every object is data, and integers keep all their digits.",
+  ),
 }).superRefine(checkLevel);
 
 export const RestoreQuery = TimeoutQuery.extend({ if_unchanged_since: Index.optional() });

@@ -1,5 +1,6 @@
 import { inRange, type NameRange } from "../../core/base/name_range.ts";
 import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner } from "./calls/call_runner.ts";
 import {
@@ -73,6 +74,7 @@ export function clientDeps(
   options: ClientOptions,
   runtime: Runtime = webRuntime(options.fetch),
 ): ClientDeps {
+  checkOptions("connect", options);
   const list = (typeof urls === "string" ? urls.split(",") : urls).map((url) => toNodeUrl(url.trim()));
   if (list.length === 0) throw invalidArgument("Cannot connect: no URL was given");
   const topology = new Topology(list);
@@ -133,6 +135,7 @@ export class Client {
 
   /** By name. At level `stale` those that the node that answers knows, also while nobody leads. */
   async databases(options: ListOptions = {}): Promise<DatabaseInfo[]> {
+    checkOptions("databases", options);
     const { prefix, after, limit, level, ...call } = options;
     const isStale = level === "stale";
     const list = async (range: NameRange): Promise<DatabaseInfo[]> => {
@@ -162,6 +165,7 @@ export class Client {
     name: string,
     options: CallOptions & { readonly ifNotExists?: boolean } = {},
   ): Promise<{ created: boolean; index: number }> {
+    checkOptions("createDatabase", options);
     const ifNotExists = options.ifNotExists ?? false;
     try {
       const repeat = ifNotExists ? "always" : "if_refused";
@@ -174,6 +178,7 @@ export class Client {
   }
 
   async dropDatabase(name: string, options: CallOptions = {}): Promise<{ index: number }> {
+    checkOptions("dropDatabase", options);
     const path = `/v1/databases/${encodeURIComponent(name)}`;
     const answer = await this.#change("DELETE", path, undefined, options);
     return { index: Number(answer.index ?? 0) };
@@ -185,12 +190,13 @@ export class Client {
    *
    * @param databases names, or patterns such as `customer-*` for those that exist; one that is named and missing is created
    */
-  migrateAll(
+  async migrateAll(
     databases: string | readonly string[],
     migrations: readonly Migration[],
     options: MigrateAllOptions = {},
   ): Promise<DatabaseMigration[]> {
-    return migrateAll(this, databases, migrations, options);
+    checkOptions("migrateAll", options);
+    return await migrateAll(this, databases, migrations, options);
   }
 
   /** Members, roles and indexes as the answering node knows them; the leader knows most. */
@@ -233,6 +239,7 @@ export class Client {
 
   /** Adds a member. Nodes started with `--join` add themselves. */
   async addMember(member: NewMember, options: CallOptions = {}): Promise<{ id: number }> {
+    checkOptions("addMember", member);
     const addresses = { raft_address: member.raftAddress, http_address: member.httpAddress };
     const body = { ...addresses, ...toMemberChangeBody(member) };
     const answer = await this.#change("POST", "/v1/cluster/members", body, options);
@@ -244,10 +251,12 @@ export class Client {
    * has its vote; after the error `commit_unknown` it gets it later by itself.
    */
   async changeMember(id: number, change: MemberChange, options: CallOptions = {}): Promise<void> {
+    checkOptions("changeMember", change);
     await this.#change("POST", `/v1/cluster/members/${id}`, toMemberChangeBody(change), options, "always");
   }
 
   async removeMember(id: number, options: CallOptions = {}): Promise<void> {
+    checkOptions("removeMember", options);
     await this.#change("DELETE", `/v1/cluster/members/${id}`, undefined, options);
   }
 
@@ -278,6 +287,7 @@ export class Client {
 
   /** Creates a token. The answer is the only place where it is ever shown. */
   async createToken(wish: NewToken, options: CallOptions = {}): Promise<{ id: string; token: string }> {
+    checkOptions("createToken", wish);
     const answer = await this.#change("POST", "/v1/tokens", toNewTokenBody(wish), options);
     return { id: String(answer.id), token: String(answer.token) };
   }
@@ -299,9 +309,11 @@ export class Client {
   /** @param database `*` for all that have no quota of their own */
   async setQuota(
     database: string,
-    { sizeBytes, writesPerSecond, executorPercent }: QuotaChange,
+    change: QuotaChange,
     options: CallOptions = {},
   ): Promise<void> {
+    checkOptions("setQuota", change);
+    const { sizeBytes, writesPerSecond, executorPercent } = change;
     const limits = {
       size_bytes: sizeBytes,
       writes_per_second: writesPerSecond,

@@ -12,7 +12,16 @@ import type { Json } from "./calls/attempt.ts";
 import { type Cache, cacheOf } from "./jobs/cache.ts";
 import { type Jobs, jobsOf } from "./jobs/jobs.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
-import { decodeRowArrays, decodeValue, encodeParameters, toRowObjects } from "./values/json_values.ts";
+import { encodeParameters } from "./values/json_values.ts";
+import { checkOptions } from "./values/method_options.ts";
+import {
+  type RowOptions,
+  toColumns,
+  toNumber,
+  toRows,
+  toStatementResult,
+  toWriteFacts,
+} from "./values/results.ts";
 import { diff, diffAll } from "./diff_calls.ts";
 import type { Diff, DiffAllOptions, DiffOptions, WholeDiff } from "./values/diff.ts";
 import { databaseCalls, type ModuleCallOptions, type UnknownModule } from "./module_calls.ts";
@@ -50,10 +59,6 @@ import type {
   SqlRow,
   SqlRowArray,
   SqlStatement,
-  SqlValue,
-  StatementResult,
-  TableChanges,
-  WriteFacts,
   WriteOptions,
   WriteOutcome,
 } from "./values/row_types.ts";
@@ -92,35 +97,6 @@ function toStatementList(statements: readonly (string | SqlStatement)[]): Json[]
   return statements.map((statement, i) =>
     toStatementJson(typeof statement === "string" ? { sql: statement } : statement, `statements[${i}].params`)
   );
-}
-
-/** How callers want their rows. */
-type RowOptions = Pick<QueryOptions, "rows" | "integers">;
-
-function toRows<Row extends object>(answer: Json, { rows, integers }: RowOptions): Row[] {
-  const arrays = decodeRowArrays((answer.rows ?? []) as unknown[], integers === "bigint");
-  return (rows === "arrays" ? arrays : toRowObjects(arrays, toColumns(answer))) as unknown as Row[];
-}
-
-const toColumns = (answer: Json): string[] => (answer.columns ?? []) as string[];
-const toNumber = (value: unknown): number => (typeof value === "number" ? value : 0);
-
-function toStatementResult<Row extends object>(
-  answer: Json,
-  options: RowOptions,
-): StatementResult<Row> {
-  const rowid: SqlValue = decodeValue(answer.last_insert_rowid ?? 0);
-  return {
-    changes: toNumber(answer.changes),
-    lastInsertRowid: typeof rowid === "bigint" || typeof rowid === "number" ? rowid : 0,
-    rows: toRows<Row>(answer, options),
-    columns: toColumns(answer),
-    types: (answer.types ?? []) as (string | null)[],
-  };
-}
-
-function toWriteFacts({ would_change: wouldChange }: Json): WriteFacts {
-  return wouldChange === undefined ? {} : { wouldChange: wouldChange as TableChanges[] };
 }
 
 /** One database of a cluster, over HTTP. */
@@ -176,6 +152,7 @@ export class Database {
     params?: SqlParameters,
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
+    checkOptions("query", options);
     const statement = toStatementJson(toStatement(text, params), "params");
     const moment = options.asOf === undefined ? undefined : toMoment(options.asOf);
     const level = options.level ?? (moment === undefined ? this.#defaults.level : "as_of");
@@ -185,7 +162,7 @@ export class Database {
       rows: "arrays",
       ...(level === undefined ? {} : { level }),
       ...(index === undefined ? {} : { index }),
-      ...(options.maxAgeMs === undefined ? {} : { max_age_ms: options.maxAgeMs }),
+      ...(options.maxAgeMs === undefined ? {} : { max_age_ms: Math.round(options.maxAgeMs) }),
       ...(moment === undefined ? {} : { as_of: moment }),
     };
     const answer = await this.#runner.run({
@@ -245,6 +222,7 @@ export class Database {
     params?: SqlParameters,
     options: RunOptions = {},
   ): Promise<ExecuteResult<Row>> {
+    checkOptions("run", options);
     const isPast = options.asOf !== undefined;
     if (isPast || mayRead(toStatement(text, params).sql)) {
       try {
@@ -294,10 +272,11 @@ export class Database {
    * When the cluster loses the transaction before COMMIT was sent, such as by a change of leader, `work` runs again from its
    * beginning. When the outcome of COMMIT is not known, the error has `mayHaveCommitted`. `timeoutMs` is for all of that.
    */
-  transaction<T>(work: (tx: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
+  async transaction<T>(work: (tx: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
+    checkOptions("transaction", options);
     const { signal } = options;
-    return runTransaction({ runner: this.#runner, path: this.#path, timeoutMs, signal }, work);
+    return await runTransaction({ runner: this.#runner, path: this.#path, timeoutMs, signal }, work);
   }
 
   /**
@@ -308,6 +287,7 @@ export class Database {
    * To rebuild a table that others refer to, begin with `PRAGMA foreign_keys = OFF`, as drizzle-kit and Prisma do.
    */
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {
+    checkOptions("migrate", options);
     let count = 0;
     await migrate(this, toSteps(migrations), options, () => count++);
     return count;
@@ -323,6 +303,7 @@ export class Database {
     statements: string | SqlStatement | readonly (string | SqlStatement)[],
     options: QueueOptions = {},
   ): Promise<string> {
+    checkOptions("queue", options);
     const list = Array.isArray(statements) ? statements : [statements];
     const body = { statements: toStatementList(list), queued: true };
     const idempotencyKey = options.idempotencyKey ?? this.#runner.runtime.newIdempotencyKey();
@@ -335,6 +316,7 @@ export class Database {
     idempotencyKey: string,
     options: CallOptions & RowOptions = {},
   ): Promise<WriteOutcome<Row>> {
+    checkOptions("outcome", options);
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
     const answer = await this.#runner.run({
       method: "GET",
@@ -361,6 +343,7 @@ export class Database {
   }
 
   #write(call: "execute" | "batch", fields: Json, options: WriteOptions): Promise<Json> {
+    checkOptions(call, options);
     const { idempotencyKey: chosen, guard, dryRun = false } = options;
     const mayHaveKey = !dryRun && (typeof fields.sql !== "string" || !vacuums(fields.sql));
     const makesKey = chosen === undefined && this.#defaults.idempotencyKeys && mayHaveKey;
@@ -395,6 +378,7 @@ export class Database {
    */
   backup(options: BackupOptions = {}): ReadableStream<Uint8Array> {
     const timeoutMs = options.timeoutMs ?? TRANSFER_MS_DEFAULT;
+    checkOptions("backup", options);
     const open = (signal: AbortSignal) =>
       this.#runner.open({
         method: "GET",
@@ -415,6 +399,7 @@ export class Database {
    */
   async backupLink(options: BackupOptions = {}): Promise<{ path: string; expires: Date }> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
+    checkOptions("backup", options);
     const { path, expires } = await this.#runner.run({
       method: "POST",
       path: this.#backupPath(options, timeoutMs),
@@ -441,6 +426,7 @@ export class Database {
    */
   async checkpoint(options: CheckpointOptions = {}): Promise<CheckpointResult> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
+    checkOptions("checkpoint", options);
     const mode = options.mode ?? "passive";
     const answer = await this.#runner.run({
       method: "POST",
@@ -494,6 +480,7 @@ export class Database {
     source: RestoreSource,
     options: CallOptions & { readonly ifUnchangedSince?: number } = {},
   ): Promise<{ index: number; pages: number }> {
+    checkOptions("restore", options);
     const { timeoutMs = TRANSFER_MS_DEFAULT, ifUnchangedSince: since } = options;
     const condition = since === undefined ? "" : `&if_unchanged_since=${since}`;
     const answer = await this.#runner.run({
@@ -516,6 +503,7 @@ export class Database {
    * nodes have the past in their log, and beyond it in their archive. The database changes in one step, or not at all.
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
+    checkOptions("restoreAsOf", options);
     const { from, replace = false, ...rest } = options;
     return toRestoreAsOfResult(await this.#make("restore", { as_of: toMoment(asOf), from, replace }, rest));
   }
@@ -524,7 +512,9 @@ export class Database {
    * Makes a writable copy under a name that is free: `const { database: test } = await db.branch("shop-test")`. With `asOf`, the copy
    * shows the past.
    */
-  async branch(name: string, { asOf, ...rest }: BranchOptions = {}): Promise<BranchResult> {
+  async branch(name: string, options: BranchOptions = {}): Promise<BranchResult> {
+    checkOptions("branch", options);
+    const { asOf, ...rest } = options;
     const moment = asOf === undefined ? undefined : toMoment(asOf);
     const hasKey = asOf === undefined && this.#defaults.idempotencyKeys;
     const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
@@ -536,7 +526,9 @@ export class Database {
    * Takes the database back to a moment: `const { keptAs } = await db.rollback({ asOf: "2026-12-20T10:00:00Z" })`. In the same step
    * the database as it is gets the name `keptAs`, so no write is lost. `db.rollback({ to: keptAs })` undoes that.
    */
-  async rollback({ asOf, to, keepAs, ...rest }: RollbackOptions): Promise<RollbackResult> {
+  async rollback(options: RollbackOptions): Promise<RollbackResult> {
+    checkOptions("rollback", options);
+    const { asOf, to, keepAs, ...rest } = options;
     const moment = asOf === undefined ? undefined : toMoment(asOf);
     return toRollbackResult(await this.#make("rollback", { as_of: moment, to, keep_as: keepAs }, rest));
   }
@@ -559,13 +551,15 @@ export class Database {
   }
 
   /** What has changed from another database or moment to this one: `db.diff({ fromAsOf: yesterday })`, `test.diff({ from: "shop" })`. */
-  diff(options: DiffOptions): Promise<Diff> {
-    return diff(this.#runner, this.#path, options);
+  async diff(options: DiffOptions): Promise<Diff> {
+    checkOptions("diff", options);
+    return await diff(this.#runner, this.#path, options);
   }
 
   /** As `diff`, with every row: `for await (const { table, row } of (await db.diffAll(options)).rows) …`. */
-  diffAll(options: DiffAllOptions): Promise<WholeDiff> {
-    return diffAll(this.#runner, this.#path, options);
+  async diffAll(options: DiffAllOptions): Promise<WholeDiff> {
+    checkOptions("diff", options);
+    return await diffAll(this.#runner, this.#path, options);
   }
 
   /**
@@ -573,6 +567,7 @@ export class Database {
    * moments can be read `asOf`, or restored.
    */
   async history(options: HistoryOptions = {}): Promise<PastChange[]> {
+    checkOptions("history", options);
     const until = options.until === undefined ? "" : `?until=${encodeURIComponent(toMoment(options.until))}`;
     return toPastChanges(await this.#ask("GET", `${this.#path}/history${until}`, options));
   }

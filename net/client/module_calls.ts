@@ -3,6 +3,7 @@ import type { CallRunner } from "./calls/call_runner.ts";
 import type { DatabaseDefaults } from "./database.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
 import { toMoment, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { checkOptions } from "./values/method_options.ts";
 import { pack, unpack } from "./values/packed_json.ts";
 import type { QueryOptions, WriteOptions } from "./values/row_types.ts";
 import { invalidArgument } from "./walraft_error.ts";
@@ -39,7 +40,7 @@ export function moduleCalls<Deployed>(
   { onPrinted }: PrintOptions,
 ): ModuleCalls<Deployed> {
   const run = async (procedure: string, input: unknown): Promise<unknown> => {
-    const { result, printed } = await call(procedure, toInput(procedure, input));
+    const { result, printed } = await call(procedure, toInputText(procedure, input, "input"));
     if (typeof printed === "string") onPrinted?.(printed);
     return unpack(result);
   };
@@ -55,13 +56,13 @@ export function moduleCalls<Deployed>(
   }) as ModuleCalls<Deployed>;
 }
 
-/** @throws WalraftError invalid_argument */
-function toInput(procedure: string, input: unknown): string {
+/** @param root names the input in errors @throws WalraftError invalid_argument */
+export function toInputText(procedure: string, input: unknown, root: string): string {
   try {
-    return JSON.stringify(pack(input)) ?? "null";
+    return JSON.stringify(pack(input, root)) ?? "null";
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw invalidArgument(`Cannot call ${procedure}: JSON cannot say its input (${reason})`, cause);
+    throw invalidArgument(`Cannot call ${procedure}: ${reason}`, cause);
   }
 }
 
@@ -78,6 +79,7 @@ export function databaseCalls<Deployed>(
   module: string,
   options: ModuleCallOptions,
 ): ModuleCalls<Deployed> {
+  checkOptions("module", options);
   const { idempotencyKey: chosen, signal, timeoutMs = defaults.timeoutMs } = options;
   const level = levelOf(options, runner);
   const isRead = level !== "";
@@ -105,7 +107,7 @@ function levelOf({ level, index, maxAgeMs, asOf }: ModuleCallOptions, { seenInde
   const fields = {
     level,
     index: index ?? (level === "index" ? seenIndex : undefined),
-    max_age_ms: maxAgeMs,
+    max_age_ms: maxAgeMs === undefined ? undefined : Math.round(maxAgeMs),
     as_of: asOf === undefined ? undefined : toMoment(asOf),
   };
   return Object.entries(fields).filter(([, value]) => value !== undefined)

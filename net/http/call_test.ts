@@ -225,3 +225,19 @@ Deno.test("a CALL in the middle of a batch is part of it, and its error names th
   assert.match(wrong.message, /shop\.buy: .*near "id": syntax error/);
   await shop.cluster.close();
 });
+
+Deno.test("json=plain passes objects that look like tags, and long integers, unchanged", async () => {
+  const shop = await Shop.open(1);
+  const value = '{"data":{"object":{"id":1234567890123456789}}}';
+  await shop.send(1, "cache/set?json=plain", `{"key":"k","value":${value}}`);
+  const { bytes } = await shop.send(1, "cache/get?json=plain", '{"key":"k"}');
+  assert.ok(new TextDecoder().decode(bytes).includes(`"result":${value}`));
+  const tagged = { data: { object: { object: { id: { int64: "1234567890123456789" } } } } };
+  assert.deepEqual((await shop.call(1, "cache/get", { key: "k" })).result, tagged);
+  assert.deepEqual((await shop.call(1, "jobs/take?json=plain&wait_ms=1", { names: "*" })).result.jobs, []);
+  assert.equal(
+    (await shop.send(1, "cache/get?json=plain", '{"key":"k"}', { accept: "application/msgpack" })).status,
+    400,
+  );
+  await shop.cluster.close();
+});

@@ -63,6 +63,7 @@ const CallHeaders = z.strictObject({
     "must be the name of a procedure, such as orders.buy",
   ),
   input: z.string().default("null"),
+  json: z.enum(["tagged", "plain"]).optional(),
   format: z.literal("json").optional(),
 });
 
@@ -114,11 +115,11 @@ function readCall(fields: Record<string, unknown>, body: Uint8Array): LineReques
     if (fields.input !== undefined) throw badRequest("it has an input behind Input: and a body as well");
     fields.input = decode(body);
   }
-  const { call, input, timeout, commitcount, database, ...rest } = validate(CallHeaders, fields);
+  const { call, input, json, timeout, commitcount, database, ...rest } = validate(CallHeaders, fields);
   const [module = "", procedure = ""] = call.split(".");
   return {
     database,
-    statements: [{ sql: callText(module, procedure), parameters: [input] }],
+    statements: [{ sql: callText(module, procedure, json), parameters: [input] }],
     kind: "call",
     format: "procedure",
     commitCount: commitcount,

@@ -51,6 +51,10 @@ Deno.test("readRequest() takes the call of a procedure with its input behind a h
       "procedure",
     ]);
   }
+  deepStrictEqual(
+    parse("Call: orders.buy\nJson: plain\n\n").statements[0]?.sql,
+    "CALL orders.buy(?, 'plain')",
+  );
   deepStrictEqual(parse("call: orders.sweep\n\n").statements[0]?.parameters, ["null"]);
   deepStrictEqual(parse("Query: CALL orders.sweep();\n\n").kind, "call");
 });

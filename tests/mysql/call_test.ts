@@ -25,6 +25,8 @@ Deno.test("a procedure is called with a dot or with MySQL's kind of name, prepar
     deepStrictEqual(await client.rows("CALL orders_buy(JSON_OBJECT('item', 8))"), [['{"sold":2}', null]]);
     deepStrictEqual(await client.rows("call `orders`.`count_all`()"), [["2", null]]);
     deepStrictEqual(await client.rows("CALL orders_count_all"), [["2", null]]);
+    await client.rows(`CALL cache_set('{"key":"k","value":{"int64":"5"}}', 'plain')`);
+    deepStrictEqual(await client.rows(`CALL cache_get('{"key":"k"}', "plain")`), [['{"int64":"5"}', null]]);
     const prepared = await client.prepare("CALL orders_buy(?)");
     const answer = await prepared('{"item":9}');
     deepStrictEqual("rows" in answer && answer.rows, [['{"sold":3}', null]]);

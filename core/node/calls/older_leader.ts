@@ -1,9 +1,18 @@
-import { isCall } from "../../base/call_statement.ts";
+import { isCall, parseCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Statement } from "../../sql/values.ts";
 
 /** An error of the leader. If it is too old to know CALL, it says so in place of SQLite. */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
+  // An older leader reads both arguments as one row value. The message of a current one mentions the second argument.
+  const rejectsMode = error instanceof NodeError &&
+    /is no input of a procedure \(row value misused\).*\)$/.test(error.message) &&
+    statements.some(({ sql }) => parseCall(sql)?.isPlain === true);
+  if (rejectsMode) {
+    const message =
+      "Cannot call a procedure with plain JSON: the leader runs an older version of walraft; upgrade that node";
+    return new NodeError("statement_refused", message, error.details, { cause: error });
+  }
   const isUnknown = error instanceof NodeError && error.code === "sql_error" &&
     /near "CALL": syntax error/i.test(error.message) && statements.some(({ sql }) => isCall(sql));
   if (!isUnknown) return error;

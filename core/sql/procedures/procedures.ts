@@ -1,3 +1,4 @@
+import { readCallInput, readStoredJson, writeCallResult } from "../../base/call_json.ts";
 import { isCall, parseCall, type ProcedureCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -143,7 +144,7 @@ export class Procedures {
     const known = this.#modules.find(module);
     const { procedures, reads, toSource } = known;
     if (!procedures.includes(procedure)) throw noProcedure(call);
-    parseInput(call, input);
+    const { text } = readCallInput(call, input, true);
     if (context.onWrite === undefined && !reads.includes(procedure)) throw mayWrite(call);
     const script = this.#modules.scriptOf(known);
     const title = `${module}.${procedure}`;
@@ -151,7 +152,8 @@ export class Procedures {
     const running = { title, limit: TIME_LIMIT, toSource, runStatement: run };
     const beganMs = this.#clock.nowMs();
     try {
-      return this.#modules.run(running, () => script.run(procedure, input));
+      const [result, printed] = this.#modules.run(running, () => script.run(procedure, text));
+      return [writeCallResult(call, result), printed];
     } catch (error) {
       this.#counts.add("failedCalls", 1);
       throw error;
@@ -219,7 +221,7 @@ export class Procedures {
         `${
           argument.slice(0, 100)
         } is no input of a procedure (${error.message}): put the JSON in quotes, as in ` +
-          `CALL orders.buy('{"item":7}')`,
+          `CALL orders.buy('{"item":7}'); the only other argument allowed is the literal 'plain' or 'tagged'`,
       );
     }
   }
@@ -244,7 +246,10 @@ export class Procedures {
       inspect: (name: string, code: string, map: string | null) => this.#modules.inspect(name, code, map),
       batch: (statements: readonly UserStatement[]) => rowsOfBatch(statements, runBatch),
     };
-    return JSON.stringify(found.run(tables, parseInput(call, input), host) ?? null);
+    const result = JSON.stringify(found.run(tables, readCallInput(call, input, false).value, host) ?? null);
+    // Modules that an earlier version deployed throw on a cached value with a malformed tag.
+    const escapes = this.#modules.isRunning && call.module === "cache";
+    return writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result);
   }
 }
 
@@ -259,14 +264,6 @@ function rowsOfBatch(
   const { bytes } = runBatch(toRun, { writer, format: "json", limits: ANSWER_LIMITS });
   const { results } = JSON.parse(`{${UTF8.decode(bytes)}}`) as { results: { rows?: OwnRow[] }[] };
   return results.map(({ rows = [] }) => rows);
-}
-
-function parseInput({ module, procedure }: ProcedureCall, input: string): unknown {
-  try {
-    return JSON.parse(input);
-  } catch {
-    throw new NodeError("bad_request", `Cannot call ${module}.${procedure}: its input is no JSON`);
-  }
 }
 
 function noProcedure({ module, procedure }: ProcedureCall): NodeError {

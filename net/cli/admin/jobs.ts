@@ -28,6 +28,11 @@ export const JOBS = clientCommand({
   notes: "An id shows the job with its data and its error. Programs add jobs with `db.jobs.add`.",
   read(given) {
     if (given.retry && given.remove) throw new UsageError("Cannot both retry and remove jobs: choose one");
+    if (given.retry && (given.state ?? "failed") !== "failed") {
+      throw new UsageError(
+        `Cannot combine --retry with --state ${given.state}; remove --state, and give an id to retry a waiting job`,
+      );
+    }
     if (given.jobs !== undefined || !(given.retry || given.remove)) return given;
     throw new UsageError("Cannot do that to all jobs: name them, as in: walraft jobs shop 'mail.*' --retry");
   },
@@ -36,8 +41,8 @@ export const JOBS = clientCommand({
     const state = given as JobState | undefined;
     const id = /^\d+$/.test(which) ? Number(which) : undefined;
     if (retry || remove) {
-      const filter = state === undefined ? { names: which } : { names: which, state };
-      const count = retry ? await jobs.retry(id ?? { names: which }) : await jobs.remove(id ?? filter);
+      const filter = { ...(id === undefined ? { names: which } : { id }), ...(state && { state }) };
+      const count = retry ? await jobs.retry(filter) : await jobs.remove(filter);
       output.stdout(`${retry ? "retried" : "removed"} ${count} ${count === 1 ? "job" : "jobs"}\n`);
       return count === 0 ? EXIT.failure : EXIT.ok;
     }

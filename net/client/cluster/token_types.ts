@@ -49,7 +49,12 @@ type TokenJson = Omit<TokenInfo, "created" | "expires"> & {
 };
 
 export function toNewTokenBody({ role, grants, lifetimeMs, note }: NewToken): object {
-  return { role, grants, lifetime_ms: lifetimeMs, note };
+  return {
+    role,
+    grants,
+    lifetime_ms: typeof lifetimeMs === "number" ? Math.round(lifetimeMs) : lifetimeMs,
+    note,
+  };
 }
 
 export function toTokenInfos({ tokens }: Json): TokenInfo[] {

@@ -1,4 +1,5 @@
-import { pack, unpack } from "../values/packed_json.ts";
+import { toInputText } from "../module_calls.ts";
+import { unpack } from "../values/packed_json.ts";
 
 /** A statement with its only value: `execute` or `query` of a database, or `run` of a transaction. */
 export type RunCall = (sql: string, values: [string]) => Promise<{ readonly rows: readonly object[] }>;
@@ -14,8 +15,9 @@ export async function callBuiltIn<Result = unknown>(
   return readResult((rows[0] as { result: string }).result) as Result;
 }
 
+/** @throws WalraftError invalid_argument */
 export function callStatement(procedure: string, input: object): { sql: string; params: [string] } {
-  return { sql: `CALL ${procedure}(?)`, params: [JSON.stringify(pack(input))] };
+  return { sql: `CALL ${procedure}(?)`, params: [toInputText(procedure, input, "")] };
 }
 
 /** @param result of the row that a CALL has */

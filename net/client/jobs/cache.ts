@@ -1,6 +1,7 @@
 import type { Runtime } from "../calls/runtime.ts";
 import type { Database } from "../database.ts";
 import { callBuiltIn } from "./built_in_call.ts";
+import { toCacheInput } from "./call_inputs.ts";
 
 /** Values that programs share for a while. All databases of the cluster have one each. */
 export interface Cache {
@@ -38,7 +39,7 @@ export function cacheOf(db: Pick<Database, "execute" | "query">, runtime: Runtim
       use(key);
       return value;
     },
-    set: (key, value, { ttlMs } = {}) => write("cache.set", { key, value, ttl_ms: ttlMs }),
+    set: async (key, value, options = {}) => await write("cache.set", toCacheInput(key, value, options)),
     delete: async (keys) => (await write<{ count: number }>("cache.delete", { keys })).count,
   };
 }

@@ -1,4 +1,5 @@
 import type { Transaction } from "../transactions/transaction.ts";
+import { rejectUnknown } from "../values/option_checks.ts";
 
 /** A job as `jobs.take` gives it. */
 export interface TakenJob {
@@ -75,24 +76,19 @@ export class Job<Data = unknown> {
   }
 
   /** Counts the attempt. The job is tried again after a pause, until it has had its retries or `final` says that it is in vain. */
-  fail(
+  async fail(
     error?: unknown,
     options: { readonly delayMs?: number; readonly final?: boolean } = {},
   ): Promise<void> {
-    const text = error instanceof Error
-      ? error.stack ?? error.message
-      : error === undefined
-      ? undefined
-      : String(error);
-    const { delayMs, final } = options;
-    return this.#end(() =>
-      this.#calls.call("jobs.fail", { ...this.held, error: text, delay_ms: delayMs, final })
-    );
+    rejectUnknown("job.fail", options, ["delayMs", "final"]);
+    const input = { ...this.held, error: errorText(error), delay_ms: options.delayMs, final: options.final };
+    await this.#end(() => this.#calls.call("jobs.fail", input));
   }
 
   /** Hands the job back as if it had not been taken: it is not its time yet. */
-  retry({ delayMs }: { readonly delayMs?: number } = {}): Promise<void> {
-    return this.#end(() => this.#calls.call("jobs.retry", { ...this.held, delay_ms: delayMs }));
+  async retry(options: { readonly delayMs?: number } = {}): Promise<void> {
+    rejectUnknown("job.retry", options, ["delayMs"]);
+    await this.#end(() => this.#calls.call("jobs.retry", { ...this.held, delay_ms: options.delayMs }));
   }
 
   async #end(call: () => Promise<unknown>): Promise<void> {
@@ -112,5 +108,17 @@ export class Job<Data = unknown> {
   /** Others may have it. */
   lose(): void {
     this.#lost.abort(new Error(`The lease of the job ${this.id} was lost`));
+  }
+}
+
+/** Never throws: a handler may throw its job's data, such as `{ "toString": 1 }`, which `String` cannot convert. */
+function errorText(error: unknown): string | undefined {
+  if (error === undefined) return undefined;
+  try {
+    if (error instanceof Error) return String(error.stack ?? error.message);
+    const text = String(error);
+    return text === "[object Object]" ? JSON.stringify(error) : text;
+  } catch {
+    return "The job threw a value that cannot be converted to a string";
   }
 }

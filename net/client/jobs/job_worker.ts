@@ -1,4 +1,5 @@
 import type { Runtime } from "../calls/runtime.ts";
+import { rejectUnknown } from "../values/option_checks.ts";
 import { isWalraftError } from "../walraft_error.ts";
 import { Job, type JobCalls, type TakenJob } from "./job.ts";
 import type { WaitForJobs } from "./job_wait.ts";
@@ -9,6 +10,8 @@ export interface JobWorkerOptions {
   readonly signal?: AbortSignal;
   /** Others get the job so long after this program has died. While it is alive it asks for more time. Default 30 s. */
   readonly leaseMs?: number;
+  /** The default for `each`. A `for await` loop always takes one job at a time. */
+  readonly concurrency?: number;
 }
 
 const LEASE_MS = 30_000;
@@ -29,6 +32,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   readonly #names: string | readonly string[];
   readonly #leaseMs: number;
   readonly #signal: AbortSignal;
+  readonly #options: JobWorkerOptions;
 
   /** Use `Database.jobs`. */
   constructor(
@@ -36,8 +40,11 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     runtime: Runtime,
     wait: WaitForJobs,
     names: string | readonly string[],
-    { signal, leaseMs = LEASE_MS }: JobWorkerOptions,
+    options: JobWorkerOptions,
   ) {
+    rejectUnknown("jobs", options, ["signal", "leaseMs", "concurrency"]);
+    const { signal, leaseMs = LEASE_MS } = options;
+    this.#options = options;
     this.#calls = calls;
     this.#runtime = runtime;
     this.#wait = wait;
@@ -67,8 +74,14 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
    */
   async each(
     work: (job: Job<Data>) => unknown,
-    { concurrency = 1 }: { readonly concurrency?: number } = {},
+    options: { readonly concurrency?: number } = {},
   ): Promise<void> {
+    // A program may pass the same object here and to `db.jobs`.
+    const shared = Object.entries(this.#options).filter(([name, value]) =>
+      Reflect.get(Object(options), name) === value
+    );
+    rejectUnknown("each", options, [...new Set(["concurrency", ...shared.map(([name]) => name)])]);
+    const concurrency = options.concurrency ?? this.#options.concurrency ?? 1;
     const leases = new Leases(this.#calls, this.#runtime, this.#leaseMs);
     const running = new Set<Promise<void>>();
     try {

@@ -1,7 +1,10 @@
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import type { JobOptions } from "../procedures/procedure_types.ts";
+import { rejectUnknown } from "../values/option_checks.ts";
+import { invalidArgument } from "../walraft_error.ts";
 import { callBuiltIn, type RunCall } from "./built_in_call.ts";
+import { toJobInput } from "./call_inputs.ts";
 import { jobCallsOf } from "./job_calls.ts";
 import { waitingAt } from "./job_wait.ts";
 import { JobWorker, type JobWorkerOptions } from "./job_worker.ts";
@@ -57,10 +60,12 @@ export interface Jobs extends JobAdder {
   /** With its data. */
   show(id: number): Promise<JobInfo & { readonly data: unknown } | undefined>;
   /** Gives a failed job, or all that fit a pattern, new attempts. Ends a pause between two attempts. @returns how many */
-  retry(which: number | { readonly names: string }): Promise<number>;
+  retry(which: number | { readonly names: string } | { readonly id: number }): Promise<number>;
   /** @returns how many */
-  remove(which: number | JobFilter & { readonly names: string }): Promise<number>;
+  remove(which: number | JobFilter & ({ readonly names: string } | { readonly id: number })): Promise<number>;
 }
+
+const FILTER = ["id", "names", "state", "after"];
 
 /** `db.jobs` @param path of the database */
 export function jobsOf(
@@ -76,9 +81,10 @@ export function jobsOf(
   const work = <Data>(names: string | readonly string[], options: JobWorkerOptions = {}) =>
     new JobWorker<Data>(calls, runner.runtime, wait, names, options);
   const change = async (procedure: string, which: number | object): Promise<number> => {
+    const input = toSelection(which);
+    rejectUnknown(procedure, input, procedure === "jobs.retry" ? [...FILTER, "delay_ms"] : FILTER);
     let total = 0;
     for (;;) {
-      const input = typeof which === "number" ? { id: which } : which;
       const { count, has_more: hasMore } = await call(procedure, input) as {
         count: number;
         has_more: boolean;
@@ -89,7 +95,10 @@ export function jobsOf(
   };
   return Object.assign(work, {
     add: adder(call),
-    list: async (filter: JobFilter = {}) => (await read(filter) as JobRow[]).map(toInfo),
+    list: async (filter: JobFilter = {}) => {
+      rejectUnknown("jobs.list", filter ?? {}, [...FILTER, "count"]);
+      return (await read(filter) as JobRow[]).map(toInfo);
+    },
     show: async (id: number) => {
       const [row] = await read({ id }) as (JobRow & { data: unknown })[];
       return row === undefined ? undefined : { ...toInfo(row), data: row.data };
@@ -109,17 +118,23 @@ function adder(call: (procedure: string, input: object) => Promise<unknown>): Jo
   async function add(jobs: readonly NewJob[]): Promise<number[]>;
   async function add(what: string | readonly NewJob[], data?: unknown, options: JobOptions = {}) {
     if (typeof what !== "string") {
-      const jobs = what.map(({ name, data, ...options }) => toInput(name, data, options));
+      if (!Array.isArray(what as unknown) || Object.keys({ ...data as object, ...options }).length > 0) {
+        throw invalidArgument(
+          "Cannot call jobs.add: pass (name, data, options), or only an array of jobs, each with its own options",
+        );
+      }
+      const jobs = what.map(({ name, data, ...options }) => toJobInput(name, data, options));
       return (await call("jobs.add", { jobs }) as { ids: number[] }).ids;
     }
-    return (await call("jobs.add", toInput(what, data, options)) as { id: number }).id;
+    return (await call("jobs.add", toJobInput(what, data, options)) as { id: number }).id;
   }
   return add;
 }
 
-function toInput(name: string, data: unknown, options: JobOptions): object {
-  const { priority, delayMs, runAt, retries, unique } = options;
-  return { name, data, priority, delay_ms: delayMs, run_at: runAt, retries, unique };
+/** A job that `list`, `show` or a worker returned stands for its id. */
+function toSelection(which: number | object): object {
+  if (typeof which !== "object") return { id: which };
+  return "id" in which && "name" in which ? { id: which.id } : which;
 }
 
 interface JobRow {

@@ -122,3 +122,45 @@ Deno.test("done() with a transaction fails when another worker has completed the
     }
     assert.deepEqual((await db.query("SELECT item FROM mail")).rows, []);
   }));
+
+Deno.test("no job's data ends a worker", () =>
+  withCluster(async ({ db }) => {
+    const texts = ['{"object":"invoice"}', '{"int64":"x"}', '{"toString":1}', "1234567890123456789"];
+    for (const text of texts) await db.execute("CALL jobs.add(?)", [`{"name":"a","data":${text}}`]);
+    const end = new AbortController();
+    const seen: unknown[] = [];
+    await db.jobs("a", { signal: end.signal }).each((job) => {
+      if (seen.push(job.data) === texts.length) end.abort();
+      else throw job.data;
+    });
+    assert.deepEqual(seen, [...texts.slice(0, -1).map((text) => JSON.parse(text)), 1234567890123456789n]);
+  }));
+
+Deno.test("the client rejects options and values that it would otherwise drop", () =>
+  withCluster(async ({ db }) => {
+    const insert = "INSERT INTO mail VALUES (1)";
+    const wrong: [() => Promise<unknown>, RegExp][] = [
+      [() => db.jobs.add("a", null, { delay: 1 } as object), /"delay"; did you mean "delayMs"/],
+      [() => db.jobs.add([{ name: "a", run_at: 1 } as never]), /did you mean "runAt"/],
+      [() => db.jobs.add("a", null, { runAt: new Date(NaN) }), /runAt is an invalid Date/],
+      [() => db.jobs.add("a", { to: new Set([1]) }), /data\.to is an instance of Set/],
+      [() => db.jobs.remove({ names: "*", status: "failed" } as never), /did you mean "state"/],
+      [() => db.jobs("a").each(() => {}, { concurency: 2 } as object), /did you mean "concurrency"/],
+      [() => db.cache.set("k", 1, { ttl: 1 } as object), /did you mean "ttlMs"/],
+      [() => db.cache.set("k", 1, 60 as never), /must be an object/],
+      [() => db.cache.set("k", [new Map()]), /value\[0\] is an instance of Map/],
+      [() => db.module("m").p!({ f: () => 1 }), /input\.f is a function/],
+      [() => db.query("SELECT 1", [], { asof: 1 } as object), /did you mean "asOf"/],
+      [() => db.execute(insert, [], { dryrun: true } as object), /did you mean "dryRun"/],
+      [() => db.batch([insert], { idempotency_key: "k" } as object), /did you mean "idempotencyKey"/],
+      [
+        () => db.transaction((tx) => tx.run(insert), { dryRun: true } as object),
+        /not support the option "dryRun"/,
+      ],
+      [() => db.branch("copy", { as_of: 1 } as object), /did you mean "asOf"/],
+    ];
+    for (const [call, message] of wrong) await assert.rejects(call, { code: "invalid_argument", message });
+    const harmless: object = { requestId: 7, row: 1, timeout: 5, dry_run: false, level: "linearizable" };
+    assert.equal((await db.execute(insert, [], harmless)).changes, 1);
+    assert.deepEqual(await db.jobs.list(), []);
+  }));

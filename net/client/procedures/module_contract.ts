@@ -31,7 +31,7 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCal
       if (typeof (result as { then?: unknown } | undefined | null)?.then === "function") {
         throw new TypeError("A procedure has no async and no await");
       }
-      return `=${JSON.stringify(pack(result)) ?? "null"}`;
+      return `=${JSON.stringify(pack(result, "result")) ?? "null"}`;
     } catch (error) {
       return `!${JSON.stringify(thrownOf(error))}`;
     }
@@ -43,6 +43,8 @@ function factsOf({ procedures, options }: Module, more: MoreFacts = () => ({})):
     contract: CONTRACT,
     procedures: Object.keys(procedures),
     reads: Object.keys(procedures).filter((name) => onlyReads(procedures[name]!)),
+    // The node checks them: naming the valid options here would make `walraft deploy` add `more` to every module.
+    option_names: Object.entries(options).filter(([, value]) => value !== undefined).map(([name]) => name),
     ...more(options),
   };
 }

@@ -1,5 +1,6 @@
 import { toSteps } from "../migrate.ts";
 import { encodeParameters } from "../values/json_values.ts";
+import { rejectUnknown } from "../values/option_checks.ts";
 import type { ModuleOptions } from "./procedure_types.ts";
 
 const UNITS: { readonly [unit: string]: number } = {
@@ -12,7 +13,12 @@ const UNITS: { readonly [unit: string]: number } = {
 
 /** Migrations and timers, as a node takes them. `walraft deploy` adds this to modules that speak of such. */
 export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): object {
-  const every = Object.entries(timers).map(([name, timer]) => [name, { every_ms: toMs(name, timer?.every) }]);
+  const every = Object.entries(timers).map(([name, timer]) => {
+    if (typeof timer === "object" && timer !== null) {
+      rejectUnknown(`procedures with the timer ${name}`, timer, ["every"]);
+    }
+    return [name, { every_ms: toMs(name, timer?.every) }];
+  });
   const steps = toSteps(migrations).map(({ text, statements }) => ({
     text,
     statements: statements().map((statement) => {

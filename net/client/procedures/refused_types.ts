@@ -21,6 +21,7 @@ type Refusal<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends true
   : Value extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
     ? "A Map or Set does not arrive: take and return objects and arrays"
   : Value extends (...args: never) => unknown ? "A function does not arrive: take and return data"
+  : Value extends symbol ? "JSON cannot represent a symbol; use a string"
   : Value extends readonly (infer Element)[] ? Refusal<Element, [...Depth, 0]>
   : Value extends object ? { [Name in keyof Value]-?: Refusal<Value[Name], [...Depth, 0]> }[keyof Value]
   : never;

@@ -1,6 +1,7 @@
+import { toCacheInput, toJobInput } from "../jobs/call_inputs.ts";
 import { pack, unpack } from "../values/packed_json.ts";
 import type { SqlParameter } from "../values/row_types.ts";
-import type { JobOptions, ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
+import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 
 /** Runs a statement with its values, a list as JSON; answers in JSON. */
 export type Ask = (sql: string, values: string) => string;
@@ -31,7 +32,7 @@ export function sessionDatabase(ask: Ask): ProcedureDatabase {
     return rows as Row[];
   };
   const call = (procedure: string, input: object): unknown => {
-    const [row] = all<{ result: string }>(`CALL ${procedure}(?)`, [JSON.stringify(pack(input))]);
+    const [row] = all<{ result: string }>(`CALL ${procedure}(?)`, [JSON.stringify(pack(input, ""))]);
     return unpack(JSON.parse(row!.result));
   };
   return {
@@ -42,18 +43,14 @@ export function sessionDatabase(ask: Ask): ProcedureDatabase {
       return { changes, lastInsertRowid: unpack(last_insert_rowid) as number | bigint };
     },
     jobs: {
-      add: (name, data = null, options = {}) => void call("jobs.add", { name, data, ...toJob(options) }),
+      add: (name, data = null, options = {}) => void call("jobs.add", toJobInput(name, data, options)),
     },
     cache: {
       get: (key) => (call("cache.get", { key }) ?? undefined) as never,
-      set: (key, value, { ttlMs } = {}) => void call("cache.set", { key, value, ttl_ms: ttlMs }),
+      set: (key, value, options = {}) => void call("cache.set", toCacheInput(key, value, options)),
       delete: (keys) => void call("cache.delete", { keys }),
     },
   };
-}
-
-function toJob({ priority, delayMs, runAt, retries, unique }: JobOptions): object {
-  return { priority, delay_ms: delayMs, run_at: runAt, retries, unique };
 }
 
 /** A value as the API has it in JSON. */

@@ -1,6 +1,7 @@
 import { callText } from "../../../core/base/call_statement.ts";
 import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import { isTransactionControl, type SqlText, toStatement } from "../values/call_arguments.ts";
+import { checkOptions } from "../values/method_options.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
 import { toHranaStatement, toStatementResult } from "./hrana_values.ts";
@@ -41,6 +42,7 @@ export class Transaction {
     params?: SqlParameters,
     options: TransactionCallOptions = {},
   ): Promise<StatementResult<Row>> {
+    checkOptions("tx.run", options);
     const [result] = await this.#run<Row>([toStatement(text, params)], options);
     return result as StatementResult<Row>;
   }
@@ -73,6 +75,7 @@ export class Transaction {
 
   /** The procedures of a module, in this transaction: what one has done is undone when it throws, and with the transaction. */
   module<Deployed = UnknownModule>(name: string, options: PrintOptions = {}): ModuleCalls<Deployed> {
+    checkOptions("tx.module", options);
     return moduleCalls(async (procedure, input) => {
       const row = await this.first<{ result: string; printed: string | null }>(
         callText(name, procedure),
@@ -87,6 +90,7 @@ export class Transaction {
     statements: readonly (string | SqlStatement)[],
     options: TransactionCallOptions = {},
   ): Promise<{ readonly results: StatementResult<Row>[] }> {
+    checkOptions("tx.batch", options);
     const list = statements.map((each) => typeof each === "string" ? { sql: each } : each);
     return { results: list.length === 0 ? [] : await this.#run<Row>(list, options) };
   }

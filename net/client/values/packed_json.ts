@@ -1,15 +1,44 @@
 /**
- * Whole values in JSON, as procedures take and give them: what JSON cannot say has the forms that single values have
- * (`json_values.ts`). An object that looks like one of these forms is wrapped: `{"object":{"base64":"…"}}`.
+ * Converts values to and from tagged JSON (`core/base/json_tags.ts`), which procedures, jobs and the cache use.
  *
- * Both functions also run inside of a module, so they use nothing but each other and what the language has.
+ * These functions also run inside modules, so they use only the language itself.
  */
+import { type JsonFields, tagName, validTag } from "../../../core/base/json_tags.ts";
 
-const TAG = /^(?:int64|base64|real|object)$/;
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** What `JSON.stringify` writes so that `unpack` finds the same value again. */
-export function pack(value: unknown): unknown {
+/** Built-in classes whose contents are not in enumerable properties, with what to pass instead. */
+const OPAQUE: readonly (readonly [type: abstract new (...args: never) => object, advice: string])[] = [
+  [Set, "use an array: [...set]"],
+  [Map, "use Object.fromEntries(map) or [...map]"],
+  [Error, "use its fields: { name, message }"],
+  [ArrayBuffer, "use new Uint8Array(buffer)"],
+  [RegExp, "use its source string"],
+  [Promise, "use the value that it resolves to"],
+  [String, "use the primitive value"],
+  [Number, "use the primitive value"],
+  [Boolean, "use the primitive value"],
+];
+
+/** Where `pack` is in a value. */
+interface Position {
+  readonly root: string;
+  readonly keys: (string | number)[];
+  readonly ancestors: object[];
+}
+
+/**
+ * Returns what to pass to `JSON.stringify` so that `unpack` restores the value. As in JSON, `toJSON` is called and properties that are
+ * undefined are omitted.
+ *
+ * @param root names the value in errors
+ * @throws TypeError that names the path of a value that JSON cannot represent
+ */
+export function pack(value: unknown, root = "value"): unknown {
+  return packAt(value, { root, keys: [], ancestors: [] });
+}
+
+function packAt(value: unknown, at: Position): unknown {
   switch (typeof value) {
     case "bigint":
       return { int64: String(value) };
@@ -17,49 +46,107 @@ export function pack(value: unknown): unknown {
       return Number.isFinite(value) && !Object.is(value, -0)
         ? value
         : { real: Object.is(value, -0) ? "-0.0" : String(value) };
-    case "object":
-      return value === null ? null : packObject(value);
+    case "object": {
+      if (value === null) return null;
+      if (at.ancestors.includes(value)) throw unsupported(at, "a circular reference", "use an id instead");
+      at.ancestors.push(value);
+      const packed = packObject(value, at);
+      at.ancestors.pop();
+      return packed;
+    }
+    case "function":
+    case "symbol":
+      throw unsupported(at, `a ${typeof value}`, "remove it");
     default:
       return value;
   }
 }
 
-function packObject(value: object): unknown {
-  if (value instanceof Uint8Array) return { base64: encodeBytes(value) };
-  if (Array.isArray(value)) return value.map(pack);
+function packObject(value: object, at: Position): unknown {
+  if (Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (let i = 0; i < value.length; i++) {
+      at.keys.push(i);
+      items.push(packAt(value[i], at) ?? null);
+      at.keys.pop();
+    }
+    return items;
+  }
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  const isInstance = prototype !== Object.prototype && prototype !== null;
+  const kind = isInstance ? kindOf(value) : "Object";
+  if (kind === "Uint8Array") return { base64: encodeBytes(value as Uint8Array) };
+  if (kind === "Date" && Number.isNaN(Number(value))) {
+    throw unsupported(at, "an invalid Date", "use a valid date or null");
+  }
   const { toJSON } = value as { toJSON?: unknown };
-  if (typeof toJSON === "function") return pack(toJSON.call(value));
+  if (typeof toJSON === "function") return packAt(toJSON.call(value), at);
+  const advice = isInstance ? adviceFor(value, kind, prototype) : undefined;
+  if (advice !== undefined) {
+    throw unsupported(at, `an instance of ${value.constructor?.name || kind}`, advice);
+  }
   // A plain object would lose a property called "__proto__".
-  const packed = Object.create(null) as { [name: string]: unknown };
-  const names = Object.keys(value);
-  for (const name of names) packed[name] = pack((value as { [name: string]: unknown })[name]);
-  return names.length === 1 && TAG.test(names[0]!) ? { object: packed } : packed;
+  const packed = Object.create(null) as JsonFields;
+  for (const name of Object.keys(value)) {
+    at.keys.push(name);
+    const field = packAt((value as JsonFields)[name], at);
+    at.keys.pop();
+    if (field !== undefined) packed[name] = field;
+  }
+  return tagName(packed) === undefined ? packed : { object: packed };
 }
 
-/** @param json what `JSON.parse` has returned; it may be changed */
+/** Unlike `instanceof`, this also recognizes built-in objects from another realm. */
+function kindOf(value: object): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+/** @returns undefined for an instance whose own properties are its contents */
+function adviceFor(value: object, kind: string, prototype: object): string | undefined {
+  if (ArrayBuffer.isView(value)) return "use a Uint8Array or an array";
+  const known = OPAQUE.find(([type]) => value instanceof type || kind === type.name);
+  if (known !== undefined) return known[1];
+  if (Object.keys(value).length > 0) return undefined;
+  const hasGetters = Object.entries(Object.getOwnPropertyDescriptors(prototype))
+    .some(([name, { get }]) => get !== undefined && name !== "__proto__");
+  const hasHiddenContents = kind !== "Object" || Symbol.iterator in value || hasGetters;
+  return hasHiddenContents ? "copy its contents to a plain object or an array" : undefined;
+}
+
+function unsupported({ root, keys }: Position, what: string, advice: string): TypeError {
+  const steps = keys.map((key) =>
+    typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`
+  );
+  const path = (root + steps.join("")).replace(/^\./, "");
+  return new TypeError(`${path} is ${what}, which JSON cannot represent; ${advice}`);
+}
+
+/**
+ * Restores a packed value. A malformed tag is an ordinary object, and nesting needs no stack, so no data can make this fail.
+ *
+ * @param json the result of `JSON.parse`; it is changed in place
+ */
 export function unpack(json: unknown): unknown {
   if (typeof json !== "object" || json === null) return json;
-  if (Array.isArray(json)) return json.map(unpack);
-  const names = Object.keys(json);
-  const [name = ""] = names;
-  const fields = json as { [name: string]: unknown };
-  if (names.length !== 1 || !TAG.test(name)) return unpackFields(fields);
-  const content = fields[name];
-  if (name === "object" && typeof content === "object" && content !== null) {
-    return unpackFields(content as { [name: string]: unknown });
+  const root: JsonFields = { json };
+  const pending = [root];
+  for (let fields = pending.pop(); fields !== undefined; fields = pending.pop()) {
+    for (const name of Object.keys(fields)) {
+      const value = fields[name];
+      if (typeof value !== "object" || value === null) continue;
+      const tag = validTag(value);
+      const content = tag === undefined ? value : (value as JsonFields)[tag];
+      if (tag === undefined || tag === "object") pending.push(content as JsonFields);
+      if (tag !== undefined) Object.defineProperty(fields, name, { value: fromTag(tag, content) });
+    }
   }
-  if (name === "int64" && typeof content === "string") return BigInt(content);
-  if (name === "real") return Number(content);
-  if (name === "base64" && typeof content === "string") return decodeBytes(content);
-  throw new SyntaxError(`The value of "${name}" is none that this form has`);
+  return root.json;
 }
 
-function unpackFields(fields: { [name: string]: unknown }): unknown {
-  for (const name of Object.keys(fields)) {
-    const value = unpack(fields[name]);
-    if (value !== fields[name]) Object.defineProperty(fields, name, { value });
-  }
-  return fields;
+function fromTag(tag: string, content: unknown): unknown {
+  if (tag === "int64") return BigInt(content as string);
+  if (tag === "real") return Number(content);
+  return tag === "base64" ? decodeBytes(content as string) : content;
 }
 
 export function encodeBytes(bytes: Uint8Array): string {

@@ -45,8 +45,63 @@ Deno.test("pack() writes the forms that the API has, and what JSON has for all e
   assert.equal(JSON.stringify(pack({ base64: "x" })), '{"object":{"base64":"x"}}');
 });
 
-Deno.test("unpack() refuses a form with a value that it cannot have", () => {
-  for (const json of [{ base64: "a" }, { base64: "a b=" }, { int64: 5 }, { int64: "x" }]) {
-    assert.throws(() => unpack(json), SyntaxError);
+Deno.test("unpack() reads a malformed tag as an ordinary object", () => {
+  for (
+    const json of [
+      { base64: "a" },
+      { base64: "a b=" },
+      { int64: 5 },
+      { int64: "x" },
+      { int64: "" },
+      { real: "estate" },
+      { real: null },
+      { object: "invoice" },
+      { object: [1] },
+    ]
+  ) {
+    assert.deepEqual(unpack(structuredClone(json)), json);
   }
+});
+
+Deno.test("pack() names the path of a value that JSON cannot represent", () => {
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  class Hidden {
+    readonly #amount = 1;
+    get amount(): number {
+      return this.#amount;
+    }
+  }
+  const values = [
+    new Set([1]),
+    new Map(),
+    new WeakMap(),
+    new RangeError("x"),
+    new ArrayBuffer(1),
+    new Float32Array(1),
+    new DataView(new ArrayBuffer(1)),
+    () => 1,
+    Symbol("x"),
+    /x/,
+    Promise.resolve(),
+    new Date(NaN),
+    new URLSearchParams("a=1"),
+    [1].values(),
+    Object(1),
+    new Hidden(),
+    cycle,
+  ];
+  for (const value of values) {
+    assert.throws(() => pack({ to: [0, { "a b": value }] }, "data"), /TypeError: data\.to\[1\]\["a b"\]/);
+  }
+});
+
+Deno.test("pack() accepts class instances, toJSON, undefined properties and shared objects", () => {
+  class Point {
+    x = 1;
+  }
+  const point = new Point();
+  const error = Object.assign(new Error(), { toJSON: () => "failed" });
+  const value = [point, point, new URL("http://a/"), error, undefined, { int64: "5", other: undefined }];
+  assert.deepEqual(overTheWire(value), [{ x: 1 }, { x: 1 }, "http://a/", "failed", null, { int64: "5" }]);
 });

@@ -2,11 +2,16 @@
  * The `sql` template tag. Values become parameters, never text, so a value cannot change what a statement means.
  * Text enters only as template literal, through `sql.identifier` (quoted) or through `sql.raw`.
  */
+import { toPlainText } from "../../../core/base/json_tags.ts";
+import { type ListPosition, misplacedList } from "./list_positions.ts";
+import { pack } from "./packed_json.ts";
 import type { SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
 /** Survives several copies of the package, like the mark of WalraftError. */
 const MARK = Symbol.for("walraft.sql.v1");
+/** Enough of a statement to recognize a position in it. */
+const CONTEXT_LENGTH = 40;
 
 /** SQL with its parameters. It may be placed inside another template. */
 export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
@@ -21,6 +26,33 @@ export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
   }
 }
 
+/** The arrays in a fragment that could be misplaced. They are checked again in each template that embeds it. */
+const LISTS = new WeakMap<object, readonly ListPosition[]>();
+
+/** The arrays of `part`, for a text in which it begins at `offset`. */
+function listsOf(part: object, offset: number): ListPosition[] {
+  return LISTS.get(part)?.map((list) => ({ ...list, offset: list.offset + offset })) ?? [];
+}
+
+/** @throws WalraftError invalid_argument if an array stands where SQL expects one value */
+function checked<Row extends object>(
+  text: string,
+  params: readonly SqlParameter[],
+  lists: readonly ListPosition[],
+): Sql<Row> {
+  const result = new Sql<Row>(text, params);
+  if (lists.length === 0) return result;
+  const misplaced = misplacedList(text, lists);
+  if (misplaced !== undefined) {
+    const before = text.slice(0, misplaced.offset).trim().slice(-CONTEXT_LENGTH);
+    throw invalidArgument(
+      `Cannot bind an array after "${before}": SQL expects one value there; use sql.json(array) to store JSON, or IN to match its elements`,
+    );
+  }
+  LISTS.set(result, lists);
+  return result;
+}
+
 function isSql(value: unknown): value is Sql<object> {
   return value !== null && typeof value === "object" && (value as { [MARK]?: unknown })[MARK] === true;
 }
@@ -30,7 +62,7 @@ function isList(value: SqlTagValue): value is readonly SqlParameter[] {
   return Array.isArray(value);
 }
 
-/** What may stand between `${` and `}`. An array becomes a list in parentheses: `WHERE id IN ${[1, 2]}`. */
+/** What may stand between `${` and `}`. An array becomes a list in parentheses: `WHERE id IN ${[1, 2]}`. To store one, use `sql.json`. */
 export type SqlTagValue = SqlParameter | Sql<object> | readonly SqlParameter[];
 
 function tag<Row extends object = SqlRow>(
@@ -43,10 +75,16 @@ function tag<Row extends object = SqlRow>(
   }
   let text = strings[0] ?? "";
   const params: SqlParameter[] = [];
+  const lists: ListPosition[] = [];
   values.forEach((value, i) => {
+    // Statements with only longer lists, such as bulk inserts, need no scan.
+    if (isList(value) && (value.length === 1 || strings[i]!.trimEnd().endsWith("="))) {
+      lists.push({ offset: text.length, length: value.length });
+    }
     // SQLite takes `IN ()`.
     const part = isList(value) ? tag`(${join(value)})` : value;
     if (isSql(part)) {
+      for (const list of listsOf(part, text.length)) lists.push(list);
       text += part.sql;
       for (const param of part.params) params.push(param);
     } else if (part === undefined) {
@@ -57,7 +95,7 @@ function tag<Row extends object = SqlRow>(
     }
     text += strings[i + 1] ?? "";
   });
-  return new Sql<Row>(text, params);
+  return checked<Row>(text, params, lists);
 }
 
 /** A name of a table or column, quoted; several parts are joined by dots. Throws on an empty name or a NUL. */
@@ -78,16 +116,37 @@ function identifier(...parts: readonly string[]): Sql {
 function join(values: readonly SqlTagValue[], separator: Sql<object> = raw(", ")): Sql {
   let text = "";
   const params: SqlParameter[] = [];
+  const lists: ListPosition[] = [];
   values.forEach((value, i) => {
     if (i > 0) {
       text += separator.sql;
       params.push(...separator.params);
     }
     const part = isSql(value) ? value : tag`${value}`;
+    for (const list of listsOf(part, text.length)) lists.push(list);
     text += part.sql;
     for (const param of part.params) params.push(param);
   });
-  return new Sql(text, params);
+  return checked(text, params, lists);
+}
+
+/**
+ * A value as JSON text: `SET labels = ${sql.json(["bug"])}`. SQLite's JSON functions treat it as JSON, not as a string.
+ *
+ * @throws WalraftError invalid_argument for a value that JSON cannot represent
+ */
+function json(value: unknown): Sql {
+  try {
+    const packed = pack(value);
+    if (packed === undefined) throw new TypeError("the value is undefined; use null");
+    const text = toPlainText(packed, (tag) => {
+      const what = "real" in tag ? String(tag.real) : "a Uint8Array";
+      throw new TypeError(`the value contains ${what}, which JSON cannot represent; use a string or null`);
+    });
+    return new Sql("json(?)", [text]);
+  } catch (cause) {
+    throw invalidArgument(`Cannot call sql.json: ${cause instanceof Error ? cause.message : cause}`, cause);
+  }
 }
 
 /** Text as it is. Never pass anything a user typed. */
@@ -102,8 +161,9 @@ export interface SqlTag {
   <Row extends object = SqlRow>(strings: TemplateStringsArray, ...values: readonly SqlTagValue[]): Sql<Row>;
   readonly identifier: typeof identifier;
   readonly join: typeof join;
+  readonly json: typeof json;
   readonly raw: typeof raw;
   readonly empty: Sql;
 }
 
-export const sql: SqlTag = Object.assign(tag, { identifier, join, raw, empty });
+export const sql: SqlTag = Object.assign(tag, { identifier, join, json, raw, empty });

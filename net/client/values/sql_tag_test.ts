@@ -68,3 +68,63 @@ Deno.test("sql.identifier() quotes any name so that native SQLite reads it back"
   );
   db.close();
 });
+
+Deno.test("sql`` rejects an array where SQL expects one value", () => {
+  const one = ["bug"];
+  const misplaced = [
+    () => sql`UPDATE task SET labels = ${one}`,
+    () => sql`UPDATE task SET labels = ${["a", "b"]}`,
+    () => sql`UPDATE task SET labels = ${[]}`,
+    () => sql`UPDATE task SET labels = /* IN */ ${sql`${one}`} WHERE (a) = (1)`,
+    () => sql`UPDATE task SET ${sql.identifier("in")} = ${one}`,
+    () => sql`INSERT INTO task VALUES (${1}, ${one})`,
+    () => sql`INSERT INTO task VALUES (1, 2), (${one}, 3)`,
+    () => sql`INSERT INTO task VALUES (${sql.join([1, one])})`,
+    () => sql`INSERT INTO task VALUES ${sql.join([[1, one as never]])}`,
+    () => sql`INSERT INTO task VALUES ${sql.join([sql`(${1}, ${2})`, sql`(${1}, ${one})`])}`,
+    () => sql`SELECT 'IN', ${one} FROM (SELECT 1)`,
+    () => sql`SELECT * FROM json_each(${one})`,
+    () => sql`SELECT 1 WHERE lower(a) = ${one} AND (b)`,
+    () => sql`SELECT 'a' || ${one}`,
+  ];
+  for (const make of misplaced) assert.throws(make, /sql\.json/, String(make));
+});
+
+Deno.test("sql`` accepts an array wherever SQL expects a list", () => {
+  const db = new DatabaseSync(":memory:");
+  db.exec("CREATE TABLE t(a, b)");
+  const one = [1];
+  const statements = [
+    sql`INSERT INTO t(a) VALUES ${one}, ${one}`,
+    sql`INSERT INTO t(a) values ${sql.join([one, one])}`,
+    sql`INSERT INTO t(a) VALUES ${sql.join([sql`(${1})`, sql`${one}`])}`,
+    sql`UPDATE t SET (a) = ${one}`,
+    sql`UPDATE t SET (a, b) = ${[1, 2]}`,
+    sql`SELECT * FROM t WHERE a in -- ids
+      ${one} OR a NOT IN ${sql`${one}`} OR a IN (${one})`,
+    sql`SELECT * FROM t WHERE (a) >= ${one} AND (a) BETWEEN ${one} AND ${one} AND (a) IS NOT ${[2]}`,
+    sql`SELECT * FROM t WHERE ${one} = (a) AND ${one} IN (SELECT a FROM t) AND (a, b) ${sql`= ${[1, 2]}`}`,
+    sql`SELECT * FROM t WHERE (a) IN ${[one, one] as never} AND (a) IN (VALUES ${one}, ${one})`,
+    sql`SELECT json_array${one}, abs ${one}, json_array(${one})`,
+  ];
+  for (const { sql: text, params } of statements) {
+    const statement = db.prepare(text);
+    const values = params as number[];
+    assert.ok(
+      /^SELECT/.test(text) ? statement.all(...values).length > 0 : statement.run(...values).changes > 0,
+      text,
+    );
+  }
+  db.close();
+});
+
+Deno.test("sql.json() binds plain JSON, and rejects what JSON cannot represent", () => {
+  const db = new DatabaseSync(":memory:");
+  const query = sql`SELECT json_object('v', ${sql.json(["bug", { object: 2n ** 60n }, new Date(0)])}) AS v`;
+  const expected = '{"v":["bug",{"object":1152921504606846976},"1970-01-01T00:00:00.000Z"]}';
+  assert.equal(db.prepare(query.sql).get(...query.params as string[])!.v, expected);
+  db.close();
+  for (const value of [undefined, [NaN], { a: new Set() }, new Uint8Array(1)]) {
+    assert.throws(() => sql.json(value), isInvalid);
+  }
+});

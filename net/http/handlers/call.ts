@@ -9,9 +9,10 @@ import { write } from "./write.ts";
 /** `POST /v1/databases/{database}/call/{module}/{procedure}`. A caller that names a level of reading wants no procedure that writes. */
 export async function call(exchange: Exchange): Promise<HttpResponse> {
   const { database, procedure: [module = "", procedure = ""] } = exchange;
-  const { timeout_ms: timeoutMs, wait_ms: waitMs, dry_run, level, index, max_age_ms: maxAgeMs, as_of } =
+  const { timeout_ms: timeoutMs, wait_ms: waitMs, dry_run, level, index, max_age_ms: maxAgeMs, as_of, json } =
     exchange.query(CallQuery);
-  const sql = callText(module, procedure);
+  const sql = callText(module, procedure, json);
+  if (json === "plain") mustUseJson(exchange);
   if (parseCall(sql) === undefined) {
     const message =
       `Cannot call ${module}.${procedure}: such names have letters, digits and _, and no digit first`;
@@ -24,7 +25,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
     rowShape: "arrays",
   } as const;
   const input = await exchange.input();
-  if (waitMs !== undefined) await waitForJobs(exchange, sql, input, waitMs);
+  if (waitMs !== undefined) await waitForJobs(exchange, callText(module, procedure), input, waitMs);
   const parameters = [input];
   const query = () =>
     answerQuery(exchange, { ...request, sql, parameters, index, maxAgeMs, ...toLevel({ level, as_of }) });
@@ -37,6 +38,14 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
     query,
     () => write(exchange, asWrite),
   );
+}
+
+/** MessagePack has its own types for bytes and integers, so it needs no mode. */
+function mustUseJson({ format, request }: Exchange): void {
+  if (format === "json" && !/msgpack/i.test(request.headers.get("content-type") ?? "")) return;
+  const message =
+    "Cannot combine json=plain with MessagePack; use JSON for both the request and the response, or remove json=plain";
+  throw new NodeError("bad_request", message, { field: "json" });
 }
 
 /** The wait ends with the connection, and before anything was taken. */

@@ -27,7 +27,7 @@ export const CACHE: BuiltInModule = {
   get: {
     reads: true,
     run(tables, input) {
-      const key = mustBeKey(fieldsOf(input));
+      const key = mustBeKey(fieldsOf(input, ["key"]));
       const valid = `SELECT value FROM ${TABLE} WHERE key = ? AND (expires_ms IS NULL OR expires_ms > ?)`;
       const [entry] = tables.all(valid, key, tables.nowMs);
       return entry === undefined ? null : JSON.parse(entry.value as string);
@@ -35,7 +35,7 @@ export const CACHE: BuiltInModule = {
   },
   set: {
     run(tables, input) {
-      const fields = fieldsOf(input);
+      const fields = fieldsOf(input, ["key", "value", "ttl_ms"]);
       const key = mustBeKey(fields);
       const value = JSON.stringify(fields.value ?? null);
       const size = key.length + value.length + ENTRY_SIZE;
@@ -59,7 +59,7 @@ export const CACHE: BuiltInModule = {
   },
   delete: {
     run(tables, input) {
-      const { keys } = fieldsOf(input);
+      const { keys } = fieldsOf(input, ["keys"]);
       if (typeof keys !== "string" || keys.slice(0, -1).includes("*")) {
         throw wrong(
           "keys",
@@ -86,7 +86,7 @@ export const CACHE: BuiltInModule = {
   },
   touch: {
     run(tables, input) {
-      const { keys } = fieldsOf(input);
+      const { keys } = fieldsOf(input, ["keys"]);
       if (!Array.isArray(keys) || keys.length > LIMITS.jobsPerCallMax) {
         throw wrong("keys", `must be a list of up to ${LIMITS.jobsPerCallMax} keys`);
       }
@@ -98,7 +98,7 @@ export const CACHE: BuiltInModule = {
   },
   limit: {
     run(tables, input) {
-      const bytes = numberOf(fieldsOf(input), "bytes", undefined, 1);
+      const bytes = numberOf(fieldsOf(input, ["bytes"]), "bytes", undefined, 1);
       tables.open(CACHE_TABLE);
       grow(tables, 0);
       tables.run(`UPDATE ${TABLE} SET value = ? WHERE key = ''`, String(bytes));

@@ -1,5 +1,6 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
 import type { OwnTables } from "./built_in.ts";
 import { isJobName, PRIORITY_MAX } from "./job_table.ts";
 
@@ -31,15 +32,65 @@ const RETRIES_MAX = 1_000;
 const TIME_MAX = 8.64e15;
 const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 
-export function fieldsOf(input: unknown): Fields {
-  return typeof input === "object" && input !== null && !Array.isArray(input) ? input as Fields : {};
+const NEW_JOB = ["name", "data", "priority", "delay_ms", "run_at", "retries", "unique"];
+export const HELD_JOB: readonly string[] = ["id", "lease"];
+/** The other fields of a job as `jobs.take` and `jobs.list` return it. Callers may pass such a job back whole. */
+const RETURNED = [
+  "name",
+  "data",
+  "attempt",
+  "state",
+  "priority",
+  "due_ms",
+  "retries",
+  "added_ms",
+  "taken_ms",
+  "unique_key",
+  "error",
+];
+
+/**
+ * @param known the fields that the call takes
+ * @param path the position of a nested object in the input, such as `jobs[2].`
+ * @throws NodeError for any other field, and for an input that is not an object
+ */
+export function fieldsOf(input: unknown, known: readonly string[], path = ""): Fields {
+  // PHP and Lua encode an empty object as an empty array.
+  if (input === null || (Array.isArray(input) && input.length === 0)) return {};
+  if (typeof input !== "object" || Array.isArray(input)) {
+    const expected = known.length === 0 ? "empty" : `an object with any of these fields: ${known.join(", ")}`;
+    throw wrong(path.slice(0, -1) || "input", `must be ${expected}`);
+  }
+  const isReturnedJob = known.includes("id") && "id" in input && "name" in input;
+  for (const name of Object.keys(input)) {
+    if (known.includes(name) || (isReturnedJob && RETURNED.includes(name))) continue;
+    throw wrong(path + name.slice(0, FIELD_LENGTH_MAX), `is an unknown field; ${suggestName(name, known)}`);
+  }
+  return input as Fields;
 }
 
-/** The objects of `{ "jobs": […] }`, or the only one: the input itself. @throws NodeError */
-export function jobsOf(input: unknown): Fields[] {
-  const { jobs = [input] } = fieldsOf(input);
+/** Whether the input is `{ "jobs": […] }`. */
+export function hasJobList(input: unknown): boolean {
+  return (input as Fields | null)?.jobs !== undefined;
+}
+
+/** @throws NodeError */
+export function newJobsOf(tables: OwnTables, input: unknown): NewJob[] {
+  return jobsOf(input, NEW_JOB).map((fields) => toNewJob(tables, fields));
+}
+
+/**
+ * The jobs in `{ "jobs": […] }`, or the input itself as the only job.
+ *
+ * @param known the fields of each job
+ * @param shared the fields that apply to all jobs
+ * @throws NodeError
+ */
+export function jobsOf(input: unknown, known: readonly string[], shared: readonly string[] = []): Fields[] {
+  if (!hasJobList(input)) return [fieldsOf(input, [...known, ...shared, "jobs"])];
+  const { jobs } = fieldsOf(input, ["jobs", ...shared]);
   if (!Array.isArray(jobs)) throw wrong("jobs", "must be a list");
-  if (jobs.length <= LIMITS.jobsPerCallMax) return jobs.map(fieldsOf);
+  if (jobs.length <= LIMITS.jobsPerCallMax) return jobs.map((job, i) => fieldsOf(job, known, `jobs[${i}].`));
   const limit = { name: "jobs_per_call", value: LIMITS.jobsPerCallMax };
   const message =
     `Cannot take ${jobs.length} jobs with one call: ${limit.value} are allowed; send several calls`;
@@ -47,7 +98,7 @@ export function jobsOf(input: unknown): Fields[] {
 }
 
 /** @throws NodeError */
-export function toNewJob(tables: OwnTables, fields: Fields): NewJob {
+function toNewJob(tables: OwnTables, fields: Fields): NewJob {
   const { name, data = null, unique } = fields;
   if (!isJobName(name)) {
     const rule = `a name has 1 to ${LIMITS.jobNameLengthMax} characters, no * and no line breaks`;
@@ -79,10 +130,15 @@ export function toNewJob(tables: OwnTables, fields: Fields): NewJob {
 function timeOf(tables: OwnTables, fields: Fields, field: string): number {
   const value = fields[field];
   if (typeof value !== "string") return numberOf(fields, field, tables.nowMs, 0, TIME_MAX);
-  const read = "SELECT CAST(round(1000 * unixepoch(?, 'subsec')) AS INTEGER) AS ms";
-  const ms = ZONED_TIME.test(value) ? tables.all(read, value)[0]!.ms : null;
+  // SQLite would read February 31 as a day in March.
+  const read = `SELECT CAST(round(1000 * unixepoch(?1, 'subsec')) AS INTEGER) AS ms
+    WHERE date(substr(?1, 1, 10), '+0 days') = substr(?1, 1, 10)`;
+  const ms = ZONED_TIME.test(value) ? tables.all(read, value)[0]?.ms : null;
   if (typeof ms === "number") return ms;
-  throw wrong(field, `is "${value}": write it with its zone, as in 2026-11-21T10:00:00Z`);
+  throw wrong(
+    field,
+    `is "${value}": it must be a valid date and time with a time zone, as in 2026-11-21T10:00:00Z`,
+  );
 }
 
 /** @throws NodeError */
@@ -95,7 +151,7 @@ export function mustBeId(fields: Fields): number {
   return numberOf(fields, "id", undefined, 1);
 }
 
-/** @returns a whole number; `preset` where the field is missing @throws NodeError */
+/** @returns an integer, or `preset` if the field is missing; milliseconds are rounded @throws NodeError */
 export function numberOf(
   fields: Fields,
   field: string,
@@ -103,10 +159,20 @@ export function numberOf(
   min: number,
   max: number = Number.MAX_SAFE_INTEGER,
 ): number {
-  const value = fields[field] ?? preset;
+  const given = fields[field] ?? preset;
+  // Computed durations, such as those with random jitter, have fractions. A positive one is not rounded to below the minimum.
+  const isTime = typeof given === "number" && given > 0 && /_ms$|^run_at$/.test(field);
+  const value = isTime ? Math.max(Math.round(given), min) : given;
   if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
   throw wrong(field, `must be a whole number ${range}, not ${JSON.stringify(value) ?? "missing"}`);
+}
+
+/** Also accepts 0 and 1, which is how SQL writes booleans. @throws NodeError */
+export function flagOf(fields: Fields, field: string): boolean {
+  const value = fields[field] ?? false;
+  if (typeof value === "boolean" || value === 0 || value === 1) return Boolean(value);
+  throw wrong(field, `must be true or false, not ${JSON.stringify(value)}`);
 }
 
 /** @param reason what follows the name of the field in the message */

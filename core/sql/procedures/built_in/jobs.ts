@@ -1,3 +1,4 @@
+import { readStoredJson } from "../../../base/call_json.ts";
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SqlParameter } from "../../values.ts";
@@ -5,13 +6,16 @@ import type { BuiltInModule, OwnRow, OwnTables } from "./built_in.ts";
 import {
   type Fields,
   fieldsOf,
+  flagOf,
+  hasJobList,
+  HELD_JOB,
   type HeldJob,
   jobsOf,
   mustBeId,
   type NewJob,
+  newJobsOf,
   numberOf,
   toHeldJob,
-  toNewJob,
   wrong,
 } from "./job_input.ts";
 import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
@@ -34,24 +38,28 @@ const RUNNING_SOUGHT_MAX = 10_000;
 const LOST_WORKER = "Its worker was lost: it has neither ended the job nor asked for more time";
 /** Ends a run. The job is due at the time given as a parameter, but not before a replacement that was added during the run. */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
+/** `jobs.next` accepts them too, so that one input serves both calls. */
+const TAKE = ["names", "count", "lease_ms", "lease", "again"];
+const FILTER = ["id", "names", "state", "after"];
 
 /** A queue of jobs. Each is done at least once: whoever takes one has it until its lease ends, and then others may. */
 export const JOBS: BuiltInModule = {
   add: {
     run(tables, input) {
-      const jobs = jobsOf(input).map((fields) => toNewJob(tables, fields));
+      const jobs = newJobsOf(tables, input);
       if (jobs.length > 0) tables.open(JOB_TABLE);
       const ids = jobs.map((job) => addJob(tables, job));
       tables.count("addedJobs", jobs.length);
-      return fieldsOf(input).jobs === undefined ? { id: ids[0] } : { ids };
+      return hasJobList(input) ? { ids } : { id: ids[0] };
     },
   },
   take: { isRetryable: true, run: takeJobs },
   next: {
     reads: true,
     run(tables, input) {
-      const scopes = scopesOf(input);
-      const count = countOf(fieldsOf(input));
+      const fields = fieldsOf(input, TAKE);
+      const scopes = scopesOf(fields);
+      const count = countOf(fields);
       let ready = 0;
       for (const scope of scopes) {
         for (const priority of prioritiesOf(tables, scope)) {
@@ -67,10 +75,9 @@ export const JOBS: BuiltInModule = {
   extend: {
     isRetryable: true,
     run(tables, input) {
-      const dueMs = tables.nowMs + leaseMsOf(fieldsOf(input));
-      const lost = jobsOf(input).map(toHeldJob).filter((job) =>
-        !changeHeld(tables, job, "due_ms = ?", dueMs)
-      );
+      const jobs = jobsOf(input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
+      const dueMs = tables.nowMs + leaseMsOf(input as Fields);
+      const lost = jobs.filter((job) => !changeHeld(tables, job, "due_ms = ?", dueMs));
       return { lost: lost.map(({ id }) => id) };
     },
   },
@@ -79,23 +86,31 @@ export const JOBS: BuiltInModule = {
   retry: {
     isRetryable: true,
     run(tables, input) {
-      const fields = fieldsOf(input);
+      const isHandedBack = (input as Fields | null)?.lease !== undefined;
+      const fields = fieldsOf(input, [...(isHandedBack ? HELD_JOB : [...FILTER, "lease"]), "delay_ms"]);
       const dueMs = tables.nowMs + numberOf(fields, "delay_ms", 0, 0, DELAY_MS_MAX);
-      if (fields.lease !== undefined) {
+      if (isHandedBack) {
         const job = toHeldJob(fields);
         const isHeld = changeHeld(tables, job, `${RELEASE}, attempt = attempt - 1`, dueMs);
         if (!isHeld) mustBeRepeated(tables, job);
         return { count: 1, has_more: false };
       }
       const change = `UPDATE ${TABLE} SET is_new = 1, due_ms = ? WHERE id = ? AND taken_ms IS NULL`;
-      return changeEach(tables, { ...fields, state: "failed" }, (id) => tables.run(change, dueMs, id));
+      if (fields.id === undefined && (fields.state ?? "failed") !== "failed") {
+        throw wrong(
+          "state",
+          `is ${JSON.stringify(fields.state)}, but only failed jobs can be retried by name; use their ids`,
+        );
+      }
+      const filter = fields.id === undefined ? { ...fields, state: "failed" } : fields;
+      return changeEach(tables, filter, (id) => tables.run(change, dueMs, id));
     },
   },
   remove: {
     run(tables, input) {
       const removed = changeEach(
         tables,
-        fieldsOf(input),
+        fieldsOf(input, (input as Fields | null)?.id === undefined ? FILTER : [...FILTER, "lease"]),
         (id) => tables.run(`DELETE FROM ${TABLE} WHERE id = ?`, id),
       );
       tables.close(JOB_TABLE);
@@ -106,8 +121,9 @@ export const JOBS: BuiltInModule = {
   list: {
     reads: true,
     run(tables, input) {
-      const fields = fieldsOf(input);
+      const fields = fieldsOf(input, [...FILTER, "count"]);
       if (fields.id === undefined) return listed(tables, fields);
+      if (!matchesById(tables, fields)) return [];
       return tables.all(`SELECT * FROM ${TABLE} WHERE id = ?`, mustBeId(fields))
         .map(({ topic: _, lease: __, is_new: ___, data, ...job }) => ({
           ...job,
@@ -118,7 +134,8 @@ export const JOBS: BuiltInModule = {
 };
 
 /** By name. A job whose worker is lost waits for another one. */
-function countJobs(tables: OwnTables): readonly JobsOfName[] {
+function countJobs(tables: OwnTables, input: unknown): readonly JobsOfName[] {
+  fieldsOf(input, []);
   const running = new Map<string, number>();
   for (const priority of prioritiesOf(tables, scopeOf("*"))) {
     for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SOUGHT_MAX)) {
@@ -186,12 +203,14 @@ function addJob(tables: OwnTables, job: NewJob): number {
 }
 
 function takeJobs(tables: OwnTables, input: unknown): unknown {
-  const fields = fieldsOf(input);
-  const scopes = scopesOf(input);
+  const fields = fieldsOf(input, TAKE);
+  const scopes = scopesOf(fields);
   const count = countOf(fields);
   const leaseMs = leaseMsOf(fields);
   const givenLease = fields.lease === undefined ? undefined : numberOf(fields, "lease", undefined, 1);
-  if (givenLease !== undefined && fields.again === true) {
+  // Only the typed client sends `again`. Its earlier versions throw on a malformed tag, which would end the worker.
+  const escapes = fields.again !== undefined;
+  if (flagOf(fields, "again") && givenLease !== undefined) {
     const jobs = takenBefore(tables, scopes, givenLease, leaseMs);
     if (jobs.length > 0) return { jobs, next_ms: 0 };
   }
@@ -210,13 +229,18 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
         tables.count("failedJobs");
         continue;
       }
+      const value = readData(data, escapes);
+      if (value instanceof NodeError) {
+        giveUp(tables, id, `Its data ${value.message}`);
+        continue;
+      }
       room -= data.length;
       if (room < 0 && jobs.length > 0) return { jobs, next_ms: 0 };
       const taken = {
         id,
         lease: givenLease ?? Math.max(lease + 1, tables.nowMs),
         name,
-        data: JSON.parse(data),
+        data: value,
         attempt: isNew === 0 ? attempt + 1 : 1,
       };
       tables.run(
@@ -237,6 +261,16 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
   return { jobs, next_ms: nextMs(tables, scopes) };
 }
 
+/** An earlier version may have stored data that workers cannot read. It must not block the jobs behind it. */
+function readData(text: string, escapes: boolean): unknown {
+  try {
+    return readStoredJson(text, escapes);
+  } catch (error) {
+    if (error instanceof NodeError) return error;
+    throw error;
+  }
+}
+
 /** The answer to a call whose client has not heard the first one. */
 function takenBefore(
   tables: OwnTables,
@@ -255,7 +289,7 @@ function takenBefore(
     id,
     lease,
     name,
-    data: JSON.parse(data as string),
+    data: readStoredJson(data as string, true),
     attempt,
   }));
 }
@@ -303,7 +337,7 @@ function nextMs(tables: OwnTables, scopes: readonly JobScope[]): number | null {
 }
 
 function finishJob(tables: OwnTables, input: unknown): null {
-  const job = toHeldJob(fieldsOf(input));
+  const job = toHeldJob(fieldsOf(input, HELD_JOB));
   const [known] = tables.all(`SELECT lease, taken_ms, is_new FROM ${TABLE} WHERE id = ?`, job.id);
   if (known !== undefined && known.lease !== job.lease) throw lostLease(job);
   if (known === undefined || known.taken_ms === null) tables.forbidOtherWrites(lostLease(job));
@@ -316,9 +350,10 @@ function finishJob(tables: OwnTables, input: unknown): null {
 }
 
 function failJob(tables: OwnTables, input: unknown): unknown {
-  const fields = fieldsOf(input);
+  const fields = fieldsOf(input, [...HELD_JOB, "error", "delay_ms", "final"]);
   const job = toHeldJob(fields);
-  const { error = null, final = false } = fields;
+  const { error = null } = fields;
+  const final = flagOf(fields, "final");
   const text = error === null || typeof error === "string" ? error : JSON.stringify(error);
   const [known] = tables.all(`SELECT attempt, retries, is_new FROM ${TABLE} WHERE id = ?`, job.id);
   if (known === undefined) throw lostLease(job);
@@ -361,14 +396,31 @@ function lostLease({ id }: HeldJob): NodeError {
 
 /** Changes one job, or as many as one call may that fit a pattern. `has_more` says that another call would find some. */
 function changeEach(tables: OwnTables, fields: Fields, change: (id: number) => number): unknown {
-  if (fields.names === undefined) return { count: change(mustBeId(fields)), has_more: false };
+  if (fields.names === undefined || (fields.id ?? null) !== null) {
+    return { count: matchesById(tables, fields) ? change(mustBeId(fields)) : 0, has_more: false };
+  }
   const ids = listed(tables, { ...fields, count: LIMITS.jobsPerCallMax }).map(({ id }) => Number(id));
   for (const id of ids) change(id);
   return { count: ids.length, has_more: ids.length === LIMITS.jobsPerCallMax };
 }
 
+/** Whether the job with the given `id` exists and also matches `names` and `state`. */
+function matchesById(tables: OwnTables, fields: Fields): boolean {
+  const id = mustBeId(fields);
+  const { value } = scopeOf(fields.names ?? "*");
+  const matches =
+    `SELECT 1 FROM ${TABLE} WHERE id = ?1 AND ?2 IN ('*', name, topic) AND (?3 IS NULL OR state = ?3)`;
+  return tables.all(matches, id, value, stateOf(fields)).length > 0;
+}
+
+function stateOf({ state = null }: Fields): string | null {
+  if (state === null || state === "waiting" || state === "running" || state === "failed") return state;
+  throw wrong("state", `is ${JSON.stringify(state)}: it can be waiting, running or failed`);
+}
+
 function listed(tables: OwnTables, fields: Fields): readonly OwnRow[] {
-  const { names = "*", state = null } = fields;
+  const { names = "*" } = fields;
+  const state = stateOf(fields);
   const { value, queries } = scopeOf(names);
   const count = numberOf(fields, "count", LISTED_DEFAULT, 1, LIMITS.jobsPerCallMax);
   const after = numberOf(fields, "after", 0, 0);
@@ -377,15 +429,11 @@ function listed(tables: OwnTables, fields: Fields): readonly OwnRow[] {
       .flatMap((priority) => tables.all(queries.failed, value, priority, after, count))
       .sort((a, b) => Number(a.id) - Number(b.id)).slice(0, count);
   }
-  if (state === null || state === "waiting" || state === "running") {
-    return tables.all(queries.all, value, after, count, state);
-  }
-  throw wrong("state", `is ${JSON.stringify(state)}: it can be waiting, running or failed`);
+  return tables.all(queries.all, value, after, count, state);
 }
 
 /** Of one pattern, or of a list, whose first ones go first. */
-function scopesOf(input: unknown): JobScope[] {
-  const { names } = fieldsOf(input);
+function scopesOf({ names }: Fields): JobScope[] {
   if (!Array.isArray(names)) return [scopeOf(names)];
   if (names.length > 0 && names.length <= PATTERNS_MAX) return names.map(scopeOf);
   throw wrong("names", `has ${names.length} patterns: 1 to ${PATTERNS_MAX} are allowed`);

@@ -379,3 +379,58 @@ Deno.test("a unique job that reschedules itself runs at the new time, however it
     assert.deepEqual(await queue.states(), [], end);
   }
 });
+
+Deno.test("built-in calls reject unknown fields and suggest the right one", async () => {
+  const queue = await Queue.open();
+  const id = queue.add("a");
+  await queue.database.writer.prepareCalls();
+  const wrong: [string, unknown, RegExp][] = [
+    ["jobs.remove", { names: "*", status: "failed" }, /"status" .* did you mean "state"/],
+    ["jobs.remove", { names: "*", count: 1 }, /"count" is an unknown/],
+    ["jobs.add", { name: "a", delayMs: 1 }, /did you mean "delay_ms"/],
+    ["jobs.add", { jobs: [{ name: "a" }, { name: "a", runAt: 1 }] }, /"jobs\[1\].runAt" .* "run_at"/],
+    ["jobs.add", { jobs: [{ name: "a" }], delay_ms: 1 }, /"delay_ms" is an unknown/],
+    ["jobs.add", { name: "a", run_at: "2027-02-30T10:00:00Z" }, /"run_at" .* valid date/],
+    ["jobs.list", { name: "b" }, /did you mean "names"/],
+    ["jobs.list", "b", /must be an object/],
+    ["jobs.count", { names: "b" }, /has no fields/],
+    ["jobs.take", { names: "*", leaseMs: 1 }, /did you mean "lease_ms"/],
+    ["jobs.retry", { names: "*", state: "waiting" }, /only failed jobs/],
+    ["jobs.fail", { id, lease: 1, final: "yes" }, /"final" must be true or false/],
+    ["cache.set", { key: "k", value: 1, ttl: 5 }, /did you mean "ttl_ms"/],
+    ["cache.delete", { key: "k" }, /did you mean "keys"/],
+    ["modules.list", { name: "m" }, /has no fields/],
+    ["modules.deploy", { name: "m", hash: "h", code: "", dry_run: true }, /"dry_run" is an unknown/],
+    ["timers.list", { module: "m" }, /has no fields/],
+  ];
+  for (const [name, input, message] of wrong) {
+    assert.match(
+      errorOf(() => queue.database.execute(`CALL ${name}(?)`, [JSON.stringify(input)])).message,
+      message,
+    );
+  }
+  for (const filter of [{ state: "failed" }, { names: "b" }]) {
+    assert.equal(queue.call("remove", { id, ...filter }).count, 0);
+  }
+  assert.equal(queue.call("remove", queue.call("list", { id })[0]).count, 1);
+});
+
+Deno.test("fractional milliseconds are rounded", async () => {
+  const queue = await Queue.open();
+  const nowMs = queue.database.clock.wallMs();
+  const id = queue.add("a", { delay_ms: 1_000.5, run_at: nowMs + 0.4 });
+  assert.equal(queue.call("list", { id })[0].due_ms, nowMs + 1_001);
+  queue.add("b");
+  const [job] = queue.take("b", { lease_ms: 0.2 });
+  assert.deepEqual(queue.call("fail", { ...job, delay_ms: 7.7 }), { next_ms: 8 });
+});
+
+Deno.test("a malformed tag is returned as sent, but wrapped for the workers of older clients", async () => {
+  const queue = await Queue.open();
+  const data = { object: "invoice" };
+  queue.call("add", { jobs: [{ name: "a", data }, { name: "a", data }] });
+  assert.deepEqual(queue.takeOne().data, data);
+  for (const again of [false, true]) {
+    assert.deepEqual(queue.take("a", { lease: 5, again })[0]!.data, { object: data });
+  }
+});

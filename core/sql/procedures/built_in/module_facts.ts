@@ -1,4 +1,5 @@
 import { NodeError } from "../../../base/errors.ts";
+import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
 import type { ModuleTimers } from "./timers.ts";
 
@@ -18,7 +19,7 @@ const CONTRACT = 1;
 
 /** @throws NodeError when this version cannot run the module */
 export function parseFacts(module: string, text: string): ModuleFacts {
-  const facts = parseObject(text);
+  const { option_names: optionNames, ...facts } = parseObject(text);
   const { contract } = facts;
   if (typeof contract === "number" && contract > CONTRACT) {
     throw new NodeError(
@@ -27,7 +28,7 @@ export function parseFacts(module: string, text: string): ModuleFacts {
         "upgrade the nodes, or deploy with the version that they have",
     );
   }
-  const problem = problemOf(facts);
+  const problem = problemOf(facts) ?? unknownNameIn(facts, optionNames);
   if (problem === undefined) return facts as unknown as ModuleFacts;
   throw new NodeError("bad_request", `Cannot deploy ${module}: ${problem}`);
 }
@@ -40,6 +41,20 @@ function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts)
   if (!isTexts(reads)) return "its list of procedures that read is none";
   const areSound = Array.isArray(migrations) && migrations.every(isMigration);
   return areSound ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
+}
+
+/** @param optionNames the keys of the module's options; modules of earlier versions do not report them */
+function unknownNameIn({ procedures, timers }: Facts, optionNames: unknown): string | undefined {
+  const problem = (kind: string, names: readonly string[], known: readonly string[]): string | undefined => {
+    const name = names.find((each) => !known.includes(each))?.slice(0, FIELD_LENGTH_MAX);
+    return name === undefined ? undefined : `${kind} ${JSON.stringify(name)}; ${suggestName(name, known)}`;
+  };
+  return problem("unknown option", isTexts(optionNames) ? optionNames : [], ["migrations", "timers"]) ??
+    problem(
+      "a timer names the unknown procedure",
+      Object.keys(timers ?? {}),
+      procedures as readonly string[],
+    );
 }
 
 function isMigration(value: Facts | null): boolean {

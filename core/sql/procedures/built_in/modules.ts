@@ -1,6 +1,7 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BuiltInModule, OwnRow, OwnTable, OwnTables } from "./built_in.ts";
+import { type Fields, fieldsOf } from "./job_input.ts";
 import { applyMigrations } from "./migrations.ts";
 import { parseFacts, parseStoredFacts, type StoredFacts } from "./module_facts.ts";
 import { setTimers } from "./timers.ts";
@@ -62,7 +63,10 @@ export const MODULES: BuiltInModule = {
   },
   list: {
     reads: true,
-    run: (tables) => tables.all(`SELECT ${SHOWN} FROM ${TABLE} ORDER BY name`).map(describe),
+    run(tables, input) {
+      fieldsOf(input, []);
+      return tables.all(`SELECT ${SHOWN} FROM ${TABLE} ORDER BY name`).map(describe);
+    },
   },
   /** As `list`, with the code. */
   show: {
@@ -111,8 +115,13 @@ function findSame(
   return facts;
 }
 
+/** A module as `modules.list` or `modules.show` returned it may be passed back whole, for example to copy it to another database. */
+function moduleFields(input: unknown, known: readonly string[]): Fields {
+  return (input as Fields | null)?.deployed_ms === undefined ? fieldsOf(input, known) : input as Fields;
+}
+
 function nameIn(input: unknown, action: string): string {
-  const { name } = (input ?? {}) as { name?: unknown };
+  const { name } = moduleFields(input, ["name"]);
   if (typeof name === "string") return name;
   throw new NodeError("bad_request", `Cannot ${action} a module without its name: {"name": "…"}`);
 }
@@ -123,7 +132,7 @@ function notFound(name: string, action: string): NodeError {
 }
 
 function mustBeModule(input: unknown): Deployed {
-  const { name, hash, code, map = null } = (input ?? {}) as { [field: string]: unknown };
+  const { name, hash, code, map = null } = moduleFields(input, ["name", "hash", "code", "map"]);
   if (typeof name !== "string" || !NAME.test(name)) {
     const rule = "letters, digits and _, at most 64, and no digit first";
     throw new NodeError("bad_request", `Cannot call a module ${JSON.stringify(name)}: a name has ${rule}`);

@@ -1,9 +1,11 @@
 import type { BuiltInProcedure, OwnTable } from "./built_in.ts";
+import { fieldsOf } from "./job_input.ts";
 
 /** Removes tables of walraft's own that have no rows, and says which are left. The leader calls it: see `core/group/own_tables`. */
 export function tidying(all: readonly OwnTable[]): BuiltInProcedure {
   return {
-    run(tables) {
+    run(tables, input) {
+      fieldsOf(input, []);
       for (const table of all) tables.close(table);
       tables.tellLeader();
       return all.map(({ name }) => name)

@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../../base/ids.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SqlParameter } from "../../values.ts";
 import type { BuiltInModule, OwnTable, OwnTables } from "./built_in.ts";
+import { fieldsOf } from "./job_input.ts";
 
 /** The timers of a database: procedures that run again and again. */
 export const TIMER_TABLE: OwnTable = {
@@ -76,7 +77,10 @@ export const TIMERS: BuiltInModule = {
   },
   list: {
     reads: true,
-    run: (tables) => find(tables, "ORDER BY module, procedure"),
+    run(tables, input) {
+      fieldsOf(input, []);
+      return find(tables, "ORDER BY module, procedure");
+    },
   },
 };
 
@@ -148,7 +152,7 @@ function mustBeTimers(module: string, timers: readonly (readonly [string, { ever
 }
 
 function mustBeMoment(input: unknown): Moment {
-  const { module, procedure, moment, error } = (input ?? {}) as { [field: string]: unknown };
+  const { module, procedure, moment, error } = fieldsOf(input, ["module", "procedure", "moment", "error"]);
   const isMoment = typeof module === "string" && typeof procedure === "string" &&
     Number.isSafeInteger(moment);
   if (isMoment && (error === undefined || typeof error === "string")) return input as Moment;

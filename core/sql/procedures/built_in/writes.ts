@@ -1,5 +1,6 @@
 import { NodeError } from "../../../base/errors.ts";
 import type { BuiltInModule } from "./built_in.ts";
+import { fieldsOf } from "./job_input.ts";
 
 /** The table of idempotency keys has one of two names, or both (`writer/key_table.ts`). */
 const KEY_TABLES = `SELECT name FROM sqlite_schema
@@ -11,7 +12,7 @@ export const WRITES: BuiltInModule = {
   answer: {
     reads: true,
     run(tables, input) {
-      const { key } = (input ?? {}) as { key?: unknown };
+      const { key } = fieldsOf(input, ["key"]);
       if (typeof key !== "string") {
         throw new NodeError("bad_request", 'Cannot look for a write without its key: {"key": "…"}');
       }

@@ -1,3 +1,4 @@
+import { readCallInput, writeCallResult } from "../../../../core/base/call_json.ts";
 import { parseCall, type ProcedureCall } from "../../../../core/base/call_statement.ts";
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { BUILT_IN, type ModuleHost, type OwnRow } from "../../../../core/sql/procedures/built_in/built_in.ts";
@@ -55,7 +56,7 @@ export class LocalModules {
     return {
       columns: ["result", "printed"],
       types: [null, null],
-      rows: [[result, null]],
+      rows: [[writeCallResult(call, result), null]],
       changes: 0,
       last_insert_rowid: 0,
     };
@@ -86,7 +87,9 @@ export class LocalModules {
     }
     if (procedure !== undefined) {
       const tables = new LocalTables(this.#sqlite, this.#clock.nowMs);
-      return JSON.stringify(procedure.run(tables, JSON.parse(input), this.#host) ?? null);
+      return JSON.stringify(
+        procedure.run(tables, readCallInput(call, input, false).value, this.#host) ?? null,
+      );
     }
     if (this.#mayWrite !== undefined) {
       const message =
@@ -95,7 +98,7 @@ export class LocalModules {
     }
     this.#mayWrite = !module!.reads.includes(call.procedure);
     try {
-      return this.#answer(title, () => module!.call(call.procedure, input));
+      return this.#answer(title, () => module!.call(call.procedure, readCallInput(call, input, true).text));
     } finally {
       this.#mayWrite = undefined;
     }

@@ -160,3 +160,24 @@ Deno.test("advance() fails with the error of a timer, whose changes are undone a
   await db.advance("1m");
   db.close();
 });
+
+Deno.test("unknown options and unsupported values are errors in modules and their procedures", async () => {
+  const one = () => 1;
+  const wrong: [object, RegExp][] = [
+    [{ migration: [] }, /did you mean "migrations"/],
+    [{ timers: { onee: { every: "1m" } } }, /unknown procedure "onee"; did you mean "one"/],
+    [{ timers: { one: { every: "1d", at: "03:00" } } }, /unknown option "at"/],
+  ];
+  for (const [options, message] of wrong) {
+    assert.throws(() => local({ m: procedures({ one }, options) }), message);
+  }
+  const m = procedures({
+    job: (db) => db.jobs.add("a", null, { delay: 5 } as object),
+    cache: (db) => db.cache.set("k", { by: new Map() }),
+    result: (): unknown => ({ ids: new Set() }),
+  });
+  const calls = local({ m }).module("m");
+  await assert.rejects(calls.job!(), /did you mean "delayMs"/);
+  await assert.rejects(calls.cache!(), /value\.by is an instance of Map/);
+  await assert.rejects(calls.result!(), /result\.ids is an instance of Set/);
+});

@@ -6,6 +6,8 @@ import type { SqlWriter } from "../sql_writer.ts";
 
 /** The first "_" of a name without a dot is behind the module. */
 const PROCEDURE = /^([A-Za-z_]\w*)\.([A-Za-z_]\w*)$|^([A-Za-z][A-Za-z0-9]*)_([A-Za-z_]\w*)$/;
+/** The optional second argument. */
+const JSON_MODE = /^(?:plain|tagged)$/i;
 
 export function call(writer: SqlWriter, [, ...tokens]: readonly Token[]): void {
   const input = tokens.at(-1)?.kind === "group" ? tokens.pop() : undefined;
@@ -17,7 +19,10 @@ export function call(writer: SqlWriter, [, ...tokens]: readonly Token[]): void {
       "CALL needs a procedure, such as orders.buy or orders_buy, with its input in parentheses",
     );
   }
-  if (input?.inner.some(({ word }) => word === ",")) {
+  const inner = input?.inner ?? [];
+  const hasMode = inner.at(-2)?.word === "," && inner.at(-1)?.kind === "string" &&
+    JSON_MODE.test(inner.at(-1)!.text);
+  if ((hasMode ? inner.slice(0, -2) : inner).some(({ word }) => word === ",")) {
     throw syntaxFailure(
       `${module}.${procedure} has one input, a text of JSON: JSON_OBJECT('name', value, …) makes one`,
     );

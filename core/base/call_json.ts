@@ -1,0 +1,130 @@
+/**
+ * Converts between the JSON of a caller and the tagged JSON that modules and the built-in tables use. The node does this, so that it
+ * also applies to modules that an earlier version deployed.
+ */
+import type { ProcedureCall } from "./call_statement.ts";
+import { NodeError } from "./errors.ts";
+import { type JsonFields, tagName, toPlainText, validTag } from "./json_tags.ts";
+import { LIMITS } from "./limits.ts";
+
+/** The input of a call as tagged JSON. */
+export interface CallInput {
+  readonly value: unknown;
+  readonly text: string;
+}
+
+interface Conversion {
+  /** Objects that look like tags are data. */
+  readonly isPlain: boolean;
+  /** Wraps malformed tags, which the modules and clients of earlier versions cannot read otherwise. */
+  readonly escapes: boolean;
+  isChanged: boolean;
+}
+
+/** Text without a match has no number that a double would alter. */
+const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+/** The most that `toExponential` prints. */
+const DIGITS_MAX = 100;
+/** The time to convert a bigint grows faster than its length. */
+const INTEGER_DIGITS_MAX = 10_000;
+
+/**
+ * @param isForModule false for a built-in procedure, which stores malformed tags as they were sent
+ * @throws NodeError bad_request
+ */
+export function readCallInput(call: ProcedureCall, text: string, isForModule: boolean): CallInput {
+  const isPlain = call.isPlain === true;
+  const conversion = { isPlain, escapes: isPlain || isForModule, isChanged: false };
+  try {
+    const reviver = (_key: string, value: unknown, context?: { readonly source?: string }): unknown =>
+      typeof value === "number" ? readNumber(value, context?.source ?? String(value), isPlain) : value;
+    const value = convert(JSON.parse(text, LONG_NUMBER.test(text) ? reviver : undefined), conversion, 0);
+    return { value, text: conversion.isChanged ? JSON.stringify(value) : text };
+  } catch (error) {
+    const start = `Cannot call ${call.module}.${call.procedure}: its input`;
+    if (error instanceof NodeError) {
+      throw new NodeError(error.code, `${start} ${error.message}`, error.details);
+    }
+    if (error instanceof SyntaxError) throw new NodeError("bad_request", `${start} is no JSON`);
+    // The reviver overflows the stack before the depth is checked.
+    const { message, details } = tooDeep();
+    throw new NodeError("bad_request", `${start} ${message}`, details, { cause: error });
+  }
+}
+
+/** Converts a tagged result to the caller's mode. Bytes, NaN and infinities keep their tags, because plain JSON has no form for them. */
+export function writeCallResult({ isPlain }: ProcedureCall, text: string): string {
+  return isPlain === true ? toPlainText(JSON.parse(text), JSON.stringify) : text;
+}
+
+/**
+ * Parses stored tagged JSON.
+ *
+ * @param escapes wrap malformed tags, for a reader that may be from an earlier version
+ * @throws NodeError if the value is nested too deeply
+ */
+export function readStoredJson(text: string, escapes: boolean): unknown {
+  return convert(JSON.parse(text), { isPlain: false, escapes, isChanged: false }, 0);
+}
+
+/** @returns a bigint for an integer that a double would round @throws NodeError */
+function readNumber(value: number, source: string, isPlain: boolean): number | bigint {
+  if (/^-?\d+$/.test(source)) {
+    if (source.length > INTEGER_DIGITS_MAX) {
+      throw new NodeError(
+        "bad_request",
+        `contains an integer of more than ${INTEGER_DIGITS_MAX} digits; send it as a string`,
+      );
+    }
+    // In tagged mode, JavaScript callers send large doubles in this notation and expect them to stay numbers.
+    const isDouble = Number.isSafeInteger(value) ||
+      (!isPlain && digitsOf(String(value)) === digitsOf(source));
+    return isDouble ? value : BigInt(source);
+  }
+  if (!isPlain) return value;
+  const digits = digitsOf(source);
+  if (digits === digitsOf(String(value))) return value;
+  const hasDigits = Number.isFinite(value) && digits.length <= DIGITS_MAX &&
+    digits === digitsOf(value.toExponential(digits.length - 1));
+  if (hasDigits) return value;
+  const message = `contains the number ${
+    source.slice(0, DIGITS_MAX)
+  }, which a 64-bit float would change to ${value}`;
+  throw new NodeError("bad_request", `${message}; send it as a string`);
+}
+
+/** The significant digits of a number. */
+function digitsOf(number: string): string {
+  const digits = number.replace(/[eE].*|[-.]/g, "").replace(/^0+/, "");
+  let end = digits.length;
+  while (digits[end - 1] === "0") end--;
+  return digits.slice(0, end);
+}
+
+/** Changes `value` in place. */
+function convert(value: unknown, conversion: Conversion, depth: number): unknown {
+  const changed = (tag: object): object => {
+    conversion.isChanged = true;
+    return tag;
+  };
+  if (typeof value === "bigint") return changed({ int64: String(value) });
+  if (value === Infinity || value === -Infinity) return changed({ real: String(value) });
+  if (Object.is(value, -0) && conversion.escapes) return changed({ real: "-0.0" });
+  if (typeof value !== "object" || value === null) return value;
+  const tag = conversion.isPlain ? undefined : validTag(value);
+  const content = tag === undefined ? value : (value as JsonFields)[tag];
+  if (typeof content === "bigint") return changed({ real: String(content) });
+  if (tag !== undefined && tag !== "object") return value;
+  if (depth > LIMITS.jsonDepthMax) throw tooDeep();
+  const fields = content as JsonFields;
+  for (const name of Object.keys(fields)) fields[name] = convert(fields[name], conversion, depth + 1);
+  if (tag !== undefined || tagName(fields) === undefined) return value;
+  // Converting its content can turn a malformed tag into a valid one.
+  return conversion.escapes || validTag(fields) !== undefined ? changed({ object: fields }) : value;
+}
+
+function tooDeep(): NodeError {
+  const limit = { name: "json_depth", value: LIMITS.jsonDepthMax };
+  const message = `is nested more than ${limit.value} levels deep; flatten it, or send it as a string`;
+  return new NodeError("bad_request", message, { limit });
+}

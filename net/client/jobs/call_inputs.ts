@@ -1,0 +1,22 @@
+/** The inputs of `jobs.add` and `cache.set`, for the client and for procedures. */
+import type { JobOptions } from "../procedures/procedure_types.ts";
+import { rejectUnknown } from "../values/option_checks.ts";
+import { invalidArgument } from "../walraft_error.ts";
+
+/** @throws WalraftError invalid_argument */
+export function toJobInput(name: string, data: unknown, options: JobOptions): object {
+  rejectUnknown("jobs.add", options, ["priority", "delayMs", "runAt", "retries", "unique"]);
+  const { priority, delayMs, runAt, retries, unique } = options;
+  if (runAt instanceof Date && Number.isNaN(runAt.getTime())) {
+    throw invalidArgument(
+      'Cannot call jobs.add: runAt is an invalid Date; use, for example, new Date("2027-12-31T10:00:00Z")',
+    );
+  }
+  return { name, data, priority, delay_ms: delayMs, run_at: runAt, retries, unique };
+}
+
+/** @throws WalraftError invalid_argument */
+export function toCacheInput(key: string, value: unknown, options: { readonly ttlMs?: number }): object {
+  rejectUnknown("cache.set", options, ["ttlMs"]);
+  return { key, value, ttl_ms: options.ttlMs };
+}

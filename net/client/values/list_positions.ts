@@ -1,0 +1,84 @@
+/**
+ * Finds arrays of the `sql` tag that stand where SQL expects a single value. An array becomes `(?, …)`, and SQLite reads `(?)` as that
+ * one value, so `SET labels = ${["bug"]}` would store `bug`.
+ */
+
+const TOKEN = /--[^\n]*|\/\*[^]*?\*\/|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|[\w$\u0080-\uffff]+|[<>=!]+|\S/g;
+const COMMENT = /^(?:--|\/\*)/;
+const NAME = /^[\w$"`[\u0080-\uffff]/;
+/** Operators that can have row values on both sides. */
+const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
+/** Other keywords that an expression follows. Any other name before a parenthesis takes a list: a function, or VALUES. */
+const BEFORE_VALUE =
+  /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
+const CLAUSE = /^(?:VALUES|SELECT|SET|BY|RETURNING|LIMIT)$/;
+
+/** An array in the text of a statement. */
+export interface ListPosition {
+  /** The offset of its opening parenthesis. */
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The whole text, or the text between two parentheses. */
+interface Group {
+  /** Its tokens so far. A closed group is `()`, or `name()` if a function name precedes it. */
+  readonly tokens: string[];
+  /** Whether a comma separates rows or list items here, as opposed to single values. */
+  hasRows: boolean;
+}
+
+/**
+ * The first array that is certainly misplaced. The text may be a fragment; an array whose meaning depends on what precedes the fragment
+ * is decided when the fragment is embedded.
+ */
+export function misplacedList(text: string, lists: readonly ListPosition[]): ListPosition | undefined {
+  const byOffset = new Map(lists.map((list) => [list.offset, list]));
+  const found = [...text.matchAll(TOKEN)].filter(([token]) => !COMMENT.test(token));
+  const tokens = found.map(([token]) => token.toUpperCase());
+  const groups: Group[] = [{ tokens: [], hasRows: true }];
+  for (const [i, token] of tokens.entries()) {
+    const group = groups.at(-1)!;
+    const last = group.tokens.at(-1);
+    if (token === "(") {
+      const list = byOffset.get(found[i]!.index);
+      if (list !== undefined && isMisplaced(list, group, tokens.slice(i + 3, i + 8))) return list;
+      const isStart = last === undefined && groups.length === 1;
+      groups.push({ tokens: [], hasRows: isStart || last === "IN" || last === "JSON_ARRAY" });
+      group.tokens.push(takesList(last) ? "name()" : "()");
+    } else if (token === ")") {
+      if (groups.length > 1) groups.pop();
+      else group.tokens.push("()");
+    } else {
+      group.tokens.push(token);
+      if (CLAUSE.test(token)) group.hasRows = token === "VALUES";
+    }
+  }
+  return undefined;
+}
+
+function takesList(token: string | undefined): boolean {
+  if (token === undefined || token === "name()" || !NAME.test(token)) return false;
+  return token === "IN" || !(COMPARISON.test(token) || BEFORE_VALUE.test(token));
+}
+
+/** @param following the tokens after the array, if it has one element */
+function isMisplaced(
+  { length }: ListPosition,
+  { tokens, hasRows }: Group,
+  following: readonly string[],
+): boolean {
+  const last = tokens.at(-1);
+  if (takesList(last)) return false;
+  if (last === undefined || last === ",") {
+    if (hasRows) return false;
+  } else if (COMPARISON.test(last)) {
+    const left = tokens.findLast((token) => !COMPARISON.test(token));
+    if (left === undefined || left === "()") return false;
+  }
+  // SQLite itself rejects a longer or empty list, but its message does not help with the common mistake.
+  if (length !== 1) return last === "=";
+  const right = following.findIndex((token) => !COMPARISON.test(token));
+  const isLeftRow = right > 0 && following[right] === "(" && !/^(?:AND|FROM|WHEN)$/.test(following[0]!);
+  return !isLeftRow;
+}

@@ -1,0 +1,52 @@
+/**
+ * The options of `Client`, `Database` and `Transaction` that change a call's result. The others, such as `timeoutMs`, are not checked:
+ * a program that misspells one still gets correct results.
+ */
+import { rejectMisspelled } from "./option_checks.ts";
+
+const ROWS = ["rows", "integers"];
+const READ = ["maxAgeMs", "asOf"];
+const WRITE = ["idempotencyKey", "guard", "dryRun"];
+const MEMBER = ["role", "weight", "failureDomain"];
+/** Ignoring it would make a real change. */
+const DRY_RUN = ["dryRun"];
+
+/** For each method: its options, and the options of other methods that it must not ignore. */
+const METHODS = {
+  connect: [["idempotencyKeys", "discover"]],
+  query: [[...ROWS, ...READ]],
+  execute: [[...ROWS, ...WRITE], ["asOf"]],
+  run: [[...ROWS, ...READ, ...WRITE]],
+  batch: [[...ROWS, ...WRITE, "foreignKeys"], ["asOf"]],
+  queue: [WRITE],
+  outcome: [ROWS],
+  module: [[...READ, "idempotencyKey"], DRY_RUN],
+  transaction: [[], ["dryRun", "asOf", "idempotencyKey"]],
+  "tx.run": [ROWS, ["dryRun", "asOf"]],
+  "tx.batch": [ROWS, ["dryRun", "asOf"]],
+  "tx.module": [[], ["dryRun", "asOf"]],
+  migrate: [["foreignKeys", "dryRun"]],
+  migrateAll: [["foreignKeys", "dryRun"]],
+  backup: [["asOf"]],
+  checkpoint: [["mode"]],
+  restore: [["ifUnchangedSince"], DRY_RUN],
+  restoreAsOf: [["from", "replace"], DRY_RUN],
+  branch: [["asOf"], DRY_RUN],
+  rollback: [["asOf", "to", "keepAs"], DRY_RUN],
+  diff: [["from", "fromAsOf", "asOf", "table", "limit"]],
+  history: [["until"]],
+  databases: [["prefix", "after", "limit"]],
+  createDatabase: [["ifNotExists"], DRY_RUN],
+  dropDatabase: [[], DRY_RUN],
+  addMember: [MEMBER],
+  changeMember: [MEMBER],
+  removeMember: [[], DRY_RUN],
+  createToken: [["role", "grants", "lifetimeMs", "note"], ["expires", "expiresAt", "expiresIn", "ttlMs"]],
+  setQuota: [["sizeBytes", "writesPerSecond", "executorPercent"]],
+} satisfies { readonly [method: string]: readonly [string[], string[]?] };
+
+/** @throws WalraftError invalid_argument for a misspelled or unsupported option */
+export function checkOptions(method: keyof typeof METHODS, options: object): void {
+  const [known, unsupported]: readonly [string[], string[]?] = METHODS[method];
+  rejectMisspelled(method, options, known, unsupported);
+}

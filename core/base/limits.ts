@@ -279,6 +279,8 @@ export const LIMITS = {
   /** Every so many keyed writes of a session some old keys are removed: more than were added, so that their number falls. */
   idempotencyWritesPerRemoval: 16,
   idempotencyKeysPerRemoval: 128,
+  /** Keys of requests other than SQL writes, for each database name. They take about 500 bytes each, which no quota counts. */
+  requestKeysMax: 1_000,
 
   /** Body of one frame of the dqlite protocol: the largest value and the longest statement, and 1 MiB for the rest. */
   dqliteFrameBytesMax: 69 * MIB,

@@ -40,7 +40,8 @@ export interface GroupMethods {
     request: { name: string; mustBeNew: boolean };
     answer: { index: LogIndex; created: boolean };
   };
-  drop_database: { request: { name: string }; answer: { index: LogIndex } };
+  /** With `expectedId`, no other database is dropped. Older leaders ignore that field. */
+  drop_database: { request: { name: string; expectedId?: DatabaseId }; answer: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; answer: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; answer: LogIndex };
   import_finish: { request: { databaseId: DatabaseId }; answer: LogIndex };

@@ -25,7 +25,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     write_since_0_3: write,
     create_database: (request, timeoutMs) =>
       catalog.create(request.name, request.mustBeNew, until(timeoutMs)),
-    drop_database: (request, timeoutMs) => catalog.drop(request.name, until(timeoutMs)),
+    drop_database: (request, timeoutMs) => catalog.drop(request.name, until(timeoutMs), request.expectedId),
     import_begin: (request, timeoutMs) =>
       catalog.beginImport(request.name, request.pageSize, until(timeoutMs)),
     import_pages: (request, timeoutMs) =>

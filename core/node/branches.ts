@@ -1,15 +1,18 @@
 import { NodeError } from "../base/errors.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { nameTaken } from "../group/branches/branch_maker.ts";
+import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { BranchOptions, RestoreAsOfAnswer } from "../service/databases.ts";
 import { isUnknownCall } from "./calls/peer_calls.ts";
+import { type KeyedChanges, momentOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
-export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random"> {
+export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
   readonly calls: LeaderCalls;
   readonly past: Past;
+  readonly keyed: KeyedChanges;
 }
 
 const KEY_BYTES = 16;
@@ -26,7 +29,16 @@ export class Branches {
   async make(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
     // Every member reads the settings as soon as they are published, and cannot wait for a copy.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
-    return (mayCopy ? await this.#copy(from, options) : null) ?? await this.#restore(from, options);
+    const { name, asOf, timeoutMs } = options;
+    // The typed client sends a key with every such branch, which must not add a database to the cluster. The Raft log has it.
+    const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
+    const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
+    const request = ["branch", from, asOf && momentOf(asOf)];
+    return await this.#deps.keyed.run(
+      { database: name, idempotencyKey, request, timeoutMs },
+      async (commit) =>
+        (mayCopy ? await this.#copy(from, options) : null) ?? await this.#restore(from, options, commit),
+    );
   }
 
   /** @returns null when a member is too old for that */
@@ -42,9 +54,15 @@ export class Branches {
     }
   }
 
-  async #restore(from: string, { name, asOf, timeoutMs }: BranchOptions): Promise<RestoreAsOfAnswer> {
-    return await this.#deps.past.restore(name, { from, asOf, replace: false, timeoutMs }).catch((error) => {
-      throw error instanceof NodeError && error.code === "database_exists" ? nameTaken(from, name) : error;
-    });
+  async #restore(
+    from: string,
+    { name, asOf, timeoutMs }: BranchOptions,
+    commit: Commit,
+  ): Promise<RestoreAsOfAnswer> {
+    return await this.#deps.past.restore(name, { from, asOf, replace: false, timeoutMs }, commit).catch(
+      (error) => {
+        throw error instanceof NodeError && error.code === "database_exists" ? nameTaken(from, name) : error;
+      },
+    );
   }
 }

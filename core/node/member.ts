@@ -8,7 +8,6 @@ import { Group } from "../group/group.ts";
 import { Uploads } from "../group/storage/uploads.ts";
 import type { Message } from "../raft/message.ts";
 import { Activities } from "./activities.ts";
-import { Branches } from "./branches.ts";
 import { MemberCalls, RemoteCalls } from "./calls/member_calls.ts";
 import { PassedMessages } from "./calls/passed_messages.ts";
 import type { PeerHandlers } from "./calls/peer_calls.ts";
@@ -41,7 +40,6 @@ export class Member implements TransportHandler {
   readonly transactions: HeldTransactions;
   readonly uploads: Uploads;
   readonly past: Past;
-  readonly branches: Branches;
   readonly activities: Activities;
   readonly traffic: Traffic;
   readonly suspects: Suspects;
@@ -108,7 +106,6 @@ export class Member implements TransportHandler {
     queued.calls = calls;
     const uploads = this.uploads = new Uploads({ ...options, store, pool, calls, quotas });
     this.past = new Past({ ...options, duty: group.archive, store, reads, pool, uploads });
-    this.branches = new Branches({ ...options, calls, past: this.past });
     this.#announcements = new Announcements({ ...options, driver, known, versions, calls });
     this.#search = new MemberSearch({ ...options, known });
   }

@@ -3,6 +3,7 @@ import { callText } from "../base/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { inRange, type NameRange } from "../base/name_range.ts";
+import { crc32 } from "../codec/crc32.ts";
 import { mustBeName } from "../group/database_name.ts";
 import type { Group } from "../group/group.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
@@ -10,6 +11,7 @@ import { describeDatabase, describeWithHistory } from "../group/reads/read_path.
 import type { MemberPreferences } from "../raft/membership.ts";
 import { AnswerWriters, API_FORMATS } from "../sql/answers/answer_formats.ts";
 import { writeStoredAnswer } from "../sql/answers/stored_answer.ts";
+import { Branches } from "./branches.ts";
 import { explainCall } from "./calls/older_leader.ts";
 import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_calls.ts";
 import { RemoteTransaction } from "./calls/remote_transactions.ts";
@@ -17,6 +19,7 @@ import { listInPieces } from "./database_list.ts";
 import type { Member } from "./member.ts";
 import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
+import { KeyedChanges, momentOf } from "./keyed_changes.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
 import { rollBack } from "./rollbacks.ts";
@@ -46,6 +49,7 @@ import type {
 } from "../service/databases.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
+import { RequestKeys } from "../service/request_keys.ts";
 import type {
   ActivityReport,
   AsOf,
@@ -87,16 +91,34 @@ function writeMethod(
   return client === undefined && isOfApi ? "write" : "write_for_protocol";
 }
 
+/** Passes the chunks on, and adds each to the size and the checksum of `file`. */
+async function* checksummed(
+  chunks: AsyncIterable<Uint8Array>,
+  file: { bytes: number; checksum: number },
+): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    file.bytes += chunk.length;
+    if (chunk.length > 0) file.checksum = crc32(chunk, file.checksum);
+    yield chunk;
+  }
+}
+
 /** What protocols ask of this node: done here where that is possible, else by the leader. */
 export class Node implements NodeService {
   readonly member: Member;
   /** The group that has the databases. */
   readonly #group: Group;
+  readonly #keyed: KeyedChanges;
+  readonly #branches: Branches;
   #stopping: Promise<void> | undefined;
 
   constructor(member: Member) {
     this.member = member;
     this.#group = member.group;
+    const { calls, past, options: { clock, random } } = member;
+    const deps = { calls, clock, random, store: member.group.options.store };
+    const keyed = this.#keyed = new KeyedChanges({ ...deps, node: this, keys: new RequestKeys(this, clock) });
+    this.#branches = new Branches({ ...deps, past, keyed });
   }
 
   get clusterId(): string {
@@ -245,13 +267,25 @@ export class Node implements NodeService {
     name: string,
     mustBeNew: boolean,
     timeoutMs: Milliseconds,
+    idempotencyKey?: string,
   ): Promise<{ index: LogIndex; created: boolean }> {
     mustBeName(name);
-    return this.#atLeader("create_database", { name, mustBeNew }, timeoutMs);
+    const request = { name, mustBeNew };
+    if (idempotencyKey === undefined || !mustBeNew) {
+      return this.#atLeader("create_database", request, timeoutMs);
+    }
+    return this.#keyed.run(
+      { database: name, idempotencyKey, request: ["create"], timeoutMs },
+      (commit) => commit({ method: "create_database", request }, { created: true }),
+    );
   }
 
-  dropDatabase(name: string, timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
-    return this.#atLeader("drop_database", { name }, timeoutMs);
+  dropDatabase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<{ index: LogIndex }> {
+    this.member.sweeper.watch();
+    return this.#keyed.run(
+      { database: name, idempotencyKey, request: ["drop"], timeoutMs },
+      (commit) => commit({ method: "drop_database", request: { name } }, {}),
+    );
   }
 
   async backup(
@@ -276,19 +310,23 @@ export class Node implements NodeService {
   async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
     mustBeName(name);
     this.#mustHaveDatabases("restore from the past");
-    return await this.member.past.restore(name, options);
+    const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
+    return await this.#keyed.run(
+      { database: name, idempotencyKey, request: ["restore", from, momentOf(asOf), replace], timeoutMs },
+      (commit) => this.member.past.restore(name, options, commit),
+    );
   }
 
   async branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
     mustBeName(options.name);
     this.#mustHaveDatabases("make a branch");
-    return await this.member.branches.make(from, options);
+    return await this.#branches.make(from, options);
   }
 
   async rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
     this.#mustHaveDatabases("roll a database back");
     const { calls, past, options: { clock } } = this.member;
-    return await rollBack({ clock, calls, past }, name, options);
+    return await rollBack({ clock, calls, past, keyed: this.#keyed }, name, options);
   }
 
   async changes(name: string, untilMs?: Milliseconds): Promise<PastChange[]> {
@@ -337,9 +375,15 @@ export class Node implements NodeService {
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: Milliseconds,
     unchangedSince?: LogIndex,
+    idempotencyKey?: string,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }> {
     mustBeName(name);
-    return await this.member.uploads.restore(name, chunks, timeoutMs, unchangedSince);
+    const file = { bytes: 0, checksum: 0 };
+    const pieces = idempotencyKey === undefined ? chunks : checksummed(chunks, file);
+    return await this.member.uploads.restore(name, pieces, timeoutMs, unchangedSince, (store) => {
+      const request = ["upload", file.bytes, file.checksum, unchangedSince];
+      return this.#keyed.run({ database: name, idempotencyKey, request, timeoutMs }, store);
+    });
   }
 
   cluster(): Promise<ClusterStatus> {

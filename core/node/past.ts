@@ -10,10 +10,11 @@ import { timeText } from "../base/time_text.ts";
 import type { DatabaseFile } from "../executor/diff_job.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { ArchiveDuty } from "../group/archive_duty.ts";
+import type { Commit } from "../group/final_call.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
-import type { Replacing, Uploads } from "../group/storage/uploads.ts";
+import type { Replacing, Storing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
 import { presentAsView } from "../pages/database_header.ts";
 import { changeIndexOf } from "../pages/file_shape.ts";
@@ -129,6 +130,7 @@ export class Past {
   async restore(
     name: string,
     options: Omit<RestoreAsOfOptions, "asOf"> & { readonly asOf?: AsOf | undefined },
+    commit: Commit,
     replacing: Replacing | undefined = options.replace ? undefined : 0,
   ): Promise<RestoreAsOfAnswer> {
     const { clock, reads, store, uploads } = this.#deps;
@@ -142,28 +144,30 @@ export class Past {
       );
     }
     await reads.copied(from, deadlineMs);
+    // A retry may return the result of an earlier attempt, so the state shown is committed with the rest.
+    const showing = (shows: () => PastMoment): Storing<RestoreAsOfAnswer> => (store) =>
+      store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfAnswer>;
     const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
+      const shows = this.#loggedMoment(pages.index);
       const chunks = fileChunks(pages);
       // An upload that is refused at once does not read them, and would leave the view open.
-      const restored = await uploads.restore(name, chunks, timeoutMs, replacing).finally(() =>
-        chunks.return?.()
-      );
-      return { ...restored, shows: this.#loggedMoment(pages.index) };
+      return await uploads.restore(name, chunks, timeoutMs, replacing, showing(() => shows))
+        .finally(() => chunks.return?.());
     };
     if (asOf === undefined) return await copy(reads.openPages(from));
     this.#mustBeLogged(asOf);
     const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) return await copy(found.pages);
     let shows: PastMoment | undefined;
-    const restored = await uploads.restoreFile(
+    return await uploads.restoreFile(
       name,
       async (path) => {
         shows = archivedMoment(await this.#fetch(from, asOf, path, found));
       },
       timeoutMs,
       replacing,
+      showing(() => shows as PastMoment),
     );
-    return { ...restored, shows: shows as PastMoment };
   }
 
   /** After catching up, a later index is a mistake, such as a time in seconds: waiting for it would take the whole time limit. */

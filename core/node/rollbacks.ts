@@ -1,30 +1,50 @@
 import { NodeError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
+import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
 import type { RollbackAnswer, RollbackOptions } from "../service/databases.ts";
+import { type KeyedChanges, momentOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
 export interface RollbackDeps {
   readonly clock: Clock;
   readonly calls: LeaderCalls;
   readonly past: Past;
+  readonly keyed: KeyedChanges;
 }
 
 /** See `Databases.rollback`. This node copies the past; the leader swaps the names. */
 export async function rollBack(
+  deps: RollbackDeps,
+  name: string,
+  options: RollbackOptions,
+): Promise<RollbackAnswer> {
+  const { target, keepAs, isNameGenerated, idempotencyKey, timeoutMs } = options;
+  const request = [
+    "rollback",
+    "database" in target ? target.database : momentOf(target),
+    isNameGenerated ? null : keepAs,
+  ];
+  const { index, shows, keptAs } = await deps.keyed.run(
+    { database: name, idempotencyKey, request, timeoutMs },
+    (commit) => swap(deps, name, options, (call, facts) => commit(call, { ...facts, keptAs: keepAs })),
+  );
+  return { index, ...shows && { shows }, keptAs };
+}
+
+async function swap(
   { clock, calls, past }: RollbackDeps,
   name: string,
   { target, keepAs, timeoutMs }: RollbackOptions,
+  commit: Commit,
 ): Promise<RollbackAnswer> {
-  const deadlineMs = clock.nowMs() + timeoutMs;
   const explain = (error: unknown): never => explainOlderLeader(error, name);
   if ("database" in target) {
-    const names = { name, keepAs, to: target.database };
-    return { index: await calls.atLeader("rollback", names, deadlineMs).catch(explain) };
+    const request = { name, keepAs, to: target.database };
+    return await commit({ method: "rollback", request }, {}).catch(explain);
   }
-  await calls.atLeader("rollback_check", { name, keepAs }, deadlineMs).catch(explain);
-  const { index, shows } = await past.restore(name, { asOf: target, replace: true, timeoutMs }, { keepAs });
-  return { index, shows };
+  await calls.atLeader("rollback_check", { name, keepAs }, clock.nowMs() + timeoutMs).catch(explain);
+  return await past.restore(name, { asOf: target, replace: true, timeoutMs }, commit, { keepAs });
 }
 
 function explainOlderLeader(error: unknown, name: string): never {

@@ -18,13 +18,18 @@ export interface Databases {
    */
   listDatabases(level?: BackupLevel, range?: NameRange): Promise<DatabaseDescription[]>;
   describeDatabase(name: string): Promise<DatabaseDescription>;
-  /** `created` is false when it existed and `mustBeNew` was not set. */
+  /**
+   * `created` is false when it existed and `mustBeNew` was not set.
+   *
+   * @param idempotencyKey here and below: a retry with the same key returns the first result and changes nothing
+   */
   createDatabase(
     name: string,
     mustBeNew: boolean,
     timeoutMs: Milliseconds,
+    idempotencyKey?: string,
   ): Promise<{ index: LogIndex; created: boolean }>;
-  dropDatabase(name: string, timeoutMs: Milliseconds): Promise<{ index: LogIndex }>;
+  dropDatabase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<{ index: LogIndex }>;
   /**
    * A consistent `.db` file, in chunks. Ending the iteration early releases the view.
    *
@@ -48,6 +53,7 @@ export interface Databases {
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: Milliseconds,
     unchangedSince?: LogIndex,
+    idempotencyKey?: string,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }>;
   /** Makes a database of what one was at a moment of the past, in one step: as `backup` and `restore`, without a way over the client. */
   restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer>;
@@ -78,6 +84,8 @@ export interface RestoreAsOfOptions {
   readonly asOf: AsOf;
   /** Without it, `database_exists` is the answer where there is a database of the new name. */
   readonly replace: boolean;
+  /** A retry with the same key returns the first result and changes nothing. */
+  readonly idempotencyKey?: string | undefined;
   /** For each step, as with `restore`. */
   readonly timeoutMs: Milliseconds;
 }
@@ -87,7 +95,7 @@ export interface BranchOptions {
   readonly name: string;
   /** Left out: the present. */
   readonly asOf?: AsOf | undefined;
-  /** A repetition for the present gets the first answer, as long as the log has the entry of the branch; else `database_exists`. */
+  /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
   readonly timeoutMs: Milliseconds;
 }
@@ -96,6 +104,10 @@ export interface RollbackOptions {
   readonly target: AsOf | { readonly database: string };
   /** For the database as it is. `database_exists` when the name is taken, unless by the target. */
   readonly keepAs: string;
+  /** The client did not choose `keepAs`, so a retry may have another one. */
+  readonly isNameGenerated?: boolean | undefined;
+  /** A retry with the same key returns the first result and changes nothing. */
+  readonly idempotencyKey?: string | undefined;
   /** For each step, as with `restore`. */
   readonly timeoutMs: Milliseconds;
 }
@@ -104,6 +116,8 @@ export interface RollbackAnswer {
   readonly index: LogIndex;
   /** The moment that was found; missing where the target is a database. */
   readonly shows?: PastMoment;
+  /** Differs from `keepAs` if that was generated and the request is a retry. */
+  readonly keptAs?: string | undefined;
 }
 
 export interface RestoreAsOfAnswer {

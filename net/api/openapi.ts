@@ -3,7 +3,8 @@ import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../core/base/limits.ts";
 import { ANSWER_SCHEMAS } from "./answer_schemas.ts";
 import { HTTP_STATUS } from "./error_body.ts";
-import { COMMON_ERRORS, type Need, type Route, ROUTES } from "./routes.ts";
+import { COMMON_ERRORS } from "./route_errors.ts";
+import { type Need, type Route, ROUTES } from "./routes.ts";
 import { Parameters, QUERY_SCHEMAS, REQUEST_SCHEMAS, StatementOrText } from "./schemas.ts";
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { ERROR_CODES } from "../../core/base/errors.ts";
 import { HTTP_STATUS } from "./error_body.ts";
 import { openApiDocument } from "./openapi.ts";
-import { COMMON_ERRORS, ROUTES } from "./routes.ts";
+import { COMMON_ERRORS } from "./route_errors.ts";
+import { ROUTES } from "./routes.ts";
 import { QUERY_SCHEMAS } from "./schemas.ts";
 
 type Node = { readonly [key: string]: unknown };

@@ -46,3 +46,18 @@ export const PAST: readonly ErrorCode[] = [
   "index_not_reached",
   "view_expired",
 ];
+
+/** Any call that needs a token can answer these. */
+export const COMMON_ERRORS: readonly ErrorCode[] = [
+  "bad_request",
+  "unauthorized",
+  "forbidden",
+  "wrong_cluster",
+  "not_found",
+  "method_not_allowed",
+  "request_timeout",
+  "too_many_connections",
+  "queue_full",
+  "stopping",
+  "internal",
+];

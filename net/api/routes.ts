@@ -77,21 +77,6 @@ export interface Route {
   readonly errors: readonly ErrorCode[];
 }
 
-/** Any call that needs a token can answer these. */
-export const COMMON_ERRORS: readonly ErrorCode[] = [
-  "bad_request",
-  "unauthorized",
-  "forbidden",
-  "wrong_cluster",
-  "not_found",
-  "method_not_allowed",
-  "request_timeout",
-  "too_many_connections",
-  "queue_full",
-  "stopping",
-  "internal",
-];
-
 /** What both routes of a diff have in common. */
 const DIFF = {
   method: "POST",
@@ -174,9 +159,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Create a database",
     takes: "body",
     request: "CreateDatabaseRequest",
+    idempotencyKey: true,
     status: 201,
     answer: "CreateDatabaseAnswer",
-    errors: [...BODY, ...CHANGE, "database_exists"],
+    errors: [...BODY, ...CHANGE, "database_exists", "idempotency_mismatch"],
   },
   {
     id: "describe_database",
@@ -195,9 +181,10 @@ export const ROUTES: readonly Route[] = [
     needs: "schema",
     summary: "Drop a database",
     query: "TimeoutQuery",
+    idempotencyKey: true,
     status: 200,
     answer: "DropDatabaseAnswer",
-    errors: [...CHANGE, "database_not_found"],
+    errors: [...CHANGE, "database_not_found", "idempotency_mismatch"],
   },
   {
     id: "restore",
@@ -208,6 +195,7 @@ export const ROUTES: readonly Route[] = [
       "Replace or create a database from an SQLite file; with `if_unchanged_since`, a log index, only if nobody has changed the database after it (0: only if there is none)",
     takes: "file",
     query: "RestoreQuery",
+    idempotencyKey: true,
     status: 200,
     answer: "RestoreAnswer",
     errors: [
@@ -218,6 +206,7 @@ export const ROUTES: readonly Route[] = [
       "database_full",
       "database_file_invalid",
       "transaction_too_large",
+      "idempotency_mismatch",
     ],
   },
   {
@@ -229,6 +218,7 @@ export const ROUTES: readonly Route[] = [
       "Make a database, in one step, of what it or another one was at a moment of the past: from the log, else from the archive. To read the other one is needed, too",
     takes: "body",
     request: "RestoreAsOfRequest",
+    idempotencyKey: true,
     status: 200,
     answer: "RestoreAsOfAnswer",
     errors: [
@@ -238,6 +228,7 @@ export const ROUTES: readonly Route[] = [
       "database_file_invalid",
       "database_full",
       "statement_refused",
+      "idempotency_mismatch",
     ],
   },
   {
@@ -252,7 +243,13 @@ export const ROUTES: readonly Route[] = [
     idempotencyKey: true,
     status: 201,
     answer: "RestoreAsOfAnswer",
-    errors: [...BODY, ...new Set([...CHANGE, ...PAST]), "database_exists", "database_full"],
+    errors: [
+      ...BODY,
+      ...new Set([...CHANGE, ...PAST]),
+      "database_exists",
+      "database_full",
+      "idempotency_mismatch",
+    ],
   },
   {
     id: "rollback",
@@ -263,6 +260,7 @@ export const ROUTES: readonly Route[] = [
       "Take the database back to a moment, or put another one in its place. In the same step the database as it is gets another name. The same right to the other names is needed, too",
     takes: "body",
     request: "RollbackRequest",
+    idempotencyKey: true,
     status: 200,
     answer: "RollbackAnswer",
     errors: [
@@ -272,6 +270,7 @@ export const ROUTES: readonly Route[] = [
       "database_file_invalid",
       "database_full",
       "statement_refused",
+      "idempotency_mismatch",
     ],
   },
   {
@@ -465,9 +464,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Add a member; one that is to vote gets its vote when it has caught up",
     takes: "body",
     request: "AddMemberRequest",
+    idempotencyKey: true,
     status: 201,
     answer: "MemberId",
-    errors: [...BODY, ...CHANGE, "membership_change_refused"],
+    errors: [...BODY, ...CHANGE, "membership_change_refused", "idempotency_mismatch"],
   },
   {
     id: "change_member",
@@ -477,9 +477,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Give a member another role, weight or failure domain",
     takes: "body",
     request: "ChangeMemberRequest",
+    idempotencyKey: true,
     status: 200,
     answer: "MemberId",
-    errors: [...BODY, ...CHANGE, "membership_change_refused", "member_not_found"],
+    errors: [...BODY, ...CHANGE, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
     id: "remove_member",
@@ -488,9 +489,10 @@ export const ROUTES: readonly Route[] = [
     needs: "admin",
     summary: "Remove a member",
     query: "TimeoutQuery",
+    idempotencyKey: true,
     status: 200,
     answer: "MemberId",
-    errors: [...CHANGE, "membership_change_refused", "member_not_found"],
+    errors: [...CHANGE, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
     id: "transfer",
@@ -500,9 +502,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Hand leadership over",
     takes: "body",
     request: "TransferRequest",
+    idempotencyKey: true,
     status: 200,
     answer: "TransferAnswer",
-    errors: [...BODY, ...LEADER, "membership_change_refused", "member_not_found"],
+    errors: [...BODY, ...LEADER, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
     id: "take_over_archive",
@@ -535,9 +538,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Create a token; the answer is the only place where it is ever shown",
     takes: "body",
     request: "CreateTokenRequest",
+    idempotencyKey: true,
     status: 201,
     answer: "CreateTokenAnswer",
-    errors: [...BODY, ...CHANGE],
+    errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
   {
     id: "list_tokens",
@@ -556,9 +560,10 @@ export const ROUTES: readonly Route[] = [
     needs: "admin",
     summary: "Revoke the token of this id",
     query: "TimeoutQuery",
+    idempotencyKey: true,
     status: 200,
     answer: "TokenId",
-    errors: CHANGE,
+    errors: [...CHANGE, "idempotency_mismatch"],
   },
   {
     id: "list_quotas",
@@ -579,8 +584,9 @@ export const ROUTES: readonly Route[] = [
     summary: "Set or remove limits of a database, or of all that have no quota of their own",
     takes: "body",
     request: "SetQuotaRequest",
+    idempotencyKey: true,
     status: 200,
     answer: "SetQuotaAnswer",
-    errors: [...BODY, ...CHANGE],
+    errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
 ];

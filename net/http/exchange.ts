@@ -3,10 +3,11 @@ import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../core/base/limits.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
+import type { KeyedRequest } from "../../core/service/request_keys.ts";
 import type { Access } from "../service/access.ts";
 import type { JobWaits } from "../service/job_waits.ts";
 import { forbidden, type Principal } from "../service/principal.ts";
-import { isTokenId } from "../service/tokens.ts";
+import { isTokenId, sha256 } from "../service/tokens.ts";
 import type { EncodedFields } from "../../core/sql/values.ts";
 import { decodeUtf8 } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
@@ -199,6 +200,28 @@ export class Exchange {
         field: "idempotency-key",
       },
     );
+  }
+
+  /**
+   * An admin's request to change the cluster, if it has an `Idempotency-Key`. Key and arguments are stored as hashes.
+   *
+   * @param request the operation and its arguments, without the timeout
+   */
+  keyed(request: readonly unknown[], timeoutMs: Milliseconds): KeyedRequest | undefined {
+    const key = this.idempotencyKey;
+    if (key === undefined) return undefined;
+    const text = JSON.stringify(request, (_, value) => typeof value === "bigint" ? String(value) : value);
+    return { database: "", key: sha256(key).toHex(), request: sha256(text).toHex(), timeoutMs };
+  }
+
+  /** Runs such a request, or returns the first result of its key. Other clients have no keys, and `run` rejects them. */
+  once<Result>(
+    request: readonly unknown[],
+    timeoutMs: Milliseconds,
+    run: () => Promise<Result>,
+  ): Promise<Result> {
+    const keyed = this.principal.role === "admin" ? this.keyed(request, timeoutMs) : undefined;
+    return keyed === undefined ? run() : this.deps.access.keys.once(keyed, run);
   }
 
   /** Time since the request arrived, to the microsecond. */

@@ -1,6 +1,7 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { Clock, Random } from "../../core/base/ports.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
+import { RequestKeys } from "../../core/service/request_keys.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Principal } from "./principal.ts";
@@ -24,6 +25,8 @@ const DIGESTS_MAX = 10_000;
 export class Access {
   readonly tokens: Tokens;
   readonly links: DownloadLinks;
+  /** For requests of admins only: it uses the node without access checks. */
+  readonly keys: RequestKeys;
   readonly #node: NodeService;
   readonly #clock: Clock;
   /** Digest of the admin's token. */
@@ -35,6 +38,7 @@ export class Access {
   constructor(node: NodeService, { clock, random, token, signed, links }: AccessDeps) {
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
+    this.keys = new RequestKeys(node, clock);
     this.#node = node;
     this.#clock = clock;
     this.#digest = token === undefined || token === "" ? undefined : digestOf(token);

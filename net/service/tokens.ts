@@ -1,4 +1,4 @@
-import { createHash, timingSafeEqual } from "node:crypto";
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { NodeError } from "../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
@@ -11,6 +11,7 @@ import {
   toSettingsError,
 } from "../../core/base/settings.ts";
 import type { Databases } from "../../core/service/databases.ts";
+import type { KeyedRequest, RequestKeys } from "../../core/service/request_keys.ts";
 import type { ReadLevel, Sql } from "../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "./principal.ts";
@@ -75,17 +76,52 @@ export class Tokens {
   }
 
   /** The token alone is a secret: it is shown once, and not kept. */
-  async create({ role, grants, expiresMs, note }: TokenWish): Promise<{ id: string; token: string }> {
+  async create(wish: TokenWish): Promise<{ id: string; token: string }> {
     const id = this.#random.bytes(ID_BYTES).toHex();
     const token = `wr_${id}_${this.#random.bytes(SECRET_BYTES).toBase64(SECRET)}`;
+    await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
+    await this.#write(this.#inserting(id, token, wish));
+    return { id, token };
+  }
+
+  /**
+   * As `create`, but a retry returns the same token. The token is derived from a stored salt and from `secret`.
+   *
+   * @param secret parts of the request that the cluster does not store
+   */
+  async createOnce(
+    wish: TokenWish,
+    keys: RequestKeys,
+    request: KeyedRequest,
+    secret: string,
+  ): Promise<{ id: string; token: string }> {
+    const derive = (id: string, salt: string): string =>
+      `wr_${id}_${createHmac("sha256", salt).update(secret).digest().toBase64(SECRET)}`;
+    const [id, salt] = [this.#random.bytes(ID_BYTES).toHex(), this.#random.bytes(SECRET_BYTES).toHex()];
+    const digest = digestOf(derive(id, salt)).toHex();
+    const first = await keys.writeOnce(
+      request,
+      { id, salt, digest },
+      this.#inserting(id, derive(id, salt), wish),
+    )
+      .catch((error) => {
+        throw toSettingsError(error, "tokens");
+      });
+    const token = derive(first.id, first.salt);
+    if (digestOf(token).toHex() === first.digest) return { id: first.id, token };
+    throw new NodeError(
+      "idempotency_mismatch",
+      `Cannot show token ${first.id} again: it was created with other credentials; revoke it, and send a new idempotency key`,
+    );
+  }
+
+  #inserting(id: string, token: string, { role, grants, expiresMs, note }: TokenWish): Statement[] {
     const digest = digestOf(token).toHex();
     const row = [id, digest, role, JSON.stringify(grants), note, this.#clock.wallMs(), expiresMs ?? null];
-    await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
-    await this.#write([
+    return [
       { sql: CREATE_TABLE, parameters: [] },
       { sql: `INSERT INTO tokens (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?)`, parameters: row },
-    ]);
-    return { id, token };
+    ];
   }
 
   /** Keeps an account in the place of the one with that id. */

@@ -144,6 +144,7 @@ const AREAS: readonly Area[] = [
       "core/pages/",
       "core/log/",
       "core/raft/",
+      "core/service/request_keys.ts",
     ]
       .map(code).concat(BASE, CODEC, types("core/service/")),
     packages: ["@msgpack/msgpack", ...PURE_BUILTINS],

@@ -5,6 +5,7 @@ import type { Clock, Disk, DiskFile } from "../../base/ports.ts";
 import { encodePages, type Frame } from "../../pages/entry_body.ts";
 import { presentAsWal, settlePageCount } from "../../pages/database_header.ts";
 import type { SqlPool } from "../../executor/pool.ts";
+import type { Commit, FinalCall } from "../final_call.ts";
 import type { LeaderCalls } from "../group_calls.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -26,6 +27,9 @@ export interface RestoredFile {
 
 /** What an upload does with the database that has its name: drops it only if it is unchanged since an index, or renames it. */
 export type Replacing = LogIndex | { readonly keepAs: string };
+
+/** Called when the file is complete. It calls `store` to replicate the file, unless an earlier attempt has done so. */
+export type Storing<Result> = (store: (commit: Commit) => Promise<RestoredFile>) => Promise<Result>;
 
 /** Entries of an upload on their way to a majority at once: hides the round trips, bounds the memory. */
 const IMPORTS_IN_FLIGHT_MAX = 4;
@@ -49,34 +53,37 @@ export class Uploads {
    * Takes a file in, checks it, and replaces the database in one step; nothing changes when anything fails. The time
    * limit is for each step of the replication: a large file may take long to arrive and to check.
    */
-  async restore(
+  async restore<Result>(
     name: string,
     chunks: AsyncIterable<Uint8Array>,
     timeoutMs: Milliseconds,
-    replacing?: Replacing,
-  ): Promise<RestoredFile> {
+    replacing: Replacing | undefined,
+    storing: Storing<Result>,
+  ): Promise<Result> {
     const { disk, quotas } = this.#deps;
     const write = (path: string): Promise<void> =>
       writeChunks(disk.openFile(path, "write"), chunks, (bytes) => quotas.mustFit(name, bytes));
-    return await this.restoreFile(name, write, timeoutMs, replacing);
+    return await this.restoreFile(name, write, timeoutMs, replacing, storing);
   }
 
   /** The same of a file that is made here. @param make writes it to the path */
-  async restoreFile(
+  async restoreFile<Result>(
     name: string,
     make: (path: string) => Promise<void>,
     timeoutMs: Milliseconds,
-    replacing?: Replacing,
-  ): Promise<RestoredFile> {
+    replacing: Replacing | undefined,
+    storing: Storing<Result>,
+  ): Promise<Result> {
     const { disk, pool, quotas, store } = this.#deps;
     if (this.#uploading.has(name) && quotas.of(name).sizeBytes !== undefined) throw oneAtATime(name);
     const path = this.newPath();
     this.#uploading.add(name);
     try {
       await make(path);
-      const { pageSize, pageCount } = await pool.checkFile(store.groupId, path);
-      const index = await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing);
-      return { index, pages: pageCount, pageSize };
+      return await storing(async (commit) => {
+        const { pageSize, pageCount } = await pool.checkFile(store.groupId, path);
+        return await this.#import(name, path, pageSize, pageCount, timeoutMs, replacing, commit);
+      });
     } finally {
       this.#uploading.delete(name);
       if (disk.exists(path)) disk.remove(path);
@@ -96,18 +103,20 @@ export class Uploads {
     pageCount: number,
     timeoutMs: Milliseconds,
     replacing: Replacing | undefined,
-  ): Promise<LogIndex> {
+    commit: Commit,
+  ): Promise<RestoredFile> {
     const { disk, calls, clock } = this.#deps;
     const deadline = (): Milliseconds => clock.nowMs() + timeoutMs;
     const databaseId = await calls.atLeader("import_begin", { name, pageSize }, deadline());
     const file = disk.openFile(path, "read");
     try {
       await this.#sendPages(databaseId, file, pageSize, pageCount, deadline);
-      if (replacing === undefined) return await calls.atLeader("import_finish", { databaseId }, deadline());
+      const finish = (call: FinalCall): Promise<RestoredFile> => commit(call, { pages: pageCount, pageSize });
+      if (replacing === undefined) return await finish({ method: "import_finish", request: { databaseId } });
       if (typeof replacing === "object") {
-        return await calls.atLeader("rollback", { databaseId, name, ...replacing }, deadline());
+        return await finish({ method: "rollback", request: { databaseId, name, ...replacing } });
       }
-      return await calls.atLeader("import_finish_unchanged", { databaseId, since: replacing }, deadline())
+      return await finish({ method: "import_finish_unchanged", request: { databaseId, since: replacing } })
         .catch(explainOlderLeader);
     } catch (error) {
       await calls.atLeader("import_abort", { databaseId }, deadline()).catch(() => {});

@@ -62,10 +62,13 @@ export class CatalogChanges {
     return { index: await this.#log.committed(created, deadlineMs), created: true };
   }
 
-  async drop(name: string, deadlineMs: Milliseconds): Promise<{ index: LogIndex }> {
+  async drop(name: string, deadlineMs: Milliseconds, expectedId?: DatabaseId): Promise<{ index: LogIndex }> {
     this.#log.mustLead();
     const database = this.#deps.store.findAtTip(name);
     if (database === undefined) return await this.notFound(name, deadlineMs);
+    if ((expectedId ?? database.id) !== database.id) {
+      throw new NodeError("timeout", `Cannot drop database ${name}: another request replaced it; try again`);
+    }
     if (name === SETTINGS_DATABASE && this.#deps.ownTables.areThere) throw settingsNeeded();
     const dropped = this.#proposeDrop(database.id);
     // Into the log at once: no write may follow the drop and be acknowledged.
@@ -235,7 +238,10 @@ export class CatalogChanges {
     const { name } = this.stagedOrThrow(databaseId);
     // Settings may be on their way into it: no write may follow the drop.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was given up`));
-    return await this.#log.committed(this.#proposeDrop(databaseId), deadlineMs);
+    const dropped = this.#proposeDrop(databaseId);
+    // A concurrent retry must find the upload closed, and not activate it after the drop.
+    this.#log.appendProposed();
+    return await this.#log.committed(dropped, deadlineMs);
   }
 
   /** A leader before this one may have died in the middle of an import: its remains go. */
@@ -293,6 +299,12 @@ export class CatalogChanges {
     }
     return database;
   }
+}
+
+/** Whether the error says that an upload was activated or abandoned. Leaders of all versions use these words. */
+export function isUploadClosed(error: unknown): boolean {
+  return error instanceof NodeError && error.code === "timeout" &&
+    error.message.includes("is not open any more");
 }
 
 /** Quotas and the list of own tables go by the name that is published. */

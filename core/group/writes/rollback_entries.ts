@@ -1,5 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { isUndoneNameOf } from "../../base/undone_name.ts";
@@ -34,6 +34,8 @@ export interface RollbackNames {
   readonly keepAs: string;
   /** The database that gets `name`. Left out: a staged one does. */
   readonly to?: string | undefined;
+  /** The database that must still have `name`. Older leaders ignore this field. */
+  readonly expectedId?: DatabaseId | undefined;
 }
 
 /** Gives the name of a database to another one, and keeps the first under a new name: one entry, on the leader. */
@@ -83,7 +85,7 @@ export class RollbackEntries {
     return index;
   }
 
-  #findUndone({ name, keepAs, to }: RollbackNames): Database {
+  #findUndone({ name, keepAs, to, expectedId }: RollbackNames): Database {
     const { log, store, newEntries } = this.#deps;
     log.mustLead();
     mustBeName(keepAs);
@@ -106,6 +108,7 @@ export class RollbackEntries {
         "there is no such database; a restore brings back one that was dropped",
       );
     }
+    if ((expectedId ?? undone.id) !== undone.id) throw replacedMeanwhile(name);
     if (keepAs !== to && store.findAtTip(keepAs) !== undefined) {
       throw cannot(
         "database_exists",

@@ -49,7 +49,11 @@ export async function addMember(exchange: Exchange): Promise<HttpResponse> {
   const body = await exchange.body(AddMemberRequestBody);
   const addresses = { raftAddress: body.raft_address, httpAddress: body.http_address };
   const member = { ...addresses, ...toMemberChange(body) };
-  const { id } = await exchange.node.addMember(member, body.timeout_ms);
+  const { id } = await exchange.once(
+    ["add_member", member],
+    body.timeout_ms,
+    () => exchange.node.addMember(member, body.timeout_ms),
+  );
   return exchange.answer(201, { id } satisfies AnswerBody<"MemberId">);
 }
 
@@ -57,21 +61,32 @@ export async function addMember(exchange: Exchange): Promise<HttpResponse> {
 export async function changeMember(exchange: Exchange): Promise<HttpResponse> {
   const id = exchange.member;
   const body = await exchange.body(ChangeMemberRequestBody);
-  await exchange.node.changeMember(id, toMemberChange(body), body.timeout_ms);
+  const change = toMemberChange(body);
+  await exchange.once(["change_member", id, change], body.timeout_ms, async () => {
+    await exchange.node.changeMember(id, change, body.timeout_ms);
+    return { id };
+  });
   return exchange.answer(200, { id } satisfies AnswerBody<"MemberId">);
 }
 
 /** `DELETE /v1/cluster/members/{member}` */
 export async function removeMember(exchange: Exchange): Promise<HttpResponse> {
-  const id = exchange.member;
-  await exchange.node.removeMember(id, exchange.timeoutMs);
+  const { member: id, timeoutMs } = exchange;
+  await exchange.once(["remove_member", id], timeoutMs, async () => {
+    await exchange.node.removeMember(id, timeoutMs);
+    return { id };
+  });
   return exchange.answer(200, { id } satisfies AnswerBody<"MemberId">);
 }
 
 /** `POST /v1/cluster/transfer` */
 export async function transfer(exchange: Exchange): Promise<HttpResponse> {
   const body = await exchange.body(TransferRequestBody);
-  const { leaderId } = await exchange.node.transferLeadership(body.to, body.timeout_ms);
+  const { leaderId } = await exchange.once(
+    ["transfer", body.to],
+    body.timeout_ms,
+    () => exchange.node.transferLeadership(body.to, body.timeout_ms),
+  );
   return exchange.answer(200, { leader_id: leaderId } satisfies AnswerBody<"TransferAnswer">);
 }
 

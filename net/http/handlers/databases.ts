@@ -33,7 +33,7 @@ export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
 /** `POST /v1/databases` */
 export async function createDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { name, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
-  const { index } = await exchange.node.createDatabase(name, true, timeoutMs);
+  const { index } = await exchange.node.createDatabase(name, true, timeoutMs, exchange.idempotencyKey);
   return exchange.answer(201, { name, index } satisfies AnswerBody<"CreateDatabaseAnswer">, index);
 }
 
@@ -45,7 +45,8 @@ export async function describeDatabase(exchange: Exchange): Promise<HttpResponse
 
 /** `DELETE /v1/databases/{database}` */
 export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
-  const { index } = await exchange.node.dropDatabase(exchange.database, exchange.timeoutMs);
+  const { node, database, timeoutMs, idempotencyKey } = exchange;
+  const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
   return exchange.answer(200, { index } satisfies AnswerBody<"DropDatabaseAnswer">, index);
 }
 
@@ -108,7 +109,7 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
 
 /** `PUT /v1/databases/{database}` */
 export async function restore(exchange: Exchange): Promise<HttpResponse> {
-  const name = exchange.database;
+  const { node, database: name, idempotencyKey } = exchange;
   const { timeout_ms: timeoutMs, if_unchanged_since: unchangedSince } = exchange.query(RestoreQuery);
   const type = mediaType(exchange.request.headers.get("content-type"));
   if (!UPLOAD_TYPES.has(type)) {
@@ -118,7 +119,13 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
     );
   }
   const pieces = readPieces(exchange.request.body, exchange.deps.uploadBytesMax);
-  const { index, pages, pageSize } = await exchange.node.restore(name, pieces, timeoutMs, unchangedSince);
+  const { index, pages, pageSize } = await node.restore(
+    name,
+    pieces,
+    timeoutMs,
+    unchangedSince,
+    idempotencyKey,
+  );
   return exchange.answer(
     200,
     { index, pages, page_size: pageSize } satisfies AnswerBody<"RestoreAnswer">,

@@ -16,7 +16,7 @@ import type { HttpResponse } from "../http_message.ts";
 /** `POST /v1/databases/{database}/restore` */
 export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
   const { as_of: moment, from, replace, timeout_ms: timeoutMs } = await exchange.body(RestoreAsOfRequestBody);
-  const options = { from, asOf: toAsOf(moment), replace, timeoutMs };
+  const options = { from, asOf: toAsOf(moment), replace, idempotencyKey: exchange.idempotencyKey, timeoutMs };
   return answerMade(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
 }
 
@@ -54,7 +54,7 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
   const { as_of: moment, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
     RollbackRequestBody,
   );
-  const { node, database, deps: { clock } } = exchange;
+  const { node, database, idempotencyKey, deps: { clock } } = exchange;
   if ((moment === undefined) === (to === undefined)) {
     const message =
       `Cannot roll back ${database}: the body needs either \`as_of\`, a moment, or \`to\`, a database`;
@@ -64,10 +64,11 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
   for (let count = 1;; count++) {
     const keepAs = chosen ?? undoneName(database, clock.wallMs(), count);
     try {
-      const { index, shows } = await node.rollback(database, { target, keepAs, timeoutMs });
+      const options = { target, keepAs, isNameGenerated: chosen === undefined, idempotencyKey, timeoutMs };
+      const { index, shows, keptAs = keepAs } = await node.rollback(database, options);
       const answer: AnswerBody<"RollbackAnswer"> = {
         index,
-        kept_as: keepAs,
+        kept_as: keptAs,
         shows: shows === undefined ? null : describeMoment(shows),
         damaged_files: [...shows?.damaged ?? []],
       };

@@ -54,8 +54,15 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
     },
   ];
   const request = { database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
-  const { index } = await exchange.node.write(request).catch((error) => {
-    throw toSettingsError(error, "quotas");
+  const change = ["set_quota", database, limits];
+  // The write has the key too, because running it again could undo a later change of the quota.
+  const keyed = exchange.keyed(change, timeoutMs);
+  const { index } = await exchange.once(change, timeoutMs, async () => {
+    const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })
+      .catch((error) => {
+        throw toSettingsError(error, "quotas");
+      });
+    return { index };
   });
   return exchange.answer(200, { index } satisfies AnswerBody<"SetQuotaAnswer">, index);
 }

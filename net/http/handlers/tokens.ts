@@ -1,6 +1,8 @@
+import { LIMITS } from "../../../core/base/limits.ts";
 import type { AnswerBody } from "../../api/answer_schemas.ts";
 import { CreateTokenRequestBody } from "../../api/schemas.ts";
 import { ADMIN } from "../../service/principal.ts";
+import { bearerToken } from "../auth.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 
@@ -24,7 +26,13 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
   exchange.mustBeAdmin("create a token");
   const { role, grants, note, lifetime_ms: lifetimeMs } = await exchange.body(CreateTokenRequestBody);
   const expiresMs = lifetimeMs === undefined ? undefined : exchange.deps.clock.wallMs() + lifetimeMs;
-  const { id, token } = await exchange.deps.access.tokens.create({ role, grants, note, expiresMs });
+  const { tokens, keys } = exchange.deps.access;
+  const wish = { role, grants, note, expiresMs };
+  const request = ["create_token", exchange.principal.id, role, grants, note, lifetimeMs];
+  const keyed = exchange.keyed(request, LIMITS.requestMsDefault);
+  const secret = `${bearerToken(exchange.request) ?? ""} ${exchange.idempotencyKey}`;
+  const { id, token } =
+    await (keyed === undefined ? tokens.create(wish) : tokens.createOnce(wish, keys, keyed, secret));
   return exchange.answer(201, { id, token } satisfies AnswerBody<"CreateTokenAnswer">);
 }
 
@@ -45,7 +53,10 @@ export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
 export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
   exchange.mustBeAdmin("revoke a token");
   const id = exchange.token;
-  await exchange.deps.access.tokens.revoke(id);
+  await exchange.once(["revoke_token", id], LIMITS.requestMsDefault, async () => {
+    await exchange.deps.access.tokens.revoke(id);
+    return { id };
+  });
   return exchange.answer(200, { id } satisfies AnswerBody<"TokenId">);
 }
 

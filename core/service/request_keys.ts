@@ -1,0 +1,163 @@
+import { NodeError } from "../base/errors.ts";
+import type { Milliseconds } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
+import type { Clock } from "../base/ports.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../base/settings.ts";
+import type { Statement } from "../sql/values.ts";
+import type { Databases } from "./databases.ts";
+import type { Sql } from "./sql.ts";
+
+/** A request other than a SQL write that has an idempotency key. */
+export interface KeyedRequest {
+  /** The database that the request changes, or "" for the cluster. Each has its own keys. */
+  readonly database: string;
+  readonly key: string;
+  /** The operation and its arguments. It is stored, and a retry must have the same string. */
+  readonly request: string;
+  /** For each read and write of the key. */
+  readonly timeoutMs: Milliseconds;
+}
+
+/** The state of a key. Both fields are JSON, and at least one is set. */
+export interface StoredRequest {
+  /** The step that the request is about to take, or has taken. */
+  readonly plan: string | null;
+  readonly response: string | null;
+}
+
+/** The name has the format version. Older releases replicate the table without reading it. */
+const TABLE = "request_keys_1";
+const CREATE: readonly Statement[] = [
+  `CREATE TABLE IF NOT EXISTS ${TABLE} (database TEXT NOT NULL, key TEXT NOT NULL, request TEXT NOT NULL,
+    created_ms INTEGER NOT NULL, plan TEXT, response TEXT, is_shared INTEGER NOT NULL DEFAULT 0,
+    UNIQUE (database, key)) STRICT`,
+  `CREATE INDEX IF NOT EXISTS ${TABLE}_created ON ${TABLE} (created_ms)`,
+].map((sql) => ({ sql, parameters: [] }));
+const INSERT = `INSERT INTO ${TABLE} (database, key, request, created_ms, plan, response)
+  VALUES (?1, ?2, ?3, ?4, ?5, ?6)`;
+const THIS_KEY = "database = ?1 AND key = ?2";
+const REMOVE_EXPIRED = `DELETE FROM ${TABLE} WHERE rowid IN
+  (SELECT rowid FROM ${TABLE} WHERE created_ms < ? LIMIT ${LIMITS.idempotencyKeysPerRemoval})`;
+const REMOVE_EXCESS = `DELETE FROM ${TABLE} WHERE rowid IN
+  (SELECT rowid FROM ${TABLE} WHERE database = ? ORDER BY rowid DESC LIMIT -1 OFFSET ${LIMITS.requestKeysMax})`;
+const KEPT_MS = LIMITS.idempotencyKeyHours * 3_600_000;
+/** Long enough for an election. A node that has removed itself from the cluster waits this long in vain. */
+const RECORD_MS_MAX = 5_000;
+
+/**
+ * Idempotency keys of requests that drop or replace a database or change the cluster. They are rows of the settings database,
+ * because the keys of SQL writes disappear with the database that stores them.
+ */
+export class RequestKeys {
+  readonly #node: Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">;
+  readonly #clock: Clock;
+
+  constructor(node: Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">, clock: Clock) {
+    this.#node = node;
+    this.#clock = clock;
+  }
+
+  /** Returns the first response. `run` may be called again if a node fails before its result is stored, which must be harmless. */
+  async once<Response>(request: KeyedRequest, run: () => Promise<Response>): Promise<Response> {
+    const response = (await this.find(request))?.response ?? null;
+    return response === null ? await this.record(request, await run()) : JSON.parse(response);
+  }
+
+  /** Stores the response in one transaction with a change of the settings, unless the key is in use. Returns the first response. */
+  async writeOnce<Response>(
+    request: KeyedRequest,
+    response: Response,
+    statements: readonly Statement[],
+  ): Promise<Response> {
+    try {
+      await this.#insert(request, { plan: null, response: JSON.stringify(response) }, "", statements);
+      return response;
+    } catch (error) {
+      const isTaken = error instanceof NodeError && error.code === "constraint_failed";
+      const first = isTaken ? (await this.find(request))?.response ?? null : null;
+      if (first === null) throw error;
+      return JSON.parse(first);
+    }
+  }
+
+  /** @throws NodeError idempotency_mismatch */
+  async find({ database, key, request, timeoutMs }: KeyedRequest): Promise<StoredRequest | undefined> {
+    const sql = `SELECT request, plan, response FROM ${TABLE} WHERE ${THIS_KEY}`;
+    const query = { database: SETTINGS_DATABASE, sql, parameters: [database, key], timeoutMs, ...AS_ROWS };
+    try {
+      const { fields } = await this.#node.query({ ...query, level: "linearizable" });
+      const [row] = toRows<[string, string | null, string | null]>(fields.bytes);
+      if (row === undefined) return undefined;
+      if (row[0] === request) return { plan: row[1], response: row[2] };
+    } catch (error) {
+      if (isNothingSet(error)) return undefined;
+      throw error;
+    }
+    throw new NodeError(
+      "idempotency_mismatch",
+      "Cannot use this idempotency key again: it belongs to a different request; send a new key",
+    );
+  }
+
+  /** Stores the plan, unless the key is in use. @returns whether it was stored */
+  async claim(request: KeyedRequest, plan: string): Promise<boolean> {
+    await this.#insert(request, { plan, response: null }, "ON CONFLICT DO NOTHING");
+    return (await this.find(request))?.plan === plan;
+  }
+
+  /** Notes that a second attempt is about to run the plan. @returns false if the plan is finished or gone */
+  async share(request: KeyedRequest, plan: string): Promise<boolean> {
+    const sql = `UPDATE ${TABLE} SET is_shared = 1 WHERE ${THIS_KEY} AND plan = ?3`;
+    await this.#write([{ sql, parameters: [request.database, request.key, plan] }], request.timeoutMs);
+    const stored = await this.find(request);
+    return stored?.plan === plan && stored.response === null;
+  }
+
+  /** Frees the key of a plan that failed. @returns whether the plan is gone */
+  async release(request: KeyedRequest, plan: string, which: "any" | "unshared"): Promise<boolean> {
+    const sql =
+      `DELETE FROM ${TABLE} WHERE ${THIS_KEY} AND plan = ?3 AND response IS NULL AND is_shared <= ?4`;
+    const parameters = [request.database, request.key, plan, which === "any" ? 1 : 0];
+    await this.#write([{ sql, parameters }], request.timeoutMs);
+    return (await this.find(request))?.plan !== plan;
+  }
+
+  /** Stores the response of a request that succeeded. Returns the first response, which a concurrent attempt may have stored. */
+  async record<Response>(request: KeyedRequest, response: Response): Promise<Response> {
+    const stored = { plan: null, response: JSON.stringify(response) };
+    const onConflict = "ON CONFLICT DO UPDATE SET response = coalesce(response, ?6) WHERE request = ?3";
+    const deadlineMs = this.#clock.nowMs() + RECORD_MS_MAX;
+    for (let timeoutMs = RECORD_MS_MAX; timeoutMs > 0; timeoutMs = deadlineMs - this.#clock.nowMs()) {
+      try {
+        await this.#insert({ ...request, timeoutMs }, stored, onConflict);
+        return JSON.parse((await this.find({ ...request, timeoutMs }))?.response ?? stored.response);
+      } catch (error) {
+        if (!(error instanceof NodeError)) throw error;
+        // The request itself succeeded, so this error must not reach the client.
+        if (!error.mayHaveCommitted) break;
+      }
+    }
+    return response;
+  }
+
+  async #insert(
+    { database, key, request, timeoutMs }: KeyedRequest,
+    { plan, response }: StoredRequest,
+    onConflict: string,
+    statements: readonly Statement[] = [],
+  ): Promise<void> {
+    const nowMs = Math.floor(this.#clock.wallMs());
+    await this.#node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
+    await this.#write([
+      { sql: `${INSERT} ${onConflict}`, parameters: [database, key, request, nowMs, plan, response] },
+      { sql: REMOVE_EXPIRED, parameters: [nowMs - KEPT_MS] },
+      { sql: REMOVE_EXCESS, parameters: [database] },
+      ...statements,
+    ], timeoutMs);
+  }
+
+  async #write(changes: readonly Statement[], timeoutMs: Milliseconds): Promise<void> {
+    const statements = [...CREATE, ...changes];
+    await this.#node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS });
+  }
+}

@@ -13,6 +13,7 @@ function fromJson(value: unknown): SQLInputValue {
   const tagged = value as { int64?: string; base64?: string; real?: number } | null;
   if (typeof tagged?.int64 === "string") return BigInt(tagged.int64);
   if (typeof tagged?.base64 === "string") return Uint8Array.fromBase64(tagged.base64);
+  if (typeof tagged?.real === "number") return tagged.real;
   return value as SQLInputValue;
 }
 

@@ -2,6 +2,7 @@ import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { keywordOf } from "../../service/sql_text.ts";
+import { PythonDump } from "./python_dump.ts";
 import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 
 /** May run inside a transaction the script knows nothing of. */
@@ -15,6 +16,7 @@ export class PrivateDatabase implements Disposable {
   readonly #db: DatabaseSync;
   /** A transaction around statements that stand outside of one: four times faster for a script of inserts. */
   #isGrouping = false;
+  readonly #pythonDump = new PythonDump();
 
   constructor(path: string) {
     // As sqlite3 runs it: a dump may write tables into the schema, rows before those they refer to, and CHECK (a <> "").
@@ -30,7 +32,9 @@ export class PrivateDatabase implements Disposable {
   /** Rows of a query are dropped. */
   run(statement: SqlStatement, keyword?: string): void {
     try {
-      this.#run(statement, keyword ?? keywordOf(statement.sql));
+      const instead = this.#pythonDump.rewrite(statement.sql);
+      if (instead === undefined) this.#run(statement, keyword ?? keywordOf(statement.sql));
+      else for (const sql of instead) this.#run({ sql }, keywordOf(sql));
     } catch (cause) {
       // Deno quotes the whole statement, which may have megabytes.
       throw new Error(messageOf(cause).replace(` in ${statement.sql} at offset `, " at offset "), { cause });

@@ -2,8 +2,9 @@ import { Buffer } from "node:buffer";
 import { foreignKeysSwitch, SWITCHED_ON } from "../../../core/base/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { SqlStatement } from "../../client/mod.ts";
-import type { StatementText } from "../../service/sql_text.ts";
+import { keywordOf, type StatementText } from "../../service/sql_text.ts";
 import { divideStatement } from "./divide_statement.ts";
+import { PythonDump } from "./python_dump.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { VirtualTables } from "./virtual_tables.ts";
 
@@ -65,6 +66,7 @@ export class ScriptTranslator implements Disposable {
   /** Undefined: the script has not said. */
   foreignKeys: "on" | "off" | undefined;
   #writesSchema = false;
+  readonly #pythonDump = new PythonDump();
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
   /** It would make other tables give ids away again. Sent when no new content follows, as a dump has it. */
@@ -72,8 +74,13 @@ export class ScriptTranslator implements Disposable {
 
   /** Throws Error for what cannot be sent. */
   *translate(statement: StatementText): Generator<SqlStatement> {
-    const { keyword } = statement;
-    const text = statement.text.replace(NUMBERS_SEQUENCE, "INSERT INTO sqlite_sequence(name, seq) VALUES (");
+    const instead = this.#pythonDump.rewrite(statement.text);
+    if (instead === undefined) yield* this.#translate(statement.text, statement.keyword);
+    else for (const sql of instead) yield* this.#translate(sql, keywordOf(sql));
+  }
+
+  *#translate(source: string, keyword: string): Generator<SqlStatement> {
+    const text = source.replace(NUMBERS_SEQUENCE, "INSERT INTO sqlite_sequence(name, seq) VALUES (");
     const sequence = FILLS_SEQUENCE.exec(text);
     if (this.#emptiesSequence) {
       this.#emptiesSequence = false;

@@ -4,9 +4,9 @@ import { quoteName } from "../../tabular/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 
 /** What sqlite3's `.dump` writes in place of CREATE VIRTUAL TABLE, with the name and the statement as texts. */
-const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
+export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
 /** Tables in which FTS5 and R-Tree keep their rows. */
-const SHADOW = /^(.+)_(?:data|idx|content|docsize|config|node|parent|rowid)$/s;
+export const SHADOW = /^(.+)_(?:data|idx|content|docsize|config|node|parent|rowid)$/s;
 const TARGET = /^(?:INSERT\s+INTO|CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?)\s+/i;
 
 interface VirtualTable {

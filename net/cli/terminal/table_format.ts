@@ -87,7 +87,9 @@ export function alignCells(
   fixed: readonly number[] = [],
 ): { readonly cells: readonly (readonly string[])[]; readonly widths: readonly number[] } {
   const fitted = fitWidths(
-    (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => displayWidth(row[i] ?? "")), 1)),
+    (rows[0] ?? []).map((_, i) =>
+      rows.reduce((width, row) => Math.max(width, displayWidth(row[i] ?? "")), 1)
+    ),
     columns,
   );
   const widths = fitted.map((width, i) => Math.abs(fixed[i] ?? 0) || width);

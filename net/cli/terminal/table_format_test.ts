@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { SqlValue } from "../../client/mod.ts";
 import { formatRows, type ResultStyle } from "../shell/result_format.ts";
-import { displayWidth, formatBytes, visible } from "./table_format.ts";
+import { alignTable, displayWidth, formatBytes, visible } from "./table_format.ts";
 
 const NAMES = ["id", "name", "data"];
 const ROWS: SqlValue[][] = [[1n, "a", null], [10_000_000_000_000_000n, "日本", new Uint8Array([0, 255])], [
@@ -108,4 +108,9 @@ Deno.test("formatBytes() picks a unit", () => {
     "1.5 MiB",
     "2.0 TiB",
   ]);
+});
+
+Deno.test("alignTable() handles more rows than a function call has room for arguments", () => {
+  const rows = Array.from({ length: 200_000 }, () => ["1"]);
+  assert.equal(alignTable(undefined, rows, [true], undefined).length, 400_000);
 });

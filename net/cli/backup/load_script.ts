@@ -154,7 +154,9 @@ function nameLine(
   // A PRAGMA may stand before the parts.
   const position = (details.statement_index ?? 0) - (statements.length - parts.length);
   const [first, last] = [parts[0]?.line ?? 1, parts.at(-1)?.line];
-  const fate = mayHaveCommitted ? `, and lines ${first} to ${last} may have been` : "";
+  const fate = mayHaveCommitted
+    ? `, and lines ${first} to ${last} may have been; check for their changes before retrying`
+    : "";
   const problem = reader.explain(error.message.replace(PREFIX, ""));
   const advice = code === "body_too_large" ? TOO_LARGE : adviceForError(problem);
   const message = `Cannot load ${file}:${parts[position]?.line ?? first}: ${problem}; ${

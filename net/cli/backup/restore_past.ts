@@ -5,6 +5,7 @@ import type { ClientContext, ConnectionOptions } from "../connection/client_comm
 import { TIME_EXAMPLE } from "../options/moment.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
+import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { UsageError } from "../options/usage_error.ts";
 import { readState } from "./file_options.ts";
 
@@ -58,7 +59,7 @@ export async function restorePast(
   const options = { replace, timeoutMs, signal, ...(from === undefined ? {} : { from }) };
   const { index, pages, shows, damagedFiles } = await client.database(database).restoreAsOf(asOf, options)
     .catch((error) => {
-      if (replace || !isWalraftError(error, "database_exists")) throw error;
+      if (replace || !isWalraftError(error, "database_exists")) throw explainUnknownOutcome(error, database);
       const other = `walraft restore ${database}-before --from ${from ?? database} --as-of …`;
       throw new Error(`Cannot restore ${database}: it exists; --replace replaces it, and ${other} leaves it`);
     });

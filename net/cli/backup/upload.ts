@@ -8,6 +8,7 @@ import { mustBeWhole } from "./leftovers.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "./source.ts";
 import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
+import { explainUnknownOutcome } from "./unknown_outcome.ts";
 
 /** Time to say what a database has. An upload has much longer, and a cluster without a leader uses it up. */
 const LOOK_MS_MAX = 30_000;
@@ -129,7 +130,8 @@ export async function upload(
     );
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {
-    throw problem ?? explainOlderNode(error);
+    const isSent = source.bytes === undefined || sent >= source.bytes;
+    throw problem ?? explainUnknownOutcome(explainOlderNode(error), database, isSent);
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Database, SqlStatement } from "../../client/mod.ts";
 import { openStream } from "../backup/file_stream.ts";
+import { explainUnknownOutcome } from "../backup/unknown_outcome.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 
 /**
@@ -22,7 +23,9 @@ export class LargeTransaction implements Disposable {
     options: { readonly signal: AbortSignal; readonly ifUnchangedSince: number },
   ): Promise<{ index: number }> {
     this.#db.finish();
-    return await database.restore(() => openStream(this.#path), options);
+    return await database.restore(() => openStream(this.#path), options).catch((error) => {
+      throw explainUnknownOutcome(error, database.name);
+    });
   }
 
   [Symbol.dispose](): void {

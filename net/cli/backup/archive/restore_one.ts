@@ -8,6 +8,7 @@ import type { ClientContext } from "../../connection/client_command.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { formatBytes } from "../../terminal/table_format.ts";
 import { openStream } from "../file_stream.ts";
+import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { findContent } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
@@ -67,6 +68,8 @@ export async function restoreOne(
     timeoutMs,
     signal,
     ...(replace ? {} : { ifUnchangedSince: index }),
+  }).catch((error) => {
+    throw explainUnknownOutcome(error, name);
   });
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;
   const size = formatBytes(file.pageCount * file.pageSize);

@@ -1,0 +1,19 @@
+import { isWalraftError } from "../../client/mod.ts";
+import { withMessage } from "../../tabular/rejected_row.ts";
+import { shellWord } from "./shell_word.ts";
+
+/**
+ * Explains a failure after which the database may have been created or replaced. Returns other errors unchanged.
+ *
+ * @param isSent whether the whole request was sent; a node never applies part of a file
+ */
+export function explainUnknownOutcome(error: unknown, database: string, isSent = true): unknown {
+  if (!isWalraftError(error) || !error.mayHaveCommitted) return error;
+  const outcome = isSent
+    ? `the outcome is unknown, and the data may have been loaded into ${database} (all of it or none). ` +
+      `Before retrying, check its tables and rows, starting with: walraft shell ${
+        shellWord(database)
+      } -c .tables`
+    : `the upload was incomplete, so ${database} is unchanged`;
+  return withMessage(error, `${error.message}; ${outcome}`);
+}

@@ -18,6 +18,7 @@ import {
   toHeldJob,
   wrong,
 } from "./job_input.ts";
+import { changeEach, FILTER, listed, matchesById } from "./job_filter.ts";
 import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;
@@ -31,7 +32,6 @@ const PAUSE_GROWTH = 4;
 const PAUSE_MS_MAX = 3_600_000;
 const DELAY_MS_MAX = 100 * 365 * 24 * 3_600_000;
 const ERROR_LENGTH_MAX = 2_000;
-const LISTED_DEFAULT = 100;
 const PATTERNS_MAX = 16;
 /** With many delayed jobs, to find all that run would take long. */
 const RUNNING_SOUGHT_MAX = 10_000;
@@ -40,7 +40,6 @@ const LOST_WORKER = "Its worker was lost: it has neither ended the job nor asked
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 /** `jobs.next` accepts them too, so that one input serves both calls. */
 const TAKE = ["names", "count", "lease_ms", "lease", "again"];
-const FILTER = ["id", "names", "state", "after"];
 
 /** A queue of jobs. Each is done at least once: whoever takes one has it until its lease ends, and then others may. */
 export const JOBS: BuiltInModule = {
@@ -392,44 +391,6 @@ function lostLease({ id }: HeldJob): NodeError {
   const message = `Cannot end the job ${id}: its lease has ended, and another worker may have run it; ` +
     "renew leases in time with jobs.extend, or take jobs with a longer lease";
   return new NodeError("not_found", message);
-}
-
-/** Changes one job, or as many as one call may that fit a pattern. `has_more` says that another call would find some. */
-function changeEach(tables: OwnTables, fields: Fields, change: (id: number) => number): unknown {
-  if (fields.names === undefined || (fields.id ?? null) !== null) {
-    return { count: matchesById(tables, fields) ? change(mustBeId(fields)) : 0, has_more: false };
-  }
-  const ids = listed(tables, { ...fields, count: LIMITS.jobsPerCallMax }).map(({ id }) => Number(id));
-  for (const id of ids) change(id);
-  return { count: ids.length, has_more: ids.length === LIMITS.jobsPerCallMax };
-}
-
-/** Whether the job with the given `id` exists and also matches `names` and `state`. */
-function matchesById(tables: OwnTables, fields: Fields): boolean {
-  const id = mustBeId(fields);
-  const { value } = scopeOf(fields.names ?? "*");
-  const matches =
-    `SELECT 1 FROM ${TABLE} WHERE id = ?1 AND ?2 IN ('*', name, topic) AND (?3 IS NULL OR state = ?3)`;
-  return tables.all(matches, id, value, stateOf(fields)).length > 0;
-}
-
-function stateOf({ state = null }: Fields): string | null {
-  if (state === null || state === "waiting" || state === "running" || state === "failed") return state;
-  throw wrong("state", `is ${JSON.stringify(state)}: it can be waiting, running or failed`);
-}
-
-function listed(tables: OwnTables, fields: Fields): readonly OwnRow[] {
-  const { names = "*" } = fields;
-  const state = stateOf(fields);
-  const { value, queries } = scopeOf(names);
-  const count = numberOf(fields, "count", LISTED_DEFAULT, 1, LIMITS.jobsPerCallMax);
-  const after = numberOf(fields, "after", 0, 0);
-  if (state === "failed") {
-    return [...prioritiesOf(tables, { value, queries })]
-      .flatMap((priority) => tables.all(queries.failed, value, priority, after, count))
-      .sort((a, b) => Number(a.id) - Number(b.id)).slice(0, count);
-  }
-  return tables.all(queries.all, value, after, count, state);
 }
 
 /** Of one pattern, or of a list, whose first ones go first. */

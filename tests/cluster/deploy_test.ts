@@ -42,6 +42,23 @@ Deno.test("a module is deployed to many databases, and what has failed is done b
   assert.deepEqual((await db.query("SELECT stock FROM item")).rows, [{ stock: 0 }]);
 });
 
+Deno.test("walraft modules marks modules of an older version until they are redeployed", async () => {
+  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  const url = cluster.nodes[0]!.url;
+  const source = new URL("../formats/modules/everything.ts", import.meta.url);
+  const code = await Deno.readTextFile(new URL("contract_1.txt", source));
+  await deploying({ name: "everything", hash: "old", code, map: "" }, {})(connect(url).database("shop"));
+  const note = /^everything was bundled by an older version.*\n +walraft deploy FILE --database shop/m;
+  assert.match((await runCommand("modules", url, "shop")).out, note);
+  assert.match((await runCommand("modules", url, "shop", "everything")).out, note);
+  assert.equal((await runCommand("modules", url, "shop", "everything", "--code")).out, code);
+  assert.match(
+    (await runCommand("deploy", url, source.pathname, "--database", "shop")).out,
+    /^shop: deployed/,
+  );
+  assert.doesNotMatch((await runCommand("modules", url, "shop")).out, /older version/);
+});
+
 Deno.test("long code is sent once for many databases, and short code each time", async () => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
   const sent: number[] = [];

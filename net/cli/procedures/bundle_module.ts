@@ -8,6 +8,8 @@ import { libraryFiles } from "./library_files.ts";
 import { storedMap } from "./source_map.ts";
 
 const OUTPUT = "module.js";
+/** Ways to reach the global object, other than the entry's own assignment. Such code can look up any global by name. */
+const GLOBAL_OBJECT = /\bglobalThis\b(?!\.walraft=)|\bFunction\(|\beval\b|\breturn this\}\)?\(\)/;
 
 /** What a database stores. */
 export interface BundledModule {
@@ -29,8 +31,12 @@ export async function bundleModule(path: string): Promise<BundledModule> {
     const esbuild = await findEsbuild(dirname(file));
     if (joined !== undefined) await joinWithDeno(file, joined, esbuild);
     const bundle = { esbuild, file, source: joined ?? file, folder };
-    const first = await link(bundle, false);
-    const code = /\b(?:migrations|timers)\b/.test(first) ? await link(bundle, true) : first;
+    const first = await link(bundle, { hasMore: false, setsGlobals: false });
+    const parts = {
+      hasMore: /\b(?:migrations|timers)\b/.test(first),
+      setsGlobals: GLOBAL_OBJECT.test(first),
+    };
+    const code = parts.hasMore || parts.setsGlobals ? await link(bundle, parts) : first;
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
     const map = storedMap(await Deno.readTextFile(`${folder}/${OUTPUT}.map`), folder, file);
     return { hash: digest.toHex(), code, map };
@@ -50,14 +56,33 @@ interface Bundle {
   readonly folder: string;
 }
 
+/** Optional parts of the library. */
+interface Parts {
+  /** Migrations and timers. */
+  readonly hasMore: boolean;
+  /** All provided globals, as properties of `globalThis`. */
+  readonly setsGlobals: boolean;
+}
+
 /** Adds the library. */
-async function link({ esbuild, file, source, folder }: Bundle, hasMore: boolean): Promise<string> {
+async function link(
+  { esbuild, file, source, folder }: Bundle,
+  { hasMore, setsGlobals }: Parts,
+): Promise<string> {
   const { library, facts, globals } = libraryFiles();
   const entry = `${folder}/entry.js`;
   const output = `${folder}/${OUTPUT}`;
   await Deno.writeTextFile(
+    `${folder}/set_globals.js`,
+    `import * as globals from ${JSON.stringify(globals)};
+    for (const [name, value] of Object.entries(globals)) {
+      Object.defineProperty(globalThis, name, { value, writable: true, configurable: true });
+    }`,
+  );
+  await Deno.writeTextFile(
     entry,
-    `import module from ${JSON.stringify(source)};
+    `${setsGlobals ? `import "./set_globals.js";` : ""}
+    import module from ${JSON.stringify(source)};
     import { answering } from "walraft/procedures";
     ${hasMore ? `import { moreFacts } from ${JSON.stringify(facts)};` : ""}
     globalThis.walraft = answering(module, walraftAsk${hasMore ? ", moreFacts" : ""});`,

@@ -1,3 +1,4 @@
+import { LIBRARY_VERSION } from "../../client/procedures/library_version.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
@@ -11,6 +12,8 @@ interface StoredModule {
   readonly hash: string;
   readonly deployed_ms: number;
   readonly length: number;
+  /** Missing in modules that were bundled before the library had a version. */
+  readonly library?: number;
   readonly procedures: readonly string[];
   readonly reads?: readonly string[];
   readonly timers?: { readonly [procedure: string]: { readonly every_ms: number } };
@@ -24,7 +27,8 @@ export const MODULES = clientCommand({
     { kind: "boolean", name: "code", default: false, help: "print the code of the module as it runs" },
     { kind: "boolean", name: "remove", default: false, help: "remove the module; tables and rows stay" },
   ],
-  notes: "`walraft deploy` stores modules.",
+  notes:
+    "`walraft deploy` stores modules. The list also shows which modules need redeploying after an upgrade.",
   read(given) {
     if (given.module !== undefined || !(given.remove || given.code)) return given;
     throw new UsageError(
@@ -37,12 +41,15 @@ export const MODULES = clientCommand({
       const modules = await callModules<StoredModule[]>(db, "list", {}, { signal });
       const columns = ["module", "procedures", "size", "deployed"];
       output.stdout(alignTable(columns, modules.map(toRow), [], output.columns));
+      output.stdout(redeployNotes(database, modules));
     } else if (remove) {
       await callModules(db, "remove", { name }, { signal });
       output.stdout(`removed ${name} from ${database}\n`);
     } else {
       const module = await callModules<StoredModule & { code: string }>(db, "show", { name }, { signal });
-      output.stdout(code ? module.code : describe(module, output.columns));
+      output.stdout(
+        code ? module.code : describe(module, output.columns) + redeployNotes(database, [module]),
+      );
     }
     return EXIT.ok;
   },
@@ -54,6 +61,15 @@ const toRow = ({ name, procedures, length, deployed_ms }: StoredModule): string[
   formatBytes(length),
   new Date(deployed_ms).toISOString(),
 ];
+
+/** Each module contains the library of the version that bundled it, so upgrading the nodes does not bring it all fixes. */
+function redeployNotes(database: string, modules: readonly StoredModule[]): string {
+  const notes = modules.filter(({ library = 1 }) => library < LIBRARY_VERSION).map(({ name }) =>
+    `${name} was bundled by an older version of walraft. It still runs; redeploy it to get the latest fixes:\n` +
+    `  walraft deploy FILE --database ${database} --name ${name}\n`
+  );
+  return notes.length === 0 ? "" : `\n${notes.join("")}`;
+}
 
 function describe(module: StoredModule, columns: number | undefined): string {
   const { name, hash, deployed_ms, procedures, reads = [], timers = {} } = module;

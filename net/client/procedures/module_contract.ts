@@ -3,6 +3,8 @@
  * what changes here needs another number.
  */
 import { pack, unpack } from "../values/packed_json.ts";
+import { describe } from "./globals/describe.ts";
+import { LIBRARY_VERSION } from "./library_version.ts";
 import type { Module, ModuleOptions } from "./procedure_types.ts";
 import { onlyReads } from "./procedures.ts";
 import { type Ask, sessionDatabase } from "./session_database.ts";
@@ -41,6 +43,7 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCal
 function factsOf({ procedures, options }: Module, more: MoreFacts = () => ({})): object {
   return {
     contract: CONTRACT,
+    library: LIBRARY_VERSION,
     procedures: Object.keys(procedures),
     reads: Object.keys(procedures).filter((name) => onlyReads(procedures[name]!)),
     // The node checks them: naming the valid options here would make `walraft deploy` add `more` to every module.
@@ -50,7 +53,14 @@ function factsOf({ procedures, options }: Module, more: MoreFacts = () => ({})):
 }
 
 function thrownOf(thrown: unknown): object {
-  if (!(thrown instanceof Error)) return { message: String(thrown) };
+  if (!(thrown instanceof Error)) {
+    const { code, toString } = Object(thrown) as { code?: unknown; toString?: unknown };
+    const text = typeof toString === "function" ? String(thrown) : undefined;
+    const message = text === undefined || (typeof thrown === "object" && text.includes("[object "))
+      ? describe(thrown)
+      : text;
+    return { message, ...((typeof code === "string" || typeof code === "number") && { code }) };
+  }
   const { name, message, stack, code, statement } = thrown as Error & { code?: unknown; statement?: unknown };
   return { name, message, stack, code, statement };
 }

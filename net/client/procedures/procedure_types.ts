@@ -1,6 +1,6 @@
 /** What a module is made of, as TypeScript sees it. */
 import type { Migration } from "../migrate.ts";
-import type { SqlParameter, SqlQuery, SqlRow } from "../values/row_types.ts";
+import type { SqlParameters, SqlQuery, SqlRow } from "../values/row_types.ts";
 
 /** What a procedure asks: text with its values beside it, or the `sql` tag. */
 export type ProcedureSql<Row extends object> = string | SqlQuery<Row>;
@@ -10,15 +10,15 @@ export interface ProcedureReader {
   /** The first row, or undefined. */
   first<Row extends object = SqlRow>(
     text: ProcedureSql<Row>,
-    params?: readonly SqlParameter[],
+    params?: SqlParameters,
   ): Row | undefined;
-  all<Row extends object = SqlRow>(text: ProcedureSql<Row>, params?: readonly SqlParameter[]): Row[];
+  all<Row extends object = SqlRow>(text: ProcedureSql<Row>, params?: SqlParameters): Row[];
   readonly cache: CacheReader;
 }
 
 /** The database of a procedure. All of its calls are one transaction, taken back when the procedure throws. */
 export interface ProcedureDatabase extends ProcedureReader {
-  run(text: ProcedureSql<object>, params?: readonly SqlParameter[]): ProcedureChanges;
+  run(text: ProcedureSql<object>, params?: SqlParameters): ProcedureChanges;
   readonly jobs: ProcedureJobs;
   readonly cache: ProcedureCache;
 }

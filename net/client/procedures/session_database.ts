@@ -1,9 +1,9 @@
 import { toCacheInput, toJobInput } from "../jobs/call_inputs.ts";
 import { pack, unpack } from "../values/packed_json.ts";
-import type { SqlParameter } from "../values/row_types.ts";
+import type { SqlParameter, SqlParameters } from "../values/row_types.ts";
 import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 
-/** Runs a statement with its values, a list as JSON; answers in JSON. */
+/** Runs a statement with its values, an array or an object as JSON; answers in JSON. */
 export type Ask = (sql: string, values: string) => string;
 
 interface Answer {
@@ -15,16 +15,16 @@ interface Answer {
 
 /** The `db` of a procedure over what the node gives to a module. */
 export function sessionDatabase(ask: Ask): ProcedureDatabase {
-  const run = (text: ProcedureSql<object>, params?: readonly SqlParameter[]): Answer => {
+  const run = (text: ProcedureSql<object>, params?: SqlParameters): Answer => {
     const { sql, params: values = [] } = typeof text === "string" ? { sql: text, params } : text;
     if (sql.includes("\0")) {
       throw new Error("Cannot run the statement: its text holds a NUL character: pass such text as a value");
     }
-    const answer = JSON.parse(ask(sql, JSON.stringify(values.map(toParameter)))) as Answer;
+    const answer = JSON.parse(ask(sql, JSON.stringify(toParameters(values)))) as Answer;
     if (answer.error === undefined) return answer;
     throw Object.assign(new Error(answer.error.message), answer.error);
   };
-  const all = <Row>(text: ProcedureSql<object>, params?: readonly SqlParameter[]): Row[] => {
+  const all = <Row>(text: ProcedureSql<object>, params?: SqlParameters): Row[] => {
     const rows = run(text, params).rows ?? [];
     for (const row of rows) {
       for (const name in row) row[name] = unpack(row[name]);
@@ -53,8 +53,18 @@ export function sessionDatabase(ask: Ask): ProcedureDatabase {
   };
 }
 
+function toParameters(values: SqlParameters): object {
+  if (Array.isArray(values)) return Array.from(values, (value, index) => toParameter(value, index + 1));
+  if (Object.prototype.toString.call(values) !== "[object Object]") {
+    throw new TypeError(
+      `Cannot bind ${String(values)}: pass an array of values, or an object of named values`,
+    );
+  }
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, toParameter(value, name)]));
+}
+
 /** A value as the API has it in JSON. */
-function toParameter(value: SqlParameter, index: number): unknown {
+function toParameter(value: SqlParameter, place: number | string): unknown {
   if (value === null || /^(?:string|boolean|bigint)$/.test(typeof value) || value instanceof Uint8Array) {
     return pack(value);
   }
@@ -62,5 +72,5 @@ function toParameter(value: SqlParameter, index: number): unknown {
   const { real } = Object(value) as { real?: unknown };
   if (typeof real === "number") return { real: String(real) };
   const advice = "null, a number, bigint, string, boolean or Uint8Array; of a Date, toISOString()";
-  throw new TypeError(`Cannot bind value ${index + 1}, ${String(value)}: SQLite takes ${advice}`);
+  throw new TypeError(`Cannot bind value ${place}, ${String(value)}: SQLite takes ${advice}`);
 }

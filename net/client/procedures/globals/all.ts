@@ -6,6 +6,15 @@ export { atob, btoa } from "./base64.ts";
 export { console } from "./console.ts";
 export { crypto } from "./crypto.ts";
 export { performance } from "./performance.ts";
+export {
+  clearImmediate,
+  clearInterval,
+  clearTimeout,
+  queueMicrotask,
+  setImmediate,
+  setInterval,
+  setTimeout,
+} from "./scheduling.ts";
 export { structuredClone } from "./structured_clone.ts";
 export { TextDecoder, TextEncoder } from "./text_coding.ts";
 export { URL } from "./url.ts";

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import fc from "fast-check";
 import * as own from "./all.ts";
 
 const BASE = "https://user:pass@Example.com:8080/a/b?q=1#h";
@@ -54,6 +55,43 @@ Deno.test("URL reads addresses as browsers do", () => {
       assert.equal(found?.[part], expected?.[part], `${part} of ${text}`);
     }
   }
+});
+
+Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", () => {
+  const joined = (parts: readonly string[], separator: string, maxLength: number) =>
+    fc.array(fc.constantFrom(...parts), { minLength: 1, maxLength, size: "max" }).map((list) =>
+      list.join(separator)
+    );
+  const numbers = "0 1 1 127 255 256 010 08 0x 0XfF 0xg 65535 65536 16777216 4294967295 4294967296 %31 a "
+    .split(" ");
+  const groups = "0 0 0 0 1 00aB ffff  ".split(" ");
+  const ends = [
+    "",
+    "",
+    "",
+    ":1.2.3.4",
+    ":0.0.0.0",
+    ":1.2.3",
+    ":1.2.3.256",
+    ":01.2.3.4",
+    ":12345",
+    ":g",
+    "%25en0",
+  ];
+  const hosts = fc.oneof(
+    joined(numbers, ".", 5),
+    fc.tuple(joined(groups, ":", 9), fc.constantFrom(...ends)).map(([start, end]) => `[${start}${end}]`),
+    joined([...'aZ1.-_[]%"`{}<^|!~', "%41", "%2f", "%25", "%00"], "", 4),
+  );
+  let valid = 0;
+  const property = fc.property(fc.constantFrom("http", "redis"), hosts, (scheme, host) => {
+    const text = `${scheme}://${host}:81/`;
+    const expected = URL.parse(text)?.href;
+    if (expected !== undefined) valid++;
+    assert.equal(own.URL.parse(text)?.href, expected);
+  });
+  fc.assert(property, { seed: 1, numRuns: 10_000 });
+  assert.ok(valid > 2_000);
 });
 
 Deno.test("URLSearchParams reads, changes and writes queries as browsers do", () => {

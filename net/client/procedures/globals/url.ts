@@ -1,3 +1,4 @@
+import { parseHost } from "./url_host.ts";
 import { URLSearchParams } from "./url_search_params.ts";
 
 const DEFAULT_PORTS: { readonly [protocol: string]: string } = {
@@ -123,14 +124,15 @@ export class URL {
     const [, username = "", password = ""] = /^([^:]*):?([^]*)$/.exec(user ?? "") ?? [];
     this.username = escape(username, IN_USER);
     this.password = escape(password, IN_USER);
-    this.hostname = isSpecial ? host.toLowerCase() : host;
+    const hostname = parseHost(host, isSpecial);
+    this.hostname = hostname ?? "";
     this.port = port === "" || String(Number(port)) === DEFAULT_PORTS[this.protocol]
       ? ""
       : String(Number(port));
     this.pathname = path === "" && !isSpecial ? "" : resolveDots(escape(path, IN_PATH), "/");
     this.#hasHost = true;
-    if (/[^\x21-\x7e]|[<>^|%"`{}\\]/.test(host) || Number(port) > 65_535) return false;
-    return host !== "" || !isSpecial || this.protocol === "file:";
+    if (hostname === undefined || Number(port) > 65_535) return false;
+    return host !== "" || (text === path && (!isSpecial || this.protocol === "file:"));
   }
 }
 

@@ -187,6 +187,8 @@ export interface DatabaseDescription {
   readonly checkpointIndex: LogIndex;
   /** Log index at which it came as a whole, by an upload or a restore. Missing when it began empty. */
   readonly uploadedIndex?: LogIndex;
+  /** Set if a rollback kept this database when it gave its name to another one. */
+  readonly isUndone?: true;
   /** How far back reads of the past reach on the node that answers. Missing where a member of an older version does. */
   readonly history?: { readonly index: LogIndex; readonly wallMs: Milliseconds | undefined };
 }

@@ -89,6 +89,8 @@ export const Database = z.strictObject({
   checkpoint_index: Index,
   /** Log index at which it came as a whole, by an upload or a restore; left out when it began empty. */
   uploaded_index: Index.optional(),
+  /** True if a rollback kept this database; omitted otherwise. */
+  undone: z.boolean().optional(),
   /** The oldest log index that the answering node can show `as_of` now. */
   history_index: Index.optional(),
   /** The oldest time, ISO 8601; left out when nothing has happened since the node's start. */

@@ -18,6 +18,7 @@ import {
 } from "./cluster/cluster_types.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import type { Migration } from "./migrate.ts";
+import { matchDatabases } from "./database_patterns.ts";
 import { type DatabaseMigration, migrateAll, type MigrateAllOptions } from "./migrate_all.ts";
 import { ASK_MS_MAX, askMembers, findTrouble, type Health, newestView } from "./cluster/health.ts";
 import type { CallOptions, ListOptions, ReadLevel } from "./values/row_types.ts";
@@ -152,6 +153,17 @@ export class Client {
     return inRange(found, options);
   }
 
+  /**
+   * Lists the databases that match names or patterns such as `customer-*`. Patterns skip databases that a rollback kept. Those contain
+   * copies of the jobs, so use this method to choose the databases of a worker.
+   */
+  async databasesMatching(
+    patterns: string | readonly string[],
+    options: Pick<ListOptions, keyof CallOptions | "level"> = {},
+  ): Promise<DatabaseInfo[]> {
+    return [...matchDatabases(await this.databases(options), [patterns].flat()).selected];
+  }
+
   /** Pages, bytes and indexes of one database. */
   async describeDatabase(name: string, options: CallOptions = {}): Promise<DatabaseInfo> {
     return toDatabaseInfo(await this.#read(`/v1/databases/${encodeURIComponent(name)}`, options));
@@ -188,7 +200,8 @@ export class Client {
    * Migrates many databases, some at a time, and goes on after a failure. Rejects with an AggregateError that names those that
    * failed. Call it again to do what is left.
    *
-   * @param databases names, or patterns such as `customer-*` for those that exist; one that is named and missing is created
+   * @param databases names, or patterns such as `customer-*`. A named database is created if it is missing. Patterns skip
+   * databases that a rollback kept.
    */
   async migrateAll(
     databases: string | readonly string[],

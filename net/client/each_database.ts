@@ -1,10 +1,13 @@
 import type { Client } from "./client.ts";
+import { matchDatabases, type PatternReport } from "./database_patterns.ts";
 import type { CallOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, type WalraftErrorCode } from "./walraft_error.ts";
 
 export interface EachDatabaseOptions extends CallOptions {
   /** Databases that are worked on at the same time. Default 4: the others of the cluster still get their turn. */
   readonly concurrency?: number | undefined;
+  /** Called before the work starts, if there are patterns with `*`. */
+  readonly onPatterns?: ((report: PatternReport) => void) | undefined;
 }
 
 /** What is done to a database. @param isNamed it was named, and not found by a pattern: then it may have to be made */
@@ -37,7 +40,7 @@ const OF_THE_CLUSTER: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>(
 /**
  * Does the same to many databases, some at a time. After a failure the others go on.
  *
- * @param databases names, or patterns with `*` for those that exist
+ * @param databases names, or patterns with `*` for existing databases; see `matchDatabases`
  * @param verb for errors, such as "migrate"
  * @param onOutcome called when a database is done or has failed, with the number of those that were not begun
  * @throws AggregateError when one has failed
@@ -46,7 +49,7 @@ export async function eachDatabase<Result>(
   client: Client,
   databases: string | readonly string[],
   verb: string,
-  { concurrency = CONCURRENCY_DEFAULT, ...call }: EachDatabaseOptions,
+  { concurrency = CONCURRENCY_DEFAULT, onPatterns, ...call }: EachDatabaseOptions,
   work: DatabaseWork<Result>,
   onOutcome: (outcome: DatabaseOutcome<Result>, left: number) => void,
 ): Promise<void> {
@@ -55,7 +58,12 @@ export async function eachDatabase<Result>(
   }
   const patterns = [databases].flat() as string[];
   const named = new Set(patterns.filter((pattern) => !pattern.includes("*")));
-  const found = named.size === patterns.length ? [] : await matching(client, patterns, call);
+  let found: string[] = [];
+  if (patterns.some((pattern) => !named.has(pattern))) {
+    const { selected, ...report } = matchDatabases(await client.databases(call), patterns);
+    found = selected.map(({ name }) => name).sort();
+    onPatterns?.(report);
+  }
   const names = [...new Set([...named, ...found])];
   const errors: Error[] = [];
   let next = 0;
@@ -80,13 +88,6 @@ export async function eachDatabase<Result>(
   await Promise.all(Array.from({ length: concurrency }, goOn));
   call.signal?.throwIfAborted();
   if (errors.length > 0) throw failure(verb, errors, names.length - next);
-}
-
-async function matching(client: Client, patterns: readonly string[], call: CallOptions): Promise<string[]> {
-  const escaped = patterns.map((pattern) => pattern.replace(/[^\w*]/g, "\\$&").replaceAll("*", ".*"));
-  const expression = new RegExp(`^(?:${escaped.join("|")})$`);
-  const found = await client.databases(call);
-  return found.map(({ name }) => name).filter((name) => expression.test(name)).sort();
 }
 
 function failure(verb: string, errors: readonly Error[], notTried: number): AggregateError {

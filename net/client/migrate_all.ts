@@ -1,4 +1,5 @@
 import type { Client } from "./client.ts";
+import type { PatternReport } from "./database_patterns.ts";
 import { eachDatabase } from "./each_database.ts";
 import { migrate, type Migration, toSteps } from "./migrate.ts";
 import type { MigrateOptions } from "./values/row_types.ts";
@@ -8,6 +9,8 @@ export interface MigrateAllOptions extends MigrateOptions {
   readonly concurrency?: number;
   /** Called when a database is done or has failed, with the number of those that were not begun. */
   readonly onProgress?: (result: DatabaseMigration, left: number) => void;
+  /** Called before the first migration, with the databases that patterns skipped and the patterns that matched nothing. */
+  readonly onPatterns?: (report: PatternReport) => void;
 }
 
 /** What became of one database. */
@@ -25,7 +28,7 @@ export async function migrateAll(
   migrations: readonly Migration[],
   options: MigrateAllOptions,
 ): Promise<DatabaseMigration[]> {
-  const { concurrency, onProgress, ...each } = options;
+  const { concurrency, onProgress, onPatterns, ...each } = options;
   const steps = toSteps(migrations);
   const applied = new Map<string, number>();
   const results: DatabaseMigration[] = [];
@@ -33,11 +36,18 @@ export async function migrateAll(
     const onApplied = () => void applied.set(database, (applied.get(database) ?? 0) + 1);
     return migrate(client.database(database), steps, each, onApplied, !isNamed);
   };
-  await eachDatabase(client, databases, "migrate", { ...each, concurrency }, work, (outcome, left) => {
-    const { database, error } = outcome;
-    const result = { database, applied: applied.get(database) ?? 0, ...(error && { error }) };
-    results.push(result);
-    onProgress?.(result, left);
-  });
+  await eachDatabase(
+    client,
+    databases,
+    "migrate",
+    { ...each, concurrency, onPatterns },
+    work,
+    (outcome, left) => {
+      const { database, error } = outcome;
+      const result = { database, applied: applied.get(database) ?? 0, ...(error && { error }) };
+      results.push(result);
+      onProgress?.(result, left);
+    },
+  );
   return results;
 }

@@ -7,6 +7,7 @@
 export { Client, type ClientOptions, connect, type SqlClientOptions } from "./client.ts";
 export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";
+export type { PatternReport } from "./database_patterns.ts";
 export type { DatabaseMigration, MigrateAllOptions } from "./migrate_all.ts";
 export { type BranchResult, Database, type RestoreSource, type SqlDatabase } from "./database.ts";
 export type { ModuleCallOptions, PrintOptions, UnknownModule } from "./module_calls.ts";

@@ -266,6 +266,7 @@ export function describeDatabase(database: Database): DatabaseDescription {
     tip,
     checkpointIndex: checkpoint.index,
     ...(visibleFrom === undefined || visibleFrom === id ? {} : { uploadedIndex: visibleFrom }),
+    ...(database.isUndone ? { isUndone: true } : {}),
   };
 }
 

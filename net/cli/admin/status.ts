@@ -89,14 +89,16 @@ export function formatDatabases(
 ): string {
   if (typeof databases === "string") return `databases unknown: ${databases}\n`;
   if (databases.length === 0) return "no databases\n";
+  const hasNotes = databases.some(({ undone }) => undone);
   return alignTable(
-    ["database", "pages", "size", "index", "checkpoint"],
+    ["database", "pages", "size", "index", "checkpoint", ...hasNotes ? ["note"] : []],
     databases.map((database) => [
       database.name,
       String(database.pages),
       formatBytes(database.bytes),
       String(database.index),
       String(database.checkpointIndex),
+      ...hasNotes ? [database.undone ? "kept by a rollback" : ""] : [],
     ]),
     [false, true, true, true, true],
     columns,

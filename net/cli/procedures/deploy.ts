@@ -1,7 +1,9 @@
 import { type DatabaseOutcome, eachDatabase } from "../../client/each_database.ts";
+import type { PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
+import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../options/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { deploying } from "./call_modules.ts";
@@ -30,7 +32,7 @@ export const DEPLOY = clientCommand({
       kind: "list",
       name: "databases",
       value: "NAME",
-      help: "names, or patterns such as 'customer-*' for those that exist",
+      help: "names, or patterns such as 'customer-*', which skip databases kept by a rollback",
     },
     {
       kind: "text",
@@ -73,21 +75,19 @@ what is left: who has this very module is not changed.`,
       if (result?.changed || (result && isOne)) output.stdout(`${database}: ${describe(name, result)}\n`);
       if (error !== undefined) output.stderr(`${database}: ${describeError(error)}\n`);
     };
+    const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
     try {
-      await eachDatabase(client, databases, "deploy to", { concurrency, signal }, deploy, tell);
+      await eachDatabase(client, databases, "deploy to", { concurrency, signal, onPatterns }, deploy, tell);
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof AggregateError)) throw error;
     }
     const { changed, same, failed, left } = counts;
-    if (changed + same + failed === 0) {
-      output.stderr(`No database is called ${databases.join(" or ")}: a name without * makes one\n`);
-    }
     const rest = left === 0 ? "" : `, ${left} not tried`;
     if (!isOne) {
       output.stdout(`databases: ${changed} changed, ${same} unchanged, ${failed} failed${rest}\n`);
     }
-    return failed === 0 ? EXIT.ok : EXIT.failure;
+    return failed === 0 && changed + same > 0 ? EXIT.ok : EXIT.failure;
   },
 });
 

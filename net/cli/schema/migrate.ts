@@ -5,10 +5,12 @@ import {
   type DatabaseMigration,
   isWalraftError,
   type MigrateAllOptions,
+  type PatternReport,
 } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
+import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../options/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import type { MigrationFile } from "./migration_files.ts";
@@ -26,7 +28,7 @@ export const MIGRATE = clientCommand({
       kind: "list",
       name: "databases",
       value: "NAME",
-      help: "names, or patterns such as 'customer-*' for those that exist",
+      help: "names, or patterns such as 'customer-*', which skip databases kept by a rollback",
     },
     {
       kind: "text",
@@ -81,8 +83,9 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
         output.stderr(`${database}: ${placeOf(error, files)}${describeError(error)}${hintFor(error)}\n`);
       }
     };
+    const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
     try {
-      const options = { concurrency, signal, onProgress };
+      const options = { concurrency, signal, onProgress, onPatterns };
       if (baseline === undefined) await client.migrateAll(databases, files.map(({ sql }) => sql), options);
       else await recordBaseline(client, databases, scriptsUpTo(baseline, files), options);
     } catch (error) {
@@ -90,12 +93,9 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
       if (!(error instanceof AggregateError)) throw error;
     }
     const { changed, same, failed, left } = counts;
-    if (changed + same + failed === 0) {
-      output.stderr(`No database is called ${databases.join(" or ")}: a name without * makes one\n`);
-    }
     const rest = left === 0 ? "" : `, ${left} not tried`;
     output.stdout(`databases: ${changed} changed, ${same} unchanged, ${failed} failed${rest}\n`);
-    return failed === 0 ? EXIT.ok : EXIT.failure;
+    return failed === 0 && changed + same > 0 ? EXIT.ok : EXIT.failure;
   },
 });
 
@@ -114,7 +114,7 @@ function recordBaseline(
   client: Client,
   databases: readonly string[],
   scripts: readonly string[],
-  { concurrency, onProgress, ...call }: MigrateAllOptions,
+  { concurrency, onProgress, onPatterns, ...call }: MigrateAllOptions,
 ): Promise<unknown> {
   const steps = toSteps(scripts);
   const work = (database: string): Promise<number> => markApplied(client.database(database), steps, call);
@@ -122,7 +122,7 @@ function recordBaseline(
     client,
     databases,
     "migrate",
-    { ...call, concurrency },
+    { ...call, concurrency, onPatterns },
     work,
     ({ result = 0, ...rest }, left) => onProgress?.({ ...rest, applied: result }, left),
   );

@@ -79,7 +79,7 @@ Deno.test("migrate needs databases and files, and says so", async () => {
   await Deno.writeTextFile(`${folder.path}/1.sql`, "SELECT 1");
   match(
     (await runCommand("migrate", node.url, folder.path, "--databases", "a*")).err,
-    /^No database is called a\*: a name without \* makes one\n$/,
+    /^No database matches a\*; a name without \* creates a database\n$/,
   );
 });
 

@@ -14,6 +14,8 @@ export interface DatabaseInfo {
   readonly checkpointIndex: number;
   /** Log index at which it came as a whole, by an upload or a restore. Missing when it began empty. */
   readonly uploadedIndex?: number | undefined;
+  /** True if a rollback kept this database: its timers are paused, and patterns skip it. */
+  readonly undone?: true | undefined;
   /** The oldest moment that the answering node can show with `asOf` now, where it says so. */
   readonly historyIndex?: number | undefined;
   readonly historyTime?: Date | undefined;
@@ -154,6 +156,7 @@ export function toDatabaseInfo(value: unknown): DatabaseInfo {
     tip: asNumber(json.tip),
     checkpointIndex: asNumber(json.checkpoint_index),
     ...(typeof json.uploaded_index === "number" ? { uploadedIndex: json.uploaded_index } : {}),
+    ...(json.undone === true ? { undone: true } : {}),
     ...(typeof json.history_index === "number" ? { historyIndex: json.history_index } : {}),
     ...(typeof json.history_time === "string" ? { historyTime: new Date(json.history_time) } : {}),
   };

@@ -145,6 +145,7 @@ function toDatabaseBody(description: DatabaseDescription): AnswerBody<"Database"
     tip: description.tip,
     checkpoint_index: description.checkpointIndex,
     uploaded_index: description.uploadedIndex,
+    undone: description.isUndone,
     history_index: description.history?.index,
     history_time: wallMs === undefined ? undefined : new Date(wallMs).toISOString(),
   };

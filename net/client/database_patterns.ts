@@ -1,0 +1,43 @@
+import type { DatabaseInfo } from "./cluster/cluster_types.ts";
+
+/** Describes what the patterns with `*` did not select. */
+export interface PatternReport {
+  /** Databases that match a pattern, but were skipped because a rollback kept them. */
+  readonly undone: readonly string[];
+  /** Patterns that selected no database. */
+  readonly unmatched: readonly string[];
+}
+
+export interface PatternMatch extends PatternReport {
+  /** In the order of the list. */
+  readonly selected: readonly DatabaseInfo[];
+}
+
+/** The database with the cluster's tokens and quotas. */
+const SETTINGS_DATABASE = "_walraft";
+
+/** Selects databases by name or by pattern. Only an exact name selects the settings or a database that a rollback kept. */
+export function matchDatabases(
+  databases: readonly DatabaseInfo[],
+  patterns: readonly string[],
+): PatternMatch {
+  const named = new Set(patterns);
+  const wildcards = [...named].filter((pattern) => pattern.includes("*"))
+    .map((pattern) => ({ pattern, expression: toExpression(pattern) }));
+  const unmatched = new Set(wildcards.map(({ pattern }) => pattern));
+  const selected: DatabaseInfo[] = [];
+  const undone: string[] = [];
+  for (const database of databases) {
+    const { name } = database;
+    const matches = wildcards.filter(({ expression }) => expression.test(name));
+    if (named.has(name) || (matches.length > 0 && !database.undone && name !== SETTINGS_DATABASE)) {
+      selected.push(database);
+      for (const { pattern } of matches) unmatched.delete(pattern);
+    } else if (matches.length > 0 && database.undone) undone.push(name);
+  }
+  return { selected, undone, unmatched: [...unmatched] };
+}
+
+function toExpression(pattern: string): RegExp {
+  return new RegExp(`^${pattern.replace(/[^\w*]/g, "\\$&").replace(/\*+/g, ".*")}$`);
+}

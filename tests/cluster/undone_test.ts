@@ -1,0 +1,50 @@
+/** Databases that a rollback kept: patterns skip them, and they stay marked through a restore. */
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import type { Client } from "../../net/client/mod.ts";
+import { addItem, clientOf, items, temporaryFolder } from "../archive/restore_command.ts";
+import { runCommand } from "../support/run_command.ts";
+import { ProcessCluster } from "./process_cluster.ts";
+
+/** Leaves `team-a`, `team-b` and the undone database `team-kept`. */
+async function rollBackTeam(client: Client): Promise<void> {
+  for (const name of ["team-a", "team-b"]) await addItem(client, name, "first");
+  const { index } = await client.describeDatabase("team-a");
+  await addItem(client, "team-a", "undone");
+  await client.database("team-a").rollback({ asOf: index, keepAs: "team-kept" });
+}
+
+async function undoneIn(client: Client): Promise<string[]> {
+  return (await client.databases()).filter(({ undone }) => undone).map(({ name }) => name);
+}
+
+Deno.test("patterns skip a database that a rollback kept, and fail if they select nothing", async () => {
+  using directory = temporaryFolder();
+  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
+  const client = clientOf(cluster);
+  const url = cluster.running[0]!.url;
+  await rollBackTeam(client);
+  await client.setQuota("team-b", { writesPerSecond: 1_000 });
+  deepStrictEqual(await undoneIn(client), ["team-kept"]);
+  match((await runCommand("status", url)).out, /team-kept .* kept by a rollback\n/);
+  deepStrictEqual((await client.databasesMatching("*")).map(({ name }) => name), ["team-a", "team-b"]);
+
+  const [migration, module] = [`${directory.path}/1.sql`, `${directory.path}/hello.ts`];
+  await Deno.writeTextFile(migration, "DELETE FROM item");
+  await Deno.writeTextFile(
+    module,
+    'import { procedures } from "walraft/procedures"; export default procedures({ hello: () => 1 });',
+  );
+  for (const [command, file] of [["migrate", migration], ["deploy", module]] as const) {
+    const run = (...patterns: string[]) =>
+      runCommand(command, url, file, ...patterns.flatMap((pattern) => ["--databases", pattern]));
+    const some = await run("team-*", "typo-*");
+    match(some.out, /databases: 2 changed/);
+    match(some.err, /^Skipped team-kept: a rollback kept it.*\nNo database matches typo-\*.*\n$/);
+    strictEqual(some.code, 0);
+    for (const pattern of ["typo-*", "team-k*"]) strictEqual((await run(pattern)).code, 1);
+    if (command === "migrate") deepStrictEqual(await items(client, "team-kept"), ["first", "undone"]);
+    const named = await run("team-*", "team-kept");
+    deepStrictEqual([named.code, named.err], [0, ""]);
+    match(named.out, /^team-kept: (applied|deployed)/);
+  }
+});

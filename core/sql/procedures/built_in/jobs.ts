@@ -18,8 +18,9 @@ import {
   toHeldJob,
   wrong,
 } from "./job_input.ts";
+import { countJobs } from "./job_counts.ts";
 import { changeEach, FILTER, listed, matchesById } from "./job_filter.ts";
-import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
+import { JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;
 
@@ -33,8 +34,6 @@ const PAUSE_MS_MAX = 3_600_000;
 const DELAY_MS_MAX = 100 * 365 * 24 * 3_600_000;
 const ERROR_LENGTH_MAX = 2_000;
 const PATTERNS_MAX = 16;
-/** With many delayed jobs, to find all that run would take long. */
-const RUNNING_SOUGHT_MAX = 10_000;
 const LOST_WORKER = "Its worker was lost: it has neither ended the job nor asked for more time";
 /** Ends a run. The job is due at the time given as a parameter, but not before a replacement that was added during the run. */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
@@ -131,30 +130,6 @@ export const JOBS: BuiltInModule = {
     },
   },
 };
-
-/** By name. A job whose worker is lost waits for another one. */
-function countJobs(tables: OwnTables, input: unknown): readonly JobsOfName[] {
-  fieldsOf(input, []);
-  const running = new Map<string, number>();
-  for (const priority of prioritiesOf(tables, scopeOf("*"))) {
-    for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SOUGHT_MAX)) {
-      const name = row.name as string;
-      running.set(name, (running.get(name) ?? 0) + Number(row.running));
-    }
-  }
-  return tables.all(COUNT_JOBS, LIMITS.jobsPerCallMax).map(({ name, total, failed }) => {
-    const ofName = { running: running.get(name as string) ?? 0, failed: Number(failed) };
-    return { name: name as string, waiting: Number(total) - ofName.running - ofName.failed, ...ofName };
-  });
-}
-
-/** Jobs of one name. */
-interface JobsOfName {
-  readonly name: string;
-  readonly waiting: number;
-  readonly running: number;
-  readonly failed: number;
-}
 
 function addJob(tables: OwnTables, job: NewJob): number {
   const { name, data, priority, dueMs, retries, uniqueKey } = job;

@@ -1,0 +1,32 @@
+/** Implements `jobs.count`. */
+import { LIMITS } from "../../../base/limits.ts";
+import type { OwnTables } from "./built_in.ts";
+import { fieldsOf } from "./job_input.ts";
+import { COUNT_JOBS, COUNT_RUNNING, prioritiesOf, scopeOf } from "./job_table.ts";
+
+/** With many delayed jobs, to find all that run would take long. */
+const RUNNING_SOUGHT_MAX = 10_000;
+
+/** By name. A job whose worker is lost waits for another one. */
+export function countJobs(tables: OwnTables, input: unknown): readonly JobsOfName[] {
+  fieldsOf(input, []);
+  const running = new Map<string, number>();
+  for (const priority of prioritiesOf(tables, scopeOf("*"))) {
+    for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SOUGHT_MAX)) {
+      const name = row.name as string;
+      running.set(name, (running.get(name) ?? 0) + Number(row.running));
+    }
+  }
+  return tables.all(COUNT_JOBS, LIMITS.jobsPerCallMax).map(({ name, total, failed }) => {
+    const ofName = { running: running.get(name as string) ?? 0, failed: Number(failed) };
+    return { name: name as string, waiting: Number(total) - ofName.running - ofName.failed, ...ofName };
+  });
+}
+
+/** Jobs of one name. */
+interface JobsOfName {
+  readonly name: string;
+  readonly waiting: number;
+  readonly running: number;
+  readonly failed: number;
+}

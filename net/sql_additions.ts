@@ -7,7 +7,7 @@ import { CsvAnswerWriter } from "./http/csv_answer_writer.ts";
 import { ProcedureAnswerWriter } from "./http/procedure_answer_writer.ts";
 import { HranaAnswerWriter, PlainAnswerWriter } from "./hrana/answer_writer.ts";
 import { MysqlAnswerWriter } from "./mysql/packets/answer_writer.ts";
-import { MYSQL_FUNCTIONS } from "./mysql/functions/mysql_functions.ts";
+import { MYSQL_FUNCTIONS, sleptMs } from "./mysql/functions/mysql_functions.ts";
 
 const formats: AnswerFormats = {
   ...API_FORMATS,
@@ -24,4 +24,4 @@ const formats: AnswerFormats = {
   mysql_prepared: () => new MysqlAnswerWriter(true),
 };
 
-export const SQL_ADDITIONS = { formats, functions: MYSQL_FUNCTIONS };
+export const SQL_ADDITIONS = { formats, functions: MYSQL_FUNCTIONS, sleptMs };

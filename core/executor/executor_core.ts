@@ -41,6 +41,7 @@ import type { SessionLimits } from "../sql/session_limits.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { OpenWriters } from "./open_writers.ts";
+import { type CpuCounters, StatementCpu } from "./statement_cpu.ts";
 import { failedStep, type StepResults } from "./transaction_step.ts";
 
 export interface ExecutorCoreOptions {
@@ -49,10 +50,10 @@ export interface ExecutorCoreOptions {
   readonly diskOf: (groupId: GroupId) => Disk;
   readonly clock: Clock;
   readonly random: Random;
-  /** What this process has had of the processor: others may keep it waiting. Missing: all the time there is. */
-  readonly processorMs?: () => Milliseconds;
-  /** Asked while a statement runs; 0 for none. */
-  readonly jobToStop: () => number;
+  /** Default: elapsed time counts as CPU time. */
+  readonly cpu?: CpuCounters;
+  /** Called while a statement runs; 0 for none. */
+  readonly jobToStop: (nowMs: Milliseconds) => number;
   readonly limits?: Partial<SessionLimits>;
   /** The thread has other work, too. Missing: the executor has it for itself. */
   readonly shared?: SharedThread;
@@ -101,20 +102,20 @@ export class ExecutorCore {
   readonly #options: ExecutorCoreOptions;
   readonly #groups = new Map<GroupId, OpenGroup>();
   readonly #held: HeldResults;
+  readonly #cpu: StatementCpu;
   readonly #code = new SharedCode();
   readonly #counts = new CallCounts();
   #runningJobId = 0;
   /** Queries of the present message that were not begun, and when the one before them was. */
   #waiting: ReadJob[] = [];
   #beganMs: Milliseconds = 0;
-  /** The processor's time when the present statement began. */
-  #processorBeganMs: Milliseconds = 0;
   /** Asked by the sessions while they run: is the job that runs now the one that must stop? */
   readonly #cancel = {
-    isCancelled: (): boolean => {
-      this.#held.sendLate();
-      this.#returnWaiting();
-      return this.#runningJobId !== 0 && this.#options.jobToStop() === this.#runningJobId;
+    isCancelled: (nowMs: Milliseconds): boolean => {
+      this.#held.sendLate(nowMs);
+      this.#returnWaiting(nowMs);
+      this.#cpu.check(nowMs);
+      return this.#runningJobId !== 0 && this.#options.jobToStop(nowMs) === this.#runningJobId;
     },
   };
 
@@ -125,6 +126,8 @@ export class ExecutorCore {
     };
     this.#options = { ...options, post };
     this.#held = new HeldResults(options.clock, post);
+    const counters = options.cpu ?? { processMs: () => options.clock.nowMs() };
+    this.#cpu = new StatementCpu(counters, (cpuMs) => post({ kind: "cpu_used", cpuMs }));
   }
 
   #openGroup(groupId: GroupId): OpenGroup {
@@ -138,7 +141,7 @@ export class ExecutorCore {
       ...this.#options,
       code: this.#code,
       counts: this.#counts,
-      onLoading: (isLoading: boolean) => this.#options.post({ kind: "loading", isLoading }),
+      onLoading: (isLoading: boolean) => this.#onLoading(isLoading),
       cancel,
       disk,
       segments,
@@ -146,6 +149,13 @@ export class ExecutorCore {
       stopsAtPages: shared !== undefined,
     };
     return { disk, segments, readers: new OpenReaders(options), writers: new OpenWriters(options) };
+  }
+
+  /** Loading a procedure's module happens once, so it does not count toward the statement's CPU time. */
+  #onLoading(isLoading: boolean): void {
+    if (isLoading) this.#cpu.suspend();
+    else this.#cpu.start();
+    this.#options.post({ kind: "loading", isLoading });
   }
 
   /** The reader session of a database, for whoever shares the thread. */
@@ -197,29 +207,24 @@ export class ExecutorCore {
     const { clock } = this.#options;
     const arrivedMs = clock.nowMs();
     this.#beganMs = arrivedMs;
-    this.#processorBeganMs = this.#processorMs();
     this.#waiting = [...message.jobs];
     for (let job = this.#waiting.shift(); job !== undefined; job = this.#waiting.shift()) {
       this.#runningJobId = job.jobId;
+      this.#cpu.start();
       const outcome = await this.#runRead(readers, disk, job, arrivedMs + job.runMsMax, this.#beganMs);
       this.#runningJobId = 0;
-      const processorMs = Math.max(0, this.#processorMs() - this.#processorBeganMs);
+      const processorMs = this.#cpu.usedMs();
+      this.#cpu.suspend();
       const shortText = outcome.ok ? findShort(readers, message.groupId, job) : undefined;
       this.#held.add(job.jobId, processorMs, outcome, shortText);
-      this.#held.sendLate();
       this.#beganMs = clock.nowMs();
-      this.#processorBeganMs = this.#processorMs();
+      this.#held.sendLate(this.#beganMs);
     }
     this.#held.send();
   }
 
-  #processorMs(): Milliseconds {
-    const { processorMs, clock, scripts } = this.#options;
-    return (processorMs === undefined ? clock.nowMs() : processorMs()) - (scripts?.loadingMs ?? 0);
-  }
-
-  #returnWaiting(): void {
-    if (this.#waiting.length === 0 || this.#options.clock.nowMs() - this.#beganMs < HOLD_UP_MS) return;
+  #returnWaiting(nowMs: Milliseconds): void {
+    if (this.#waiting.length === 0 || nowMs - this.#beganMs < HOLD_UP_MS) return;
     const jobIds = this.#waiting.splice(0).map(({ jobId }) => jobId);
     this.#options.post({ kind: "reads_returned", jobIds });
   }
@@ -264,14 +269,16 @@ export class ExecutorCore {
 
   /** The time that this may take does not count as the query's either. */
   async #prepareCalls(session: ReaderSession): Promise<void> {
+    this.#cpu.suspend();
     await session.prepareCalls();
-    this.#processorBeganMs = this.#processorMs();
+    this.#cpu.start();
   }
 
   /** Opens a session. The time that this takes does not count as the query's. */
   async #openReader(readers: OpenReaders, databaseId: DatabaseId): Promise<ReaderSession> {
+    this.#cpu.suspend();
     const session = await readers.open(databaseId);
-    this.#processorBeganMs = this.#processorMs();
+    this.#cpu.start();
     return session;
   }
 
@@ -300,14 +307,14 @@ export class ExecutorCore {
         throw new Error("The schema has changed");
       }
       shared?.guard.begin(countStatements(requests));
-      const processorBeganMs = this.#processorMs();
+      this.#cpu.start();
       const { results, answers, replayed, bodies, ownTables, lackingCode, diedAt } = writers.runBatch(
         databaseId,
         requests,
         batchNumber,
         shared && isAnswer,
       );
-      const processorMs = Math.max(0, this.#processorMs() - processorBeganMs);
+      const processorMs = this.#cpu.usedMs();
       const runMs = clock.nowMs() - beganMs;
       if (shared !== undefined && diedAt !== undefined) throw new Error("The session was lost");
       const isDone = results.length === requests.length;
@@ -332,6 +339,7 @@ export class ExecutorCore {
       return this.#withoutResults(group, message, beganMs, error);
     } finally {
       this.#runningJobId = 0;
+      this.#cpu.suspend();
     }
   }
 
@@ -370,11 +378,13 @@ export class ExecutorCore {
       const { step } = message;
       await this.#prepareWriter(group, message, step.kind === "run" && needsScripts(step.statement.sql));
       this.#tellWriter(group, message);
+      this.#cpu.start();
       results = group.writers.runStep(message);
     } catch (error) {
       results = failedStep(error);
     }
     this.#runningJobId = 0;
+    this.#cpu.suspend();
     if (results.died) group.writers.close(databaseId);
     this.#options.post({ kind: "transaction_results", jobId, databaseId, batchNumber, ...results });
   }

@@ -235,7 +235,7 @@ function slowExecutor() {
       after: (delayMs, callback) => clock.after(delayMs, callback),
     },
     random: new SeededRandom(1),
-    processorMs: () => 0,
+    cpu: { processMs: () => 0 },
     jobToStop: () => 0,
     post: (message) => answers.push(message),
   });

@@ -36,8 +36,8 @@ export class HeldResults {
   }
 
   /** Called after each query, and again and again while one runs. */
-  sendLate(): void {
-    if (this.#jobIds.length > 0 && this.#clock.nowMs() - this.#sinceMs >= HELD_MS_MAX) this.send();
+  sendLate(nowMs: Milliseconds): void {
+    if (this.#jobIds.length > 0 && nowMs - this.#sinceMs >= HELD_MS_MAX) this.send();
   }
 
   send(): void {

@@ -289,6 +289,12 @@ export interface ModuleLoading {
   readonly isLoading: boolean;
 }
 
+/** The running statement has used this much CPU time. Sent after every 100 ms of it. */
+export interface CpuUsed {
+  readonly kind: "cpu_used";
+  readonly cpuMs: Milliseconds;
+}
+
 export interface ExecutorReady {
   readonly kind: "ready";
 }
@@ -310,6 +316,7 @@ export type MessageFromExecutor =
     | JobDone
     | PageDamaged
     | ModuleLoading
+    | CpuUsed
     | ExecutorReady
     | ExecutorFatal
   );

@@ -445,8 +445,12 @@ export class SqlPool {
         return;
       }
       case "loading":
-        slot.loadingLooks = message.isLoading ? 0 : undefined;
+        slot.isLoading = message.isLoading;
+        if (!slot.isLoading) slot.looks = 0;
         return;
+      case "cpu_used":
+        this.#executors.onCpuUsed(slot, message.cpuMs);
+        return this.#dispatch();
       case "page_damaged":
         this.#options.onPageDamaged?.(message);
         return;

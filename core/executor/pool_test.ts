@@ -368,7 +368,7 @@ Deno.test("SqlPool starts no executor for each round of the archive, even if pac
   await pack(0);
   strictEqual(bench.executors.length, 1);
 
-  await pack(500);
+  await pack(6_000);
   const query = bench.read("a");
   bench.reader(1).answer({ kind: "ready" });
   bench.reader(1).finish();
@@ -385,4 +385,46 @@ Deno.test("SqlPool starts no executor for each round of the archive, even if pac
   await long;
   wait(6_000);
   strictEqual(executor.isTerminated, true);
+});
+
+Deno.test("SqlPool does not replace executors that only wait for a core", async () => {
+  const bench = await PoolBench.withAll();
+  for (let round = 0; round < 20; round++) {
+    const answer = bench.read("ordinary");
+    const executor = bench.executors.find(({ reads }) => reads.length > 0)!;
+    // 10 ms of CPU time on a machine with hundreds of runnable processes.
+    bench.clock.advance(round % 2 === 0 ? 300 : 900);
+    executor.finish();
+    await answer;
+    executor.messages.length = 0;
+  }
+  deepStrictEqual(bench.executors.map(({ givesWay }) => givesWay), [false, false, false]);
+});
+
+Deno.test("SqlPool starts another executor next to a stalled one, which stays in use when it finishes", async () => {
+  const bench = new PoolBench(1);
+  const executor = bench.reader(0);
+  executor.answer({ kind: "ready" });
+  const stalled = bench.read("stalled");
+  bench.write(11);
+  bench.clock.advance(900);
+  strictEqual(bench.executors.length, 1);
+  bench.clock.advance(200);
+  bench.reader(1).answer({ kind: "ready" });
+  strictEqual(bench.writerOf(11), bench.reader(1));
+  executor.finish();
+  await stalled;
+  bench.write(12);
+  deepStrictEqual([bench.writerOf(12), executor.givesWay], [executor, false]);
+});
+
+Deno.test("SqlPool lowers the priority of an executor that cannot report during one long operation", () => {
+  const bench = new PoolBench(1);
+  const executor = bench.reader(0);
+  executor.answer({ kind: "ready" });
+  void bench.read("one long operation");
+  bench.clock.advance(4_900);
+  strictEqual(executor.givesWay, false);
+  bench.clock.advance(200);
+  strictEqual(executor.givesWay, true);
 });

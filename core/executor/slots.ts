@@ -75,8 +75,8 @@ export class ExecutorSlot {
   readonly transactions = new Set<Database>();
   /** How often the executor was seen with its present message. */
   looks = 0;
-  /** How often it was seen loading a module, which those do not count; undefined: it loads none. */
-  loadingLooks: number | undefined;
+  /** It is loading a procedure's module. */
+  isLoading = false;
   /** Lane of the present message, and when that began. */
   lane: ReadLane | undefined;
   beganMs: Milliseconds = -Infinity;
@@ -246,19 +246,23 @@ export class ExecutorSlot {
   }
 }
 
+/** CPU time after which a statement is slow: its executor gives way to others, and another one takes its place. */
+const SLOW_CPU_MS = 100;
+/** The limit for statements that are known to be short, and for new executors, whose code is not compiled yet. */
+const SLOW_CPU_MS_LENIENT = 1_000;
 /**
- * Looks, 10 ms apart, at which an executor runs the same message: then it gives way to others, and another one takes its place. Time
- * alone would count what this thread was busy with.
+ * An executor that is seen with the same message this many times, 10 ms apart, is stalled. It may be waiting for a core or a disk, or
+ * running one long operation during which it cannot report. Another executor may start, but the stalled one keeps its priority and its
+ * sessions. Checks are counted because elapsed time would include delays of the main thread.
  */
-const SLOW_LOOKS = 10;
-/** What is known to be short has more time, and so has an executor that has just started: everything is slow there at first. */
-const SLOW_LOOKS_LENIENT = 100;
+const STALLED_LOOKS = 100;
+/** After this many checks it gives way without a report. A statement below the CPU limit gets here only with less than 2% of a core. */
+const SLOW_LOOKS = 500;
 /** Executors beyond those for short work: with statements that run for long, or kept for a transaction. */
 const EXTRA_MAX = 16;
 
-/** Another executor may start in its place. */
-function loadsLong({ loadingLooks = 0 }: ExecutorSlot): boolean {
-  return loadingLooks >= SLOW_LOOKS_LENIENT;
+function isStalled({ isBusy, looks }: ExecutorSlot): boolean {
+  return isBusy && looks >= STALLED_LOOKS;
 }
 
 /** The executors that run queries and writes, all of one kind: who may take what, and when another one starts. */
@@ -298,8 +302,8 @@ export class ExecutorSlots {
    * short work, unless there never was another.
    */
   forAny(): ExecutorSlot[] {
-    const normal = this.#slots.filter((slot) => !slot.isSlow && !slot.isInTransaction && !loadsLong(slot));
-    const taken = normal.filter((slot) => slot.isBusy && slot.lane !== "short").length;
+    const normal = this.#slots.filter((slot) => !slot.isSlow && !slot.isInTransaction);
+    const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
     // Better behind somebody's transaction than never.
@@ -323,18 +327,19 @@ export class ExecutorSlots {
     this.#slots.push(slot);
   }
 
-  /** Executors that have run something for long give way from now on. */
+  /** Counts how long each executor has been running its message. */
   look(): void {
     for (const slot of this.#slots) {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
-      // Its sessions would move if it gave way, and load their modules again, call after call.
-      if (slot.loadingLooks !== undefined) {
-        slot.loadingLooks++;
-        continue;
-      }
-      const isLenient = slot.lane === "short" || slot.isNew;
-      if (++slot.looks >= (isLenient ? SLOW_LOOKS_LENIENT : SLOW_LOOKS)) this.giveWay(slot);
+      // If it gave way while loading, its sessions would move and load their modules again, call after call.
+      if (++slot.looks >= SLOW_LOOKS && !slot.isLoading) this.giveWay(slot);
     }
+  }
+
+  /** The executor reported the CPU time of its running statement. */
+  onCpuUsed(slot: ExecutorSlot, cpuMs: Milliseconds): void {
+    const isLenient = slot.lane === "short" || slot.isNew;
+    if (slot.isBusy && cpuMs >= (isLenient ? SLOW_CPU_MS_LENIENT : SLOW_CPU_MS)) this.giveWay(slot);
   }
 
   /** What it runs takes long. Beyond the limit it is left as it is. */
@@ -361,7 +366,7 @@ export class ExecutorSlots {
   }
 
   #mayStart(): boolean {
-    const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || loadsLong(slot)).length;
+    const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || isStalled(slot)).length;
     return this.#slots.length < this.#count + Math.min(extra, EXTRA_MAX);
   }
 

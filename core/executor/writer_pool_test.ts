@@ -42,6 +42,7 @@ Deno.test("SqlPool: a writer session moves when its executor is busy with the lo
   bench.clock.advance(5_000);
   executor!.answer({ kind: "ready" });
   bench.clock.advance(900);
+  executor!.answer({ kind: "cpu_used", cpuMs: 900 });
   executor!.finishWrite();
   strictEqual(executor!.givesWay, false);
   bench.clock.advance(200);
@@ -51,7 +52,7 @@ Deno.test("SqlPool: a writer session moves when its executor is busy with the lo
   bench.write(12);
   bench.clock.advance(90);
   deepStrictEqual([bench.executors.length, executor!.givesWay], [1, false]);
-  bench.clock.advance(30);
+  executor!.answer({ kind: "cpu_used", cpuMs: 100 });
   // It gives way to others, and another one takes its place.
   deepStrictEqual([bench.executors.length, executor!.givesWay], [2, true]);
   bench.reader(1).answer({ kind: "ready" });
@@ -132,7 +133,7 @@ Deno.test("SqlPool: a transaction that ran something long keeps its executor fro
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
   // It takes long, as everything does that gives way.
-  bench.clock.advance(2_000);
+  kept.answer({ kind: "cpu_used", cpuMs: 2_000 });
   strictEqual(kept.givesWay, true);
   kept.finishStep();
   const first = bench.read("long");
@@ -161,6 +162,7 @@ Deno.test("SqlPool: sixteen long statements go on at once, and short ones beside
       const behind = executor.reads.at(-1)?.jobs.slice(1).map(({ jobId }) => jobId) ?? [];
       if (!executor.hasReturned) executor.answer({ kind: "reads_returned", jobIds: behind });
       executor.hasReturned ||= behind.length > 0;
+      executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
     }
   }
   strictEqual(bench.executors.filter(({ givesWay }) => givesWay).length, 16);
@@ -297,7 +299,7 @@ Deno.test("SqlPool: a call that was tried as a query does not count as long, for
     ...AS_ROWS,
   } as const;
   bench.pool.write(bench.database(11), { ...WORK, requests: [request] });
-  for (let i = 0; i < 50; i++) bench.clock.advance(10);
+  executor.answer({ kind: "cpu_used", cpuMs: 500 });
   deepStrictEqual([executor.writes.length, executor.givesWay], [1, false]);
 });
 
@@ -318,7 +320,7 @@ Deno.test("SqlPool: a session stays where its module took long to load, and othe
   call();
   executor.answer({ kind: "loading", isLoading: true });
   bench.write(12);
-  pass(3_000);
+  pass(8_000);
   bench.reader(1).answer({ kind: "ready" });
   bench.reader(1).finishWrite();
   executor.answer({ kind: "loading", isLoading: false });
@@ -326,6 +328,6 @@ Deno.test("SqlPool: a session stays where its module took long to load, and othe
   executor.finishWrite();
   call();
   deepStrictEqual([executor.givesWay, executor.writes.length], [false, 2]);
-  pass(1_100);
+  executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
   strictEqual(executor.givesWay, true, "the call itself counts");
 });

@@ -9,7 +9,6 @@ let compiled: WebAssembly.Module | undefined;
 export async function loadedScripts(): Promise<ScriptEngine> {
   const { quickJs } = await import("../../core/sql/procedures/quickjs.ts");
   return {
-    loadingMs: 0,
     open: quickJs(() => compiled ??= compileQuickJs(readFileSync(scriptFile()))),
   };
 }

@@ -80,8 +80,7 @@ export class StopWord {
   }
 
   /** The job that must stop, as it was a moment ago; 0 for none. Ends a process that was left. */
-  readonly look = (): number => {
-    const nowMs = performance.now();
+  readonly look = (nowMs: number): number => {
     if (nowMs - this.#lookedMs >= LOOK_MS) {
       this.#lookedMs = nowMs;
       if (this.isLeft) Deno.exit(1);

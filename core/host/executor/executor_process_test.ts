@@ -30,7 +30,11 @@ class Reader {
   /** Jobs that came back without an answer. */
   readonly returned = Promise.withResolvers<readonly number[]>();
 
+  /** The first report of a running statement's CPU time. */
+  readonly cpuUsed = Promise.withResolvers<number>();
+
   #onMessage(message: MessageFromExecutor): void {
+    if (message.kind === "cpu_used") this.cpuUsed.resolve(message.cpuMs);
     if (message.kind === "reads_returned") this.returned.resolve(message.jobIds);
     if (message.kind !== "read_results") return;
     unpackAnswers(message.answers).forEach((outcome, i) => {
@@ -111,6 +115,17 @@ Deno.test("an executor answers, stops one job when it is told to, and can be end
     await executor.runForHours();
     executor.process.terminate();
     match(await executor.death.promise, /SIGKILL/);
+  });
+});
+
+Deno.test("an executor reports a statement that computes or sleeps for 100 ms", async () => {
+  await withFolder(async (_folder, start) => {
+    for (const sql of [COUNT, "SELECT walraft_mysql_sleep(?)"]) {
+      await using executor = new Reader(start);
+      const [answer] = executor.read([sql, [1e12]]);
+      const report = await Promise.race([executor.cpuUsed.promise, answer]);
+      ok(typeof report === "number" && report >= 100, `${sql}: ${report}`);
+    }
   });
 });
 

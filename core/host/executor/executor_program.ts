@@ -7,6 +7,7 @@ import type { MessageFromExecutor, MessageToExecutor } from "../../executor/mess
 import { scriptsOf } from "../../sql/procedures/script_file.ts";
 import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
+import type { CpuCounters } from "../../executor/statement_cpu.ts";
 import { ConsoleEvents } from "../console_events.ts";
 import { DenoDisk } from "../deno_disk.ts";
 import { SystemClock } from "../system_clock.ts";
@@ -23,7 +24,9 @@ const READ_BYTES = 256 * 1024;
  */
 export async function runExecutor(
   settings: string,
-  protocols: Pick<ExecutorCoreOptions, "formats" | "functions">,
+  { sleptMs, ...protocols }:
+    & Pick<ExecutorCoreOptions, "formats" | "functions">
+    & Pick<CpuCounters, "sleptMs">,
 ): Promise<void> {
   // They are meant for the node, which lets what runs come to its end.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
@@ -39,10 +42,7 @@ export async function runExecutor(
     diskOf: () => disk,
     clock: new SystemClock(),
     random: new SystemRandom(),
-    processorMs: () => {
-      const { user, system } = process.cpuUsage();
-      return (user + system) / 1_000;
-    },
+    cpu: cpuCounters(sleptMs),
     jobToStop: stopWord.look,
     limits: given.limits,
     scripts: scriptsOf(
@@ -66,6 +66,18 @@ export async function runExecutor(
       await core.handle(message);
     }
   }
+}
+
+function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {
+  const totalMs = ({ user, system }: { user: number; system: number }): number => (user + system) / 1_000;
+  const threadMs = (): number => totalMs(process.threadCpuUsage());
+  // Startup has used CPU time by now, so zero means that the system does not report it per thread.
+  const hasThreadTime = "threadCpuUsage" in process && threadMs() > 0;
+  return {
+    processMs: () => totalMs(process.cpuUsage()),
+    threadMs: hasThreadTime ? threadMs : undefined,
+    sleptMs,
+  };
 }
 
 function post(message: MessageFromExecutor): void {

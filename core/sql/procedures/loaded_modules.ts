@@ -140,13 +140,10 @@ export class LoadedModules {
       print: (line: string) => this.#running!.print(line),
       shouldStop: () => this.#running!.shouldStop(),
     };
-    const { clock } = this.#deps;
-    const beganMs = clock.nowMs();
     this.#onLoading(true);
     try {
       return run.guard(() => this.#as(run, () => memory.load(code, host)));
     } finally {
-      this.#engine.loadingMs += clock.nowMs() - beganMs;
       this.#onLoading(false);
     }
   }

@@ -1,13 +1,9 @@
-import type { Milliseconds } from "../../base/ids.ts";
-
 /** The narrow seam between walraft and whatever runs the JavaScript of users. */
 
 /** What scripts call the text that they were loaded from, in the lines of an error. */
 export const SCRIPT_FILE_NAME = "module.js";
 
 export interface ScriptEngine {
-  /** What it took to load modules, so far: that is not the time of the call that needs them first. */
-  loadingMs: Milliseconds;
   /** Hears what each call has printed, for the log of the node. */
   readonly onPrinted?: ((procedure: string, printed: string) => void) | undefined;
   /** A memory for the scripts of one database. Nothing in it reaches anything but its `ScriptHost`. */

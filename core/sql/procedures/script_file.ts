@@ -23,7 +23,6 @@ export function scriptsOf(
   let open: (() => Promise<ScriptMemory>) | undefined;
   return {
     onPrinted,
-    loadingMs: 0,
     async open() {
       const { quickJs } = await import("./quickjs.ts");
       open ??= quickJs(() => compileQuickJs(readFileSync(file)));

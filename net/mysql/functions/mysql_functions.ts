@@ -13,6 +13,13 @@ export const PREFIX = "walraft_mysql_";
 /** Between two questions whether to go on. */
 const SLEEP_STEP_MS = 10;
 
+let totalSleptMs = 0;
+
+/** Total time that this process has spent in SLEEP(). */
+export function sleptMs(): number {
+  return totalSleptMs;
+}
+
 const SERVER_FUNCTIONS: Functions = {
   // Whoever cancels the statement, or its time limit, ends it.
   sleep: {
@@ -21,7 +28,9 @@ const SERVER_FUNCTIONS: Functions = {
       const endMs = performance.now() + numberOf(seconds) * 1_000;
       for (let leftMs = endMs - performance.now(); leftMs > 0; leftMs = endMs - performance.now()) {
         if (shouldStop()) throw new Error("Query execution was interrupted");
-        Atomics.wait(cell, 0, 0, Math.min(leftMs, SLEEP_STEP_MS));
+        const stepMs = Math.min(leftMs, SLEEP_STEP_MS);
+        Atomics.wait(cell, 0, 0, stepMs);
+        totalSleptMs += stepMs;
       }
       return 0;
     }),

@@ -1,0 +1,68 @@
+import type { Milliseconds } from "../base/ids.ts";
+
+/** Cumulative counters of an executor. */
+export interface CpuCounters {
+  /** CPU time of the process. It is precise and cheap to read, but includes V8's background compiler threads. */
+  readonly processMs: () => Milliseconds;
+  /** CPU time of the thread that runs SQL. On Linux it advances in 10 ms steps and takes about 30 µs to read. */
+  readonly threadMs?: (() => Milliseconds) | undefined;
+  /** Time spent in SQL functions that sleep. It counts as CPU time, because the statement itself occupies the executor. */
+  readonly sleptMs?: (() => Milliseconds) | undefined;
+}
+
+/** Statements that finish sooner never read the thread's counter. */
+const FIRST_CHECK_MS = 10;
+/** A running statement is reported each time it has used this much more CPU time. */
+const REPORT_INTERVAL_MS = 100;
+
+/** Measures the CPU time of the running statement or write batch. Unlike elapsed time, it does not grow with the machine's load. */
+export class StatementCpu {
+  readonly #counters: CpuCounters;
+  readonly #report: (cpuMs: Milliseconds) => void;
+  #processStartMs: Milliseconds = 0;
+  #threadStartMs: Milliseconds | undefined;
+  #sleptStartMs: Milliseconds = 0;
+  #nextReportMs: Milliseconds = 0;
+  /** Clock time before which no report can be due; undefined until the first call of `check`. */
+  #checkAtMs: Milliseconds | undefined = Infinity;
+
+  constructor(counters: CpuCounters, report: (cpuMs: Milliseconds) => void) {
+    this.#counters = counters;
+    this.#report = report;
+  }
+
+  /** Starts a new measurement. */
+  start(): void {
+    this.#processStartMs = this.#counters.processMs();
+    this.#threadStartMs = undefined;
+    this.#sleptStartMs = this.#counters.sleptMs?.() ?? 0;
+    this.#nextReportMs = REPORT_INTERVAL_MS;
+    this.#checkAtMs = undefined;
+  }
+
+  /** Suppresses reports until the next `start`. */
+  suspend(): void {
+    this.#checkAtMs = Infinity;
+  }
+
+  usedMs(): Milliseconds {
+    const { processMs, threadMs, sleptMs } = this.#counters;
+    let cpuMs = processMs() - this.#processStartMs;
+    if (this.#threadStartMs !== undefined) cpuMs = Math.min(cpuMs, threadMs!() - this.#threadStartMs);
+    return Math.max(0, cpuMs) + (sleptMs?.() ?? 0) - this.#sleptStartMs;
+  }
+
+  /** Called by the progress handler every few microseconds, so it reads the counters only when a report can be due. */
+  check(nowMs: Milliseconds): void {
+    this.#checkAtMs ??= nowMs + FIRST_CHECK_MS;
+    if (nowMs < this.#checkAtMs) return;
+    const { processMs, threadMs } = this.#counters;
+    if (threadMs !== undefined) this.#threadStartMs ??= threadMs() - (processMs() - this.#processStartMs);
+    const usedMs = this.usedMs();
+    if (usedMs >= this.#nextReportMs) {
+      this.#nextReportMs = usedMs + REPORT_INTERVAL_MS;
+      this.#report(usedMs);
+    }
+    this.#checkAtMs = nowMs + Math.max(FIRST_CHECK_MS, this.#nextReportMs - usedMs);
+  }
+}

@@ -20,10 +20,14 @@ export function processSeconds(processId: number): number {
   }, 0);
 }
 
-function family(processId: number): number[] {
+/** The running processes that a process started directly (Linux). */
+export function childProcessIds(processId: number): number[] {
   // Which thread started a process is nobody's business; Deno does it in the first one.
-  const children = textOf(`/proc/${processId}/task/${processId}/children`).split(" ").filter(Boolean);
-  return [processId, ...children.map(Number).flatMap(family)];
+  return textOf(`/proc/${processId}/task/${processId}/children`).split(" ").filter(Boolean).map(Number);
+}
+
+function family(processId: number): number[] {
+  return [processId, ...childProcessIds(processId).flatMap(family)];
 }
 
 /** Empty when the process has ended meanwhile. */

@@ -6,6 +6,7 @@ import { runBench, SMOKE } from "./bench_run.ts";
 import { benchDatabaseSize } from "./database_size_bench.ts";
 import { benchManyDatabases } from "./many_databases_bench.ts";
 import { filesOfWrite } from "./files_of_a_write.ts";
+import { benchOverload } from "./overload_bench.ts";
 import { isOnPath } from "./server_processes.ts";
 import { benchProcedures } from "./procedures_bench.ts";
 import { profileStages, profileText } from "./stage_profile.ts";
@@ -119,6 +120,12 @@ Deno.test("tenants_bench: long statements in some databases, no failed call anyw
   const { alone, beside } = await benchTenants(10, 0.5);
   deepStrictEqual([alone.failures, beside.failures], [0, 0]);
   ok(alone.writes.count > 0 && beside.reads.count > 0);
+});
+
+Deno.test("overload_bench: queries succeed next to a busy process, and executors are counted", async () => {
+  const { executorsStarted, failures, cpuMsPerQuery } = await benchOverload(1, 1);
+  strictEqual(failures, 0);
+  ok(executorsStarted > 0 && cpuMsPerQuery > 0);
 });
 
 Deno.test("idle_database_bench: an idle database costs less than 2 KB", async () => {

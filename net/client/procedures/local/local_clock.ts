@@ -25,7 +25,7 @@ export class LocalClock {
   }
 
   /** Goes from one moment of a timer to the next, and runs each as a leader does. @throws NodeError of the first that fails */
-  advance(ms: number, sqlite: LocalSqlite, modules: LocalModules): void {
+  async advance(ms: number, sqlite: LocalSqlite, modules: LocalModules): Promise<void> {
     const call = (module: string, procedure: string, input: object | null = null) =>
       JSON.parse(
         modules.run({ sql: callText(module, procedure), params: [JSON.stringify(input)] }, true)
@@ -45,9 +45,10 @@ export class LocalClock {
         const { module, procedure, moment, due_ms: dueMs } = next;
         this.#heldMs = Math.max(this.#heldMs, dueMs);
         try {
-          sqlite.atomically(
-            () => [call("timers", "fire", { module, procedure, moment }), call(module, procedure)],
-          );
+          await sqlite.atomicallyAsync(() => {
+            call("timers", "fire", { module, procedure, moment });
+            return modules.execute({ sql: callText(module, procedure), params: ["null"] }, true);
+          });
         } catch (error) {
           call("timers", "fire", { module, procedure, moment, error: (error as Error).message });
           throw error;

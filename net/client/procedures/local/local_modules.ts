@@ -6,6 +6,7 @@ import { decodeRowArrays, toRowObjects } from "../../values/json_values.ts";
 import { answering, type ModuleCall } from "../module_contract.ts";
 import { moreFacts } from "../more_facts.ts";
 import type { Module } from "../procedure_types.ts";
+import { LocalAsyncWork } from "./local_async_work.ts";
 import { LocalTables } from "./own_tables.ts";
 import { type LocalResult, type LocalSqlite, type LocalStatement, rowObjects } from "./sqlite.ts";
 
@@ -26,8 +27,9 @@ export class LocalModules {
   readonly #clock: { readonly nowMs: number };
   readonly #modules = new Map<string, LocalModule>();
   #errors: NodeError[] = [];
-  /** Whether the procedure that runs may write; undefined: none runs. */
-  #mayWrite: boolean | undefined;
+  /** The call of a module's procedure that is in progress. */
+  #running: { readonly work: LocalAsyncWork; readonly mayWrite: boolean } | undefined;
+  #lastWork: Promise<unknown> = Promise.resolve();
 
   /** Applies the migrations of the modules. @throws NodeError */
   constructor(
@@ -39,7 +41,7 @@ export class LocalModules {
     this.#sqlite = sqlite;
     for (const [name, module] of Object.entries(modules)) {
       const call = answering(module, (sql, values) => this.#ask(sql, values), moreFacts);
-      const facts = this.#answer(`Module ${name}`, () => call("", ""));
+      const facts = this.#resultOf(`Module ${name}`, call("", ""));
       this.#modules.set(name, { call, reads: (JSON.parse(facts) as { reads: string[] }).reads });
       // The facts stand for the code, which is here.
       const input = JSON.stringify({ name, hash: "local", code: facts });
@@ -47,19 +49,46 @@ export class LocalModules {
     }
   }
 
-  /** A statement, which may be a CALL. @param mayWrite false: a query @throws NodeError */
+  /** Runs `work` after all earlier work has ended: a procedure keeps its transaction open across microtasks. */
+  exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastWork.then(work);
+    this.#lastWork = result.catch(() => {});
+    return result;
+  }
+
+  /** Runs any statement. Call it inside `exclusively`. @param mayWrite false: a query @throws NodeError */
+  async execute(statement: LocalStatement, mayWrite: boolean): Promise<LocalResult> {
+    const call = parseCall(statement.sql);
+    const module = call && this.#modules.get(call.module);
+    if (call === undefined || module === undefined) return this.run(statement, mayWrite);
+    const input = this.#inputOf(statement, call);
+    const reads = module.reads.includes(call.procedure);
+    if (!mayWrite && !reads) throw mayWriteError(call);
+    const result = await this.#sqlite.atomicallyAsync(async () => {
+      const { text } = readCallInput(call, input, true);
+      const work = new LocalAsyncWork();
+      this.#errors = [];
+      this.#running = { work, mayWrite: !reads };
+      try {
+        return this.#resultOf(titleOf(call), await work.run(() => module.call(call.procedure, text)));
+      } finally {
+        this.#running = undefined;
+      }
+    });
+    return toCallResult(call, result);
+  }
+
+  /** Runs a statement or a CALL of a built-in procedure. @param mayWrite false: a query @throws NodeError */
   run(statement: LocalStatement, mayWrite: boolean): LocalResult {
     const call = parseCall(statement.sql);
     if (call === undefined) return this.#runPlain(statement, mayWrite);
+    const input = this.#inputOf(statement, call);
+    return toCallResult(call, this.#sqlite.atomically(() => this.#callBuiltIn(call, input, mayWrite)));
+  }
+
+  #inputOf(statement: LocalStatement, call: ProcedureCall): string {
     const [input] = this.#sqlite.run({ ...statement, sql: `SELECT ${toExpression(call)}` }).rows[0]!;
-    const result = this.#sqlite.atomically(() => this.#call(call, String(input ?? "null"), mayWrite));
-    return {
-      columns: ["result", "printed"],
-      types: [null, null],
-      rows: [[writeCallResult(call, result), null]],
-      changes: 0,
-      last_insert_rowid: 0,
-    };
+    return String(input ?? "null");
   }
 
   #runPlain(statement: LocalStatement, mayWrite: boolean): LocalResult {
@@ -72,42 +101,26 @@ export class LocalModules {
     }
   }
 
-  #call(call: ProcedureCall, input: string, mayWrite: boolean): string {
-    const title = `${call.module}.${call.procedure}`;
+  #callBuiltIn(call: ProcedureCall, input: string, mayWrite: boolean): string {
     const builtIn = Object.hasOwn(BUILT_IN, call.module) ? BUILT_IN[call.module] : undefined;
-    const procedure = builtIn !== undefined && Object.hasOwn(builtIn, call.procedure)
-      ? builtIn[call.procedure]
-      : undefined;
-    const module = this.#modules.get(call.module);
-    if (procedure === undefined && module === undefined) {
-      throw new NodeError("not_found", `Cannot call ${title}: there is no such procedure`);
-    }
-    if (!mayWrite && procedure?.reads !== true && module?.reads.includes(call.procedure) !== true) {
-      throw new NodeError("read_only", `Cannot call ${title} as a query: it may write; use execute`);
-    }
-    if (procedure !== undefined) {
-      const tables = new LocalTables(this.#sqlite, this.#clock.nowMs);
-      return JSON.stringify(
-        procedure.run(tables, readCallInput(call, input, false).value, this.#host) ?? null,
-      );
-    }
-    if (this.#mayWrite !== undefined) {
+    if (builtIn === undefined && this.#modules.has(call.module)) {
       const message =
         "Cannot run the statement: a procedure calls another one as a function of its own module";
       throw new NodeError("statement_refused", message);
     }
-    this.#mayWrite = !module!.reads.includes(call.procedure);
-    try {
-      return this.#answer(title, () => module!.call(call.procedure, readCallInput(call, input, true).text));
-    } finally {
-      this.#mayWrite = undefined;
+    const procedure = builtIn !== undefined && Object.hasOwn(builtIn, call.procedure)
+      ? builtIn[call.procedure]
+      : undefined;
+    if (procedure === undefined) {
+      throw new NodeError("not_found", `Cannot call ${titleOf(call)}: there is no such procedure`);
     }
+    if (!mayWrite && procedure.reads !== true) throw mayWriteError(call);
+    const tables = new LocalTables(this.#sqlite, this.#clock.nowMs);
+    return JSON.stringify(procedure.run(tables, readCallInput(call, input, false).value, this.#host) ?? null);
   }
 
-  /** What the module says: `=` and a result, or `!` and an error. */
-  #answer(title: string, run: () => string): string {
-    this.#errors = [];
-    const text = run();
+  /** @param text from the module: `=` and a result, or `!` and an error */
+  #resultOf(title: string, text: string): string {
     if (text.startsWith("=")) return text.slice(1);
     const { statement, message, ...thrown } = JSON.parse(text.slice(1)) as Thrown;
     const cause = this.#errors[statement ?? -1];
@@ -118,8 +131,11 @@ export class LocalModules {
   }
 
   #ask(sql: string, values: string): string {
+    if (this.#running?.work.isRunning !== true) {
+      throw new Error("Cannot use db after its procedure has ended; add a job for work that must run later");
+    }
     try {
-      const result = this.run({ sql, params: JSON.parse(values) }, this.#mayWrite !== false);
+      const result = this.run({ sql, params: JSON.parse(values) }, this.#running.mayWrite);
       return JSON.stringify({ ...result, rows: rowObjects(result) });
     } catch (error) {
       const { code, message, details } = error as NodeError;
@@ -152,3 +168,18 @@ export class LocalModules {
 }
 
 const toExpression = ({ argument }: ProcedureCall): string => /^\(\s*\)$/.test(argument) ? "NULL" : argument;
+const titleOf = ({ module, procedure }: ProcedureCall): string => `${module}.${procedure}`;
+
+function mayWriteError(call: ProcedureCall): NodeError {
+  return new NodeError("read_only", `Cannot call ${titleOf(call)} as a query: it may write; use execute`);
+}
+
+function toCallResult(call: ProcedureCall, result: string): LocalResult {
+  return {
+    columns: ["result", "printed"],
+    types: [null, null],
+    rows: [[writeCallResult(call, result), null]],
+    changes: 0,
+    last_insert_rowid: 0,
+  };
+}

@@ -44,7 +44,7 @@ export class LocalNode {
   async advance(ms: number): Promise<void> {
     await this.#pipeline.ended();
     try {
-      this.#clock.advance(ms, this.#sqlite, this.#modules);
+      await this.#modules.exclusively(() => this.#clock.advance(ms, this.#sqlite, this.#modules));
     } catch (error) {
       throw error instanceof NodeError ? toWalraftError(400, toErrorBody(error)) : error;
     } finally {
@@ -74,17 +74,20 @@ export class LocalNode {
   };
 
   async #answer([kind, ...names]: readonly string[], text: string, mayWrite: boolean): Promise<object> {
+    const modules = this.#modules;
+    const execute = (statement: LocalStatement) =>
+      modules.exclusively(() => modules.execute(statement, mayWrite));
     switch (kind) {
       case "query":
       case "execute": {
         const body = JSON.parse(text) as Body;
-        return shaped(this.#modules.run(body, mayWrite), body);
+        return shaped(await execute(body), body);
       }
       case "batch":
-        return this.#batch(JSON.parse(text) as Body);
+        return await modules.exclusively(() => this.#batch(JSON.parse(text) as Body));
       case "call": {
         const [module = "", procedure = ""] = names;
-        const { rows } = this.#modules.run({ sql: callText(module, procedure), params: [text] }, mayWrite);
+        const { rows } = await execute({ sql: callText(module, procedure), params: [text] });
         return { result: JSON.parse(rows[0]![0] as string), printed: null };
       }
       case "v3":
@@ -97,23 +100,24 @@ export class LocalNode {
     }
   }
 
-  #batch(body: Body): object {
+  async #batch(body: Body): Promise<object> {
     const { statements = [], foreign_keys: keys = "on" } = body;
     const isOff = keys !== "on" || statements.some(({ sql }) => foreignKeysSwitch(sql) === "off");
     if (isOff) this.#sqlite.exec("PRAGMA foreign_keys = OFF");
     try {
-      const results = this.#sqlite.atomically(() =>
-        statements.map((statement, index) => {
+      return await this.#sqlite.atomicallyAsync(async () => {
+        const results: object[] = [];
+        for (const [index, statement] of statements.entries()) {
           try {
-            return shaped(this.#modules.run(statement, true), body);
+            results.push(shaped(await this.#modules.execute(statement, true), body));
           } catch (error) {
             const { code, message, details } = error as NodeError;
             const place = `Statement ${index + 1} of ${statements.length}: ${message}`;
             throw new NodeError(code, place, { ...details, statement_index: index }, { cause: error });
           }
-        })
-      );
-      return { results };
+        }
+        return { results };
+      });
     } finally {
       if (isOff) this.#sqlite.exec("PRAGMA foreign_keys = ON");
     }

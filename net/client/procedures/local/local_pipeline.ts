@@ -46,10 +46,15 @@ export class LocalPipeline {
       const ended = new Promise<void>((resolve) => end = resolve);
       this.#open = { baton: crypto.randomUUID(), ended, end };
     }
-    const results = requests.map(({ type, batch }) => {
-      const result = batch === undefined ? undefined : this.#run(batch.steps);
-      return { type: "ok", response: { type, ...(result && { result }) } };
-    });
+    return await this.#modules.exclusively(() => this.#runRequests(requests));
+  }
+
+  async #runRequests(requests: PipelineRequest["requests"]): Promise<object> {
+    const results: object[] = [];
+    for (const { type, batch } of requests) {
+      const result = batch === undefined ? undefined : await this.#run(batch.steps);
+      results.push({ type: "ok", response: { type, ...(result && { result }) } });
+    }
     const isOver = requests.some(({ type }) => type === "close");
     const { baton: next, end } = this.#open!;
     if (isOver) {
@@ -60,7 +65,7 @@ export class LocalPipeline {
     return { baton: isOver ? null : next, results };
   }
 
-  #run(steps: readonly Step[]): object {
+  async #run(steps: readonly Step[]): Promise<object> {
     const results: (HranaResult | null)[] = [];
     const errors: (object | null)[] = [];
     const holds = (condition: Condition | undefined): boolean => {
@@ -72,7 +77,7 @@ export class LocalPipeline {
       let [result, error]: [HranaResult | null, object | null] = [null, null];
       if (holds(condition)) {
         try {
-          result = toHrana(this.#modules.run({ sql: stmt.sql, params: paramsOf(stmt) }, true));
+          result = toHrana(await this.#modules.execute({ sql: stmt.sql, params: paramsOf(stmt) }, true));
         } catch (thrown) {
           error = toErrorBody(thrown as NodeError);
         }

@@ -106,19 +106,38 @@ export class LocalSqlite {
 
   /** All that `work` writes, or nothing; also within a transaction. */
   atomically<Result>(work: () => Result): Result {
-    const [begin, commit, undo] = this.isInTransaction
-      ? ["SAVEPOINT walraft", "RELEASE walraft", "ROLLBACK TO walraft; RELEASE walraft"]
-      : ["BEGIN IMMEDIATE", "COMMIT", "ROLLBACK"];
-    this.#db.exec(begin!);
+    const [commit, undo] = this.#begin();
     try {
       const result = work();
-      this.#db.exec(commit!);
+      this.#db.exec(commit);
       return result;
     } catch (error) {
-      // Some errors have ended the transaction.
-      if (this.isInTransaction) this.#db.exec(undo!);
-      throw error instanceof NodeError ? error : toNodeError(error);
+      throw this.#undo(undo, error);
     }
+  }
+
+  /** Like `atomically`. The caller must keep other requests off the connection until it settles. */
+  async atomicallyAsync<Result>(work: () => Promise<Result>): Promise<Result> {
+    const [commit, undo] = this.#begin();
+    try {
+      const result = await work();
+      this.#db.exec(commit);
+      return result;
+    } catch (error) {
+      throw this.#undo(undo, error);
+    }
+  }
+
+  #begin(): readonly [commit: string, undo: string] {
+    const isNested = this.isInTransaction;
+    this.#db.exec(isNested ? "SAVEPOINT walraft" : "BEGIN IMMEDIATE");
+    return isNested ? ["RELEASE walraft", "ROLLBACK TO walraft; RELEASE walraft"] : ["COMMIT", "ROLLBACK"];
+  }
+
+  #undo(undo: string, error: unknown): NodeError {
+    // Some errors have ended the transaction.
+    if (this.isInTransaction) this.#db.exec(undo);
+    return error instanceof NodeError ? error : toNodeError(error);
   }
 
   #totalChanges(): bigint {

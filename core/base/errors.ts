@@ -3,6 +3,7 @@
  * code its HTTP status. For every code the list says two things a caller must know (promise 5):
  * may the same request be sent again, and may the write have happened although the answer is an error.
  */
+import { truncate, truncateStrings } from "./truncate.ts";
 
 /**
  * - `safe`: nothing happened; sending the same request again, here or at another node, cannot do harm.
@@ -112,6 +113,8 @@ export interface ErrorDetails {
   readonly statement_index?: number;
   /** The migration that failed, from 1; `statement_index` is the place in it then. */
   readonly migration?: number;
+  /** Log index at which the database was created, if a diff asked for an earlier time. */
+  readonly created_index?: number;
   /** HTTP address of the leader as far as this node knows. */
   readonly leader?: string;
 }
@@ -119,14 +122,18 @@ export interface ErrorDetails {
 /** An error with a code of the list. Messages follow "Cannot do this with VALUE: reason; what to do". */
 export class NodeError extends Error {
   override name = "NodeError";
+  readonly details: ErrorDetails;
 
   constructor(
     readonly code: ErrorCode,
     message: string,
-    readonly details: ErrorDetails = {},
+    details: ErrorDetails = {},
     options?: ErrorOptions,
   ) {
-    super(message, options);
+    super(truncate(message), options);
+    // Printed output has its own limit.
+    const { printed, ...others } = details;
+    this.details = { ...truncateStrings(others), ...printed !== undefined && { printed } };
   }
 
   get retry(): Retry {
@@ -153,7 +160,7 @@ export interface ErrorRecord {
 export function toErrorRecord(error: unknown): ErrorRecord {
   if (error instanceof NodeError) return { code: error.code, message: error.message, details: error.details };
   const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-  return { code: "internal", message, details: {} };
+  return { code: "internal", message: truncate(message), details: {} };
 }
 
 export function fromErrorRecord(record: ErrorRecord): NodeError {

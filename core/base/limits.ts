@@ -101,6 +101,10 @@ export const LIMITS = {
   queuedWritesBytesMax: 256 * MIB,
   /** Errors of such writes that a leader remembers, a few hundred bytes each. */
   queuedFailuresMax: 10_000,
+  /** Their memory in total: 10,000 typical errors fit, or 500 of the longest. */
+  queuedFailuresBytesMax: 16 * MIB,
+  /** Characters of an error message, of each string in its details, and of each value in the server log. Errors can quote user data. */
+  messageLengthMax: 16 * KIB,
   /** Queries that may wait for an executor. */
   readQueueLengthMax: 8_192,
   /** Statements that one member tells of: more than a person reads, and 50 KiB. */

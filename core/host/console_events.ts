@@ -1,4 +1,5 @@
 import type { EventSink } from "../base/ports.ts";
+import { truncateStrings } from "../base/truncate.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 export type LogFormat = "text" | "json";
@@ -72,6 +73,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   peer_refused: "warn",
   access_refused: "warn",
   few_files: "warn",
+  signed_tokens_unrestricted: "warn",
   certificate_expires: "warn",
   certificate_unusable: "warn",
   log_tail_cut: "warn",
@@ -114,8 +116,9 @@ export class ConsoleEvents implements EventSink {
   event(name: string, facts: Record<string, unknown>): void {
     const level = LEVELS[name] ?? "warn";
     if (ORDER.indexOf(level) < this.#least) return;
-    this.#write(level, name, facts);
-    for (const former of FORMER_NAMES[name] ?? []) this.#write(level, former, { ...facts, now_called: name });
+    const shown = truncateStrings(facts);
+    this.#write(level, name, shown);
+    for (const former of FORMER_NAMES[name] ?? []) this.#write(level, former, { ...shown, now_called: name });
   }
 
   #write(level: LogLevel, name: string, facts: Record<string, unknown>): void {

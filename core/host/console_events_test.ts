@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { LIMITS } from "../base/limits.ts";
 import { ConsoleEvents, type LogLevel } from "./console_events.ts";
 
 /** @returns the lines on standard error */
@@ -37,4 +38,17 @@ Deno.test("an event that was renamed is told under its former name, too", () => 
 
 Deno.test("an event that nobody gave a level is a warning", () => {
   assert.deepEqual(linesOf("info", ["http_accept_failed", "checkpoint_done"]), ["http_accept_failed warn"]);
+});
+
+Deno.test("long values are truncated in the server log", () => {
+  const { error } = console;
+  let line = "";
+  console.error = (text) => line = text;
+  try {
+    new ConsoleEvents("info", "json").event("timer_failed", { error: "x".repeat(1_000_000) });
+  } finally {
+    console.error = error;
+  }
+  const { length } = JSON.parse(line).error;
+  assert.ok(length > 1_000 && length <= LIMITS.messageLengthMax);
 });

@@ -368,6 +368,10 @@ const DETAILS = {
     .optional(),
   statement_index: z.int().optional(),
   migration: z.int().describe("Which migration failed, from 1").optional(),
+  created_index: z.int().describe(
+    "Log index at which the database was created, if a diff asked for an earlier time",
+  )
+    .optional(),
   leader: z.string().optional(),
 } satisfies Record<keyof ErrorDetails, z.ZodType>;
 

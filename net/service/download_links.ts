@@ -1,4 +1,5 @@
 import { NodeError } from "../../core/base/errors.ts";
+import { isWithinFairShare } from "../../core/base/fair_share.ts";
 import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { Clock, Random } from "../../core/base/ports.ts";
@@ -35,7 +36,10 @@ export class DownloadLinks {
   readonly #clock: Clock;
   readonly #random: Random;
   /** The oldest first. */
-  readonly #downloads = new Map<string, { readonly download: Download; readonly endMs: Milliseconds }>();
+  readonly #downloads = new Map<
+    string,
+    { readonly download: Download; readonly owner: string; readonly endMs: Milliseconds }
+  >();
 
   constructor(node: Cluster, clock: Clock, random: Random) {
     this.#node = node;
@@ -46,16 +50,22 @@ export class DownloadLinks {
   /** @returns its id, for `take` on any member. @throws NodeError queue_full */
   make(download: Download): string {
     this.#forgetOld();
-    if (this.#downloads.size >= LIMITS.downloadLinksMax) {
+    const { id, role, grants } = download.principal;
+    // Signed tokens have no id, so those with equal grants count as one.
+    const owner = id ?? JSON.stringify(grants);
+    const { size } = this.#downloads;
+    const own = this.#downloads.values().reduce((count, each) => count + (each.owner === owner ? 1 : 0), 0);
+    if (!isWithinFairShare(LIMITS.downloadLinksMax, size, role === "admin" ? 0 : own)) {
       throw new NodeError(
         "queue_full",
-        `Cannot make a link: ${LIMITS.downloadLinksMax} are waiting to be used; try again in a minute`,
+        `Cannot create a link: this node has ${size} unused links, ${own} of them for this token; use them, or try again in a minute`,
+        { limit: { name: "downloadLinksMax", value: LIMITS.downloadLinksMax } },
       );
     }
     if (this.#downloads.size === 0) this.#node.answerPassed(PROTOCOL, (body) => this.#answer(body));
     const secret = this.#random.bytes(SECRET_BYTES).toBase64({ alphabet: "base64url" });
     const endMs = this.#clock.nowMs() + LIMITS.downloadLinkMsMax;
-    this.#downloads.set(secret, { download, endMs });
+    this.#downloads.set(secret, { download, owner, endMs });
     return `${this.#node.nodeId}-${secret}`;
   }
 

@@ -32,6 +32,19 @@ Deno.test("a link works once, on every member; to look at it does not use it up"
   });
 });
 
+Deno.test("one token leaves links for other tokens and for the admin", async () => {
+  await withLinks(async (_, [links]) => {
+    for (const [at, id] of ["0123456789ab", undefined].entries()) {
+      const principal = { id, role: "client", grants: [{ database: "shop", right: "read" }] } as const;
+      for (let i = 0; i < LIMITS.downloadLinksMax / 2 ** (at + 1); i++) {
+        links!.make({ ...DOWNLOAD, principal });
+      }
+      throws(() => links!.make({ ...DOWNLOAD, principal }), { code: "queue_full" });
+    }
+    deepStrictEqual(await links!.take(links!.make(DOWNLOAD), false), DOWNLOAD);
+  });
+});
+
 Deno.test("a link ends after a minute, and there are so many at most", async () => {
   await withLinks(async (cluster, [links]) => {
     const [first = ""] = Array.from({ length: LIMITS.downloadLinksMax }, () => links!.make(DOWNLOAD));

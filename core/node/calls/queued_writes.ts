@@ -1,13 +1,14 @@
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
+import { isWithinFairShare } from "../../base/fair_share.ts";
 import type { Milliseconds, Term } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
-import { RecentMap } from "../../base/recent_map.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { WriteAnswer, WriteRequest } from "../../service/sql.ts";
 import { statementsSize } from "../../sql/statement_size.ts";
 import type { MemberCalls } from "./member_calls.ts";
+import { RememberedErrors } from "./remembered_errors.ts";
 
 export interface QueuedWritesDeps {
   readonly clock: Clock;
@@ -52,7 +53,9 @@ export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
   /** How many are under way, by database and key. */
   readonly #waiting = new Map<string, number>();
-  readonly #failed = new RecentMap<string, ErrorRecord>(LIMITS.queuedFailuresMax);
+  readonly #failed = new RememberedErrors();
+  /** What is in progress for each token; see `ownerOf`. */
+  readonly #shares = new Map<string, { readonly count: number; readonly bytes: number }>();
   readonly #moving = new Set<Promise<unknown>>();
   #told: Told = { term: 0, names: new Set() };
   #count = 0;
@@ -69,7 +72,7 @@ export class QueuedWrites {
     const { term } = this.#deps.raft;
     if (fromTerm !== undefined) this.#mustTakeOver(request, fromTerm);
     const bytes = statementsSize(request.statements);
-    this.#mustHaveRoom(bytes);
+    this.#mustHaveRoom(request, bytes);
     const { promise: isQueued, resolve } = Promise.withResolvers<void>();
     const answer = this.#deps.writes.write(request, deadlineMs, true, () => {
       this.#note(request, 1, bytes);
@@ -96,9 +99,11 @@ export class QueuedWrites {
     return this.#told = this.#told.term === term ? this.#told : { term, names: new Set() };
   }
 
-  #mustHaveRoom(bytes: number): void {
+  #mustHaveRoom(request: WriteRequest, bytes: number): void {
     const { queuedWritesMax: countMax, queuedWritesBytesMax: bytesMax } = LIMITS;
-    if (this.#count < countMax && (this.#bytes === 0 || this.#bytes + bytes <= bytesMax)) return;
+    const own = this.#shares.get(ownerOf(request)) ?? NO_SHARE;
+    const fits = this.#bytes === 0 || isWithinFairShare(bytesMax, this.#bytes + bytes, own.bytes);
+    if (fits && isWithinFairShare(countMax, this.#count, own.count)) return;
     throw new NodeError(
       "queue_full",
       `Cannot queue the write: ${this.#count} others with ${this.#bytes} bytes are under way; send fewer, or try again later`,
@@ -112,6 +117,10 @@ export class QueuedWrites {
     const left = (this.#waiting.get(name) ?? 0) + count;
     if (left > 0) this.#waiting.set(name, left);
     else this.#waiting.delete(name);
+    const owner = ownerOf(request);
+    const own = this.#shares.get(owner) ?? NO_SHARE;
+    if (own.count + count === 0) this.#shares.delete(owner);
+    else this.#shares.set(owner, { count: own.count + count, bytes: own.bytes + count * bytes });
     this.#count += count;
     this.#bytes += count * bytes;
   }
@@ -122,16 +131,16 @@ export class QueuedWrites {
     answer: Promise<WriteAnswer>,
     deadlineMs: Milliseconds,
   ): Promise<void> {
-    const name = nameOf(request.database, request.idempotencyKey);
+    const { database, idempotencyKey: key = "" } = request;
     try {
       await answer;
-      this.#failed.delete(name);
+      this.#failed.delete(database, key);
     } catch (error) {
       const isOpen = error instanceof NodeError && (error.code === "not_leader" || error.mayHaveCommitted);
       if (isOpen) {
-        this.#failed.delete(name);
+        this.#failed.delete(database, key);
         await this.#moveOn(request, deadlineMs);
-      } else this.#failed.set(name, toErrorRecord(error));
+      } else this.#failed.set(database, key, toErrorRecord(error));
     } finally {
       this.#note(request, -1, bytes);
     }
@@ -160,7 +169,7 @@ export class QueuedWrites {
     if (this.#waiting.has(name) || writes.hasKey(database, key)) return { isWaiting: true };
     const told = this.#toldInTerm();
     if (told.names !== "all" && told.names.add(name).size > LIMITS.queuedFailuresMax) told.names = "all";
-    const error = this.#failed.get(name);
+    const error = this.#failed.get(database, key);
     // The write may be in the log, though nobody waits for it any more.
     await writes.confirmTip(deadlineMs);
     return { isWaiting: false, error };
@@ -169,6 +178,13 @@ export class QueuedWrites {
 
 /** A leader that stops waits so long for the next one to take its queue. */
 const MOVE_MS_MAX = 2_000;
+
+const NO_SHARE = { count: 0, bytes: 0 } as const;
+
+/** Writes without a token id, from admins and signed tokens, are counted by database. */
+function ownerOf({ tokenId, database }: WriteRequest): string {
+  return tokenId ?? `/${database}`;
+}
 
 function nameOf(database: string, key = ""): string {
   return `${database} ${key}`;

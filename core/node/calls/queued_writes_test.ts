@@ -37,7 +37,9 @@ Deno.test("QueuedWrites refuses what comes faster than it is written, until ther
   const { ends, queued } = slowWriter();
   const large = "x".repeat(LIMITS.statementBytesMax);
   const countMax = Math.floor(LIMITS.queuedWritesBytesMax / large.length);
-  for (let i = 0; i < countMax - 1; i++) await queued.add(request(`k${i}`, large), 1);
+  for (let i = 0; i < countMax - 1; i++) {
+    await queued.add({ ...request(`k${i}`, large), database: `db${i}` }, 1);
+  }
   await rejects(async () => {
     for (let i = 0; i < 2; i++) await queued.add(request(`late${i}`, large), 1);
   }, { code: "queue_full" });
@@ -160,4 +162,34 @@ Deno.test("a leader that is stopped hands its queue over", async () => {
   await cluster.advance(1_000);
   for (const key of keys) strictEqual(await outcome(cluster, 3, key), "committed");
   await cluster.close();
+});
+
+Deno.test("QueuedWrites leaves capacity for others when one token fills the queues of many databases", async () => {
+  const { queued } = slowWriter();
+  const large = "x".repeat(LIMITS.statementBytesMax);
+  const add = (i: number, tokenId: string) =>
+    queued.add({ ...request("k", large), database: `db${i}`, tokenId }, 1);
+  const half = LIMITS.queuedWritesBytesMax / large.length / 2;
+  await rejects(async () => {
+    for (let i = 0; i <= half; i++) await add(i, "greedy");
+  }, { code: "queue_full" });
+  await add(0, "other");
+});
+
+Deno.test("QueuedWrites limits the bytes of remembered errors, at the expense of the database that has the most", async () => {
+  const { ends, queued } = slowWriter();
+  const fail = async (database: string, key: string, message: string) => {
+    await queued.add({ ...request(key), database }, 1);
+    ends.at(-1)!.reject(new NodeError("sql_error", message));
+  };
+  await fail("quiet", "k", "short");
+  const count = LIMITS.queuedFailuresBytesMax / LIMITS.messageLengthMax;
+  for (let i = 0; i <= count; i++) await fail("loud", `k${i}`, "x".repeat(20_000));
+  const isKept = async (database: string, key: string) =>
+    (await queued.stateOf(database, key, 1)).error !== undefined;
+  deepStrictEqual([
+    await isKept("quiet", "k"),
+    await isKept("loud", "k0"),
+    await isKept("loud", `k${count - 1}`),
+  ], [true, false, true]);
 });

@@ -1,5 +1,6 @@
 import { mustHave } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
+import { isWithinFairShare } from "../../base/fair_share.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
@@ -13,6 +14,7 @@ import type { SentStatement, TransactionAnswer, TransactionCall } from "./peer_c
 type BeginCall = Extract<TransactionCall, { step: "begin" }>;
 
 interface Held {
+  readonly tokenId: string | undefined;
   /** The member whose client has it. */
   readonly from: NodeId;
   readonly transaction: Transaction;
@@ -105,11 +107,17 @@ export class HeldTransactions {
   ): Promise<TransactionAnswer> {
     await this.#dropForgotten();
     const { remoteTransactionsMax: value } = LIMITS;
-    if (this.#held.size >= value) {
+    const { tokenId } = own;
+    const { size } = this.#held;
+    // Counting is only necessary once half of the capacity is in use.
+    const ownCount = tokenId === undefined || size < value / 2
+      ? 0
+      : this.#held.values().reduce((count, each) => count + (each.tokenId === tokenId ? 1 : 0), 0);
+    if (!isWithinFairShare(value, size, ownCount)) {
       const limit = { name: "remoteTransactionsMax", value };
       throw new NodeError(
         "queue_full",
-        `Cannot begin a transaction: the leader holds ${value} for clients of other members`,
+        `Cannot begin a transaction: the leader holds ${size} for clients of other members`,
         { limit },
       );
     }
@@ -118,7 +126,7 @@ export class HeldTransactions {
     const options = { ...own, access, signal: stop.signal } as const;
     const transaction = await this.#writes.beginTransaction(database, options, usedMs + timeoutMs);
     const id = this.#lastId += 1;
-    const held = { from, transaction, stop, usedMs };
+    const held = { from, transaction, stop, usedMs, tokenId };
     this.#held.set(id, held);
     if (first === undefined) return this.#answerFor(id, transaction);
     try {

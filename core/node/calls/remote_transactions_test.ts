@@ -1,5 +1,6 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { Transaction } from "../../service/sql.ts";
 
 const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 30_000 } as const;
@@ -103,4 +104,19 @@ Deno.test("RemoteTransaction: its first statement can be stopped, and given up",
     ok(cluster.network.clock.nowMs() - sinceMs < 1_000, "the writer is free");
     await rejects(run(left, COUNT), /nothing of it was committed: begin again/);
     deepStrictEqual(await cluster.rows(1, COUNT), [[2]]);
+  }));
+
+Deno.test("HeldTransactions: one token gets at most half of the transactions that the leader holds", () =>
+  withFollower(async (cluster) => {
+    const { transactions } = cluster.node(1).member;
+    const beginWith = (tokenId: string) =>
+      transactions.answer(
+        { step: "begin", database: "main", options: { isDeferred: true, tokenId } },
+        5_000,
+        2,
+      );
+    for (let i = 0; i < LIMITS.remoteTransactionsMax / 2; i++) await beginWith("greedy");
+    await rejects(beginWith("greedy"), { code: "queue_full" });
+    ok((await beginWith("other")).isOpen);
+    transactions.onGone(2);
   }));

@@ -1,0 +1,25 @@
+import { LIMITS } from "./limits.ts";
+
+/** The end of a message has the source line or the fix. */
+const TAIL_LENGTH = 1_000;
+/** Enough for the note about the omission. */
+const NOTE_LENGTH_MAX = 64;
+
+/** The string, without its middle if it is longer than `LIMITS.messageLengthMax`. */
+export function truncate(text: string): string {
+  if (text.length <= LIMITS.messageLengthMax) return text;
+  const head = text.slice(0, LIMITS.messageLengthMax - TAIL_LENGTH - NOTE_LENGTH_MAX);
+  const omitted = text.length - head.length - TAIL_LENGTH;
+  const short = `${head} [… ${omitted} characters omitted …] ${text.slice(-TAIL_LENGTH)}`;
+  // Copied, because a slice keeps the whole string in memory.
+  return JSON.parse(JSON.stringify(short.toWellFormed()));
+}
+
+/** A copy in which every string is truncated, including those in nested plain objects. */
+export function truncateStrings<T>(value: T): T {
+  if (typeof value === "string") return truncate(value) as T;
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype) {
+    return value;
+  }
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, truncateStrings(each)])) as T;
+}

@@ -1,0 +1,47 @@
+import type { ErrorRecord } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+
+interface DatabaseErrors {
+  /** By idempotency key, oldest first. */
+  readonly errors: Map<string, { readonly error: ErrorRecord; readonly bytes: number }>;
+  bytes: number;
+}
+
+/** Errors of queued writes. At a limit, the database whose errors take the most memory loses its oldest. */
+export class RememberedErrors {
+  readonly #databases = new Map<string, DatabaseErrors>();
+  #count = 0;
+  #bytes = 0;
+
+  get(database: string, key: string): ErrorRecord | undefined {
+    return this.#databases.get(database)?.errors.get(key)?.error;
+  }
+
+  set(database: string, key: string, error: ErrorRecord): void {
+    this.delete(database, key);
+    const own = this.#databases.get(database) ?? { errors: new Map(), bytes: 0 };
+    this.#databases.set(database, own);
+    // A string takes up to two bytes for each character.
+    const bytes = 2 * (key.length + JSON.stringify(error).length);
+    own.errors.set(key, { error, bytes });
+    own.bytes += bytes;
+    this.#bytes += bytes;
+    this.#count++;
+    while (this.#count > LIMITS.queuedFailuresMax || this.#bytes > LIMITS.queuedFailuresBytesMax) {
+      const [name, { errors }] = this.#databases.entries().reduce((a, b) => b[1].bytes > a[1].bytes ? b : a);
+      const [oldest = ""] = errors.keys();
+      this.delete(name, oldest);
+    }
+  }
+
+  delete(database: string, key: string): void {
+    const own = this.#databases.get(database);
+    const bytes = own?.errors.get(key)?.bytes;
+    if (own === undefined || bytes === undefined) return;
+    own.errors.delete(key);
+    own.bytes -= bytes;
+    this.#bytes -= bytes;
+    this.#count--;
+    if (own.errors.size === 0) this.#databases.delete(database);
+  }
+}

@@ -97,8 +97,8 @@ export interface RunningNode {
 export async function startNode(entry: string, options: ServeOptions): Promise<RunningNode> {
   const [protocols, version] = await Promise.all([loadProtocols(options.listeners), programVersion(entry)]);
   const [clock, random] = [new SystemClock(), new SystemRandom()];
-  const signed = await signedTokens(options, clock);
   const events = new ConsoleEvents(options.logLevel, options.logFormat);
+  const signed = await signedTokens(options, clock, events);
   const tlsOf = await openTls(options, clock, events);
   for (const { event, facts } of options.warnings) events.event(event, facts);
   const archive = await openArchive(options, { clock, random });
@@ -242,15 +242,22 @@ function tellStarted(
   });
 }
 
+const SIGNED_TOKEN_ADVICE =
+  "a token signed with a key of --jwt-key-file that has no p or id claim has access to every database, as in libSQL; " +
+  "do not use a key that also signs login tokens";
+
 /** Its library is loaded only where such tokens are used. */
 async function signedTokens(
   { jwtKeyFile }: ServeOptions,
   clock: SystemClock,
+  events: ConsoleEvents,
 ): Promise<SignedTokens | undefined> {
   if (jwtKeyFile === undefined) return undefined;
   const { readKeys, SignedTokens } = await import("./service/signed_tokens.ts");
   try {
-    return new SignedTokens(readKeys(await Deno.readTextFile(jwtKeyFile)), clock);
+    const keys = readKeys(await Deno.readTextFile(jwtKeyFile));
+    events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });
+    return new SignedTokens(keys, clock);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new UsageError(`Cannot use ${jwtKeyFile} for --jwt-key-file: ${reason}`, { cause });

@@ -121,7 +121,8 @@ const TUNING = [
     kind: "text",
     name: "jwt-key-file",
     value: "FILE",
-    help: "Ed25519 public keys: tokens signed with them are taken, as libSQL's server takes them",
+    help:
+      "Ed25519 public keys for libSQL's signed tokens; a token without a p or id claim can access every database",
   },
   {
     kind: "list",

@@ -33,7 +33,9 @@ export async function diffDatabases(
   };
   try {
     await reads.catchUp(firstDeadlineMs);
-    const from = await hold(options.from ?? name, options.fromAsOf);
+    const from = await hold(options.from ?? name, options.fromAsOf).catch((error) => {
+      throw past.withCreation(error, options.from ?? name, options.fromAsOf);
+    });
     const to = await hold(name, options.asOf);
     // The work counts as a query of this database, even where both sides are files.
     const owner = reads.openView(name, undefined, true);

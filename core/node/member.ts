@@ -105,7 +105,7 @@ export class Member implements TransportHandler {
     const calls = this.calls = new MemberCalls({ ...options, remote, handlers, driver, known, quorum });
     queued.calls = calls;
     const uploads = this.uploads = new Uploads({ ...options, store, pool, calls, quotas });
-    this.past = new Past({ ...options, duty: group.archive, store, reads, pool, uploads });
+    this.past = new Past({ ...options, ...group.options, duty: group.archive, reads, pool, uploads });
     this.#announcements = new Announcements({ ...options, driver, known, versions, calls });
     this.#search = new MemberSearch({ ...options, known });
   }

@@ -329,10 +329,15 @@ export class Node implements NodeService {
     return await rollBack({ clock, calls, past, keyed: this.#keyed }, name, options);
   }
 
-  async changes(name: string, untilMs?: Milliseconds): Promise<PastChange[]> {
+  async changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]> {
     this.#mustHaveDatabases("tell when a database has changed");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
-    return await pastChanges({ ...this.member.options, ...this.#group.options }, name, untilMs);
+    return await pastChanges(
+      { ...this.member.options, ...this.#group.options },
+      name,
+      untilMs,
+      tokenCreatedMs,
+    );
   }
 
   async diff(name: string, options: DiffOptions): Promise<DiffAnswer> {
@@ -341,12 +346,20 @@ export class Node implements NodeService {
     return await diffDatabases({ clock, reads: this.#group.reads, past, pool }, name, options);
   }
 
-  async openPages(name: string, at: LogIndex | undefined, timeoutMs: Milliseconds): Promise<PageView> {
+  async openPages(
+    name: string,
+    at: LogIndex | undefined,
+    timeoutMs: Milliseconds,
+    tokenCreatedMs?: Milliseconds,
+  ): Promise<PageView> {
     const { reads } = this.#group;
     this.#mustHaveDatabases("read pages");
     const deadlineMs = this.#deadline(timeoutMs);
     await reads.reach(at === undefined ? "linearizable" : "index", at, undefined, deadlineMs);
     await reads.copied(name, deadlineMs);
+    if (at !== undefined && tokenCreatedMs !== undefined) {
+      await reads.moment(name, { index: at, tokenCreatedMs }, deadlineMs);
+    }
     return reads.openPages(name, at);
   }
 

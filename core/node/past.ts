@@ -1,7 +1,9 @@
 import { clusterHashOf } from "../archive/owners.ts";
 import { restoreDatabase, type RestoredDatabase } from "../archive/restore_database.ts";
+import { StoredFiles } from "../archive/restore_files.ts";
 import { NoState } from "../archive/restore_state.ts";
 import { NodeError } from "../base/errors.ts";
+import { isWithinFairShare } from "../base/fair_share.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
@@ -13,7 +15,9 @@ import type { ArchiveDuty } from "../group/archive_duty.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
-import type { ReadPath } from "../group/reads/read_path.ts";
+import { timeAt } from "../group/reads/index_at.ts";
+import { droppedBeforeToken } from "../group/reads/name_history.ts";
+import { NOTHING, type ReadPath } from "../group/reads/read_path.ts";
 import type { Replacing, Storing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
 import { presentAsView } from "../pages/database_header.ts";
@@ -21,8 +25,10 @@ import { changeIndexOf } from "../pages/file_shape.ts";
 import type { PastMoment, RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
 import type { AsOf } from "../service/sql.ts";
+import { hiddenStates } from "./dropped_states.ts";
 
-export interface PastDeps extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive"> {
+export interface PastDeps
+  extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive" | "log" | "changed"> {
   readonly clusterId: string;
   readonly duty: Pick<ArchiveDuty, "status">;
   readonly reads: ReadPath;
@@ -50,7 +56,8 @@ const USUAL_INTERVALS = 2;
 /** Databases as they were: from the log of this node where that reaches back so far, else from the archive. */
 export class Past {
   readonly #deps: PastDeps;
-  #fetchCount = 0;
+  /** Fetches from the archive that are in progress. */
+  readonly #fetches = new Set<{ readonly database: string }>();
 
   constructor(deps: PastDeps) {
     this.#deps = deps;
@@ -59,7 +66,12 @@ export class Past {
   /** Whoever opens the pages closes them. */
   async open(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<PastPages> {
     const { disk, reads, uploads } = this.#deps;
-    const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openFile(name, index, deadlineMs));
+    const found = await this.#openInLog(
+      name,
+      asOf,
+      deadlineMs,
+      (index) => reads.openFile(name, index, deadlineMs),
+    );
     if (!(found instanceof NodeError)) return found;
     const path = uploads.newPath();
     const restored = await this.#fetch(name, asOf, path, found);
@@ -97,12 +109,17 @@ export class Past {
 
   /** For a node that has caught up. Whoever holds a state closes it. @param asOf undefined: what is published */
   async hold(name: string, asOf: AsOf | undefined, deadlineMs: Milliseconds): Promise<PastState> {
-    const { disk, reads, uploads } = this.#deps;
+    const { disk, reads, store, uploads } = this.#deps;
     await reads.copied(name, deadlineMs);
-    if (asOf === undefined) return this.#loggedState(reads.openView(name));
+    if (asOf === undefined) return this.#loggedState(name, reads.openView(name));
     this.#mustBeLogged(asOf);
-    const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openView(name, index));
-    if (!(found instanceof NodeError)) return this.#loggedState(found.pages);
+    const database = store.find(name);
+    if ("index" in asOf && asOf.index === database?.id && asOf.index === database.visibleFrom) {
+      // The database was created empty, so this state needs no history.
+      return { ...this.#loggedState(name, NOTHING.openView()), shows: this.#loggedMoment(name, asOf.index) };
+    }
+    const found = await this.#openInLog(name, asOf, deadlineMs, (index) => reads.openView(name, index));
+    if (!(found instanceof NodeError)) return this.#loggedState(name, found.pages);
     const file = uploads.newPath();
     const restored = await this.#fetch(name, asOf, file, found).catch((error) => {
       // Who only wants to look must not fear that something was to be replaced.
@@ -117,13 +134,34 @@ export class Past {
     };
   }
 
-  #loggedState(view: View): PastState {
-    const index = Math.max(view.index, view.namedAt);
-    return { source: view, shows: this.#loggedMoment(index), close: () => view.close() };
+  /** If the point in time is missing because the database is younger, the error gives the index of its creation. */
+  withCreation(error: unknown, name: string, asOf: AsOf | undefined): unknown {
+    const { store, log } = this.#deps;
+    const index = store.find(name)?.visibleFrom;
+    if (!(error instanceof NodeError) || !IS_PAST.has(error.code) || index === undefined) return error;
+    const createdMs = timeAt(index, store, log);
+    if (asOf === undefined || !("wallMs" in asOf) || createdMs === undefined || createdMs <= asOf.wallMs) {
+      return error;
+    }
+    const message = `${error.message}. Database ${name} was created at ${
+      timeText(createdMs)
+    }, index ${index}`;
+    return new NodeError(error.code, message, { ...error.details, created_index: index }, { cause: error });
   }
 
-  #loggedMoment(index: LogIndex): PastMoment {
-    return { index, wallMs: this.#deps.store.times.notBefore(index), source: "log", damaged: [] };
+  #loggedState(name: string, view: View): PastState {
+    const index = Math.max(view.index, view.namedAt);
+    return { source: view, shows: this.#loggedMoment(name, index), close: () => view.close() };
+  }
+
+  /** The time is that of the last change to this database, whatever other entries the log has up to the index. */
+  #loggedMoment(name: string, index: LogIndex): PastMoment {
+    const { store, log } = this.#deps;
+    const database = store.findAt(name, index);
+    const written = database?.feed.lastChange(index)?.index ??
+      Math.min(database?.checkpoint.index ?? 0, index);
+    const wallMs = database && timeAt(Math.max(written, database.namedAt(index)), store, log);
+    return { index, wallMs, source: "log", damaged: [] };
   }
 
   /** See `Databases.restoreAsOf`. Without a moment, the present is copied. */
@@ -148,7 +186,7 @@ export class Past {
     const showing = (shows: () => PastMoment): Storing<RestoreAsOfAnswer> => (store) =>
       store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfAnswer>;
     const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
-      const shows = this.#loggedMoment(pages.index);
+      const shows = this.#loggedMoment(from, pages.index);
       const chunks = fileChunks(pages);
       // An upload that is refused at once does not read them, and would leave the view open.
       return await uploads.restore(name, chunks, timeoutMs, replacing, showing(() => shows))
@@ -156,7 +194,7 @@ export class Past {
     };
     if (asOf === undefined) return await copy(reads.openPages(from));
     this.#mustBeLogged(asOf);
-    const found = await this.#openInLog(asOf, deadlineMs, (index) => reads.openPages(from, index));
+    const found = await this.#openInLog(from, asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) return await copy(found.pages);
     let shows: PastMoment | undefined;
     return await uploads.restoreFile(
@@ -183,12 +221,13 @@ export class Past {
 
   /** @returns the reason when the log does not reach back so far, or the database is gone */
   async #openInLog<Pages>(
+    name: string,
     asOf: AsOf,
     deadlineMs: Milliseconds,
     open: (index: LogIndex) => Pages | Promise<Pages>,
   ): Promise<{ readonly index: LogIndex; readonly pages: Pages } | NodeError> {
     try {
-      const index = await this.#deps.reads.moment(asOf, deadlineMs);
+      const index = await this.#deps.reads.moment(name, asOf, deadlineMs);
       return { index, pages: await open(index) };
     } catch (error) {
       if (error instanceof NodeError && IS_PAST.has(error.code)) return error;
@@ -202,10 +241,25 @@ export class Past {
     if (archive === undefined) throw reason;
     const unpack = (files: { ltx: string; into: string }) => pool.unpack(store.groupId, files);
     const options = { database, asOf, clusterHash: clusterHashOf(clusterId), into };
-    if (this.#fetchCount === LIMITS.archiveFetchesMax) throw tooManyFetches(database);
-    this.#fetchCount++;
+    const fetches = [...this.#fetches];
+    const own = asOf.tokenCreatedMs === undefined ? [] : fetches.filter((each) => each.database === database);
+    if (!isWithinFairShare(LIMITS.archiveFetchesMax, fetches.length, own.length)) {
+      throw tooManyFetches(database, fetches.length);
+    }
+    const running = { database };
+    this.#fetches.add(running);
     try {
-      const restored = await restoreDatabase({ store: archive.store, disk, unpack }, options);
+      const files = new StoredFiles(archive.store, database);
+      const hidden = await hiddenStates(this.#deps, files, asOf.tokenCreatedMs);
+      const restored = await restoreDatabase({ store: archive.store, disk, unpack }, options).catch(
+        (error) => {
+          // The message would give the times of the hidden database.
+          throw hidden.hasAny && error instanceof NoState && error.reason !== "lost"
+            ? droppedBeforeToken(database)
+            : error;
+        },
+      );
+      if (hidden.includes(restored)) throw droppedBeforeToken(database);
       this.#mustHaveReached(database, asOf, restored);
       return restored;
     } catch (error) {
@@ -218,7 +272,7 @@ export class Past {
         : `. From the log: ${reason.message}`;
       throw new NodeError(error.code, error.message + ofLog, {}, { cause: error });
     } finally {
-      this.#fetchCount--;
+      this.#fetches.delete(running);
     }
   }
 
@@ -245,10 +299,10 @@ export class Past {
   }
 }
 
-function tooManyFetches(database: string): NodeError {
+function tooManyFetches(database: string, count: number): NodeError {
   const value = LIMITS.archiveFetchesMax;
   const message =
-    `Cannot restore ${database}: this node fetches ${value} states from the archive already; try again later`;
+    `Cannot restore ${database}: this node fetches ${count} states from the archive already; try again later`;
   return new NodeError("queue_full", message, { limit: { name: "archiveFetchesMax", value } });
 }
 

@@ -3,11 +3,13 @@ import { StoredFiles } from "../archive/restore_files.ts";
 import { archivedChanges } from "../archive/restore_history.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { GroupOptions } from "../group/group_options.ts";
+import { isHiddenInLog } from "../group/reads/name_history.ts";
 import { notFound } from "../group/reads/read_path.ts";
 import type { Database } from "../pages/database.ts";
 import type { PastChange } from "../service/databases.ts";
+import { hiddenStates } from "./dropped_states.ts";
 
-export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock"> {
+export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock" | "changed"> {
   readonly clusterId: string;
 }
 
@@ -19,19 +21,24 @@ const AGO_MS_MAX = 10 * 366 * 86_400_000;
 
 /** When a database has changed: what the log of this node knows, and before that, the archive. */
 export async function pastChanges(
-  { store, archive, clock, clusterId }: PastChangesDeps,
+  { store, archive, clock, clusterId, changed }: PastChangesDeps,
   name: string,
   untilMs: Milliseconds = clock.wallMs(),
+  tokenCreatedMs?: Milliseconds,
 ): Promise<PastChange[]> {
   const steps = timeSteps(untilMs);
-  const logged = loggedChanges(store, name, steps);
+  const logged = loggedChanges(store, name, steps).filter(({ index }) =>
+    !isHiddenInLog(store, name, index, tokenCreatedMs)
+  );
   if (archive === undefined) {
     if (store.find(name) === undefined) throw notFound(name);
     return logged;
   }
   const logBeginMs = logged[0]?.wallMs ?? Infinity;
   const older = steps.filter((endMs) => endMs < logBeginMs);
-  const archived = await archivedChanges(new StoredFiles(archive.store, name), older);
+  const files = new StoredFiles(archive.store, name);
+  const hidden = await hiddenStates({ store, changed, clusterId }, files, tokenCreatedMs);
+  const archived = (await archivedChanges(files, older)).filter(({ header }) => !hidden.includes(header));
   if (archived.length === 0 && store.find(name) === undefined) throw notFound(name);
   const clusterHash = clusterHashOf(clusterId);
   return archived.map(({ header, bytes }): PastChange => ({

@@ -12,6 +12,8 @@ const STEP_MS_MIN = 10;
 export class HistoryTimes {
   readonly #indexes: LogIndex[] = [];
   readonly #times: Milliseconds[] = [];
+  /** For each remembered time: the time of the last entry before the next one. */
+  readonly #endTimes: Milliseconds[] = [];
   readonly #countMax: number;
   #stepMs = STEP_MS_MIN;
   #latestMs = 0;
@@ -49,15 +51,20 @@ export class HistoryTimes {
     this.#pending = [];
     this.#indexes.length = 0;
     this.#times.length = 0;
+    this.#endTimes.length = 0;
   }
 
   #note(index: LogIndex, wallMs: Milliseconds): void {
     if (wallMs <= this.#latestMs) return;
     const last = this.#times.at(-1);
     this.#latestMs = wallMs;
-    if (last !== undefined && wallMs - last < this.#stepMs) return;
+    if (last !== undefined && wallMs - last < this.#stepMs) {
+      this.#endTimes[this.#endTimes.length - 1] = wallMs;
+      return;
+    }
     this.#indexes.push(index);
     this.#times.push(wallMs);
+    this.#endTimes.push(wallMs);
     if (this.#indexes.length > this.#countMax) this.#thinOut();
   }
 
@@ -68,6 +75,7 @@ export class HistoryTimes {
     while (count + 1 < this.#indexes.length && (this.#indexes[count + 1] as LogIndex) <= index) count++;
     this.#indexes.splice(0, count);
     this.#times.splice(0, count);
+    this.#endTimes.splice(0, count);
   }
 
   /**
@@ -82,13 +90,20 @@ export class HistoryTimes {
 
   /** A time whose last change is the entry at `index` or a later one; undefined while none is known. */
   notBefore(index: LogIndex): Milliseconds | undefined {
-    const at = countWhere(this.#indexes, (each) => each < index);
-    return this.#times[at] ?? (this.#times.length === 0 ? undefined : this.#latestMs);
+    const at = countWhere(this.#indexes, (each) => each <= index) - 1;
+    return at < 0 || this.#indexes[at] === index ? this.#times[Math.max(at, 0)] : this.#endTimes[at];
+  }
+
+  /** The latest remembered time that is not after the entry at `index`; undefined if the entry is older than all of them. */
+  notAfter(index: LogIndex): Milliseconds | undefined {
+    return this.#times[countWhere(this.#indexes, (each) => each <= index) - 1];
   }
 
   #thinOut(): void {
     this.#stepMs *= 2;
-    for (const list of [this.#indexes, this.#times]) {
+    // Each time that is kept absorbs the next one.
+    this.#endTimes.forEach((endMs, i, all) => all[i] = all[i + 1] ?? endMs);
+    for (const list of [this.#indexes, this.#times, this.#endTimes]) {
       const kept = list.filter((_, i) => i % 2 === 0);
       list.length = 0;
       for (const value of kept) list.push(value);

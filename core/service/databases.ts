@@ -68,8 +68,9 @@ export interface Databases {
    * When a database has changed, the oldest change first. The longer ago, the fewer changes are told apart: some 300 in all.
    *
    * @param untilMs time of day up to which it is asked for; left out: now
+   * @param tokenCreatedMs see `AsOf`
    */
-  changes(name: string, untilMs?: Milliseconds): Promise<PastChange[]>;
+  changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]>;
   /** What has changed from another database, or another moment, to this one: the schema, and rows by their keys. */
   diff(name: string, options: DiffOptions): Promise<DiffAnswer>;
   /** Brings the `.db` file of this node up to date. */
@@ -157,7 +158,7 @@ export interface DiffAnswer {
 
 /** A state that a database was in. */
 export interface PastMoment {
-  /** Undefined: nothing has changed since the node knows times. */
+  /** Time of the last change that the state contains. Undefined: the node no longer knows it. */
   readonly wallMs: Milliseconds | undefined;
   /** 0 where another program has archived it. */
   readonly index: LogIndex;

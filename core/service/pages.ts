@@ -8,7 +8,12 @@ export interface Pages {
    *
    * @param at index of a view that was open before; undefined: everything that is committed now
    */
-  openPages(name: string, at: LogIndex | undefined, timeoutMs: Milliseconds): Promise<PageView>;
+  openPages(
+    name: string,
+    at: LogIndex | undefined,
+    timeoutMs: Milliseconds,
+    tokenCreatedMs?: Milliseconds,
+  ): Promise<PageView>;
   /** Waits for the writer of the database, as a transaction does, and keeps it. On the leader only: elsewhere `not_leader`. */
   openPageWriter(name: string, options: PageWriterOptions): Promise<PageWriter>;
 }

@@ -39,7 +39,10 @@ export interface Sql {
 export type ReadLevel = "linearizable" | "index" | "stale" | "as_of";
 
 /** A moment of the retained history: a log index, or a time, which means the last change made until then. */
-export type AsOf = { readonly index: LogIndex } | { readonly wallMs: Milliseconds };
+export type AsOf = ({ readonly index: LogIndex } | { readonly wallMs: Milliseconds }) & {
+  /** Set for clients that are not admins: databases that were dropped up to this time are hidden. */
+  readonly tokenCreatedMs?: Milliseconds;
+};
 
 export interface QueryRequest {
   readonly database: string;

@@ -51,7 +51,8 @@ Deno.test("a token works on every node from its first moment, and ends on all of
   const nodes: NodeService[] = [];
   for (const access of accesses) {
     const principal = await cluster.finish(admit(access, token));
-    deepStrictEqual(principal, { id, role: "client", grants: WISH.grants, expiresMs: undefined });
+    const { createdMs } = principal;
+    deepStrictEqual(principal, { id, role: "client", grants: WISH.grants, expiresMs: undefined, createdMs });
     nodes.push(access.nodeFor(principal));
   }
   await cluster.advance(500);

@@ -1,8 +1,9 @@
 import { isCall, parseCall } from "../../core/base/call_statement.ts";
+import type { Milliseconds } from "../../core/base/ids.ts";
 import { replacing } from "../../core/base/replacing.ts";
 import { NODE_KIND } from "../../core/service/calls.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
-import type { TransactionAccess } from "../../core/service/sql.ts";
+import type { AsOf, TransactionAccess } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import { forbidden, may, mayCall, mayCallSome, mustMay, type Principal, type Right } from "./principal.ts";
@@ -105,8 +106,18 @@ const WAYS: {
   },
   query(client, request) {
     client.mustRead(request, request.database);
-    return client.node.query({ ...request, tokenId: client.principal.id });
+    const { asOf } = request;
+    return client.node.query({
+      ...request,
+      ...asOf && { asOf: client.limit(asOf) },
+      tokenId: client.principal.id,
+    });
   },
+  backup: (client, name, timeoutMs, level, asOf) =>
+    client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf)),
+  changes: (client, name, untilMs) => client.node.changes(name, untilMs, client.tokenCreatedMs),
+  openPages: (client, name, at, timeoutMs) =>
+    client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {
     const { database, statements } = request;
     if (!statements.some(({ sql }) => isCall(sql))) mustMay(client.principal, "write", database);
@@ -134,27 +145,29 @@ const WAYS: {
       },
     });
   },
-  restoreAsOf({ node, principal }, name, options) {
-    mustMay(principal, "read", options.from ?? name);
-    return node.restoreAsOf(name, options);
+  restoreAsOf(client, name, options) {
+    mustMay(client.principal, "read", options.from ?? name);
+    return client.node.restoreAsOf(name, { ...options, asOf: client.limit(options.asOf) });
   },
-  branch({ node, principal }, from, options) {
-    mustMay(principal, "schema", options.name);
-    return node.branch(from, options);
+  branch(client, from, options) {
+    mustMay(client.principal, "schema", options.name);
+    return client.node.branch(from, { ...options, asOf: options.asOf && client.limit(options.asOf) });
   },
-  diff({ node, principal }, name, options) {
-    mustMay(principal, "read", options.from ?? name);
-    return node.diff(name, { ...options, tokenId: principal.id });
+  diff(client, name, options) {
+    mustMay(client.principal, "read", options.from ?? name);
+    const [fromAsOf, asOf] = [options.fromAsOf, options.asOf].map((each) => each && client.limit(each));
+    return client.node.diff(name, { ...options, fromAsOf, asOf, tokenId: client.principal.id });
   },
   /** It makes a database, and may take the name from a third one. */
-  rollback({ node, principal }, name, options) {
+  rollback(client, name, options) {
+    const { node, principal } = client;
     const { keepAs, target } = options;
     if (!may(principal, "schema", keepAs)) {
       const way = "name a database that it may create, or restore with replace, which keeps nothing";
       throw forbidden(`keep what is undone as database ${keepAs}`, `the right to schema there; ${way}`);
     }
     if ("database" in target) mustMay(principal, "schema", target.database);
-    return node.rollback(name, options);
+    return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
   },
   async openPageWriter({ node, checkToken }, name, options) {
     const writer = await node.openPageWriter(name, options);
@@ -244,6 +257,18 @@ class Client {
     if (role === "member") throw forbidden(action, "the right to it");
     if (role === "monitor" && principal.role === "client") throw forbidden(action, "the right to monitor");
     if (role === "admin" && principal.role !== "admin") throw forbidden(action, "the rights of an admin");
+  }
+
+  /** Databases that were dropped up to this time are hidden from the client, because their names may have been reused. */
+  get tokenCreatedMs(): Milliseconds | undefined {
+    const { role, createdMs = Number.MAX_SAFE_INTEGER } = this.principal;
+    return role === "admin" ? undefined : createdMs;
+  }
+
+  /** The point in time, limited to the databases that the client may read. */
+  limit(asOf: AsOf): AsOf {
+    const { tokenCreatedMs } = this;
+    return tokenCreatedMs === undefined ? asOf : { ...asOf, tokenCreatedMs };
   }
 
   /** Whether the client may know what goes on in the database. */

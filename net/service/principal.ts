@@ -31,6 +31,8 @@ export interface Principal {
   readonly grants: readonly Grant[];
   /** Wall clock; undefined: it stays valid. */
   readonly expiresMs?: Milliseconds | undefined;
+  /** When its token was created. It cannot read databases that were dropped before; if undefined, no dropped database at all. */
+  readonly createdMs?: Milliseconds | undefined;
 }
 
 /** The client that has the token of `--token`, and everybody where there is none. No other token has this id. */

@@ -11,6 +11,7 @@ const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
 const Claims = z.object({
   aud: z.union([z.string(), z.array(z.string())]).optional(),
   exp: z.number().optional(),
+  iat: z.number().optional(),
   id: z.string().nullish(),
   a: z.enum(["ro", "rw", "roa"]).nullish(),
   p: z.object({ ro: Databases, rw: Databases, roa: Databases, rwa: Databases }).nullish(),
@@ -79,7 +80,7 @@ export function readKeys(text: string): KeyObject[] {
 }
 
 /** @throws Error when the token is for another service */
-function toPrincipal({ aud, exp, id, a, p }: z.output<typeof Claims>): Principal {
+function toPrincipal({ aud, exp, iat, id, a, p }: z.output<typeof Claims>): Principal {
   if (aud !== undefined && ![aud].flat().includes(AUDIENCE)) throw new OtherAudience();
   const right = a === "ro" || a === "roa" ? "read" : "schema";
   const grants = p !== undefined && p !== null
@@ -88,7 +89,9 @@ function toPrincipal({ aud, exp, id, a, p }: z.output<typeof Claims>): Principal
     ? grantsOf(right, { ns: [id] })
     : [{ database: "*", right } as const];
   const expiresMs = exp === undefined ? undefined : (exp + LEEWAY_S) * 1000;
-  return { id: undefined, role: "client", grants, expiresMs };
+  // `iat` is usually rounded down to the second.
+  const createdMs = iat === undefined ? undefined : (Math.floor(iat) + 1) * 1000;
+  return { id: undefined, role: "client", grants, expiresMs, createdMs };
 }
 
 class OtherAudience extends Error {

@@ -264,8 +264,8 @@ export function isSame(digest: Uint8Array, other: Uint8Array): boolean {
   return timingSafeEqual(digest, other);
 }
 
-export function principalOf({ id, role, grants, expiresMs }: KeptToken): Principal {
-  return { id, role, grants, expiresMs };
+export function principalOf({ id, role, grants, expiresMs, createdMs }: KeptToken): Principal {
+  return { id, role, grants, expiresMs, createdMs };
 }
 
 /** Hash of all parts, one behind the other. */

@@ -39,3 +39,14 @@ export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIn
   }
   return found;
 }
+
+/** The time of a published entry. If the Raft log no longer has the entry, an earlier time close to it, or undefined. */
+export function timeAt(index: LogIndex, store: PageStore, log: Log): Milliseconds | undefined {
+  const earlierMs = store.times.notAfter(index);
+  const [entry] = index < log.firstIndex() || index > log.lastIndex()
+    ? []
+    : log.entries(index, index, SCAN_BYTES);
+  return entry?.type === EntryType.data
+    ? Math.max(earlierMs ?? 0, decodeEntryBody(entry.data).wallMs)
+    : earlierMs;
+}

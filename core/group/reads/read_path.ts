@@ -12,6 +12,7 @@ import type { SnapshotInstall } from "../storage/snapshot_install.ts";
 import { DataAge } from "./data_age.ts";
 import { FileView } from "./file_view.ts";
 import { IndexWaiters } from "./index_waiters.ts";
+import { droppedBeforeToken, isHiddenInLog } from "./name_history.ts";
 import type { ReadGate } from "./read_gate.ts";
 import type { DatabaseDescription } from "../../service/databases.ts";
 import type { AsOf, QueryAnswer, QueryRequest, ReadLevel } from "../../service/sql.ts";
@@ -30,7 +31,7 @@ export interface ReadPathDeps {
 const HAS_MODULES = `SELECT 1 FROM sqlite_schema WHERE name = '${MODULE_TABLE.name}'`;
 
 /** A database before its first write; no entry of the log has this id. */
-const NOTHING = new Database(0, "", 4_096, true);
+export const NOTHING = new Database(0, "", 4_096, true);
 
 /** Serves queries at the level asked for, on any node. */
 export class ReadPath {
@@ -57,7 +58,11 @@ export class ReadPath {
     const { level, index, maxAgeMs, asOf = { index: 0 } } = request;
     const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs;
     if (level === "as_of") {
-      return await this.#queryExecutor(request, await this.moment(asOf, deadlineMs), deadlineMs);
+      return await this.#queryExecutor(
+        request,
+        await this.moment(request.database, asOf, deadlineMs),
+        deadlineMs,
+      );
     }
     await this.reach(level, index, maxAgeMs, deadlineMs);
     return this.#queryShort(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
@@ -218,13 +223,13 @@ export class ReadPath {
     this.#waiters.stop();
   }
 
-  /** The index a moment of the past stands for. */
-  async moment(asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
-    if ("index" in asOf) {
-      await this.#published(asOf.index, deadlineMs);
-      return asOf.index;
-    }
-    return indexAt(asOf.wallMs, this.#deps.store, this.#deps.log);
+  /** The log index of a point in time. @throws NodeError if the client may not read what the name held then */
+  async moment(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
+    const { store, log } = this.#deps;
+    if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
+    const index = "index" in asOf ? asOf.index : indexAt(asOf.wallMs, store, log);
+    if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
+    return index;
   }
 
   /** Undefined when there is nothing to wait for. */

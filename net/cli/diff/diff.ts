@@ -1,5 +1,12 @@
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { AsOf, Diff, DiffAllOptions, RowDiff, TableDiff } from "../../client/mod.ts";
+import {
+  type AsOf,
+  type Diff,
+  type DiffAllOptions,
+  isWalraftError,
+  type RowDiff,
+  type TableDiff,
+} from "../../client/mod.ts";
 import { noteDamagedFiles } from "../backup/restore_past.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
@@ -53,6 +60,7 @@ export const DIFF = clientCommand({
     },
   ],
   notes: `Rows are matched by their primary key, else by their rowid: + is added, - removed, ~ changed.
+If <from> names a time before the database was created, the comparison starts at its creation.
 
   walraft diff shop shop-test
   walraft diff shop@10m
@@ -71,14 +79,22 @@ export const DIFF = clientCommand({
     const database = client.database(to.database);
     const options: DiffAllOptions = {
       from: from.database,
-      fromAsOf: from.asOf,
       asOf: to.asOf,
       table,
       timeoutMs,
       signal,
     };
-    const whole = allRows ? await database.diffAll(options) : undefined;
-    const diff = whole ?? await database.diff({ ...options, limit });
+    const compare = async (fromAsOf: AsOf | undefined) => {
+      const whole = allRows ? await database.diffAll({ ...options, fromAsOf }) : undefined;
+      return { whole, diff: whole ?? await database.diff({ ...options, fromAsOf, limit }) };
+    };
+    const { whole, diff } = await compare(from.asOf).catch(async (error) => {
+      const createdIndex = isWalraftError(error) ? error.details.created_index : undefined;
+      if (createdIndex === undefined) throw error;
+      const result = await compare(createdIndex);
+      output.stderr(`${from.database} did not exist at that time; the comparison starts at its creation.\n`);
+      return result;
+    });
     const format = json ? AS_JSON : AS_TEXT;
     output.stdout(format.head(diff, from.database, to.database));
     if (whole === undefined) printListed(diff, format, output);

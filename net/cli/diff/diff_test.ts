@@ -102,3 +102,19 @@ Deno.test("diff --exit-code tells a difference from a failure; one side at a tim
     assert.deepEqual([refused.code, refused.asked], [2, []], words.join(" "));
   }
 });
+
+Deno.test("diff starts at the creation of a database that is younger than the time, and says so", async () => {
+  await using node = new SqliteNode();
+  const whole = node.script;
+  const error = { code: "view_expired", message: "Too early", retry: "never", created_index: 5 };
+  node.script = (request, self) => {
+    if (!request.path.endsWith("/diff")) return whole(request, self);
+    return request.json!.from_as_of === 5 ? answer(DIFFERENT) : Response.json({ error }, { status: 410 });
+  };
+  const { code, out, err } = await runCommand("diff", "shop@10m", "--url", node.url);
+  assert.deepEqual([code, err], [
+    0,
+    "shop did not exist at that time; the comparison starts at its creation.\n",
+  ]);
+  assert.match(out, /1,200 added/);
+});

@@ -1,0 +1,35 @@
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { PageStore } from "../../pages/page_store.ts";
+
+/**
+ * Whether the state that a name had at an index is hidden from a token. A dropped database leaves the Raft log's history, but
+ * one that a rollback renamed stays readable under its former name, even after that name was dropped and reused.
+ *
+ * @param tokenCreatedMs undefined for an admin
+ */
+export function isHiddenInLog(
+  store: PageStore,
+  name: string,
+  index: LogIndex,
+  tokenCreatedMs: Milliseconds | undefined,
+): boolean {
+  if (tokenCreatedMs === undefined) return false;
+  const current = store.find(name);
+  let at = index;
+  // Follows the name from one rollback to the next.
+  for (let holder = store.findAt(name, at); holder !== undefined; holder = store.findAt(name, at)) {
+    const renamed = holder.names?.find(({ from }) => from > at && from <= store.publishedIndex);
+    if (holder === current || renamed === undefined) return false;
+    at = renamed.from;
+  }
+  return at > index && (store.times.notAfter(at) ?? 0) <= tokenCreatedMs;
+}
+
+export function droppedBeforeToken(name: string): NodeError {
+  return new NodeError(
+    "database_not_found",
+    `Cannot read ${name} at that point in time: this token has no access to databases that were dropped before it was ` +
+      "created; choose a later time, or use an admin token",
+  );
+}

@@ -1,0 +1,55 @@
+import { decodeDropNote } from "../archive/drop_note.ts";
+import type { LtxHeader } from "../archive/ltx/header.ts";
+import { parseDroppedName } from "../archive/names.ts";
+import { clusterHashOf } from "../archive/owners.ts";
+import type { StoredFiles } from "../archive/restore_files.ts";
+import { lastWhere } from "../archive/restore_plan.ts";
+import type { Milliseconds } from "../base/ids.ts";
+import type { GroupOptions } from "../group/group_options.ts";
+
+export interface DroppedStatesDeps extends Pick<GroupOptions, "store" | "changed"> {
+  readonly clusterId: string;
+}
+
+export interface HiddenStates {
+  /** The archive records a drop from before the token. */
+  readonly hasAny: boolean;
+  includes(header: LtxHeader): boolean;
+}
+
+/**
+ * Finds the archived states of a name that are hidden from a token, because their database was dropped before the token was
+ * created.
+ *
+ * @param tokenCreatedMs undefined for an admin
+ */
+export async function hiddenStates(
+  { store, changed, clusterId }: DroppedStatesDeps,
+  files: StoredFiles,
+  tokenCreatedMs: Milliseconds | undefined,
+): Promise<HiddenStates> {
+  if (tokenCreatedMs === undefined) return { hasAny: false, includes: () => false };
+  // Read before the notes are listed: a drop is forgotten here once the archive has its note.
+  const recent = changed?.drops.get(files.database);
+  const current = store.find(files.database);
+  const notes = await files.dropNotes();
+  const before = await lastWhere(
+    notes,
+    async ({ name, writtenMs }) =>
+      (decodeDropNote(await files.store.get(name))?.timeMs ?? writtenMs) <= tokenCreatedMs,
+  );
+  const [hiddenThrough = 0, notedThrough = 0] = [before, notes.at(-1)].map((note) =>
+    note && parseDroppedName(note.name)
+  );
+  const ownHash = clusterHashOf(clusterId);
+  const includes = ({ last, index, timeMs, clusterHash }: LtxHeader): boolean => {
+    if (last <= hiddenThrough) return true;
+    const isOwn = clusterHash === ownHash;
+    if (recent !== undefined && (!isOwn || index < recent.index)) return recent.timeMs <= tokenCreatedMs;
+    // A database that was created empty proves that its predecessor was dropped. Without a note, the time is unknown.
+    const isPredecessor = isOwn && current !== undefined && current.visibleFrom === current.id &&
+      index < current.id;
+    return isPredecessor && last > notedThrough && timeMs <= tokenCreatedMs;
+  };
+  return { hasAny: hiddenThrough > 0, includes };
+}

@@ -19,6 +19,7 @@ import { openNode, type OpenNodeOptions } from "../core/node/open_node.ts";
 import type { AddressName } from "../core/raft/membership.ts";
 import { type EngineName, UTF16_ENGINE } from "../core/sql/engine.ts";
 import type { ShortWorkOptions } from "../core/executor/local_executor.ts";
+import { executorCountMax } from "../core/executor/pool.ts";
 import { scriptFile } from "../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
@@ -48,7 +49,9 @@ import type { TlsFiles } from "./tcp/credentials.ts";
 import { listen } from "./tcp/listen.ts";
 import type { PortTls } from "./tcp/tls_connection.ts";
 
-const READERS_DEFAULT = Math.max(2, navigator.hardwareConcurrency - 1);
+/** Each reader uses about 50 MiB, and a container without a CPU limit sees all cores of its host. */
+const READERS_DEFAULT_MAX = 16;
+const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
 const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
 const DRAIN_MS = 5_000;
 
@@ -297,6 +300,7 @@ async function nodeOptions(
   await recognizeFirstRelease(disk, events);
   const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
   const engine = (): EngineName => options.engine ?? usualEngine(disk, speaksDqlite);
+  const readerCount = options.readers ?? READERS_DEFAULT;
   return {
     disk,
     clock,
@@ -314,6 +318,7 @@ async function nodeOptions(
       callOnce(address, method, body, { ...shown, timeoutMs, clock }),
     startExecutor: executorProcesses({
       program: entry,
+      countMax: executorCountMax(readerCount + 1),
       dataFolder: options.dataDirectory,
       limits: { cacheKib },
       engine,
@@ -322,7 +327,7 @@ async function nodeOptions(
       log: [options.logLevel, options.logFormat],
     }),
     shortWork: shortWork(engine, cacheKib),
-    readerCount: options.readers ?? READERS_DEFAULT,
+    readerCount,
     electionTimeoutMs: options.electionTimeoutMs,
     heartbeatMs: options.heartbeatMs,
     leaseMs: options.leaseMs,

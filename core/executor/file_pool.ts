@@ -21,6 +21,8 @@ const EXECUTORS = {
   unpack: { name: "unpacker", mayWrite: true, runMsMax: Infinity, isGivenUp: true },
 } as const satisfies Record<FileJobKind, unknown>;
 
+export const FILE_EXECUTOR_COUNT = Object.keys(EXECUTORS).length;
+
 /**
  * Work that takes as long as a file is large. Each kind has an executor of its own, so that none waits for another; it starts with the
  * first job.

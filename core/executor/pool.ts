@@ -21,7 +21,7 @@ import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { CodeDelivery, type FindCode } from "./code_delivery.ts";
 import { QueryCosts } from "./costs.ts";
 import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
-import { FilePool } from "./file_pool.ts";
+import { FILE_EXECUTOR_COUNT, FilePool } from "./file_pool.ts";
 import {
   type FileSize,
   type PoolQuery,
@@ -42,7 +42,7 @@ import type { EncodedFields } from "../sql/values.ts";
 import { ExecutorShares } from "./executor_shares.ts";
 import type { SlowStatements } from "./slow_statements.ts";
 import type { Suspects } from "./suspects.ts";
-import { ExecutorSlot, ExecutorSlots, type Segments, type StartExecutor } from "./slots.ts";
+import { ExecutorSlot, ExecutorSlots, EXTRA_MAX, type Segments, type StartExecutor } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
 
 export interface PoolOptions {
@@ -71,8 +71,15 @@ const IDLE_MS_MAX = 30_000;
 /** What took long may have taken much memory, which only comes back with the end of the process. */
 const IDLE_SLOW_MS_MAX = 5_000;
 
-/** An executor that never came up is not tried more often: the program or the machine is at fault. */
+/** If this many executors crash at startup before any has ever been ready, the installation is broken and the node exits. */
 const FAILED_STARTS_MAX = 3;
+/** The delay after a failed start doubles up to the maximum. A write that waits for a start can exceed its time limit by this much. */
+const RETRY_MS = { first: 100, max: 2_000 };
+
+/** The most executors that a pool with this `executorCount` has at one time. */
+export function executorCountMax(executorCount: number): number {
+  return executorCount + EXTRA_MAX + FILE_EXECUTOR_COUNT;
+}
 
 /** Executors that are busy, and what waits for them, are looked at this often. */
 const LOOK_MS = 10;
@@ -104,7 +111,10 @@ export class SqlPool {
   readonly #local: LocalExecutor | undefined;
   #cancelLook: (() => void) | undefined;
   #nextJobId = 1;
+  #cancelRetry: (() => void) | undefined;
+  /** Consecutive failures. */
   #failedStarts = 0;
+  #wasAnyReady = false;
   #refusesQueries = false;
   #stopped = false;
   replacedExecutorCount = 0;
@@ -384,6 +394,7 @@ export class SqlPool {
     this.#stopped = true;
     this.#refusesQueries = true;
     this.#cancelLook?.();
+    this.#cancelRetry?.();
     for (const slot of this.#slots) slot.terminate();
     this.#local?.terminate();
     this.#readers.stop();
@@ -404,6 +415,10 @@ export class SqlPool {
         mayWrite,
         onMessage: (message) => this.#onMessage(slot, message),
         onDied: (reason, isToBlame) => {
+          const hasCrashedAtStart = isToBlame && !this.#wasAnyReady && !this.#stopped && !slot.isLost;
+          if (hasCrashedAtStart && this.#failedStarts + 1 >= FAILED_STARTS_MAX) {
+            return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} did not start`);
+          }
           this.#lose(slot, reason);
           if (isToBlame && slot.lostWork !== undefined) this.#options.suspects.blame(slot.lostWork);
         },
@@ -418,6 +433,7 @@ export class SqlPool {
       case "ready":
         slot.ready(this.#options.clock.nowMs());
         this.#failedStarts = 0;
+        this.#wasAnyReady = true;
         return this.#dispatch();
       case "read_results":
         this.#local?.addTexts(message.shortTexts);
@@ -478,15 +494,30 @@ export class SqlPool {
     slot.terminate(isHung && slot.lostWork !== undefined);
     this.replacedExecutorCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });
-    if (!slot.isReady && ++this.#failedStarts >= FAILED_STARTS_MAX) {
-      return this.#options.onFatal(`${slot.name} ${reason}; ${FAILED_STARTS_MAX} did not start`);
-    }
     if (this.#files.leave(slot, reason)) return;
-    const next = this.#executors.replace(slot);
-    if (!this.#refusesQueries) void next.executor;
+    // The first failure is retried immediately: the process may only have been killed.
+    if (!slot.isReady && ++this.#failedStarts > 1) this.#pauseStarts();
+    const { isStartPaused } = this.#executors;
+    if (!isStartPaused || !this.#executors.remove(slot)) {
+      const next = this.#executors.replace(slot);
+      if (!this.#refusesQueries && !isStartPaused) void next.executor;
+    }
     this.#readers.onExecutorLost(slot, reason);
     this.#writers.onExecutorLost(slot);
     this.#dispatch();
+  }
+
+  /** The machine may be out of memory, processes or file descriptors. Work waits until an executor is free or a start succeeds. */
+  #pauseStarts(): void {
+    const delayMs = Math.min(RETRY_MS.first * 2 ** (this.#failedStarts - 2), RETRY_MS.max);
+    this.#executors.isStartPaused = true;
+    this.#cancelRetry?.();
+    this.#cancelRetry = this.#options.clock.after(delayMs, () => {
+      this.#executors.isStartPaused = false;
+      // Retry even without work, so that a broken installation is detected at startup.
+      if (!this.#wasAnyReady) this.warm();
+      this.#dispatch();
+    });
   }
 }
 

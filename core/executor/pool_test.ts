@@ -1,8 +1,9 @@
-import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { COPY, PoolBench } from "../../tests/support/pool_bench.ts";
 import { CRC_START } from "../archive/ltx/crc64.ts";
 import { LIMITS } from "../base/limits.ts";
 import { packAnswers } from "./packed_answers.ts";
+import { executorCountMax } from "./pool.ts";
 
 Deno.test("SqlPool gives unknown queries to idle executors, but never to the last one, and gathers the rest", async () => {
   const bench = new PoolBench();
@@ -282,12 +283,75 @@ Deno.test("SqlPool: a query that was cancelled does not start over when its exec
   strictEqual(bench.reader(0).reads.length, 0);
 });
 
-Deno.test("SqlPool ends the process when executors do not come up, instead of starting them for ever", () => {
+Deno.test("SqlPool ends the process when executors crash at startup and none has ever been ready", () => {
   const bench = new PoolBench();
-  for (let i = 0; i < 2; i++) bench.reader(0).die("failed: no such module");
-  strictEqual(bench.fatal.length, 0);
-  bench.reader(0).die("failed: no such module");
+  for (let i = 0; i < 2; i++) bench.reader(0).die("failed: no such module", true);
+  bench.clock.advance(100);
+  deepStrictEqual([bench.executors.length, bench.fatal], [3, []]);
+  bench.reader(0).die("failed: no such module", true);
   deepStrictEqual(bench.fatal, ["executor-1 failed: no such module; 3 did not start"]);
+});
+
+/** Fails every start of an executor for a while. */
+function failStarts(bench: PoolBench, durationMs: number, isToBlame: boolean): void {
+  for (let passedMs = 0; passedMs < durationMs; passedMs += 10) {
+    bench.clock.advance(10);
+    bench.pool.sweep();
+    for (const executor of bench.executors.filter(({ isUp, isTerminated }) => !isUp && !isTerminated)) {
+      executor.die("did not start: out of memory", isToBlame);
+    }
+  }
+}
+
+Deno.test("SqlPool: work waits while no executor can start, and starts are retried with a growing delay", async () => {
+  for (const hasWorked of [false, true]) {
+    const bench = new PoolBench();
+    if (hasWorked) bench.reader(0).answer({ kind: "ready" });
+    bench.reader(0).die("ended with SIGKILL");
+    const patient = bench.read("patient");
+    const impatient = rejects(bench.read("impatient", { deadlineMs: 5_000 }), { code: "timeout" });
+    failStarts(bench, 20_000, hasWorked);
+    await impatient;
+    deepStrictEqual(bench.fatal, []);
+    ok(bench.executors.length > 10 && bench.executors.length < 20, `${bench.executors.length} attempts`);
+    bench.clock.advance(2_000);
+    const started = bench.executorOf("read");
+    started.answer({ kind: "ready" });
+    started.finish();
+    strictEqual(await patient, "patient");
+  }
+});
+
+Deno.test("SqlPool: running executors do all the work while no other can start", async () => {
+  for (const isSlow of [false, true]) {
+    const bench = new PoolBench();
+    const executor = bench.reader(0);
+    executor.answer({ kind: "ready" });
+    executor.isUp = true;
+    const answers = [bench.read("first"), bench.read("second")];
+    bench.write(11);
+    if (isSlow) executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
+    failStarts(bench, 1_000, true);
+    executor.finish();
+    executor.finishWrite();
+    executor.finish();
+    deepStrictEqual([await Promise.all(answers), bench.lost, bench.fatal], [["first", "second"], [], []]);
+  }
+});
+
+Deno.test("SqlPool never has more executors than executorCountMax()", () => {
+  const bench = new PoolBench(64);
+  const ignore = (): void => {};
+  bench.pool.checkpoint(COPY).catch(ignore);
+  bench.pool.checkFile(0, "tmp/upload.db").catch(ignore);
+  bench.pool.unpack(0, { ltx: "tmp/1.ltx", into: "tmp/new.db" }).catch(ignore);
+  for (let id = 1; id <= 100; id++) {
+    bench.step(id, { kind: "begin" });
+    bench.executors.at(-1)!.answer({ kind: "ready" });
+    bench.reader(0).answer({ kind: "ready" });
+  }
+  // All but the one that copies branches.
+  strictEqual(bench.executors.length, executorCountMax(64) - 1);
 });
 
 Deno.test("SqlPool.unpack() has an executor that may write files, and does not outlive the queries of a node that stops", async () => {

@@ -29,7 +29,7 @@ export interface Executor {
   terminate(isHung?: boolean): void;
 }
 
-/** Starts an executor. `onMessage` and `onDied` come on the main thread. */
+/** Starts an executor. `onMessage` and `onDied` are called later, on the main thread. A failed start calls `onDied` and does not throw. */
 export type StartExecutor = (options: {
   readonly name: string;
   /** The executor may write files of the data folder. */
@@ -259,7 +259,7 @@ const STALLED_LOOKS = 100;
 /** After this many checks it gives way without a report. A statement below the CPU limit gets here only with less than 2% of a core. */
 const SLOW_LOOKS = 500;
 /** Executors beyond those for short work: with statements that run for long, or kept for a transaction. */
-const EXTRA_MAX = 16;
+export const EXTRA_MAX = 16;
 
 function isStalled({ isBusy, looks }: ExecutorSlot): boolean {
   return isBusy && looks >= STALLED_LOOKS;
@@ -272,6 +272,8 @@ export class ExecutorSlots {
   readonly #count: number;
   readonly #slots: ExecutorSlot[] = [];
   #lastNumber = 0;
+  /** An executor failed to start, and the next attempt is not due yet. Work waits for the running executors. */
+  isStartPaused = false;
 
   constructor(count: number, makeSlot: (name: string) => ExecutorSlot) {
     this.#count = count;
@@ -285,7 +287,7 @@ export class ExecutorSlots {
 
   /** Idle ones for what is known to be short, those without writer sessions first. */
   forShort(): ExecutorSlot[] {
-    const free = this.#slots.filter((slot) => this.#isIdle(slot) && !slot.isSlow);
+    const free = this.#slots.filter((slot) => this.#isIdle(slot) && (!slot.isSlow || this.isStartPaused));
     const isWriter = ({ writers }: ExecutorSlot): boolean => writers.size > 0;
     return [...free.filter((slot) => !isWriter(slot)), ...free.filter(isWriter)];
   }
@@ -302,7 +304,9 @@ export class ExecutorSlots {
    * short work, unless there never was another.
    */
   forAny(): ExecutorSlot[] {
-    const normal = this.#slots.filter((slot) => !slot.isSlow && !slot.isInTransaction);
+    const normal = this.#slots.filter((slot) =>
+      !slot.isSlow && !slot.isInTransaction && (slot.isReady || !this.isStartPaused)
+    );
     const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
@@ -321,10 +325,11 @@ export class ExecutorSlots {
 
   /** Work waits: starts another executor if there may be one. One at a time, since the next one may be enough. */
   startAnother(): void {
-    if (!this.#mayStart() || !this.#slots.every(({ isReady }) => isReady)) return;
-    const slot = this.#make();
-    void slot.executor;
-    this.#slots.push(slot);
+    if (this.isStartPaused) return;
+    // After a failed start, a slot without a process may be waiting for its next attempt.
+    let slot = this.#slots.find(({ isReady }) => !isReady);
+    if (slot === undefined && this.#mayStart()) this.#slots.push(slot = this.#make());
+    void slot?.executor;
   }
 
   /** Counts how long each executor has been running its message. */
@@ -371,7 +376,7 @@ export class ExecutorSlots {
   }
 
   #isAnotherComing(): boolean {
-    return this.#mayStart() || this.#slots.some(({ isReady }) => !isReady);
+    return !this.isStartPaused && (this.#mayStart() || this.#slots.some(({ isReady }) => !isReady));
   }
 
   #isIdle(slot: ExecutorSlot): boolean {
@@ -380,6 +385,6 @@ export class ExecutorSlots {
 
   /** The first one gets work while it still starts: nobody else could do it sooner. */
   #isUp(slot: ExecutorSlot): boolean {
-    return slot.isReady || this.#slots.length === 1;
+    return slot.isReady || (this.#slots.length === 1 && !this.isStartPaused);
   }
 }

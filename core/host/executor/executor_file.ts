@@ -9,31 +9,36 @@ import { FILE_MODE } from "../deno_disk.ts";
 const FILE = "executors";
 const NUMBER_BYTES = 4;
 const RECORD_BYTES = 2 * NUMBER_BYTES;
-/** The file has room for all from the start, so that a full disk keeps none from starting. More than a pool ever has. */
-const RECORDS_MAX = 64;
 
 /** The side of the node. */
 export class ExecutorFile {
   readonly #file: Deno.FsFile;
   readonly #taken = new Set<number>();
+  readonly recordCount: number;
 
-  /** @param dataFolder must be locked, and nobody left behind there */
-  constructor(dataFolder: string) {
+  /**
+   * Allocates all records now, so that a full disk cannot prevent an executor from starting.
+   *
+   * @param dataFolder must be locked, with no executors of an earlier node still running
+   */
+  constructor(dataFolder: string, recordCount: number) {
+    this.recordCount = recordCount;
     this.#file = Deno.openSync(`${dataFolder}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
-    this.#file.writeSync(new Uint8Array(RECORDS_MAX * RECORD_BYTES));
+    // A longer file of an earlier node is cleared completely: its process ids may belong to other programs by now.
+    this.#file.writeSync(new Uint8Array(Math.max(recordCount * RECORD_BYTES, this.#file.statSync().size)));
     // After a power failure its length still tells which versions have used the folder.
     this.#file.syncDataSync();
   }
 
-  /** @returns the number of a free record */
-  take(): number {
-    for (let record = 0; record < RECORDS_MAX; record++) {
+  /** @returns the number of a free record; undefined if all are in use */
+  take(): number | undefined {
+    for (let record = 0; record < this.recordCount; record++) {
       if (this.#taken.has(record)) continue;
       this.#taken.add(record);
       this.stopJob(record, 0);
       return record;
     }
-    throw new Error(`Cannot start an executor: ${RECORDS_MAX} run already`);
+    return undefined;
   }
 
   stopJob(record: number, jobId: number): void {

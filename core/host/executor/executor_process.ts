@@ -1,7 +1,9 @@
-import { execFile, spawn } from "node:child_process";
+import { type ChildProcessByStdio, execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { setPriority } from "node:os";
 import { dirname } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { setImmediate } from "node:timers";
 import { fileURLToPath } from "node:url";
 import type { EngineName } from "../../sql/engine.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
@@ -32,10 +34,12 @@ export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "node
   readonly engine: () => EngineName;
   /** URL of main.ts, or of the bundle: the program is its own executor, so one file is enough for everything. */
   readonly program: string;
+  /** The most executors that the pool has at one time. */
+  readonly countMax: number;
 }
 
 /** Starts executors as processes that may read the data folder and SQLite's files. Only one with `mayWrite` may write, and only there. */
-export function executorProcesses({ program, ...settings }: ExecutorOptions): StartExecutor {
+export function executorProcesses({ program, countMax, ...settings }: ExecutorOptions): StartExecutor {
   // It would start itself instead, with all its permissions.
   if (Deno.build.standalone) {
     throw new Error(
@@ -49,44 +53,66 @@ export function executorProcesses({ program, ...settings }: ExecutorOptions): St
     );
   }
   const dataFolder = Deno.realPathSync(settings.dataFolder);
-  const file = new ExecutorFile(dataFolder);
-  return ({ mayWrite, onMessage, onDied }): Executor => {
-    const record = file.take();
-    const permissions = [
-      allow("read", dataFolder, settings.scriptFile, ...Object.values(settings.engineFiles)),
-    ];
-    if (mayWrite) permissions.push(allow("write", dataFolder));
-    const engine = settings.engine();
-    const given: ExecutorSettings = { ...settings, engine, dataFolder, record, nodeProcessId: Deno.pid };
-    const command = [...selfArguments(program, permissions), "executor", JSON.stringify(given)];
-    const [starter = "", ...words] = [...FIRST_TO_END, Deno.execPath(), ...command];
-    const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
-    file.started(record, child.pid ?? 0);
-    const pipe = new ProcessPipe(child.stdout, child.stdin);
-    // That it ended is told below, with the reason.
-    pipe.listen((message) => onMessage(message as MessageFromExecutor), () => {});
-    let wasComputing: Promise<boolean> | undefined;
-    child.on("error", (error) => onDied(`did not start: ${error.message}`, false));
-    // Everything it said has arrived then.
-    child.on("close", async (code, signal) => {
-      file.ended(record);
-      const isToBlame = await wasComputing ?? (signal === null ? code !== 0 : FAULTS.has(signal));
-      onDied(`ended with ${signal ?? `code ${code}`}`, isToBlame);
-    });
-    return {
-      post: (message: MessageToExecutor) => pipe.send(message),
-      stopJob: (jobId) => file.stopJob(record, jobId),
-      giveWay: () => giveWay(child.pid),
-      terminate: (isHung) => {
-        if (!isHung) return void child.kill("SIGKILL");
-        wasComputing = new Promise((resolve) =>
-          void execFile("/bin/sh", ["-c", END_HUNG, String(child.pid)], (error) => {
-            child.kill("SIGKILL");
-            resolve(error === null);
-          })
-        );
-      },
-    };
+  // An executor keeps its record until it has exited, which can be seconds after its replacement started.
+  const file = new ExecutorFile(dataFolder, 2 * countMax);
+  return (options): Executor => {
+    const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
+    let record: number | undefined;
+    try {
+      record = file.take();
+      if (record === undefined) throw new Error(`${file.recordCount} executors are running or still exiting`);
+      const permissions = [
+        allow("read", dataFolder, settings.scriptFile, ...Object.values(settings.engineFiles)),
+      ];
+      if (options.mayWrite) permissions.push(allow("write", dataFolder));
+      const engine = settings.engine();
+      const given: ExecutorSettings = { ...settings, engine, dataFolder, record, nodeProcessId: Deno.pid };
+      const command = [...selfArguments(program, permissions), "executor", JSON.stringify(given)];
+      const [starter = "", ...words] = [...FIRST_TO_END, Deno.execPath(), ...command];
+      const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
+      child.on("error", (error) => fail(error.message));
+      if (child.pid !== undefined) return connect(child, file, record, options);
+    } catch (error) {
+      setImmediate(fail, error instanceof Error ? error.message : String(error));
+    }
+    if (record !== undefined) file.ended(record);
+    return NOT_STARTED;
+  };
+}
+
+/** Stands in for a process that could not be created, until `onDied` is called. */
+const NOT_STARTED: Executor = { post: () => {}, stopJob: () => {}, giveWay: () => {}, terminate: () => {} };
+
+function connect(
+  child: ChildProcessByStdio<Writable, Readable, null>,
+  file: ExecutorFile,
+  record: number,
+  { onMessage, onDied }: Parameters<StartExecutor>[0],
+): Executor {
+  file.started(record, child.pid!);
+  const pipe = new ProcessPipe(child.stdout, child.stdin);
+  // That it ended is told below, with the reason.
+  pipe.listen((message) => onMessage(message as MessageFromExecutor), () => {});
+  let wasComputing: Promise<boolean> | undefined;
+  // Everything it said has arrived then.
+  child.on("close", async (code, signal) => {
+    file.ended(record);
+    const isToBlame = await wasComputing ?? (signal === null ? code !== 0 : FAULTS.has(signal));
+    onDied(`ended with ${signal ?? `code ${code}`}`, isToBlame);
+  });
+  return {
+    post: (message: MessageToExecutor) => pipe.send(message),
+    stopJob: (jobId) => file.stopJob(record, jobId),
+    giveWay: () => giveWay(child.pid),
+    terminate: (isHung) => {
+      if (!isHung) return void child.kill("SIGKILL");
+      wasComputing = new Promise((resolve) =>
+        void execFile("/bin/sh", ["-c", END_HUNG, String(child.pid)], (error) => {
+          child.kill("SIGKILL");
+          resolve(error === null);
+        })
+      );
+    },
   };
 }
 

@@ -6,7 +6,7 @@ import { scriptFile } from "../../sql/procedures/script_file.ts";
 import { engineFiles } from "../../sql/wasm/engine_file.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
 import { DataDirLock } from "../data_dir_lock.ts";
-import { executorProcesses } from "./executor_process.ts";
+import { type ExecutorOptions, executorProcesses } from "./executor_process.ts";
 
 const COUNT =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) SELECT count(*) FROM n";
@@ -80,7 +80,10 @@ class Reader {
   }
 }
 
-async function withFolder(body: (folder: string, start: StartExecutor) => Promise<void>): Promise<void> {
+async function withFolder(
+  body: (folder: string, start: StartExecutor) => Promise<void>,
+  options: Partial<ExecutorOptions> = {},
+): Promise<void> {
   const dataFolder = await Deno.makeTempDir({ prefix: "walraft-executor," });
   const program = new URL("../../../main.ts", import.meta.url).href;
   try {
@@ -94,6 +97,8 @@ async function withFolder(body: (folder: string, start: StartExecutor) => Promis
         scriptFile: scriptFile(),
         log: ["info", "text"],
         limits: {},
+        countMax: 2,
+        ...options,
       }),
     );
   } finally {
@@ -127,6 +132,33 @@ Deno.test("an executor reports a statement that computes or sleeps for 100 ms", 
       ok(typeof report === "number" && report >= 100, `${sql}: ${report}`);
     }
   });
+});
+
+Deno.test("a start without a free record is reported, and succeeds after an executor has exited", async () => {
+  await withFolder(async (_folder, start) => {
+    await using _first = new Reader(start);
+    {
+      await using _second = new Reader(start);
+      strictEqual(
+        await new Reader(start).death.promise,
+        "did not start: 2 executors are running or still exiting",
+      );
+    }
+    await using third = new Reader(start);
+    match(await third.read(["SELECT 7"])[0]!, /\[\[7\]\]/);
+  }, { countMax: 1 });
+});
+
+Deno.test("a process that cannot be created is reported, and its record is reused", async () => {
+  // The operating system rejects an argument of this length.
+  const scriptFile = "x".repeat(4_000_000);
+  await withFolder(async (_folder, start) => {
+    for (let attempt = 0; attempt < 3; attempt++) {
+      await using executor = new Reader(start);
+      executor.read(["SELECT 1"]);
+      match(await executor.death.promise, /^did not start: .*(?:too long|E2BIG)/);
+    }
+  }, { countMax: 1, scriptFile });
 });
 
 Deno.test("who takes the data folder of a killed node first ends the executors that it left", async () => {

@@ -176,7 +176,7 @@ const TUNING = [
     value: "COUNT",
     min: 1,
     max: 256,
-    defaultText: "by the number of cores",
+    defaultText: "cores minus 1, from 2 to 16",
     help: "processes for short statements, beside the first one; long statements get more",
   },
   ...STORAGE,

@@ -1,0 +1,21 @@
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { ExecutorFile } from "./executor_file.ts";
+
+Deno.test("ExecutorFile has the requested number of records, and clears those of a larger earlier pool", () => {
+  const folder = Deno.makeTempDirSync({ prefix: "walraft-executors-" });
+  try {
+    const large = new ExecutorFile(folder, 300);
+    for (let record = 0; record < 300; record++) {
+      strictEqual(large.take(), record);
+      large.started(record, 1_000 + record);
+    }
+    strictEqual(large.take(), undefined);
+    large.ended(70);
+    strictEqual(large.take(), 70);
+
+    new ExecutorFile(folder, 10);
+    deepStrictEqual(new Set(Deno.readFileSync(`${folder}/executors`)), new Set([0]));
+  } finally {
+    Deno.removeSync(folder, { recursive: true });
+  }
+});

@@ -1,4 +1,5 @@
 /** A database as a script, in the form of sqlite3's `.dump`, which sqlite3, `walraft load` and the shell read. */
+import { Buffer } from "node:buffer";
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName, sqlLiteral } from "../../tabular/value_text.ts";
 import { OF_USERS } from "../schema/user_objects.ts";
@@ -9,6 +10,9 @@ interface SchemaEntry {
   readonly name: string;
   readonly sql: string;
 }
+
+/** A GLOB pattern for text with a character outside ASCII. */
+const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
 
 const isVirtual = (sql: string): boolean => /^CREATE\s+VIRTUAL\s+TABLE/i.test(sql);
 
@@ -69,26 +73,23 @@ function* dumpRows(db: CopiedDatabase, table: string): Generator<string> {
   const names = [...(rowid === undefined ? [] : [rowid]), ...stored.map(quoteName)];
   const isAll = rowid === undefined && stored.length === info.length;
   const start = `INSERT INTO ${quoteName(table)}${isAll ? "" : `(${names.join(",")})`} VALUES(`;
-  // SQLite hands texts over up to their first NUL: the whole one in such a row is needed as bytes.
-  const texts = stored.map(quoteName);
-  const hasNul = texts.map((name) => `typeof(${name}) = 'text' AND instr(CAST(${name} AS BLOB), x'00')`).join(
-    " OR ",
-  );
-  const bytes = `CASE WHEN ${hasNul} THEN ${
-    texts.map((name) => `ifnull(hex(${name}), '')`).join(" || ',' || ")
-  } END`;
+  // The driver truncates text at its first NUL and replaces invalid UTF-8, so such text is also read as hex.
+  const bytes = stored.map(quoteName).map((name) =>
+    `iif(typeof(${name}) = 'text' AND (instr(CAST(${name} AS BLOB), x'00') OR ${name} GLOB ${NON_ASCII}), hex(${name}), '')`
+  ).join(" || ',' || ");
   const { rows } = db.query(`SELECT ${names.join(", ")}, ${bytes} FROM ${quoteName(table)}`);
   for (const piece of rows) yield piece.map((row) => `${start}${toLiterals(row, names.length)});\n`).join("");
 }
 
 function toLiterals(row: SqlRowArray, width: number): string {
-  const bytes = row[width];
-  if (bytes === null || bytes === undefined) return row.slice(0, width).map(sqlLiteral).join(",");
-  const hex = String(bytes).split(",");
+  const hex = String(row[width]).split(",");
   const from = width - hex.length;
-  return row.slice(0, width).map((value: SqlValue, i) =>
-    typeof value === "string" && i >= from ? `CAST(x'${hex[i - from]}' AS TEXT)` : sqlLiteral(value)
-  ).join(",");
+  return row.slice(0, width).map((value: SqlValue, i) => {
+    const bytes = hex[i - from] ?? "";
+    const isAltered = typeof value === "string" && bytes !== "" &&
+      (value.includes("\ufffd") || 2 * Buffer.byteLength(value) !== bytes.length);
+    return isAltered ? `CAST(x'${bytes}' AS TEXT)` : sqlLiteral(value);
+  }).join(",");
 }
 
 /** The name of the rowid where rows would get other ones: full text tables refer to them. */

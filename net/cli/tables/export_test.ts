@@ -22,3 +22,14 @@ Deno.test("export writes over a file only when it is told to, and never over wha
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("a dump preserves text that is not valid UTF-8", async () => {
+  await using node = new SqliteNode();
+  const insert = "INSERT INTO t VALUES (CAST(x'4df86c' AS TEXT), 'é', CAST(x'610062' AS TEXT))";
+  await connect(node.url).database("shop").batch(["CREATE TABLE t (a, b, c)", insert]);
+  const file = await Deno.makeTempFile({ suffix: ".sql" });
+  await runCommand("export", node.url, "shop", file, "--replace");
+  const out = await Deno.readTextFile(file);
+  await Deno.remove(file);
+  match(out, /VALUES\(CAST\(x'4DF86C' AS TEXT\),'é',CAST\(x'610062' AS TEXT\)\)/);
+});

@@ -1,5 +1,5 @@
 /** Decides how each column of a file is stored, in a new table or in an existing one. Pure. */
-import { DATES, SHAPE } from "./cell_shape.ts";
+import { DATES, SHAPE, SQLITE_NUMBER } from "./cell_shape.ts";
 import { ColumnProfile, decideTypes, type Decision, place, quoted, typeOption } from "./column_types.ts";
 import { type CsvLayout, nameColumns, renamingNotes } from "./csv_layout.ts";
 import type { Row } from "./csv_scanner.ts";
@@ -190,14 +190,15 @@ export class CsvColumns implements ColumnSurvey {
       return this.#options.dates !== undefined && hasOnlyDates(profile) ? undefined : "text";
     }
     const isMixed = cells?.first.text !== undefined || cells?.first.blob !== undefined;
-    return chosen ?? (isMixed && profile.has(DATES) ? "text" : undefined);
+    const isCode = cells?.first.text !== undefined && cells.first.respelled !== undefined;
+    return chosen ?? (isCode || (isMixed && profile.has(DATES)) ? "text" : undefined);
   }
 
   #fit(column: CsvColumn, decision: Decision, rowCount: number, findings: Findings): Partial<ColumnPlan> {
     const { name, profile, cells } = column;
     const target = column.target as TargetColumn;
     if (cells === undefined || target.isGenerated) return {};
-    const { text, blob, boolean, coerced } = cells.first;
+    const { text, blob, boolean, coerced, respelled } = cells.first;
     const numbers = decision.type !== "text" || (profile.shapes === 0 && requiresNumbers(target.kind));
     if (requiresNumbers(target.kind) && (text !== undefined || !numbers)) {
       findings.rejectText(
@@ -217,6 +218,10 @@ export class CsvColumns implements ColumnSurvey {
         ? `to convert the dates, use ${typeOption(name, "date")}`
         : `${place(text)}, which is not a date`;
       findings.note(name, `${place(date)}, which is stored as written, not as an ISO date; ${fix}`);
+    }
+    const isConverted = numbers || target.kind === "numeric";
+    if (respelled !== undefined && isConverted && SQLITE_NUMBER.test(respelled.value)) {
+      findings.note(name, `${place(respelled)}, which is stored as a number and loses its spelling`);
     }
     if (boolean !== undefined) findings.note(name, `${place(boolean)}; true and false are stored as 1 and 0`);
     const why = target.type === "" ? "the column has no type" : `the column has the type ${target.type}`;

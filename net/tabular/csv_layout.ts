@@ -278,7 +278,9 @@ const firstOf = (row: readonly Cell[]): string => (row.find((cell) => cell !== n
 
 const shapeOfCell = (cell: Cell | undefined): number => {
   const text = cell?.trim() ?? "";
-  return text === "" ? 0 : shapeOf(text);
+  const shape = text === "" ? 0 : shapeOf(text);
+  // `Inf` is also a plausible column name.
+  return shape === SHAPE.infinity ? SHAPE.text : shape;
 };
 
 /** Whether the first row holds names; undefined when both may be. */

@@ -86,6 +86,8 @@ Deno.test("a column without a type keeps the storage class of each cell", async 
     "1 2.0 '3' 'a' X'00' '' '31.12.2024'",
   );
   assert.equal((await cells("", ["01234", "12345"])).values, "'01234' '12345'");
+  assert.equal((await cells("", ["1.10", "2", "beta"])).values, "'1.10' '2' 'beta'");
+  assert.match((await cells("", ["1.10", "2"])).notes, /line 2 has "1.10", which is stored as a number/);
   assert.equal((await load("(id, v)", '"id","v"\n"1","2"\n')).values, "2");
   assert.equal((await load("(id ANY, v ANY) STRICT", 'id,v\n1,"2"\n2,2\n')).values, "'2' 2");
 });

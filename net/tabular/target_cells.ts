@@ -3,6 +3,7 @@ import { DATES, INTEGERS, NUMBERS, SHAPE, shapeOf, SQLITE_NUMBER } from "./cell_
 import { type ColumnProfile, cut } from "./column_types.ts";
 import type { Place, TargetKind } from "./tabular_types.ts";
 import { convertsNothing } from "./target_table.ts";
+import { formatReal } from "./value_text.ts";
 
 /** The spellings that PostgreSQL accepts. */
 const BOOLEANS: ReadonlyMap<string, 0 | 1> = new Map([
@@ -38,10 +39,16 @@ export function looksTyped(text: string, kind: TargetKind): boolean {
     SQLITE_NUMBER.test(trimmed);
 }
 
+const isPlainReal = (text: string): boolean =>
+  text === formatReal(Number(text)) || text === String(Number(text));
+
 /** Sorts the cells for one existing column. Only possible numbers and dates reach the column's profile. */
 export class TargetCells {
-  /** The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number. */
-  readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced", Place>> = {};
+  /**
+   * The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number. `respelled`
+   * is a number, such as `1.10`, that would be printed differently, in a column that is not meant for numbers.
+   */
+  readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced" | "respelled", Place>> = {};
   /** The number of cells that are not stored as NULL. */
   count = 0;
   readonly #kind: TargetKind;
@@ -63,6 +70,11 @@ export class TargetCells {
     const shape = kind === "date" ? shapeOf(text) & ~SHAPE.version : shapeOf(text);
     const isCoerced = !(shape & (INTEGERS | SHAPE.point | SHAPE.pointOrGroup)) && SQLITE_NUMBER.test(text);
     if (isCoerced) this.#remember("coerced", cell, line);
+    const mayBeRespelled = (kind === "numeric" || convertsNothing(kind)) && shape & NUMBERS &&
+      !/^-?\d+$/.test(text);
+    if (mayBeRespelled && shape !== SHAPE.infinity && !isPlainReal(text)) {
+      this.#remember("respelled", cell, line);
+    }
     if (isCoerced || shape & NUMBERS || (kind === "date" && shape & DATES)) {
       this.#profile.add(cell, line, shape);
     } else this.#remember("text", cell, line);

@@ -73,7 +73,11 @@ export async function loadTable(
       inspection = await inspect(file, options, context);
     }
     if (!isQuiet) context.output.stderr(describePlan(inspection, context.output.columns));
-    tell(context.output, [...inspection.notes, ...encodingAdvice(inspection, read)]);
+    tell(context.output, [
+      ...inspection.notes,
+      ...encodingAdvice(inspection, read),
+      ...headerAdvice(inspection),
+    ]);
     const write = await ownWriter?.(file.bytes ?? 0) ??
       ((...args: Parameters<RowWriter>) => importRows(database, ...args));
     using bar = new ProgressBar(context.output, "writing", file.bytes);
@@ -110,6 +114,15 @@ export function encodingAdvice({ layout }: Pick<Inspection, "layout">, read: Rea
   return layout.encoding !== "windows-1252" || read.encoding !== undefined
     ? []
     : ["if letters are wrong, load it again with --replace and its --encoding, such as windows-1250"];
+}
+
+/** In a file with only text, nothing distinguishes a header from data. */
+export function headerAdvice({ layout, columns, options }: Inspection): string[] {
+  const isAssumed = layout.header && options.header === undefined && options.target === undefined &&
+    columns.every(({ type }) => type === "text");
+  return isAssumed
+    ? [`row ${layout.skip + 1} is read as the column names; if it is data, use --header false`]
+    : [];
 }
 
 function tell(output: CommandContext["output"], notes: readonly string[]): void {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { latin1, memoryFile, utf16 } from "../../../tests/support/memory_file.ts";
 import { inspectFile } from "../../tabular/inspect_file.ts";
-import { encodingAdvice, isTableFile } from "./load_table.ts";
+import { encodingAdvice, headerAdvice, isTableFile } from "./load_table.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -34,4 +34,12 @@ Deno.test("encodingAdvice() says how to correct an encoding that was guessed", a
   assert.match(encodingAdvice(guessed, {})[0] ?? "", /--replace and its --encoding, such as windows-1250$/);
   assert.deepEqual(encodingAdvice(guessed, { encoding: "windows-1252" }), []);
   assert.deepEqual(encodingAdvice(await inspectFile(memoryFile("city;n\nGdańsk;1\n")), {}), []);
+});
+
+Deno.test("headerAdvice() reports a header that could also be data", async () => {
+  const advice = async (text: string, options = {}) =>
+    headerAdvice(await inspectFile(memoryFile(text), options));
+  assert.match((await advice("red\ngreen\n")).join(), /row 1 is read as the column names.*--header false/);
+  assert.deepEqual(await advice("red\ngreen\n", { header: true }), []);
+  assert.deepEqual(await advice("name,inf\nAnn,3\n"), []);
 });

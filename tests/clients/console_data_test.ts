@@ -101,6 +101,60 @@ Deno.test({
       deepEqual(await database.first("SELECT text FROM note"), { text: null });
     });
 
+    await test.step("input that does not fit its column is stored only after confirmation", async () => {
+      await database.batch([
+        "CREATE TABLE typed (n INTEGER, r REAL, due DATE, latin TEXT, lines TEXT)",
+        "INSERT INTO typed VALUES (41, 1.5, NULL, CAST(x'4df86c6c6572' AS TEXT), 'one' || char(13, 98, 13, 10, 99, 10))",
+      ]);
+      const stored = (sql: string) => database.first(`SELECT ${sql} AS v FROM typed ORDER BY rowid DESC`).then((row) => row?.v);
+      const other = await browser.open(`${url}/console/#/data/shop/typed`);
+      const edit = async (shown: string, column: string, text: string) => {
+        await openCell(other, shown);
+        await other.fill(column, text);
+        await other.page.keyboard.press("Enter");
+      };
+      await edit("41", "n", "");
+      await other.miss("Copy");
+      equal(await stored("n"), null);
+
+      await edit("1.5", "r", "2,75");
+      await other.see("“2,75” is not a number");
+      await other.page.keyboard.press("Enter");
+      equal(await stored("r"), 1.5);
+      await database.transaction(async (blocker) => {
+        await blocker.execute("UPDATE typed SET n = n WHERE true");
+        await other.click("Save anyway");
+        await other.see("Saving…");
+      });
+      await other.miss("Copy");
+      equal(await stored("r"), "2,75");
+
+      await openCell(other, "one");
+      await other.see("Copy");
+      await other.page.waitForSelector(".cell-box textarea:focus");
+      await other.page.keyboard.press("ArrowRight");
+      await other.page.keyboard.type("d\n");
+      await other.miss("Copy");
+      deepEqual([await stored("lines"), await stored("hex(latin)")], ["one\rb\r\nc\nd", "4DF86C6C6572"]);
+
+      await other.click("Choose row 1", GRID);
+      await other.click("Delete 1 row");
+      await other.click("Delete 1 row", "dialog");
+      await other.see("No rows yet");
+
+      await other.click("Add row");
+      await other.fill("n", "7", "dialog");
+      await other.fill("n", "", "dialog");
+      await other.fill("due", "31.02.2026", "dialog");
+      await other.click("Add row", "dialog");
+      await other.see("“31.02.2026” is not a valid date");
+      equal(await stored("due"), undefined);
+      await other.click("Add anyway", "dialog");
+      await other.see("Added a row");
+      deepEqual([await stored("n"), await stored("due")], [null, "31.02.2026"]);
+      deepEqual(other.faults, []);
+    });
+
     await test.step("a value that breaks a rule is refused where it was typed", async () => {
       await openCell(page, "person 124");
       await page.fill("name", "Ada");

@@ -1,10 +1,12 @@
 import { useState } from "preact/hooks";
 import { type Database, isWalraftError } from "../../../client/mod.ts";
+import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { messageOf, tell } from "../parts/messages.ts";
+import { useSave } from "../parts/use_save.ts";
 import { addRow } from "./row_writer.ts";
 import { rowKeyOf, type Table, type TableColumn } from "./table_schema.ts";
-import { fromTypedText } from "./typed_value.ts";
+import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
 
 interface NewRowProps {
   readonly database: Database;
@@ -15,68 +17,99 @@ interface NewRowProps {
 
 /** A field for each column. Fields that nobody has touched are left to SQLite. */
 export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
-  const [typed, setTyped] = useState<ReadonlyMap<string, string>>(new Map());
-  const [error, setError] = useState<unknown>();
-  const [isBusy, setIsBusy] = useState(false);
-  const columns = table.columns.filter(({ isGenerated }) => !isGenerated);
-  const change = (name: string, text: string | undefined) =>
-    setTyped((before) => {
-      const next = new Map(before);
-      if (text === undefined) next.delete(name);
-      else next.set(name, text);
-      return next;
-    });
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    setIsBusy(true);
-    try {
-      const given = columns.filter(({ name }) => typed.has(name));
-      const facts = { isStrict: table.isStrict, before: null };
-      const values = given.map((column) =>
-        [column.name, fromTypedText(typed.get(column.name) ?? "", column, facts)] as const
-      );
+  const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table);
+  const { isSaving, error, start } = useSave(`Cannot add a row to ${table.name}`, onClose);
+  const add = () => {
+    const values = given.map(({ column, text }) =>
+      [column.name, fromTypedText(text, column, context)] as const
+    );
+    start(async () => {
       await addRow(database, table, new Map(values));
       tell(`Added a row to ${table.name}`);
       onDone();
-      onClose();
-    } catch (thrown) {
-      setError(thrown);
-      setIsBusy(false);
-    }
+    });
   };
+  const submit = (event: Event) => {
+    event.preventDefault();
+    setWarnings(found);
+    const [first] = found.keys();
+    if (first === undefined) return add();
+    // In a long form, the warning may be out of view.
+    const fields = (event.currentTarget as HTMLFormElement).querySelectorAll("textarea");
+    fields[columns.findIndex(({ name }) => name === first)]?.focus();
+  };
+  // The user can only override warnings that are shown.
+  const canOverride = found.size > 0 && [...found.keys()].every((name) => warnings.get(name)?.canOverride);
   const wrong = wrongColumns(error);
   return (
     <Dialog title={`New row in ${table.name}`} onClose={onClose}>
-      <form class="new-row" onSubmit={submit}>
+      <form class="new-row" aria-busy={isSaving} onSubmit={submit}>
         {columns.map((column) => (
           <RowField
             key={column.name}
             column={column}
             text={typed.get(column.name)}
-            placeholder={placeholderOf(table, column)}
+            placeholder={!typed.has(column.name)
+              ? placeholderOf(table, column)
+              : holdsText(column, context)
+              ? "empty text"
+              : "NULL"}
+            warning={warnings.get(column.name)}
             isWrong={wrong.includes(column.name)}
-            onText={(text) => change(column.name, text)}
+            onText={(text) => change(column, text)}
           />
         ))}
         {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
         <div class="buttons">
           <button type="button" onClick={onClose}>Cancel</button>
-          <button type="submit" class="primary" disabled={isBusy}>Add row</button>
+          {canOverride ? <button type="button" disabled={isSaving} onClick={add}>Add anyway</button> : null}
+          <button type="submit" class="primary" disabled={isSaving}>
+            {isSaving ? "Adding…" : "Add row"}
+          </button>
         </div>
       </form>
     </Dialog>
   );
 }
 
+/** Holds the text of each field. `found` has all current warnings, and `warnings` has the ones that are shown. */
+function useFields(table: Table) {
+  const [typed, setTyped] = useState<ReadonlyMap<string, string>>(new Map());
+  const [warnings, setWarnings] = useState<ReadonlyMap<string, InputWarning>>(new Map());
+  const columns = table.columns.filter(({ isGenerated }) => !isGenerated);
+  const context = { isStrict: table.isStrict, before: null };
+  const given = columns.flatMap((column) => {
+    const text = typed.get(column.name);
+    return text === undefined ? [] : [{ column, text }];
+  });
+  const change = (column: TableColumn, text: string | undefined) => {
+    setWarnings((before) => new Map([...before].filter(([name]) => name !== column.name)));
+    setTyped((before) => {
+      const next = new Map(before);
+      // A cleared field means NULL. If the column forbids NULL, its default applies again.
+      const isForbiddenNull = text === "" && column.isNotNull && !holdsText(column, context);
+      if (text === undefined || isForbiddenNull) next.delete(column.name);
+      else next.set(column.name, text);
+      return next;
+    });
+  };
+  const found = new Map(given.flatMap(({ column, text }) => {
+    const warning = checkTypedText(text, column, context);
+    return warning === undefined ? [] : [[column.name, warning] as const];
+  }));
+  return { columns, context, typed, given, found, warnings, setWarnings, change };
+}
+
 interface RowFieldProps {
   readonly column: TableColumn;
   readonly text: string | undefined;
   readonly placeholder: string;
+  readonly warning: InputWarning | undefined;
   readonly isWrong: boolean;
   readonly onText: (text: string | undefined) => void;
 }
 
-function RowField({ column: { name, type }, text, placeholder, isWrong, onText }: RowFieldProps) {
+function RowField({ column: { name, type }, text, placeholder, warning, isWrong, onText }: RowFieldProps) {
   return (
     <div class="field">
       <span>
@@ -92,9 +125,9 @@ function RowField({ column: { name, type }, text, placeholder, isWrong, onText }
       <textarea
         rows={1}
         aria-label={name}
-        aria-invalid={isWrong}
+        aria-invalid={isWrong || warning !== undefined}
         spellcheck={false}
-        placeholder={text === undefined ? placeholder : "empty text"}
+        placeholder={placeholder}
         value={text ?? ""}
         onInput={(event) => onText(event.currentTarget.value)}
         onKeyDown={(event) => {
@@ -103,6 +136,7 @@ function RowField({ column: { name, type }, text, placeholder, isWrong, onText }
           event.currentTarget.form?.requestSubmit();
         }}
       />
+      {warning === undefined ? null : <p role="alert" class="warning">{warning.text}</p>}
     </div>
   );
 }

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { pageSteps, pageText } from "./page_steps.ts";
 import { FIRST_PAGE, type PagePosition, type RowCount } from "./table_reader.ts";
 
-const row = (id: bigint) => ({ key: [id], cells: [id] });
+const row = (id: bigint) => ({ key: [id], cells: [id], storedHex: new Map() });
 const count: RowCount = { count: 250, precision: "exact" };
 const page = { rows: [row(101n), row(200n)], hasMore: true };
 const facts = { page, count, hasKey: true, pageRows: 100 };

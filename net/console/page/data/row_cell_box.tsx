@@ -1,14 +1,15 @@
 import { useRef } from "preact/hooks";
 import type { AsOf, Database, SqlValue } from "../../../client/mod.ts";
 import { CutValue, toTypedText } from "../grid/cell.ts";
-import { CellBox } from "../grid/cell_box.tsx";
+import { CellBox, type CellInput } from "../grid/cell_box.tsx";
 import { toHash } from "../place.ts";
 import { type Row, selectValue } from "./row_edit.ts";
 import type { RowFilter } from "./row_filter.ts";
 import { saveCell } from "./row_writer.ts";
 import { fromTablePlace } from "./table_place.ts";
 import { readerOf } from "./table_reader.ts";
-import { affinityOf, type ForeignKey, type Table, type TableColumn } from "./table_schema.ts";
+import { type ForeignKey, type Table, type TableColumn } from "./table_schema.ts";
+import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
 
 interface RowCellBoxProps {
   readonly database: Database;
@@ -37,13 +38,12 @@ export function RowCellBox(props: RowCellBoxProps) {
     if (found === undefined) throw new Error("somebody deleted the row meanwhile");
     return found[0] ?? null;
   };
-  const save = async (typed: string | Uint8Array | null, before: SqlValue) =>
-    onRow(
-      await saveCell(
-        { database, table, row, column, before, isOverwriting: row !== seen.current, typed },
-        onRow,
-      ),
-    );
+  const { isStrict } = table;
+  const save = async (input: CellInput, before: SqlValue) => {
+    const after = "typed" in input ? fromTypedText(input.typed, column, { isStrict, before }) : input.value;
+    const isOverwriting = row !== seen.current;
+    onRow(await saveCell({ database, table, row, column, before, isOverwriting, after }, onRow));
+  };
   return (
     <CellBox
       anchor={anchor}
@@ -52,7 +52,9 @@ export function RowCellBox(props: RowCellBoxProps) {
       load={load}
       onSave={reason === undefined ? save : undefined}
       canBeNull={!column.isNotNull}
-      canBeEmpty={["text", "none"].includes(affinityOf(column.type, table.isStrict))}
+      canBeEmpty={holdsText(column, { isStrict, before: "" })}
+      check={(text, before) => checkTypedText(text, column, { isStrict, before })}
+      isEmptyNull={(before) => !holdsText(column, { isStrict, before })}
       readOnlyReason={reason}
       onClose={onClose}
     >

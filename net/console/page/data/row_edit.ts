@@ -2,6 +2,7 @@
 import type { SqlParameter, SqlStatement, SqlValue } from "../../../client/mod.ts";
 import { type Cell, CutValue } from "../grid/cell.ts";
 import { cutColumn } from "./cut_columns.ts";
+import type { Condition } from "./row_filter.ts";
 import { quoteName, rowKeyOf, type Table } from "./table_schema.ts";
 
 export interface Row {
@@ -9,11 +10,20 @@ export interface Row {
   readonly key: readonly SqlValue[];
   /** In the order of the table's columns. */
   readonly cells: readonly Cell[];
+  /** The stored bytes of lossy text in hexadecimal, by quoted column name. */
+  readonly storedHex: ReadonlyMap<string, string>;
 }
 
-/** Behind SELECT and RETURNING: the key, then all columns. `toRow` reads it. */
+/** Invalid UTF-8 or UTF-16 is decoded to U+FFFD, so the decoded text no longer equals the stored value. */
+export function isLossyText(cell: Cell | undefined): boolean {
+  return typeof cell === "string" && cell.includes("\ufffd");
+}
+
+/** The result columns that `toRow` reads: the key, all columns, and the bytes of a key that may contain text. */
 export function rowColumns(table: Table): string[] {
-  return [...rowKeyOf(table) ?? [], ...table.columns.map(({ name }) => cutColumn(quoteName(name)))];
+  const key = rowKeyOf(table) ?? [];
+  const keyBytes = table.hasRowid ? [] : key.map((column) => `hex(${column})`);
+  return [...key, ...table.columns.map(({ name }) => cutColumn(quoteName(name))), ...keyBytes];
 }
 
 export function toParameter(cell: Cell): SqlParameter {
@@ -32,12 +42,14 @@ export interface CellUpdate {
 export function updateRow(table: Table, row: Row, { column, before, after }: CellUpdate): SqlStatement {
   const same = asSeen(table, row);
   const name = quoteName(column);
-  const isWhole = before === undefined ? "" : ` AND ${name} IS ?`;
+  // Lossy text never equals the stored value, so only its size and beginning are compared.
+  const whole = before === undefined || isLossyText(before) ? [] : [toParameter(before)];
+  const isWhole = whole.length === 0 ? "" : ` AND ${name} IS ?`;
   return {
     sql: `UPDATE ${quoteName(table.name)} SET ${name} = ? WHERE ${same.sql}${isWhole} RETURNING ${
       rowColumns(table).join(", ")
     }`,
-    params: [after, ...same.params, ...(before === undefined ? [] : [toParameter(before)])],
+    params: [after, ...same.params, ...whole],
   };
 }
 
@@ -60,29 +72,43 @@ export function deleteRow(table: Table, before: Row): SqlStatement {
 
 /** The row as it is now. */
 export function selectRow(table: Table, row: Row): SqlStatement {
-  return {
-    sql: `SELECT ${rowColumns(table).join(", ")} FROM ${quoteName(table.name)} WHERE ${keyCondition(table)}`,
-    params: row.key.map(toParameter),
-  };
+  return selectFromRow(table, row, rowColumns(table));
 }
 
 /** One value in full. */
 export function selectValue(table: Table, row: Row, column: string): SqlStatement {
-  return {
-    sql: `SELECT ${quoteName(column)} FROM ${quoteName(table.name)} WHERE ${keyCondition(table)}`,
-    params: row.key.map(toParameter),
-  };
+  return selectFromRow(table, row, [quoteName(column)]);
 }
 
-function keyCondition(table: Table): string {
-  return (rowKeyOf(table) ?? []).map((column) => `${column} = ?`).join(" AND ");
+export function selectFromRow(table: Table, row: Row, expressions: readonly string[]): SqlStatement {
+  const { sql, params } = joined(keyConditions(table, row));
+  return { sql: `SELECT ${expressions.join(", ")} FROM ${quoteName(table.name)} WHERE ${sql}`, params };
 }
 
-function asSeen(table: Table, { key, cells }: Row) {
-  const columns = table.columns.map(({ name }) => `${cutColumn(quoteName(name))} IS ?`);
+function keyConditions(table: Table, { key, storedHex }: Row): Condition[] {
+  return (rowKeyOf(table) ?? []).map((column, i) => {
+    const hex = storedHex.get(column);
+    return hex === undefined
+      ? { sql: `${column} = ?`, params: [toParameter(key[i] ?? null)] }
+      : { sql: `${column} = CAST(unhex(?) AS TEXT)`, params: [hex] };
+  });
+}
+
+function asSeen(table: Table, row: Row): Condition {
+  const cells = table.columns.map(({ name }, i): Condition => {
+    const column = quoteName(name);
+    const hex = row.storedHex.get(column);
+    return hex === undefined
+      ? { sql: `${cutColumn(column)} IS ?`, params: [toParameter(row.cells[i] ?? null)] }
+      : { sql: `hex(${column}) = ?`, params: [hex] };
+  });
+  return joined([...keyConditions(table, row), ...cells]);
+}
+
+function joined(conditions: readonly Condition[]): Condition {
   return {
-    sql: [keyCondition(table), ...columns].join(" AND "),
-    params: [...key, ...cells].map(toParameter),
+    sql: conditions.map(({ sql }) => sql).join(" AND "),
+    params: conditions.flatMap(({ params }) => params),
   };
 }
 

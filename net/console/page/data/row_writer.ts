@@ -2,9 +2,8 @@
 import type { Database, SqlParameter, SqlStatement, SqlValue } from "../../../client/mod.ts";
 import { CutValue, toCellText } from "../grid/cell.ts";
 import { changedColumns, deleteRow, insertRow, type Row, selectRow, updateRow } from "./row_edit.ts";
-import { toRow } from "./table_reader.ts";
+import { readerOf, toRow, withStoredBytes } from "./table_reader.ts";
 import type { Table, TableColumn } from "./table_schema.ts";
-import { fromTypedText } from "./typed_value.ts";
 
 const EXACT = { rows: "arrays", integers: "bigint" } as const;
 
@@ -17,7 +16,7 @@ export interface CellChange {
   readonly before: SqlValue;
   /** The row has changed since the value was read, and the person knows it. */
   readonly isOverwriting: boolean;
-  readonly typed: string | Uint8Array | null;
+  readonly after: SqlParameter;
 }
 
 /**
@@ -26,13 +25,11 @@ export interface CellChange {
  * @param onConflict is given the row as others have made it; the error says what they have changed
  */
 export async function saveCell(change: CellChange, onConflict: (now: Row) => void): Promise<Row> {
-  const { database, table, row, column, before, isOverwriting, typed } = change;
-  const after = typeof typed === "string"
-    ? fromTypedText(typed, column, { isStrict: table.isStrict, before })
-    : typed;
+  const { database, table, row, column, before, isOverwriting, after } = change;
   const isCut = row.cells[table.columns.indexOf(column)] instanceof CutValue;
   const update = { column: column.name, before: isCut && !isOverwriting ? before : undefined, after };
-  const [changed] = await write(database, updateRow(table, row, update));
+  const exact = await withStoredBytes(readerOf(database, undefined), table, row);
+  const [changed] = await write(database, updateRow(table, exact, update));
   if (changed !== undefined) return toRow(table, changed);
 
   const { sql, params } = selectRow(table, row);
@@ -69,7 +66,10 @@ export async function addRow(
 
 /** Deletes the rows that are as the person saw them, and gives the number of the others. */
 export async function deleteRows(database: Database, table: Table, rows: readonly Row[]): Promise<number> {
-  const { results } = await database.batch(rows.map((row) => deleteRow(table, row)));
+  const read = readerOf(database, undefined);
+  const statements: SqlStatement[] = [];
+  for (const row of rows) statements.push(deleteRow(table, await withStoredBytes(read, table, row)));
+  const { results } = await database.batch(statements);
   return results.filter(({ changes }) => changes === 0).length;
 }
 

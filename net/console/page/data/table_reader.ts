@@ -1,8 +1,8 @@
 /** Reads tables through one function, so that it needs neither a client nor a page. */
 import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
-import { fromCutColumn } from "./cut_columns.ts";
-import { type Row, rowColumns, selectValue, toParameter } from "./row_edit.ts";
+import { cutColumn, fromCutColumn } from "./cut_columns.ts";
+import { isLossyText, type Row, rowColumns, selectFromRow, selectValue, toParameter } from "./row_edit.ts";
 import { type Condition, filterConditions, type RowFilter } from "./row_filter.ts";
 import { type Anchor, type PageRequest, pageStatements } from "./row_page.ts";
 import { quoteName, rowKeyOf, type Table, type TableColumn, type TableName } from "./table_schema.ts";
@@ -156,8 +156,31 @@ export async function readPage(
 }
 
 export function toRow(table: Table, values: readonly SqlValue[]): Row {
-  const keyLength = rowKeyOf(table)?.length ?? 0;
-  return { key: values.slice(0, keyLength), cells: values.slice(keyLength).map(fromCutColumn) };
+  const key = rowKeyOf(table) ?? [];
+  const cellsEnd = key.length + table.columns.length;
+  const keyBytes = key.map((column, i) => [column, values[cellsEnd + i] as string] as const);
+  return {
+    key: values.slice(0, key.length),
+    cells: values.slice(key.length, cellsEnd).map(fromCutColumn),
+    storedHex: new Map(keyBytes.filter((_, i) => isLossyText(values[i]))),
+  };
+}
+
+/**
+ * Adds the stored bytes of the row's lossy text, which UPDATE and DELETE need in order to match the row. A value that has changed
+ * since it was shown is left out, so the statement detects the conflict.
+ */
+export async function withStoredBytes(read: ReadRows, table: Table, row: Row): Promise<Row> {
+  const lossy = table.columns.map(({ name }, i) => ({ column: quoteName(name), shown: row.cells[i] }))
+    .filter(({ shown }) => isLossyText(shown));
+  if (lossy.length === 0) return row;
+  const expressions = lossy.flatMap(({ column }) => [cutColumn(column), `hex(${column})`]);
+  const [found = []] = await read(selectFromRow(table, row, expressions));
+  const storedHex = new Map(row.storedHex);
+  for (const [i, { column, shown }] of lossy.entries()) {
+    if (found[2 * i] === shown) storedHex.set(column, found[2 * i + 1] as string);
+  }
+  return { ...row, storedHex };
 }
 
 async function toAnchor(

@@ -13,6 +13,7 @@ import {
   readTableNames,
   type RowChoice,
   toRow,
+  withStoredBytes,
 } from "./table_reader.ts";
 import type { Table } from "./table_schema.ts";
 
@@ -126,4 +127,26 @@ Deno.test("countRows() counts what is cheap, and says when it has not", async ()
   const filter = { column: "v", operator: "equals", text: "1" } as const;
   const fitting = await countRows(() => Promise.resolve([[100_001n]]), table, [filter]);
   deepEqual(fitting, { count: 100_000, precision: "least" });
+});
+
+Deno.test("rows with invalid UTF-8 in a value or a key can be updated and deleted", async () => {
+  const latin = (hex: string) => `CAST(x'${hex}' AS TEXT)`;
+  for (const suffix of ["", "WITHOUT ROWID"]) {
+    // Both keys decode to the same text.
+    db.exec(`CREATE TABLE latin (k TEXT PRIMARY KEY, note TEXT, long TEXT, n INTEGER) ${suffix};
+      INSERT INTO latin VALUES (${latin("4df6")}, ${latin("a941")}, ${latin("e4".repeat(500))}, 1),
+        (${latin("4dfc")}, ${latin("a941")}, NULL, 1)`);
+    const { table, rows: [first, second] } = await open("latin");
+    ok(first !== undefined && second !== undefined);
+    const update = async (row: Row, column: string, before?: string) =>
+      run(updateRow(table, await withStoredBytes(read, table, row), { column, before, after: 7n }));
+    const [changed = []] = await update(first, "n");
+    equal((await update(toRow(table, changed), "long", "\ufffd".repeat(500))).length, 1);
+    db.exec(`UPDATE latin SET note = ${latin("a942")} WHERE n = 1`);
+    deepEqual(await update(second, "n"), [], "a concurrent change is still detected");
+    const now = toRow(table, run(selectRow(table, second))[0] ?? []);
+    run(deleteRow(table, await withStoredBytes(read, table, now)));
+    deepEqual(run({ sql: "SELECT hex(k), hex(note), long, n FROM latin" }), [["4DF6", "A941", "7", 7n]]);
+    db.exec("DROP TABLE latin");
+  }
 });

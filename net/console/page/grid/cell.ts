@@ -22,6 +22,13 @@ export interface CellText {
   readonly kind: "null" | "number" | "text" | "blob";
 }
 
+/** A reason not to store typed text without asking. */
+export interface InputWarning {
+  readonly text: string;
+  /** False if the database would reject the value. */
+  readonly canOverride: boolean;
+}
+
 /** What fits into a column of a grid; the rest would only slow the page down. */
 const SHOWN_MAX = 200;
 const BLOB_BYTES_SHOWN = 8;

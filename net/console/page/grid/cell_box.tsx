@@ -4,11 +4,15 @@ import { toBase64 } from "../../../client/values/json_values.ts";
 import type { SqlValue } from "../../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
 import { messageOf } from "../parts/messages.ts";
+import { useSave } from "../parts/use_save.ts";
 import { saveFile } from "../files/save_file.ts";
-import { toCopyText, toTypedText } from "./cell.ts";
+import { type InputWarning, toCopyText, toTypedText } from "./cell.ts";
 import { hexDump } from "./hex_dump.ts";
 import { imageType } from "./image_type.ts";
 import "./cell_box.css";
+
+/** Text from the field, which the column interprets, or an exact value from a button or a file. */
+export type CellInput = { readonly typed: string } | { readonly value: string | Uint8Array | null };
 
 export interface CellBoxProps {
   /** The cell that the box belongs to. */
@@ -17,8 +21,12 @@ export interface CellBoxProps {
   readonly type: string;
   /** The whole value. */
   readonly load: () => Promise<SqlValue>;
-  /** A string is what was typed. Its error is shown here. Undefined: the value cannot be changed. */
-  readonly onSave: ((typed: string | Uint8Array | null, before: SqlValue) => Promise<void>) | undefined;
+  /** The box shows its error. Undefined if the value is read-only. */
+  readonly onSave: ((input: CellInput, before: SqlValue) => Promise<void>) | undefined;
+  /** Typed text with a warning is saved only after the user confirms it. */
+  readonly check?: (text: string, before: SqlValue) => InputWarning | undefined;
+  /** Whether clearing the field stores NULL. */
+  readonly isEmptyNull?: (before: SqlValue) => boolean;
   readonly canBeNull?: boolean;
   /** Whether an empty text is something else than NULL here. */
   readonly canBeEmpty?: boolean;
@@ -75,7 +83,7 @@ export function CellBox(props: CellBoxProps) {
       </header>
       {value === undefined
         ? <p class="quiet">{error === undefined ? "One moment…" : ""}</p>
-        : <ValueForm {...props} value={value} onError={setError} />}
+        : <ValueForm {...props} value={value} />}
       {error === undefined ? null : <p role="alert">{error}</p>}
       {readOnlyReason === undefined ? null : <p class="quiet">{readOnlyReason}</p>}
       {props.children}
@@ -85,34 +93,40 @@ export function CellBox(props: CellBoxProps) {
 
 interface ValueFormProps extends CellBoxProps {
   readonly value: SqlValue;
-  readonly onError: (message: string | undefined) => void;
 }
 
 function ValueForm(props: ValueFormProps) {
-  const { name, value, onSave, canBeNull = false, canBeEmpty = false, onError, onClose } = props;
+  const { name, value, onSave, canBeNull = false, canBeEmpty = false, onClose } = props;
   const isBlob = value instanceof Uint8Array;
   const isLarge = isBlob
     ? value.length > HEX_BYTES_TYPED_MAX
     : typeof value === "string" && value.length > FIELD_CHARACTERS_MAX;
   const initial = isLarge ? "" : toTypedText(value);
   const [text, setText] = useState(initial);
-  const [isBusy, setIsBusy] = useState(false);
-  const save = async (typed: string | Uint8Array | null) => {
-    if (onSave === undefined || isBusy) return;
-    setIsBusy(true);
-    onError(undefined);
-    try {
-      await onSave(typed, value);
-      onClose();
-    } catch (thrown) {
-      onError(messageOf(thrown));
-      setIsBusy(false);
-    }
+  const [warning, setWarning] = useState<InputWarning>();
+  const { isSaving, error, start } = useSave(`Cannot save ${name}`, onClose);
+  const save = (input: CellInput) => {
+    if (onSave === undefined) return;
+    setWarning(undefined);
+    start(() => onSave(input, value));
   };
-  const saveText = () => text === initial ? onClose() : void save(text);
+  const saveText = () => {
+    if (isSaving) return;
+    if (text === initial) return onClose();
+    const found = props.check?.(text, value);
+    if (found === undefined) save({ typed: text });
+    else setWarning(found);
+  };
+  const edit = (next: string) => {
+    setText(next);
+    setWarning(undefined);
+  };
+  const placeholder = value === null || props.isEmptyNull?.(value) ? "NULL" : "empty text";
+  const isReadOnly = onSave === undefined || isSaving;
   return (
     <form
       data-changed={text === initial ? undefined : ""}
+      aria-busy={isSaving}
       onSubmit={(event) => {
         event.preventDefault();
         saveText();
@@ -120,42 +134,55 @@ function ValueForm(props: ValueFormProps) {
     >
       {isLarge
         ? <Beginning value={value} name={name} />
-        : <ValueField {...{ name, value, text, setText, saveText, isReadOnly: onSave === undefined }} />}
+        : <ValueField {...{ name, placeholder, text, saveText, isReadOnly }} setText={edit} />}
+      {warning === undefined ? null : <p role="alert" class="warning">{warning.text}</p>}
       <div class="box-actions">
-        {onSave === undefined || isLarge ? null : <button type="submit" class="primary">Save</button>}
-        {onSave === undefined || value === null || !canBeNull
+        {onSave === undefined || (isLarge && !isSaving)
           ? null
-          : <button type="button" onClick={() => save(null)}>Set to NULL</button>}
-        {onSave !== undefined && value === null && canBeEmpty
-          ? <button type="button" onClick={() => save("")}>Set to empty text</button>
+          : (
+            <button type="submit" class="primary" aria-disabled={isSaving || warning !== undefined}>
+              {isSaving ? "Saving…" : "Save"}
+            </button>
+          )}
+        {warning?.canOverride
+          ? <button type="button" onClick={() => save({ typed: text })}>Save anyway</button>
           : null}
-        {onSave === undefined || !isBlob ? null : <FileButton onFile={save} />}
+        {isReadOnly || value === null || !canBeNull
+          ? null
+          : <button type="button" onClick={() => save({ value: null })}>Set to NULL</button>}
+        {!isReadOnly && value === null && canBeEmpty
+          ? <button type="button" onClick={() => save({ value: "" })}>Set to empty text</button>
+          : null}
+        {isReadOnly || !isBlob ? null : <FileButton onFile={(bytes) => save({ value: bytes })} />}
         <span class="quiet">{sizeOf(value)}</span>
         {isBlob || isLarge
-          ? (
-            <button
-              type="button"
-              onClick={() => saveFile(`${name}.${isBlob ? "bin" : "txt"}`, new Blob([value as BlobPart]))}
-            >
-              Download
-            </button>
-          )
+          ? <DownloadButton {...{ name, value }} />
           : <CopyButton text={toCopyText(value)} />}
       </div>
+      {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
     </form>
+  );
+}
+
+function DownloadButton({ name, value }: { readonly name: string; readonly value: SqlValue }) {
+  const file = `${name}.${value instanceof Uint8Array ? "bin" : "txt"}`;
+  return (
+    <button type="button" onClick={() => saveFile(file, new Blob([value as BlobPart]))}>
+      Download
+    </button>
   );
 }
 
 interface ValueFieldProps {
   readonly name: string;
-  readonly value: SqlValue;
+  readonly placeholder: string;
   readonly text: string;
   readonly setText: (text: string) => void;
   readonly saveText: () => void;
   readonly isReadOnly: boolean;
 }
 
-function ValueField({ name, value, text, setText, saveText, isReadOnly }: ValueFieldProps) {
+function ValueField({ name, placeholder, text, setText, saveText, isReadOnly }: ValueFieldProps) {
   const field = useRef<HTMLTextAreaElement>(null);
   useEffect(() => {
     field.current?.focus({ preventScroll: true });
@@ -168,7 +195,7 @@ function ValueField({ name, value, text, setText, saveText, isReadOnly }: ValueF
       spellcheck={false}
       rows={Math.min(16, Math.max(1, text.split("\n").length, Math.ceil(text.length / 48)))}
       readOnly={isReadOnly}
-      placeholder={value === null ? "NULL" : "empty text"}
+      placeholder={placeholder}
       value={text}
       onInput={(event) => setText(event.currentTarget.value)}
       onKeyDown={(event) => {

@@ -1,0 +1,17 @@
+/** A textarea converts every line ending to LF. This restores the original ones. Pure. */
+
+const LINE_ENDING = /\r\n|\r|\n/g;
+
+/** Returns undefined if the original mixes line endings and the edit added, removed or moved lines. */
+export function restoreLineEndings(edited: string, original: string): string | undefined {
+  const endings = original.match(LINE_ENDING) ?? [];
+  const lines = edited.split(LINE_ENDING);
+  if (lines.length === 1 || new Set(endings).size <= 1) return lines.join(endings[0] ?? "\n");
+  const originalLines = original.split(LINE_ENDING);
+  const known = new Set(originalLines);
+  const hasMoved = lines.some((line, i) => line !== originalLines[i] && known.has(line));
+  if (lines.length !== originalLines.length || hasMoved) return undefined;
+  const restored = lines.map((line, i) => line + (endings[i] ?? "")).join("");
+  // Emptying the line between a CR and an LF would merge them into one line ending.
+  return restored.split(LINE_ENDING).length === lines.length ? restored : undefined;
+}

@@ -98,6 +98,41 @@ Deno.test({
       }
     });
 
+    await test.step("a destructive statement runs only after confirmation", async () => {
+      await database.batch([
+        "CREATE TABLE task (id INTEGER PRIMARY KEY, title TEXT)",
+        "CREATE TABLE tag (task REFERENCES task ON DELETE CASCADE)",
+        "INSERT INTO task VALUES (1, 'a'), (2, 'b'), (3, 'c')",
+        "INSERT INTO tag VALUES (1)",
+      ]);
+      const count = async () => (await database.first("SELECT count(*) AS n FROM task"))?.n;
+      const cases: [sql: string, effect: string | RegExp][] = [
+        ["DELETE FROM task", /(?=[^]*removes 3 rows from task)[^]*removes 1 row from tag/],
+        ["WITH x AS (SELECT 1 WHERE 1) UPDATE task SET title = 'x'", "This changes 3 rows in task"],
+        ["BEGIN; INSERT INTO task VALUES (4, 'd'); DELETE FROM task; COMMIT", "This removes 4 rows from task"],
+        ["PRAGMA foreign_keys = OFF; DROP TABLE task; DELETE FROM tag WHERE true", "This removes 3 rows from task"],
+        ["ALTER TABLE task DROP COLUMN title; SELECT 1", "a column with its value in every row"],
+      ];
+      for (const [sql, effect] of cases) {
+        await write(page, sql);
+        await page.click(sql.includes(";") ? "Run all" : "Run");
+        await page.see(effect);
+        // Cancel has the focus, so pressing Enter again destroys nothing.
+        await page.page.keyboard.press("Enter");
+        await page.see("Canceled: the");
+        equal(await count(), 3, sql);
+      }
+      deepEqual(await database.first("SELECT title FROM task, tag"), { title: "a" });
+      await write(page, "DROP TABLE IF EXISTS missing; DELETE FROM task WHERE id = 3; DELETE FROM task; DROP TABLE tag");
+      await page.click("Run all");
+      await page.see("This removes 2 rows from task");
+      await page.click("Run statement", "dialog");
+      await page.see("This drops 1 schema object");
+      await page.click("Run statement", "dialog");
+      await page.see(/DROP TABLE tag\s+Done/);
+      equal(await count(), 0);
+    });
+
     await test.step("a plan, and what ran before, also after the page was closed", async () => {
       await write(page, "SELECT * FROM item WHERE name = 'two'");
       await page.click("Plan");

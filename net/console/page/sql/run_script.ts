@@ -5,6 +5,7 @@ import { LastWrite } from "../../../cli/scripts/last_write.ts";
 import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import { cappedQuery, RESULT_ROWS_MAX, withoutNumbers } from "./capped_query.ts";
+import { type Confirm, sendConfirmed } from "./destructive.ts";
 import type { ScriptStatement } from "./script.ts";
 
 export interface StatementOutcome {
@@ -32,6 +33,7 @@ export interface ScriptOptions {
   readonly signal: AbortSignal;
   /** For `last_insert_rowid()` and `changes()` in later statements, also of later runs. */
   readonly lastWrite: LastWrite;
+  readonly confirm: Confirm;
 }
 
 /** Somebody waits for it, and can end it. */
@@ -87,7 +89,7 @@ function noted(statement: ScriptStatement, note: string): StatementOutcome {
 async function runAlone(
   statement: ScriptStatement,
   foreignKeys: "on" | "off",
-  { database, asOf, signal, lastWrite }: ScriptOptions,
+  { database, asOf, signal, lastWrite, confirm }: ScriptOptions,
 ): Promise<StatementOutcome> {
   const options = { ...EXACT, signal, ...(asOf === undefined ? {} : { asOf }) };
   const [{ sql: text } = { sql: statement.text }] = lastWrite.tell([{ sql: statement.text }]);
@@ -104,13 +106,18 @@ async function runAlone(
   try {
     if (foreignKeys === "off" && statement.kind !== "read" && statement.keyword !== "VACUUM") {
       // It may be a step of something larger, such as the DROP of a table that is rebuilt.
-      const batch = await database.batch<SqlRowArray>([text], {
-        ...options,
-        foreignKeys: "unchecked",
-      });
+      const batch = await sendConfirmed(
+        [statement],
+        (checks) => database.batch<SqlRowArray>([text], { ...options, ...checks, foreignKeys: "unchecked" }),
+        confirm,
+      );
       return toOutcome(statement, batch.results[0] ?? { columns: [], rows: [], changes: 0 }, batch.timeMs);
     }
-    const result = await database.run<SqlRowArray>(text, [], options);
+    const result = await sendConfirmed(
+      [statement],
+      (checks) => database.run<SqlRowArray>(text, [], { ...options, ...checks }),
+      confirm,
+    );
     lastWrite.note([{ sql: text }], [result]);
     return toOutcome(statement, result, result.timeMs);
   } catch (error) {
@@ -122,14 +129,18 @@ async function* commit(
   last: ScriptStatement,
   statements: readonly ScriptStatement[],
   foreignKeys: "on" | "off",
-  { database, signal, lastWrite }: ScriptOptions,
+  { database, signal, lastWrite, confirm }: ScriptOptions,
 ): AsyncGenerator<StatementOutcome> {
   if (statements.length === 0) {
     yield noted(last, "Nothing to commit");
     return;
   }
   const texts = lastWrite.tell(statements.map((statement): SqlStatement => ({ sql: statement.text })));
-  const batch = await database.batch<SqlRowArray>(texts, { ...EXACT, signal, foreignKeys }).catch((error) => {
+  const batch = await sendConfirmed(
+    statements,
+    (checks) => database.batch<SqlRowArray>(texts, { ...EXACT, ...checks, signal, foreignKeys }),
+    confirm,
+  ).catch((error) => {
     const index = isWalraftError(error) ? error.details.statement_index : undefined;
     throw toScriptError(error, statements[index ?? 0] ?? last, "The transaction was rolled back. ");
   });

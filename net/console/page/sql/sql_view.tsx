@@ -5,6 +5,7 @@ import { formatNumberOf } from "../parts/format.ts";
 import { Popover } from "../parts/popover.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
 import type { ViewProps } from "../session.ts";
+import { DestructiveDialog } from "./destructive_dialog.tsx";
 import { HistoryList } from "./history_list.tsx";
 import { readNames } from "./read_names.ts";
 import { ResultView } from "./result_view.tsx";
@@ -49,7 +50,7 @@ function SqlDesk({ client, database: name = "main", moment, place }: ViewProps &
       <RunBar
         hasSeveral={hasSeveral(text)}
         onRun={start}
-        elapsedMs={run.isRunning ? run.elapsedMs : undefined}
+        elapsedMs={run.isRunning && run.pending === undefined ? run.elapsedMs : undefined}
         onCancel={run.cancel}
       >
         <Popover label="History" name="What ran here" class="history">
@@ -66,6 +67,9 @@ function SqlDesk({ client, database: name = "main", moment, place }: ViewProps &
         </Popover>
       </RunBar>
       {run.error === undefined ? null : <p role="alert">{run.error}</p>}
+      {run.pending === undefined
+        ? null
+        : <DestructiveDialog key={run.pending.statements[0]?.start} {...run.pending} />}
       <div class="results">
         {run.outcomes.map((outcome, i) => (
           <ResultView key={`${run.id} ${i}`} {...{ outcome, database, asOf: moment }} />

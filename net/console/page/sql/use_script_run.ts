@@ -2,6 +2,8 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { LastWrite } from "../../../cli/scripts/last_write.ts";
 import type { AsOf, Database } from "../../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
+import type { Confirm } from "./destructive.ts";
+import type { PendingConfirmation } from "./destructive_dialog.tsx";
 import { runScript, ScriptError, type StatementOutcome } from "./run_script.ts";
 import type { ScriptStatement } from "./script.ts";
 import type { TextMark } from "./sql_editor.tsx";
@@ -28,7 +30,8 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined) {
   const [run, setRun] = useState<ScriptRun>({ ...NOTHING, id: 0 });
   const [isRunning, setIsRunning] = useState(false);
   const abort = useRef<AbortController | undefined>(undefined);
-  const elapsedMs = useElapsed(isRunning);
+  const [pending, setPending] = useState<PendingConfirmation>();
+  const elapsedMs = useElapsed(isRunning && pending === undefined);
   const lastWrite = useMemo(() => new LastWrite(), [database]);
   useEffect(() => () => abort.current?.abort(), []);
 
@@ -38,11 +41,25 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined) {
     const change = (next: (before: ScriptRun) => ScriptRun) => {
       if (abort.current === mine) setRun(next);
     };
+    const confirm: Confirm = async (request) => {
+      mine.signal.throwIfAborted();
+      const isConfirmed = await new Promise<boolean>((respond) => {
+        mine.signal.addEventListener("abort", () => respond(false));
+        setPending({ ...request, respond });
+      });
+      setPending(undefined);
+      if (isConfirmed) return;
+      const subject = request.isTransaction ? "transaction" : "statement";
+      const others = statements.length > 1 ? " The script stopped there." : "";
+      throw new Error(`Canceled: the ${subject} did not run.${others}`);
+    };
     change(({ id }) => ({ ...NOTHING, id: id + 1 }));
     setIsRunning(true);
     try {
       const script = asPlan ? statements.map(toPlan) : statements;
-      for await (const outcome of runScript(script, { database, asOf, signal: mine.signal, lastWrite })) {
+      for await (
+        const outcome of runScript(script, { database, asOf, signal: mine.signal, lastWrite, confirm })
+      ) {
         change((before) => withOutcome(before, outcome));
       }
     } catch (error) {
@@ -55,7 +72,7 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined) {
       if (abort.current === mine) setIsRunning(false);
     }
   };
-  return { ...run, isRunning, elapsedMs, start, cancel: () => abort.current?.abort() };
+  return { ...run, isRunning, elapsedMs, pending, start, cancel: () => abort.current?.abort() };
 }
 
 const PLAN = "EXPLAIN QUERY PLAN ";

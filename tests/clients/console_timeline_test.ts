@@ -3,6 +3,7 @@ import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
 import { connect, type Database, type Grant } from "../../net/client/mod.ts";
 import { toLocalInput } from "../../net/console/page/frame/moment.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { deployment } from "../support/module_text.ts";
 import { ConsoleBrowser, type ConsolePage, hasBrowser } from "./console_browser.ts";
 
 const TOKEN = "of-the-first-admin-0123456789";
@@ -57,7 +58,7 @@ Deno.test({
       await page.click("Show more");
       await page.see("<img src=x> 30");
       equal((await page.page.$$("main :is(img, b, u)")).length, 0);
-      doesNotMatch(await page.text(), /Roll back/);
+      doesNotMatch(await page.text(), /undo later changes/);
       await page.click("Go to the state before");
       await page.see(/1 changed[^]*<img src=x> 7\s+1\s+1\.0/);
       beforeDelete = new URL(page.page.url()).hash;
@@ -73,7 +74,7 @@ Deno.test({
       await reader.page.evaluate(`location.hash = "${beforeDelete}"`);
       await reader.click("What has changed since");
       await reader.see("28 removed");
-      doesNotMatch(await reader.text(), /Branch…|Roll back|Restore…/);
+      doesNotMatch(await reader.text(), /Branch…|undo later changes|Undo this|Restore…/);
       await reader.click("Browse the rows");
       await reader.click("<b>item</b>");
       await reader.see("<img src=x> 7");
@@ -83,7 +84,7 @@ Deno.test({
 
     await test.step("a branch has the chosen moment, and can be compared", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
-      await page.see("Roll back to here…");
+      await page.see("Keep this, undo later changes…");
       await page.click("Branch…");
       await page.fill("Name of the branch", "try", "dialog");
       await page.click("Create branch", "dialog");
@@ -98,7 +99,7 @@ Deno.test({
 
     await test.step("a rollback keeps what it undoes, and is undone itself", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
-      await page.click("Roll back to here…");
+      await page.click("Keep this, undo later changes…");
       await page.fill("Keep the present state as", "mistake", "dialog");
       await page.click("Roll back", "dialog .buttons");
       await page.see("What was undone is kept as the database mistake");
@@ -113,7 +114,7 @@ Deno.test({
       const owner = await openWith({ database: "shop", right: "schema" });
       await owner.see("Changes before");
       await owner.page.evaluate(`location.hash = "${beforeDelete}"`);
-      await owner.click("Restore…");
+      await owner.click("Keep this, undo later changes…");
       doesNotMatch(await owner.text(), /Branch…/);
       await owner.fill("Type shop", "shop", "dialog");
       await owner.click("Restore database", "dialog");
@@ -140,6 +141,47 @@ Deno.test({
       await client.database("blocked").execute("CREATE TABLE t (a)");
       await page.see(/Changes are not archived: [^]*Changes\s+cannot be archived/);
     });
+    deepEqual(page.faults, []);
+  },
+});
+
+Deno.test({
+  name: "the timeline hides idle timer runs, and undoes a change along with later ones",
+  ignore: !hasBrowser,
+  fn: async () => {
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
+    await using browser = await ConsoleBrowser.start();
+    const { url } = cluster.nodes[0]!;
+    const board = connect(url).database("board");
+    const count = async (table: string) => (await board.first(`SELECT count(*) AS n FROM ${table}`))?.n;
+    await board.batch([
+      "CREATE TABLE task (id)",
+      "CREATE TABLE note (id)",
+      "INSERT INTO task VALUES (1), (2), (3)",
+      { sql: "CALL modules.deploy(?)", params: [deployment("board", "idle: () => {}", [], { idle: { every_ms: 1_000 } })] },
+    ]);
+    const runs = async () => Number((await board.first("SELECT moment FROM sqlite_walraft_timers"))?.moment);
+    const awaitRuns = async () => {
+      const start = await runs();
+      await eventually("three timer runs", async () => await runs() >= start + 3);
+    };
+    await awaitRuns();
+    await board.execute("DELETE FROM task");
+    await awaitRuns();
+
+    const page = await browser.open(`${url}/console/#/timeline/board`);
+    await page.see(/rows of task\s+3 removed/);
+    await page.see(/task −3\s+\S+\s+oldest known state/);
+    doesNotMatch(await page.text(), /No differences|no row changes|KiB/);
+    await page.click("Show entries without row changes");
+    await page.see("no row changes");
+
+    await board.execute("INSERT INTO note VALUES (1), (2)");
+    await page.click("Undo this change…");
+    await page.see("This also undoes all later changes: note +2.");
+    await page.click("Undo change", "dialog");
+    await page.see("What was undone is kept as the database");
+    deepEqual([await count("task"), await count("note")], [3, 0]);
     deepEqual(page.faults, []);
   },
 });

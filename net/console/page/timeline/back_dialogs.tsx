@@ -1,11 +1,21 @@
 /** The two ways back to a moment. */
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { AsOf, Database, RollbackTarget } from "../../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { tell, tellError } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 
-interface RollbackDialogProps {
+/** Explains a rollback or restore in terms of the selected change. */
+export interface DialogWording {
+  readonly title?: string;
+  /** The label of the confirmation button. */
+  readonly action?: string;
+  /** Describes what is undone. */
+  readonly children?: ComponentChildren;
+}
+
+interface RollbackDialogProps extends DialogWording {
   readonly database: Database;
   readonly target: RollbackTarget;
   /** The target in words. */
@@ -16,7 +26,8 @@ interface RollbackDialogProps {
 }
 
 export function RollbackDialog(
-  { database, target, becomes, keepAs: proposed, onDone, onClose }: RollbackDialogProps,
+  { database, target, becomes, keepAs: proposed, onDone, onClose, title, action, children }:
+    RollbackDialogProps,
 ) {
   const [keepAs, setKeepAs] = useState(proposed);
   const rollBack = async () => {
@@ -27,8 +38,8 @@ export function RollbackDialog(
   };
   return (
     <ConfirmDialog
-      title={`Roll back ${database.name}`}
-      action="Roll back"
+      title={title ?? `Roll back ${database.name}`}
+      action={action ?? "Roll back"}
       onConfirm={rollBack}
       onClose={onClose}
     >
@@ -37,6 +48,7 @@ export function RollbackDialog(
         {becomes}, for all clients at once. Nothing is lost: the database as it is now gets another name, and
         stays until you drop it.
       </p>
+      {children}
       <TextField
         label="Keep the present state as"
         value={keepAs}
@@ -48,7 +60,7 @@ export function RollbackDialog(
   );
 }
 
-interface RestoreDialogProps {
+interface RestoreDialogProps extends DialogWording {
   readonly database: Database;
   readonly asOf: AsOf;
   readonly when: string | undefined;
@@ -57,7 +69,9 @@ interface RestoreDialogProps {
   readonly onClose: () => void;
 }
 
-export function RestoreDialog({ database, asOf, when, exists, onDone, onClose }: RestoreDialogProps) {
+export function RestoreDialog(
+  { database, asOf, when, exists, onDone, onClose, title, action, children }: RestoreDialogProps,
+) {
   const { name } = database;
   const restore = async () => {
     tellDamage(await database.restoreAsOf(asOf, { replace: exists }));
@@ -66,14 +80,15 @@ export function RestoreDialog({ database, asOf, when, exists, onDone, onClose }:
   };
   return (
     <ConfirmDialog
-      title={`Restore ${name}`}
-      action="Restore database"
+      title={title ?? `Restore ${name}`}
+      action={action ?? "Restore database"}
       isDangerous={exists}
       {...(exists ? { nameToType: name } : {})}
       onConfirm={restore}
       onClose={onClose}
     >
       <p>{name} becomes what it was at {when}, for all clients at once.</p>
+      {children}
       {!exists ? null : (
         <p>
           All that was written since then is replaced. A rollback would keep it in a second database, but this

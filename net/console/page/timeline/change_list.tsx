@@ -1,24 +1,37 @@
 import { useState } from "preact/hooks";
-import type { PastChange } from "../../../client/mod.ts";
 import { readMoment, toLocalInput } from "../frame/moment.ts";
 import { formatBytes, formatClock, formatDay } from "../parts/format.ts";
+import { formatSummary, isIdle, isPending, type Summary, type TimelineEntry } from "./change_summary.ts";
 import { isSameMoment, type Moment } from "./chosen_moment.ts";
+import type { SummaryProgress } from "./use_summaries.ts";
 
 interface ChangeListProps {
-  /** The oldest first. */
-  readonly changes: readonly PastChange[];
+  /** The newest first. */
+  readonly entries: readonly TimelineEntry[];
+  readonly progress: SummaryProgress;
   /** Undefined: now. */
   readonly moment: Moment | undefined;
+  /** True while nothing is selected yet. */
+  readonly isSearching: boolean;
   readonly exists: boolean;
   readonly onChoose: (moment: Moment | undefined) => void;
   /** Undefined: the list has the newest changes. */
   readonly onNewest: (() => void) | undefined;
 }
 
-/** The newest change first, each with a bar for what it wrote. */
-export function ChangeList({ changes, moment, exists, onChoose, onNewest }: ChangeListProps) {
-  const bytesMax = Math.max(1, ...changes.map(({ bytes }) => bytes));
-  const days = Map.groupBy(changes.toReversed(), ({ time }) => formatDay(time));
+/** Lists changes with the newest first, and hides those that changed no rows. */
+export function ChangeList(
+  { entries, progress, moment, isSearching, exists, onChoose, onNewest }: ChangeListProps,
+) {
+  const { summaries, isComparing } = progress;
+  const [showsAll, setShowsAll] = useState(false);
+  const isSelected = ({ change }: TimelineEntry) => !isSearching && isSameMoment(change, moment);
+  // During a pass the list only grows at its end, so entries do not move under the pointer.
+  const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
+  const shown = showsAll ? entries : entries.slice(0, firstPending < 0 ? undefined : firstPending)
+    .filter((entry) => !isIdle(entry, summaries) || isSelected(entry));
+  const bytesMax = Math.max(1, ...entries.map(({ change }) => change.bytes));
+  const days = Map.groupBy(shown, ({ change }) => formatDay(change.time));
   return (
     <>
       <div class="moments">
@@ -26,7 +39,7 @@ export function ChangeList({ changes, moment, exists, onChoose, onNewest }: Chan
           <button
             type="button"
             class="stop"
-            aria-pressed={moment === undefined}
+            aria-pressed={moment === undefined && !isSearching}
             onClick={() => onChoose(undefined)}
           >
             Now
@@ -39,36 +52,84 @@ export function ChangeList({ changes, moment, exists, onChoose, onNewest }: Chan
         {[...days].map(([day, ofDay]) => (
           <section key={day} aria-label={day}>
             <h2>{day === formatDay(new Date()) ? "Today" : day}</h2>
-            {ofDay.map((change) => (
+            {ofDay.map((entry) => (
               <button
-                key={`${change.index} ${change.time.getTime()}`}
+                key={entry.key}
                 type="button"
-                class={`stop ${change.source}`}
-                title={`From the ${change.source}`}
-                aria-pressed={isSameMoment(change, moment)}
-                onClick={() => onChoose(change)}
+                class={`stop ${entry.change.source}`}
+                title={`${formatBytes(entry.change.bytes)} in the ${entry.change.source}`}
+                aria-pressed={isSelected(entry)}
+                onClick={() => onChoose(entry.change)}
               >
-                {formatClock(change.time)}
-                <span class="written">
-                  {/* By the root: a small change stays visible beside an import. */}
-                  <span style={{ width: `${100 * Math.sqrt(change.bytes / bytesMax)}%` }} />
-                </span>
-                <span class="quiet number">{formatBytes(change.bytes)}</span>
+                {formatClock(entry.change.time)}
+                <EntryLabel {...{ entry, bytesMax }} summary={summaries.get(entry.key) ?? null} />
               </button>
             ))}
           </section>
         ))}
       </div>
+      <SummaryControls {...{ entries, progress, showsAll, setShowsAll }} />
       <p class="hint">
-        {changes.length === 0
+        {entries.length === 0
           ? "No change is known."
-          : "Older changes are taken together; look before a time to tell them apart."}
-        {changes.some(({ source }) => source === "archive") ? " Grey ones are in the archive." : (
+          : "Older changes are grouped; enter a time above to separate them."}
+        {entries.some(({ change }) => change.source === "archive") ? " Gray entries are in the archive." : (
           <>
-            {" "}Nodes keep the past with <code>--retain</code> and <code>--archive</code>.
+            {" "}Nodes keep history with <code>--retain</code> and <code>--archive</code>.
           </>
         )}
       </p>
+    </>
+  );
+}
+
+interface EntryLabelProps {
+  readonly entry: TimelineEntry;
+  readonly summary: Summary;
+  readonly bytesMax: number;
+}
+
+/** Shows the changed rows, or the amount written if the entry has no summary. */
+function EntryLabel({ entry: { change, before }, summary, bytesMax }: EntryLabelProps) {
+  if (before === undefined) return <span class="summary quiet">oldest known state</span>;
+  if (summary?.length === 0) return <span class="summary quiet">no row changes</span>;
+  if (summary !== null) {
+    return <span class="summary" title={formatSummary(summary)}>{formatSummary(summary)}</span>;
+  }
+  return (
+    <>
+      <span class="written">
+        {/* By the root: a small change stays visible beside an import. */}
+        <span style={{ width: `${100 * Math.sqrt(change.bytes / bytesMax)}%` }} />
+      </span>
+      <span class="quiet number">{formatBytes(change.bytes)}</span>
+    </>
+  );
+}
+
+interface SummaryControlsProps extends Pick<ChangeListProps, "entries" | "progress"> {
+  readonly showsAll: boolean;
+  readonly setShowsAll: (showsAll: boolean) => void;
+}
+
+function SummaryControls({ entries, progress, showsAll, setShowsAll }: SummaryControlsProps) {
+  const { summaries, isComparing, compareMore } = progress;
+  const idleCount = entries.filter((entry) => isIdle(entry, summaries)).length;
+  return (
+    <>
+      {idleCount === 0 && !isComparing
+        ? null
+        : (
+          <label class="quiet" title="Such as idle timer runs, jobs and deployments">
+            <input type="checkbox" checked={showsAll} onChange={() => setShowsAll(!showsAll)} />{" "}
+            Show entries without row changes ({idleCount})
+          </label>
+        )}
+      {isComparing
+        ? <p class="quiet" role="status">Counting changed rows…</p>
+        : entries.some((entry) => isPending(entry, summaries))
+        ? <button type="button" onClick={compareMore}>Count changed rows of more entries</button>
+        : null}
     </>
   );
 }

@@ -4,11 +4,9 @@ import { wordMoment } from "../frame/moment.ts";
 import { formatBytes } from "../parts/format.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { toHash } from "../place.ts";
+import { AUTOMATIC_BYTES_MAX } from "./change_summary.ts";
 import { type Moment, toAsOf, toRest } from "./chosen_moment.ts";
 import { DiffView } from "./diff_view.tsx";
-
-/** Both sides of a larger database are read only when somebody asks for it. */
-const UNASKED_BYTES_MAX = 64 * 1024 * 1024;
 
 const TITLES = {
   then: "What changed then",
@@ -43,7 +41,8 @@ export function Comparison(props: ComparisonProps) {
   const way = ways.includes(wish) ? wish : ways[0];
   const sides = sidesOf(way, props, other);
   const key = JSON.stringify(sides?.options);
-  const mayRun = way === "other" || asked === key || (info !== undefined && info.bytes <= UNASKED_BYTES_MAX);
+  const mayRun = way === "other" || asked === key ||
+    (info !== undefined && info.bytes <= AUTOMATIC_BYTES_MAX);
   return (
     <>
       <div class="parts" role="group" aria-label="What is compared">

@@ -6,8 +6,10 @@ import { useLoaded } from "../parts/use_loaded.ts";
 import { go, usePlace } from "../place.ts";
 import { hasRight, type ViewProps } from "../session.ts";
 import { ChangeList, UntilForm } from "./change_list.tsx";
+import { isPending, openingChange, toEntries } from "./change_summary.ts";
 import { changeBefore, fromRest, type Moment, toRest } from "./chosen_moment.ts";
 import { MomentPanel } from "./moment_panel.tsx";
+import { useSummaries } from "./use_summaries.ts";
 import "./timeline.css";
 
 /** When a database has changed, beside one moment of it. */
@@ -28,14 +30,18 @@ function Timeline(props: ViewProps & { readonly name: string }) {
       .catch((error) => isWalraftError(error, "database_not_found") ? null : Promise.reject(error));
   const info = useLive(describe, [database]);
   const history = useLoaded(async (signal) => {
-    const seenIndex = (await describe(signal))?.index;
-    return {
-      seenIndex,
-      changes: await database.history({ signal, ...(until === undefined ? {} : { until }) }),
-    };
+    const seen = await describe(signal);
+    return { seen, changes: await database.history({ signal, ...(until === undefined ? {} : { until }) }) };
   }, [database, until]);
-  const { changes = [], seenIndex } = history.value ?? {};
-  const moment = fromRest(usePlace().rest, changes.at(-1));
+  const { changes = [], seen } = history.value ?? {};
+  const entries = useMemo(() => toEntries(changes), [history.value]);
+  const progress = useSummaries(database, entries, seen?.bytes);
+  const { rest } = usePlace();
+  // A dropped database has no present to open on.
+  const opening = openingChange(entries, progress.summaries) ?? (seen === null ? changes.at(-1) : undefined);
+  const moment = fromRest(rest, opening);
+  const isSearching = rest.length === 0 && progress.isComparing &&
+    !entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));
   const show = (rest: readonly string[]) => go({ view: "timeline", database: name, rest });
   const choose = (next: Moment | undefined) => show(toRest(next));
   const lookBefore = (time: string | undefined) => {
@@ -43,7 +49,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
     history.reload();
     show([]);
   };
-  const isOutdated = until !== undefined || seenIndex !== info.value?.index;
+  const isOutdated = until !== undefined || seen?.index !== info.value?.index;
   const isKnown = history.value !== undefined && info.value !== undefined;
   return (
     <div class="timeline">
@@ -52,7 +58,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
         {history.error === undefined ? null : <p role="alert">{messageOf(history.error)}</p>}
         {!isKnown ? null : (
           <ChangeList
-            {...{ changes, moment }}
+            {...{ entries, progress, moment, isSearching }}
             exists={info.value !== null}
             onChoose={choose}
             onNewest={isOutdated && !history.isLoading ? () => lookBefore(undefined) : undefined}
@@ -62,7 +68,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
       {!isKnown ? null : (
         <MomentPanel
           {...props}
-          {...{ database, moment }}
+          {...{ database, moment, isSearching }}
           info={info.value ?? undefined}
           before={moment && changeBefore(changes, moment)}
           onReplaced={() => {

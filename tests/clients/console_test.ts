@@ -54,8 +54,8 @@ Deno.test({
     await page.see(leads(first));
 
     await leader.kill();
-    await page.see("the leader, does not answer any more");
-    await page.see(/Node \d leads now/);
+    await page.see(/This page got no response from node \d, the leader/);
+    await page.see(/Node \d was elected leader in term \d+; this page saw no leader/);
     await page.see("from which this page came, does not answer");
     await page.see("2 of 3 nodes work");
     // The page itself goes on, too.
@@ -70,10 +70,10 @@ Deno.test({
     await page.see("All 3 nodes work");
 
     await Promise.all(cluster.nodes.map((node) => node.kill()));
-    await page.see("No node answers");
+    await page.see("No response from any node");
     for (const node of cluster.nodes) node.start();
     await page.see("All 3 nodes work", 60_000);
-    await page.miss("No node answers");
+    await page.miss("No response from any node");
     deepEqual(page.faults, []);
   },
 });

@@ -205,5 +205,5 @@ function extend(samples: readonly Sample[] = [], sample: Sample): readonly Sampl
 function allSilent(picture: ClusterPicture | undefined): ClusterPicture | undefined {
   if (picture === undefined) return undefined;
   const members = picture.members.map((member): MemberPicture => ({ ...member, state: "silent" }));
-  return { ...picture, leaderId: undefined, members, votersWorking: 0 };
+  return { ...picture, leaderId: undefined, unreachableLeaderId: undefined, members, votersWorking: 0 };
 }

@@ -8,7 +8,11 @@ export function Headline() {
   const trouble = useWatched((watched) => watched.trouble);
   if (picture === undefined) return null;
   const { mood, title, meaning } = isLost
-    ? { mood: "bad", title: "No node answers", meaning: "Start them again: the page goes on by itself." }
+    ? {
+      mood: "bad",
+      title: "No response from any node",
+      meaning: "Check your connection and that the nodes are running. This page keeps retrying.",
+    }
     : summaryOf(picture);
   return (
     <div class={`headline ${mood === "good" && trouble.length > 0 ? "warn" : mood}`} role="status">

@@ -36,6 +36,8 @@ export interface ClusterPicture {
   /** As the node says that knows most. */
   readonly info: ClusterInfo;
   readonly leaderId: number | undefined;
+  /** The node that the others report as leader, if this page gets no response from it. It may still be working. */
+  readonly unreachableLeaderId: number | undefined;
   readonly members: readonly MemberPicture[];
   readonly voters: number;
   readonly votersWorking: number;
@@ -71,6 +73,7 @@ export function toPicture(
   return {
     info,
     leaderId,
+    unreachableLeaderId: leaderId === undefined ? newest.leaderId : undefined,
     members,
     voters: voters.length,
     votersWorking: voters.filter(({ state }) => state !== "silent" && state !== "cut_off").length,
@@ -133,7 +136,16 @@ export interface Summary {
 
 /** The first thing to read. */
 export function summaryOf(picture: ClusterPicture): Summary {
-  const { voters, votersWorking, majority, leaderId } = picture;
+  const { voters, votersWorking, majority, leaderId, unreachableLeaderId } = picture;
+  if (unreachableLeaderId !== undefined) {
+    return {
+      mood: "warn",
+      title: "No response from the leader",
+      meaning:
+        `This page got no response from node ${unreachableLeaderId}, which was last reported as the leader. ` +
+        "If it has failed, the other nodes will start an election.",
+    };
+  }
   if (votersWorking < majority) {
     return {
       mood: "bad",

@@ -9,7 +9,13 @@ Deno.test("toPicture() believes that a node is dead when it refuses connections,
   const picture = pictureOf(said(1, follower), said(2, follower), "gone");
   deepEqual(states(picture), ["follows", "follows", "silent"]);
   equal(picture.leaderId, undefined);
-  equal(summaryOf(picture).title, "Choosing a new leader");
+  equal(summaryOf(picture).title, "No response from the leader");
+});
+
+Deno.test("summaryOf() reports an election only when the nodes know no leader", () => {
+  const titleWith = (leader: number | undefined) =>
+    summaryOf(pictureOf(said(1, { leader }), said(2, { leader }), "late")).title;
+  deepEqual([titleWith(3), titleWith(undefined)], ["No response from the leader", "Choosing a new leader"]);
 });
 
 Deno.test("toPicture() believes the leader about nodes that this browser does not reach", () => {

@@ -11,7 +11,9 @@ export interface StoryLine {
 
 export interface Story {
   readonly lines: readonly StoryLine[];
-  /** Since when nobody leads. */
+  /** The leader of the newest term seen so far. */
+  readonly leader: { readonly id: number; readonly term: number } | undefined;
+  /** When this page stopped seeing a leader. The cluster may still have one. */
   readonly leaderlessSince: number | undefined;
   /** Those that are silent, with when that began. */
   readonly downSince: ReadonlyMap<number, number>;
@@ -21,6 +23,7 @@ export interface Story {
 
 export const EMPTY_STORY: Story = {
   lines: [],
+  leader: undefined,
   leaderlessSince: undefined,
   downSince: new Map(),
   returned: new Map(),
@@ -42,7 +45,12 @@ export function tellOn(
 ): Story {
   const down = now.members.filter(isDown).map(({ info: { id } }) => id);
   const downSince = new Map(down.map((id) => [id, story.downSince.get(id) ?? at.getTime()]));
-  if (before === undefined) return { ...story, downSince };
+  const id = now.leaderId ?? now.unreachableLeaderId;
+  const { term } = now.info;
+  const leader = id !== undefined && term > (story.leader?.term ?? -1) ? { id, term } : story.leader;
+  // A leader that is unreachable when it is first reported is announced once it responds.
+  const known = now.leaderId === undefined ? story.leader ?? leader : leader;
+  if (before === undefined) return { ...story, leader: known, downSince };
   const lines = [...story.lines];
   const say: Say = (mood, text) => {
     lines.push({ id: (lines.at(-1)?.id ?? 0) + 1, at, mood, text });
@@ -54,9 +62,15 @@ export function tellOn(
     past.delete(member.info.id);
   }
   for (const id of past.keys()) say("plain", `Node ${id} was removed from the cluster`);
-  const leaderlessSince = tellLeader(story.leaderlessSince, before, now, say, at.getTime());
+  const leaderlessSince = tellLeader(story, now, say, at.getTime());
   const isSame = lines.length === story.lines.length;
-  return { lines: isSame ? story.lines : lines.slice(-LINES_MAX), leaderlessSince, downSince, returned };
+  return {
+    lines: isSame ? story.lines : lines.slice(-LINES_MAX),
+    leader: known,
+    leaderlessSince,
+    downSince,
+    returned,
+  };
 }
 
 const isDown = (member: MemberPicture): boolean => member.state === "silent" || member.state === "cut_off";
@@ -75,15 +89,23 @@ function tellMember(
   }
   if (!isDown(past) && isDown(now)) {
     returned.delete(id);
-    const what = now.state === "cut_off" ? "is cut off from the leader" : "does not answer any more";
-    say("bad", `Node ${id}${past.state === "leads" ? ", the leader," : ""} ${what}`);
+    const isLeader = past.state === "leads";
+    say(
+      "bad",
+      now.state === "cut_off"
+        ? `Node ${id}${isLeader ? ", the leader," : ""} is cut off from the leader`
+        : `This page got no response from node ${id}${isLeader ? ", the leader" : ""}`,
+    );
   }
   if (isDown(past) && !isDown(now)) {
-    returned.set(id, atMs);
+    // A leader has nothing to catch up on.
+    if (now.state !== "leads") returned.set(id, atMs);
     const { behind = 0 } = now;
     say(
       "plain",
-      `Node ${id} is back${behind === 0 ? "" : `, ${formatNumberOf(behind, "entry", "entries")} behind`}`,
+      `Node ${id} is reachable again${
+        behind === 0 ? "" : `, ${formatNumberOf(behind, "entry", "entries")} behind`
+      }`,
     );
   }
   const since = returned.get(id);
@@ -107,17 +129,34 @@ const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
   spare: "is a spare without a copy now",
 };
 
-/** @returns since when nobody leads */
+/**
+ * Reports an election only if the term has increased. A node that is leader of the same term before and after a gap was leader
+ * throughout.
+ *
+ * @returns when this page stopped seeing a leader
+ */
 function tellLeader(
-  since: number | undefined,
-  before: ClusterPicture,
-  now: ClusterPicture,
+  { leader, leaderlessSince: since }: Story,
+  { leaderId, info: { term } }: ClusterPicture,
   say: Say,
   atMs: number,
 ): number | undefined {
-  if (now.leaderId === undefined) return since ?? atMs;
-  if (since === undefined && before.leaderId === now.leaderId) return undefined;
-  const pause = since === undefined ? "" : `, after ${formatDuration(atMs - since)} without a leader`;
-  say("good", `Node ${now.leaderId} leads now${pause}`);
+  if (leaderId === undefined) return since ?? atMs;
+  // This is an outdated response from a node that missed the election.
+  if (leader !== undefined && term < leader.term) return since;
+  const gap = since === undefined ? undefined : formatDuration(atMs - since);
+  if (leader === undefined || term > leader.term) {
+    say(
+      "good",
+      `Node ${leaderId} was elected leader in term ${term}${
+        gap === undefined ? "" : `; this page saw no leader for ${gap}`
+      }`,
+    );
+  } else if (gap !== undefined) {
+    say(
+      "plain",
+      `No election took place: node ${leaderId} is still the leader, but this page got no response for ${gap}`,
+    );
+  }
   return undefined;
 }

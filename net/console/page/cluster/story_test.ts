@@ -23,9 +23,9 @@ Deno.test("tellOn() tells how a leader dies, another one follows, and it comes b
     pictureOf(said(1, next), said(2, next), said(3, next)),
   ]);
   deepEqual(story.lines.map(({ text }) => text), [
-    "Node 3, the leader, does not answer any more",
-    "Node 1 leads now, after 800 ms without a leader",
-    "Node 3 is back, 810 entries behind",
+    "This page got no response from node 3, the leader",
+    "Node 1 was elected leader in term 3; this page saw no leader for 800 ms",
+    "Node 3 is reachable again, 810 entries behind",
     "Node 3 has every entry again, after 400 ms",
   ]);
   equal(story.downSince.size, 0);
@@ -36,6 +36,24 @@ Deno.test("tellOn() says nothing of what was so when the page was opened, and te
     pictureOf(said(1, { leader: 1 }), said(2, { leader: 1 }), "gone"),
     pictureOf(said(1, { leader: 2, term: 3 }), said(2, { leader: 2, term: 3 }), "gone"),
   ]);
-  deepEqual(story.lines.map(({ text }) => text), ["Node 2 leads now"]);
+  deepEqual(story.lines.map(({ text }) => text), ["Node 2 was elected leader in term 3"]);
   deepEqual([...story.downSince], [[3, 0]]);
+});
+
+const allSay = (leader: number, term: number) =>
+  pictureOf(...[1, 2, 3].map((id) => said(id, { leader, term })));
+
+Deno.test("tellOn() reports no election when only this page got no response from the leader", () => {
+  const late = pictureOf(said(1, { leader: 2 }), "late", said(3, { leader: 2 }));
+  deepEqual(tell([allSay(2, 2), late, late, allSay(2, 2)]).lines.map(({ text }) => text), [
+    "This page got no response from node 2, the leader",
+    "Node 2 is reachable again",
+    "No election took place: node 2 is still the leader, but this page got no response for 800 ms",
+  ]);
+  equal(tell([late, allSay(2, 2)]).lines.some(({ text }) => text.includes("elected")), false);
+});
+
+Deno.test("tellOn() reports a reelection, and ignores a response from an earlier term", () => {
+  const story = tell([allSay(2, 2), allSay(2, 3), allSay(1, 1), allSay(2, 3)]);
+  deepEqual(story.lines.map(({ text }) => text), ["Node 2 was elected leader in term 3"]);
 });

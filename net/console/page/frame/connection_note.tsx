@@ -8,7 +8,7 @@ export function ConnectionNote() {
     picture?.members.find(({ state, info }) => state !== "silent" && info.id !== lost)?.info
   );
   const text = connection === "lost"
-    ? "No node answers. The page asks again all the time, and goes on by itself."
+    ? "This page got no response from any node. It keeps retrying."
     : lost === undefined
     ? undefined
     : `Node ${lost}, from which this page came, does not answer. The page goes on with the other nodes.`;

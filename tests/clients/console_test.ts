@@ -55,7 +55,7 @@ Deno.test({
 
     await leader.kill();
     await page.see(/This page got no response from node \d, the leader/);
-    await page.see(/Node \d was elected leader in term \d+; this page saw no leader/);
+    await page.see(/Node \d was elected leader in term \d+[^]*This page got no response from node/);
     await page.see("from which this page came, does not answer");
     await page.see("2 of 3 nodes work");
     // The page itself goes on, too.

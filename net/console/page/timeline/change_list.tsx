@@ -99,7 +99,7 @@ function EntryLabel({ entry: { change, before }, summary, bytesMax }: EntryLabel
   return (
     <>
       <span class="written">
-        {/* By the root: a small change stays visible beside an import. */}
+        {/* A square root scale keeps a small change visible next to an import. */}
         <span style={{ width: `${100 * Math.sqrt(change.bytes / bytesMax)}%` }} />
       </span>
       <span class="quiet number">{formatBytes(change.bytes)}</span>

@@ -33,7 +33,6 @@ export function MomentPanel(props: MomentPanelProps) {
   const { database, info, moment, before, me, onDatabasesChanged, onReplaced } = props;
   const [open, setOpen] = useState<Open>();
   const [keptAs, setKeptAs] = useState<string>();
-  if (props.isSearching) return <p class="quiet">Looking for the latest change…</p>;
   const onClose = () => setOpen(undefined);
   const { name } = database;
   const when = moment && wordTime(moment);
@@ -48,16 +47,22 @@ export function MomentPanel(props: MomentPanelProps) {
   return (
     <section class="moment-panel" aria-label="The chosen moment">
       {keptAs === undefined ? null : <KeptNote keptAs={keptAs} onUndo={() => setOpen("kept")} />}
-      <header>
-        <h1>{name} {when === undefined ? "now" : `at ${when}`}</h1>
-        <Actions
-          {...props}
-          mayBranch={branchName !== undefined}
-          onOpen={setOpen}
-        />
-      </header>
-      {info === undefined ? <p class="quiet">This database was dropped. The archive has its past.</p> : null}
-      <Comparison {...{ database, info, moment, before }} />
+      {props.isSearching ? <p class="quiet">Looking for the latest change…</p> : (
+        <>
+          <header>
+            <h1>{name} {when === undefined ? "now" : `at ${when}`}</h1>
+            <Actions
+              {...props}
+              mayBranch={branchName !== undefined}
+              onOpen={setOpen}
+            />
+          </header>
+          {info === undefined
+            ? <p class="quiet">This database was dropped. The archive has its past.</p>
+            : null}
+          <Comparison {...{ database, info, moment, before }} />
+        </>
+      )}
       {open === "branch" && branchName !== undefined
         ? (
           <BranchDialog

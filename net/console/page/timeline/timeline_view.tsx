@@ -40,8 +40,8 @@ function Timeline(props: ViewProps & { readonly name: string }) {
   // A dropped database has no present to open on.
   const opening = openingChange(entries, progress.summaries) ?? (seen === null ? changes.at(-1) : undefined);
   const moment = fromRest(rest, opening);
-  const isSearching = rest.length === 0 && progress.isComparing &&
-    !entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));
+  const isFound = entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));
+  const isSearching = rest.length === 0 && (history.isLoading || (progress.isComparing && !isFound));
   const show = (rest: readonly string[]) => go({ view: "timeline", database: name, rest });
   const choose = (next: Moment | undefined) => show(toRest(next));
   const lookBefore = (time: string | undefined) => {

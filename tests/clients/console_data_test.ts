@@ -219,6 +219,7 @@ Deno.test({
         await (field as unknown as { uploadFile(path: string): Promise<void> }).uploadFile(file);
         await page.fill("Name of the table", "visit", "dialog");
         await page.click("Import 2 rows");
+        await page.see("Added 2 rows to visit");
         await page.see("2024-12-31");
       } finally {
         await Deno.remove(file);

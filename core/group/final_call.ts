@@ -26,3 +26,9 @@ export function directCommit(calls: LeaderCalls, deadlineMs: () => Milliseconds)
     return { ...facts, index: typeof result === "number" ? result : result.index };
   };
 }
+
+/** Wraps the commit of an upload so that it marks the database as one that a rollback kept. */
+export function markingUndone(commit: Commit): Commit {
+  return (call, facts) =>
+    commit({ ...call, request: { ...call.request, isUndone: true } } as FinalCall, facts);
+}

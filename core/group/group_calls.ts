@@ -44,9 +44,13 @@ export interface GroupMethods {
   drop_database: { request: { name: string; expectedId?: DatabaseId }; answer: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; answer: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; answer: LogIndex };
-  import_finish: { request: { databaseId: DatabaseId }; answer: LogIndex };
+  /** `isUndone` marks the database as kept by a rollback. Older leaders ignore that field. */
+  import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; answer: LogIndex };
   /** Refused when the database to be replaced has changed after the index. Older members, which would not look, refuse this name. */
-  import_finish_unchanged: { request: { databaseId: DatabaseId; since: LogIndex }; answer: LogIndex };
+  import_finish_unchanged: {
+    request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
+    answer: LogIndex;
+  };
   import_abort: { request: { databaseId: DatabaseId }; answer: LogIndex };
   /** Null: a member may not read the entry of a branch, and nothing was logged. */
   branch: { request: BranchRequest; answer: RestoreAsOfAnswer | null };

@@ -30,9 +30,10 @@ export function groupHandlers(group: Group): GroupHandlers {
       catalog.beginImport(request.name, request.pageSize, until(timeoutMs)),
     import_pages: (request, timeoutMs) =>
       catalog.importPages(request.databaseId, request.body, until(timeoutMs)),
-    import_finish: (request, timeoutMs) => catalog.finishImport(request.databaseId, until(timeoutMs)),
+    import_finish: (request, timeoutMs) =>
+      catalog.finishImport(request.databaseId, until(timeoutMs), request),
     import_finish_unchanged: (request, timeoutMs) =>
-      catalog.finishImport(request.databaseId, until(timeoutMs), request.since),
+      catalog.finishImport(request.databaseId, until(timeoutMs), request),
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
     branch: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
     branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),

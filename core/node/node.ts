@@ -5,6 +5,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { inRange, type NameRange } from "../base/name_range.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { mustBeName } from "../group/database_name.ts";
+import { markingUndone } from "../group/final_call.ts";
 import type { Group } from "../group/group.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
@@ -389,13 +390,17 @@ export class Node implements NodeService {
     timeoutMs: Milliseconds,
     unchangedSince?: LogIndex,
     idempotencyKey?: string,
+    isUndone = false,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }> {
     mustBeName(name);
     const file = { bytes: 0, checksum: 0 };
     const pieces = idempotencyKey === undefined ? chunks : checksummed(chunks, file);
     return await this.member.uploads.restore(name, pieces, timeoutMs, unchangedSince, (store) => {
-      const request = ["upload", file.bytes, file.checksum, unchangedSince];
-      return this.#keyed.run({ database: name, idempotencyKey, request, timeoutMs }, store);
+      const request = ["upload", file.bytes, file.checksum, unchangedSince, ...isUndone ? ["undone"] : []];
+      return this.#keyed.run(
+        { database: name, idempotencyKey, request, timeoutMs },
+        (commit) => store(isUndone ? markingUndone(commit) : commit),
+      );
     });
   }
 

@@ -354,3 +354,23 @@ Deno.test("the archive has each state under the name that it had", async () => {
   await bench.expect({ a: [1, 2, 3], b: [1, 2], c: [1, 2, 3], d: [1, 2, 3, 4], e: [1, 2] });
   await cluster.close();
 });
+
+Deno.test("a database that is uploaded as undone keeps the mark on every node, also without the log", async () => {
+  const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
+  const { cluster } = bench;
+  bench.crash(3);
+  const { chunks } = await cluster.finish(cluster.node(2).backup("main", 10_000));
+  await cluster.finish(cluster.node(2).restore("kept", chunks, 10_000, 0, undefined, true));
+  await cluster.restart(2);
+  await cluster.until(() => cluster.leader !== undefined);
+  await bench.fillLog();
+  await cluster.boot(3);
+  await bench.stop(1);
+  await cluster.boot(1);
+  await bench.expect({ main: [1, 2], kept: [1, 2] });
+  for (const { node } of cluster.members) {
+    const databases = await cluster.finish(node.listDatabases());
+    deepStrictEqual(databases.filter(({ isUndone }) => isUndone).map(({ name }) => name), ["kept"]);
+  }
+  await cluster.close();
+});

@@ -19,6 +19,7 @@ const BRANCH_HEADER_BYTES = 40;
 const FLAG_FIRST = 1;
 const FLAG_LAST = 2;
 const FLAG_STAGED = 1;
+const FLAG_UNDONE = 1;
 
 /** Creates a database; its id is the index of this entry. A staged one stays invisible until it is activated. */
 export interface CreateBody {
@@ -40,6 +41,8 @@ export interface ActivateBody {
   readonly kind: "activate";
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
+  /** Marks the database as one that a rollback kept. Older versions ignore the flag. */
+  readonly isUndone?: true | undefined;
 }
 
 /** Gives a name to a database, staged or visible. The one that had the name lives on as `keepAs`. */
@@ -115,7 +118,7 @@ export function encodeDrop(body: Omit<DropBody, "kind">): Uint8Array {
 }
 
 export function encodeActivate(body: Omit<ActivateBody, "kind">): Uint8Array {
-  return encodeReference(Kind.activate, body.databaseId, body.wallMs);
+  return encodeReference(Kind.activate, body.databaseId, body.wallMs, body.isUndone ? FLAG_UNDONE : 0);
 }
 
 export function encodeRollback(body: Omit<RollbackBody, "kind">): Uint8Array {
@@ -233,6 +236,7 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
         kind: kind === Kind.drop ? "drop" : "activate",
         wallMs,
         databaseId: readUint64(view, COMMON_BYTES),
+        ...(kind === Kind.activate && (flags & FLAG_UNDONE) !== 0 ? { isUndone: true } : {}),
       };
     case Kind.rollback:
       return decodeRollback(bytes, view, wallMs);
@@ -314,9 +318,9 @@ export function framePositions(body: PagesBody, bodyPosition: LogPosition): Floa
   return body.offsets.map((offset) => bodyPosition + offset);
 }
 
-function encodeReference(kind: number, databaseId: DatabaseId, wallMs: Milliseconds): Uint8Array {
+function encodeReference(kind: number, databaseId: DatabaseId, wallMs: Milliseconds, flags = 0): Uint8Array {
   const bytes = new Uint8Array(COMMON_BYTES + 8);
-  writeUint64(writeCommon(bytes, kind, 0, wallMs), COMMON_BYTES, databaseId);
+  writeUint64(writeCommon(bytes, kind, flags, wallMs), COMMON_BYTES, databaseId);
   return bytes;
 }
 

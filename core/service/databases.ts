@@ -47,6 +47,7 @@ export interface Databases {
    * Replaces or creates a database from the bytes of a `.db` file, atomically, after checking it.
    *
    * @param unchangedSince an index; when the database has changed after it, nothing is replaced
+   * @param isUndone marks the database as one that a rollback kept
    */
   restore(
     name: string,
@@ -54,6 +55,7 @@ export interface Databases {
     timeoutMs: Milliseconds,
     unchangedSince?: LogIndex,
     idempotencyKey?: string,
+    isUndone?: boolean,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }>;
   /** Makes a database of what one was at a moment of the past, in one step: as `backup` and `restore`, without a way over the client. */
   restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer>;

@@ -280,7 +280,11 @@ export const CallQuery = TimeoutQuery.extend({
   ),
 }).superRefine(checkLevel);
 
-export const RestoreQuery = TimeoutQuery.extend({ if_unchanged_since: Index.optional() });
+export const RestoreQuery = TimeoutQuery.extend({
+  if_unchanged_since: Index.optional(),
+  /** Mark the database as one that a rollback kept: its timers are paused, and patterns skip it. */
+  undone: z.enum(["true", "false"]).optional(),
+});
 
 export const HistoryQuery = z.strictObject({
   until: z.iso.datetime({

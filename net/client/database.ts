@@ -475,17 +475,20 @@ export class Database {
    *
    * With `ifUnchangedSince`, the `index` of an answer, it fails with `database_exists` when somebody has changed the
    * database after that index. 0: when there is such a database.
+   *
+   * With `undone`, the database is marked as one that a rollback kept: its timers are paused, and patterns skip it.
    */
   async restore(
     source: RestoreSource,
-    options: CallOptions & { readonly ifUnchangedSince?: number } = {},
+    options: CallOptions & { readonly ifUnchangedSince?: number; readonly undone?: boolean } = {},
   ): Promise<{ index: number; pages: number }> {
     checkOptions("restore", options);
     const { timeoutMs = TRANSFER_MS_DEFAULT, ifUnchangedSince: since } = options;
     const condition = since === undefined ? "" : `&if_unchanged_since=${since}`;
+    const mark = options.undone === true ? "&undone=true" : "";
     const answer = await this.#runner.run({
       method: "PUT",
-      path: `${this.#path}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${condition}`,
+      path: `${this.#path}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${condition}${mark}`,
       body: () => typeof source === "function" ? source() : source,
       contentType: "application/vnd.sqlite3",
       isWrite: true,

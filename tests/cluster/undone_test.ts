@@ -1,9 +1,18 @@
 /** Databases that a rollback kept: patterns skip them, and they stay marked through a restore. */
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import type { Client } from "../../net/client/mod.ts";
-import { addItem, clientOf, items, temporaryFolder } from "../archive/restore_command.ts";
+import {
+  addItem,
+  archived,
+  clientOf,
+  items,
+  restore,
+  storeAt,
+  temporaryFolder,
+} from "../archive/restore_command.ts";
 import { runCommand } from "../support/run_command.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 /** Leaves `team-a`, `team-b` and the undone database `team-kept`. */
 async function rollBackTeam(client: Client): Promise<void> {
@@ -47,4 +56,56 @@ Deno.test("patterns skip a database that a rollback kept, and fail if they selec
     deepStrictEqual([named.code, named.err], [0, ""]);
     match(named.out, /^team-kept: (applied|deployed)/);
   }
+});
+
+Deno.test("restore --all keeps the mark and the paused timers, from an archive and from a backup", async () => {
+  using directory = temporaryFolder();
+  const [archive, backup, module] = ["archive", "backup", "clock.ts"].map((name) =>
+    `${directory.path}/${name}`
+  ) as [string, string, string];
+  await Deno.writeTextFile(
+    module,
+    `import { procedures } from "walraft/procedures";
+    export default procedures({ beat(db) { db.run("INSERT INTO item VALUES ('beat')"); } }, { timers: { beat: { every: "1s" } } });`,
+  );
+  const flags = ["--exit-with-parent", "--retain", "1h"];
+  let kept: unknown[];
+  {
+    await using lost = await ProcessCluster.start(1, [
+      ...flags,
+      "--archive",
+      archive,
+      "--archive-every",
+      "1s",
+    ]);
+    const [client, url] = [clientOf(lost), lost.running[0]!.url];
+    await addItem(client, "team-a", "zero");
+    strictEqual((await runCommand("deploy", url, module, "--database", "team-a")).code, 0);
+    await rollBackTeam(client);
+    kept = await items(client, "team-kept");
+    await archived(client, storeAt(archive));
+    strictEqual((await runCommand("backup", url, "--all", backup)).code, 0);
+  }
+
+  await using cluster = await ProcessCluster.start(1, flags);
+  const client = clientOf(cluster);
+  for (const source of [archive, backup]) {
+    const { code, err } = await restore(cluster, ["--all", source, "--replace"]);
+    deepStrictEqual([code, err], [0, ""]);
+    deepStrictEqual(await undoneIn(client), ["team-kept"]);
+    const { length } = await items(client, "team-a");
+    await eventually(
+      "the timer runs twice",
+      async () => (await items(client, "team-a")).length >= length + 2,
+    );
+    deepStrictEqual(await items(client, "team-kept"), kept);
+  }
+
+  // A copy under another name is an ordinary database, and so is one that a rollback brings back.
+  strictEqual((await restore(cluster, ["copy", `${archive}/team-kept`])).code, 0);
+  await client.database("team-a").rollback({ to: "team-kept", keepAs: "team-c" });
+  await addItem(client, "team-kept", "new");
+  deepStrictEqual(await undoneIn(client), ["team-c"]);
+  strictEqual((await runCommand("backup", cluster.running[0]!.url, "--all", backup, "--replace")).code, 0);
+  ok(existsSync(`${backup}/team-c.db.undone`) && !existsSync(`${backup}/team-kept.db.undone`));
 });

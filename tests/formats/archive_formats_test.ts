@@ -7,7 +7,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { decodeDropNote, encodeDropNote } from "../../core/archive/drop_note.ts";
 import { unpackFile } from "../../core/archive/files/unpack_file.ts";
-import { encodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
+import { decodeHeader, encodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
 import { PagePacker } from "../../core/archive/ltx/packed_pages.ts";
 import { LtxWriter } from "../../core/archive/ltx/writer.ts";
 import { decodeProgress, encodeProgress } from "../../core/archive/progress.ts";
@@ -104,4 +104,11 @@ Deno.test("notes of an archive are written as they were, and read", () => {
   deepStrictEqual(decodeDropNote(golden("dropped")), drop);
   deepStrictEqual(encodeProgress(progress), golden("progress"));
   deepStrictEqual(decodeProgress(golden("progress")), progress);
+});
+
+Deno.test("the header of an undone database's file matches its golden file", () => {
+  const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("walraft/undone_header.hex", FOLDER)).trim());
+  const header = { ...headerOf(1, 8), isUndone: true } as const;
+  deepStrictEqual(encodeHeader(header), kept);
+  deepStrictEqual(decodeHeader(kept), header);
 });

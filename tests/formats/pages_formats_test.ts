@@ -145,3 +145,12 @@ Deno.test("the entry of a branch has the bytes that it always had", () => {
   deepStrictEqual(encodeBranch(body), bytes);
   deepStrictEqual(decodeEntryBody(bytes), { kind: "branch", ...body });
 });
+
+Deno.test("the entry that activates an undone database matches its golden file", () => {
+  const kept = Uint8Array.fromHex(
+    Deno.readTextFileSync(new URL("../v2/activate_undone_body.hex", FOLDER)).trim(),
+  );
+  const body = { wallMs: WALL_MS, databaseId: 2, isUndone: true } as const;
+  deepStrictEqual(encodeActivate(body), kept);
+  deepStrictEqual(decodeEntryBody(kept), { kind: "activate", ...body });
+});

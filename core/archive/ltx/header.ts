@@ -15,6 +15,8 @@ export interface LtxHeader {
   /** Of 32 bits, as is the id: they tell whose archive it is. */
   readonly clusterHash: number;
   readonly databaseId: number;
+  /** Set if a rollback kept the database. */
+  readonly isUndone?: true;
 }
 
 export const HEADER_BYTES = 100;
@@ -26,6 +28,10 @@ const NO_DATABASE_CHECKSUM = 2;
  * two salts; 72: the id of a node, which nobody reads.
  */
 const WAL_BEGIN = 32;
+
+/** The last byte is reserved in Litestream's format and ignored by its readers. Here it holds flags. */
+const OWN_FLAGS_AT = 99;
+const FLAG_UNDONE = 1;
 
 const PAGE_SIZE_MIN = 512;
 const PAGE_SIZE_MAX = 65_536;
@@ -56,6 +62,7 @@ export function encodeHeader(header: LtxHeader): Uint8Array {
   view.setUint32(64, header.clusterHash);
   view.setUint32(68, header.databaseId);
   view.setBigUint64(72, BigInt(header.index));
+  view.setUint8(OWN_FLAGS_AT, header.isUndone ? FLAG_UNDONE : 0);
   return bytes;
 }
 
@@ -93,6 +100,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
     index: Number.isSafeInteger(index) ? index : 0,
     clusterHash: view.getUint32(64),
     databaseId: view.getUint32(68),
+    ...((view.getUint8(OWN_FLAGS_AT) & FLAG_UNDONE) === 0 ? {} : { isUndone: true }),
   };
 }
 

@@ -228,6 +228,7 @@ export class DatabaseArchive {
       index,
       clusterHash,
       databaseId: id % 2 ** 32,
+      ...(view.database.isUndone ? { isUndone: true } : {}),
     };
   }
 

@@ -87,7 +87,7 @@ export class BranchMaker {
     const branch = catalog.beginBranch(from, name, key) ?? await catalog.notFound(from, deadlineMs);
     try {
       await this.#untilCopied(branch, request, term, deadlineMs);
-      await catalog.finishImport(branch.id, deadlineMs, 0);
+      await catalog.finishImport(branch.id, deadlineMs, { since: 0 });
       return this.#answer(branch);
     } catch (error) {
       void this.#abort(branch.id, term);

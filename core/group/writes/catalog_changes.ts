@@ -30,6 +30,13 @@ export interface CatalogChangesDeps {
   readonly createDatabases: boolean;
 }
 
+interface ActivateOptions {
+  /** If the database that has the name changed after this index, it is not replaced. */
+  readonly since?: LogIndex;
+  /** Marks the database as one that a rollback kept. */
+  readonly isUndone?: true;
+}
+
 /** Page size of new databases: SQLite's default. */
 const PAGE_SIZE_DEFAULT = 4_096;
 
@@ -174,21 +181,17 @@ export class CatalogChanges {
     return await this.#log.committed(this.#log.propose(body), deadlineMs);
   }
 
-  /**
-   * Makes an imported database visible in one step. It replaces the database that had its name.
-   *
-   * @param unchangedSince when that one has changed after this index, it stays
-   */
+  /** Makes an imported database visible in one step. It replaces the database that had its name. */
   async finishImport(
     databaseId: DatabaseId,
     deadlineMs: Milliseconds,
-    unchangedSince?: LogIndex,
+    options: ActivateOptions = {},
   ): Promise<LogIndex> {
     this.#log.mustLead();
     const { ownTables } = this.#deps;
     const upload = this.stagedOrThrow(databaseId);
     const own = await ownTables.addFrom(upload);
-    const activate = () => this.#activate(databaseId, own, deadlineMs, unchangedSince);
+    const activate = () => this.#activate(databaseId, own, deadlineMs, options);
     return await (upload.name === SETTINGS_DATABASE ? ownTables.carryOver(upload, activate) : activate());
   }
 
@@ -202,13 +205,13 @@ export class CatalogChanges {
     databaseId: DatabaseId,
     own: readonly string[],
     deadlineMs: Milliseconds,
-    unchangedSince?: LogIndex,
+    { since, isUndone }: ActivateOptions,
   ): Promise<LogIndex> {
     const { store, writers, clock, ownTables } = this.#deps;
     const { name } = this.stagedOrThrow(databaseId);
-    if (unchangedSince !== undefined) this.#mustBeUnchanged(name, unchangedSince);
+    if (since !== undefined) this.#mustBeUnchanged(name, since);
     const replaced = store.findAtTip(name);
-    const activated = this.#log.propose(encodeActivate({ databaseId, wallMs: clock.wallMs() }));
+    const activated = this.#log.propose(encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }));
     this.#log.appendProposed();
     if (replaced !== undefined) {
       const error = new NodeError("timeout", `Database ${name} was replaced by an upload; try again`);

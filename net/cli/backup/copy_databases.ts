@@ -10,6 +10,7 @@ import { entriesOf, pathForName } from "./named_files.ts";
 import { openSource } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes, visible } from "../terminal/table_format.ts";
+import { hasUndoneMarker, setUndoneMarker, uploadWithMark } from "./undone_mark.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 
 /** A database and its file; for `backup --all`, its directory. */
@@ -26,7 +27,7 @@ export async function runBackup(
 ): Promise<number> {
   const { database, path, replace, level, asOf } = options;
   const { client, signal, output } = context;
-  const present = new Map((await client.databases({ level, signal })).map((each) => [each.name, each.bytes]));
+  const present = new Map((await client.databases({ level, signal })).map((each) => [each.name, each]));
   if (present.size === 0 && asOf === undefined) {
     throw new Error("Nothing to back up: the cluster has no databases");
   }
@@ -41,10 +42,11 @@ export async function runBackup(
   }));
   return await copyEach(copies, context, async ({ name }) => {
     const file = entries === undefined ? path : await pathForName(path, entries, name, ".db");
-    using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name) : undefined);
+    using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name)?.bytes : undefined);
     const moment = asOf === undefined ? {} : { asOf };
     const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...moment };
     const bytes = await saveDatabase(client.database(name), file, call, output, (n) => bar.update(n));
+    if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   });
 }
@@ -66,11 +68,11 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
         }; --replace replaces it by ${source.name}`,
       );
     }
-    const { summary } = await upload(
-      context.client,
+    const ifUnchangedSince = replace ? undefined : index;
+    const { summary } = await uploadWithMark(
       name,
-      source,
-      { timeoutMs, ifUnchangedSince: replace ? undefined : index },
+      database === undefined && await hasUndoneMarker(file),
+      (mark) => upload(context.client, name, source, { timeoutMs, ifUnchangedSince, ...mark }, context),
       context,
     );
     return `restored from ${source.name}, ${summary}${

@@ -92,6 +92,8 @@ export interface UploadOptions {
   readonly timeoutMs: number;
   /** Nothing is replaced when others have changed the database after this index; undefined: it is to be replaced. */
   readonly ifUnchangedSince: number | undefined;
+  /** Marks the database as one that a rollback kept. */
+  readonly undone?: true;
 }
 
 export interface Uploaded {
@@ -105,7 +107,7 @@ export async function upload(
   client: Client,
   database: string,
   source: Source,
-  { timeoutMs, ifUnchangedSince }: UploadOptions,
+  { ifUnchangedSince, ...options }: UploadOptions,
   { output, signal }: CommandContext,
 ): Promise<Uploaded> {
   using bar = new ProgressBar(output, "sending", source.bytes);
@@ -126,7 +128,7 @@ export async function upload(
   try {
     const { pages, index } = await client.database(database).restore(
       source.path === undefined ? open() : open,
-      { timeoutMs, signal, ...(ifUnchangedSince === undefined ? {} : { ifUnchangedSince }) },
+      { ...options, signal, ...(ifUnchangedSince === undefined ? {} : { ifUnchangedSince }) },
     );
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {

@@ -29,7 +29,7 @@ const METHODS = {
   migrateAll: [["foreignKeys", "dryRun"]],
   backup: [["asOf"]],
   checkpoint: [["mode"]],
-  restore: [["ifUnchangedSince"], DRY_RUN],
+  restore: [["ifUnchangedSince", "undone"], DRY_RUN],
   restoreAsOf: [["from", "replace"], DRY_RUN],
   branch: [["asOf"], DRY_RUN],
   rollback: [["asOf", "to", "keepAs"], DRY_RUN],

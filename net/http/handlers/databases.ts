@@ -110,7 +110,7 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
 /** `PUT /v1/databases/{database}` */
 export async function restore(exchange: Exchange): Promise<HttpResponse> {
   const { node, database: name, idempotencyKey } = exchange;
-  const { timeout_ms: timeoutMs, if_unchanged_since: unchangedSince } = exchange.query(RestoreQuery);
+  const { timeout_ms: timeoutMs, if_unchanged_since: unchangedSince, undone } = exchange.query(RestoreQuery);
   const type = mediaType(exchange.request.headers.get("content-type"));
   if (!UPLOAD_TYPES.has(type)) {
     throw new NodeError(
@@ -125,6 +125,7 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
     timeoutMs,
     unchangedSince,
     idempotencyKey,
+    undone === "true",
   );
   return exchange.answer(
     200,

@@ -8,6 +8,7 @@ import type { ClientContext } from "../../connection/client_command.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { formatBytes } from "../../terminal/table_format.ts";
 import { openStream } from "../file_stream.ts";
+import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { findContent } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
@@ -45,8 +46,9 @@ export async function restoreOne(
   source: ArchiveSource,
   { folder, name, onBytes, prepare }: OneDatabase,
   { asOf, replace, timeoutMs }: RestoreOptions,
-  { client, signal }: ClientContext,
+  context: ClientContext,
 ): Promise<RestoredState> {
+  const { client, signal } = context;
   const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
   if (old !== undefined && !replace) {
     // A database that the archive has dropped is in nobody's way.
@@ -64,11 +66,15 @@ export async function restoreOne(
       before = sent;
     });
   };
-  await client.database(name).restore(open, {
-    timeoutMs,
-    signal,
-    ...(replace ? {} : { ifUnchangedSince: index }),
-  }).catch((error) => {
+  const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
+  // A copy under another name is an ordinary database, like a branch.
+  const isUndone = file.isUndone === true && name === folder;
+  await uploadWithMark(
+    name,
+    isUndone,
+    (mark) => client.database(name).restore(open, { ...call, ...mark }),
+    context,
+  ).catch((error) => {
     throw explainUnknownOutcome(error, name);
   });
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;

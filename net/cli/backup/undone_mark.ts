@@ -1,0 +1,44 @@
+/** Carries the mark of a database that a rollback kept through a backup and a restore. */
+import { type Client, isWalraftError } from "../../client/mod.ts";
+import type { CommandContext } from "../command.ts";
+import { statOf } from "./file_stream.ts";
+
+/** An empty file next to the backup. The backup itself stays an unmodified SQLite file. */
+function markerOf(file: string): string {
+  return `${file}.undone`;
+}
+
+export async function hasUndoneMarker(file: string): Promise<boolean> {
+  return await statOf(markerOf(file)) !== undefined;
+}
+
+export async function setUndoneMarker(file: string, isUndone: boolean): Promise<void> {
+  if (isUndone) await Deno.writeTextFile(markerOf(file), "", { mode: 0o600 });
+  else if (await hasUndoneMarker(file)) await Deno.remove(markerOf(file));
+}
+
+/**
+ * Uploads a database, with the mark if it is undone. Older nodes cannot set the mark; they get the database without it, and a warning
+ * is printed.
+ *
+ * @param send uploads the database with these additional options; it may be called twice
+ */
+export async function uploadWithMark<Result>(
+  name: string,
+  isUndone: boolean,
+  send: (mark: { readonly undone?: true }) => Promise<Result>,
+  { client, output, signal }: CommandContext & { readonly client: Client },
+): Promise<Result> {
+  if (!isUndone) return await send({});
+  const result = await send({ undone: true }).catch((error) => {
+    const isOlder = isWalraftError(error, "bad_request") && error.details.field === "query.undone";
+    return isOlder ? send({}) : Promise.reject(error);
+  });
+  if ((await client.describeDatabase(name, { signal })).undone !== true) {
+    output.stderr(
+      `Warning: a rollback kept ${name}, but a node with an older version of walraft could not mark it, so its timers ` +
+        "will run. Upgrade all nodes, then restore again with --replace\n",
+    );
+  }
+  return result;
+}

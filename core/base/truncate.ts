@@ -11,8 +11,8 @@ export function truncate(text: string): string {
   const head = text.slice(0, LIMITS.messageLengthMax - TAIL_LENGTH - NOTE_LENGTH_MAX);
   const omitted = text.length - head.length - TAIL_LENGTH;
   const short = `${head} [… ${omitted} characters omitted …] ${text.slice(-TAIL_LENGTH)}`;
-  // Copied, because a slice keeps the whole string in memory.
-  return JSON.parse(JSON.stringify(short.toWellFormed()));
+  // Copied, because a slice keeps the whole string in memory. This also replaces a surrogate pair that was split.
+  return new TextDecoder().decode(new TextEncoder().encode(short));
 }
 
 /** A copy in which every string is truncated, including those in nested plain objects. */

@@ -69,7 +69,7 @@ async function rowsOf({ cluster, leader }: RollbackCluster, database: string): P
   return (await cluster.rows(leader, "SELECT a FROM t ORDER BY rowid", { database })).flat();
 }
 
-/** Stops `run` for good after its call number `count` to the leader. @returns false if it finished before */
+/** Suspends `run` permanently after its call number `count` to the leader. @returns false if it finished before */
 async function interrupt(
   bench: RollbackCluster,
   count: number,

@@ -154,7 +154,7 @@ export class Past {
     return { source: view, shows: this.#loggedMoment(name, index), close: () => view.close() };
   }
 
-  /** The time is that of the last change to this database, whatever other entries the log has up to the index. */
+  /** Gives the time of the last change to this database, ignoring other entries up to the index. */
   #loggedMoment(name: string, index: LogIndex): PastMoment {
     const { store, log } = this.#deps;
     const database = store.findAt(name, index);

@@ -24,6 +24,7 @@ export class ClientTable<C extends Client> {
   readonly #deps: ClientDeps;
   readonly #access: Access;
   readonly #clients = new RecentMap<string, C>(LIMITS.pagesClientsMax);
+  readonly #sessions = new WeakMap<C, string>();
 
   constructor(Client: ClientConstructor<C>, deps: ClientDeps, access: Access) {
     this.#Client = Client;
@@ -43,15 +44,26 @@ export class ClientTable<C extends Client> {
     caller.isAdmitted = true;
     let client = this.#clients.get(session);
     if (client === undefined) {
+      if (principal.role !== "admin") this.#limitShare(tokenOf(session));
       client = new this.#Client(caller.address, principal, this.#access.nodeFor(principal), this.#deps);
+      this.#sessions.set(client, session);
       this.#clients.set(session, client)?.close();
     }
     client.usedMs = this.#deps.clock.nowMs();
     return client;
   }
 
+  /** When the table is full, a token with many sessions loses its least recently used one, so that other clients keep theirs. */
+  #limitShare(token: string): void {
+    const all = this.#clients.values();
+    if (all.length < LIMITS.pagesClientsMax) return;
+    const own = all.filter((client) => tokenOf(this.#sessions.get(client)!) === token);
+    if (own.length * 2 < all.length) return;
+    this.forget(this.#sessions.get(own.reduce((a, b) => b.usedMs < a.usedMs ? b : a))!);
+  }
+
   async #admit(session: string): Promise<Principal> {
-    const token = session.slice(session.indexOf(".") + 1);
+    const token = tokenOf(session);
     if (token === "" && !this.#access.isOpen) {
       throw new GrpcError(
         GrpcStatus.unauthenticated,
@@ -75,4 +87,8 @@ export class ClientTable<C extends Client> {
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
   }
+}
+
+function tokenOf(session: string): string {
+  return session.slice(session.indexOf(".") + 1);
 }

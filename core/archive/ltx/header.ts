@@ -6,6 +6,8 @@ export interface LtxHeader {
   readonly pageSize: number;
   /** Size of the database afterwards. */
   readonly pageCount: number;
+  /** Set if a rollback kept the database. */
+  readonly isUndone?: true;
   /** The numbers that the file stands for. With 1 as the first one it holds every page. */
   readonly first: number;
   readonly last: number;
@@ -15,8 +17,6 @@ export interface LtxHeader {
   /** Of 32 bits, as is the id: they tell whose archive it is. */
   readonly clusterHash: number;
   readonly databaseId: number;
-  /** Set if a rollback kept the database. */
-  readonly isUndone?: true;
 }
 
 export const HEADER_BYTES = 100;
@@ -29,8 +29,8 @@ const NO_DATABASE_CHECKSUM = 2;
  */
 const WAL_BEGIN = 32;
 
-/** The last byte is reserved in Litestream's format and ignored by its readers. Here it holds flags. */
-const OWN_FLAGS_AT = 99;
+/** This byte is reserved in Litestream's format and ignored by its readers. Here it holds flags. */
+const OWN_FLAGS_AT = 83;
 const FLAG_UNDONE = 1;
 
 const PAGE_SIZE_MIN = 512;
@@ -53,6 +53,7 @@ export function encodeHeader(header: LtxHeader): Uint8Array {
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
   view.setUint32(4, NO_DATABASE_CHECKSUM);
+  view.setUint8(OWN_FLAGS_AT, header.isUndone ? FLAG_UNDONE : 0);
   view.setUint32(8, header.pageSize);
   view.setUint32(12, header.pageCount);
   view.setBigUint64(16, BigInt(header.first));
@@ -62,7 +63,6 @@ export function encodeHeader(header: LtxHeader): Uint8Array {
   view.setUint32(64, header.clusterHash);
   view.setUint32(68, header.databaseId);
   view.setBigUint64(72, BigInt(header.index));
-  view.setUint8(OWN_FLAGS_AT, header.isUndone ? FLAG_UNDONE : 0);
   return bytes;
 }
 
@@ -93,6 +93,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
   return {
     pageSize,
     pageCount: view.getUint32(12),
+    ...((view.getUint8(OWN_FLAGS_AT) & FLAG_UNDONE) === 0 ? {} : { isUndone: true }),
     first,
     last,
     timeMs,
@@ -100,7 +101,6 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
     index: Number.isSafeInteger(index) ? index : 0,
     clusterHash: view.getUint32(64),
     databaseId: view.getUint32(68),
-    ...((view.getUint8(OWN_FLAGS_AT) & FLAG_UNDONE) === 0 ? {} : { isUndone: true }),
   };
 }
 

@@ -31,6 +31,10 @@ export class QuorumContact {
   /** When a majority was last heard. */
   #answered = 0;
   #isLost = false;
+  /** On the leader: since when it has expected responses from each node. A follower receives none from the others. */
+  #expectedSince = new Map<NodeId, number>();
+  /** Nodes that were logged as unreachable, with the tick at which they stopped responding. */
+  readonly #unreachable = new Map<NodeId, number>();
 
   constructor(deps: QuorumContactDeps) {
     this.#deps = deps;
@@ -46,10 +50,31 @@ export class QuorumContact {
     const { driver: { leader }, events } = this.#deps;
     this.#tick++;
     if (leader !== 0) this.#leaderHeard = this.#heardAt(leader);
+    this.#logReachability();
     const isLost = this.#isSilent();
     if (isLost === this.#isLost) return;
     this.#isLost = isLost;
     events.event(isLost ? "quorum_lost" : "quorum_regained", isLost ? { silent: this.#silent } : {});
+  }
+
+  /** The leader logs each node that stops responding. It logs the node's return even if it no longer leads by then. */
+  #logReachability(): void {
+    const { driver: { leader }, nodeId, known: { current: { members } }, events, tickMs } = this.#deps;
+    const expected = leader === nodeId ? members : [];
+    this.#expectedSince = new Map(expected.map(({ id }) => [id, this.#expectedSince.get(id) ?? this.#tick]));
+    const elapsedMs = (tick: number): Milliseconds => (this.#tick - tick) * tickMs;
+    for (const { id, httpAddress: http, raftAddress: raft } of members) {
+      const lostAt = this.#unreachable.get(id);
+      if (lostAt === undefined) {
+        const since = Math.max(this.#heardAt(id), this.#expectedSince.get(id) ?? this.#tick);
+        if (this.#tick - since <= this.#patience) continue;
+        this.#unreachable.set(id, since);
+        events.event("node_unreachable", { id, raft, http, noResponseMs: elapsedMs(since) });
+      } else if (this.#heardAt(id) > lostAt) {
+        this.#unreachable.delete(id);
+        events.event("node_reachable", { id, raft, http, noResponseMs: elapsedMs(lostAt) });
+      }
+    }
   }
 
   #isSilent(): boolean {

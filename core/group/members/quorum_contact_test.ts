@@ -82,6 +82,50 @@ Deno.test("A leader that is gone without a word is no lost majority: writes go o
   await cluster.close();
 });
 
+Deno.test("the leader logs once that a node is unreachable, and once that it is back", async () => {
+  const cluster = await clusterOf(4);
+  const logged = (): string[] =>
+    cluster.events.filter(({ name }) => /^node_(?:un)?reachable$/.test(name))
+      .map(({ name, facts }) => `${facts.node}: ${name} ${facts.id} ${facts.http}`);
+  await cluster.finish(cluster.node(4).changeMember(4, { role: "spare" }, 10_000));
+  await cluster.advance(5_000);
+  deepStrictEqual(logged(), []);
+  cluster.network.partition([3], [1, 2, 4]);
+  await cluster.advance(20_000);
+  deepStrictEqual(logged(), ["1: node_unreachable 3 127.0.0.1:8003"]);
+  cluster.network.partition([3], [1, 2, 4], false);
+  await cluster.advance(5_000);
+  deepStrictEqual(logged().slice(1), ["1: node_reachable 3 127.0.0.1:8003"]);
+  await cluster.close();
+});
+
+Deno.test("a new leader gives nodes time to respond before it logs them as unreachable", () => {
+  const members = [1, 2, 3].map((id) => ({ id, raftAddress: `r${id}`, httpAddress: `h${id}` }));
+  const none = { votersOutgoing: [], learners: [], standBys: [], spares: [] };
+  const driver = { leader: 2 };
+  const logged: unknown[] = [];
+  const contact = new QuorumContact({
+    nodeId: 1,
+    tickMs: 100,
+    electionTimeoutMs: 1_000,
+    events: { event: (name, facts) => void logged.push([name, facts]) },
+    driver,
+    known: { current: { voters: [1, 2, 3], members, nextNodeId: 4, ...none } },
+  });
+  const run = (ticks: number): void => {
+    for (let tick = 0; tick < ticks; tick++) {
+      contact.heard(2);
+      contact.sweep();
+    }
+  };
+  run(100);
+  driver.leader = 1;
+  run(26);
+  strictEqual(logged.length, 0);
+  run(1);
+  deepStrictEqual(logged, [["node_unreachable", { id: 3, raft: "r3", http: "h3", noResponseMs: 2_600 }]]);
+});
+
 Deno.test("a majority that is heard again is not lost any more, also before the next tick", () => {
   const members = [1, 2, 3].map((id) => ({ id, raftAddress: `r${id}`, httpAddress: `h${id}` }));
   const none = { votersOutgoing: [], learners: [], standBys: [], spares: [] };

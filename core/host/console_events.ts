@@ -55,6 +55,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   log_repaired: "info",
   disk_has_room: "info",
   quorum_regained: "info",
+  node_reachable: "info",
   slow_statement: "info",
   slow_statements_left_out: "info",
   certificate_changed: "info",
@@ -70,6 +71,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   snapshot_attempt_failed: "warn",
   views_expired: "warn",
   promotion_failed: "warn",
+  node_unreachable: "warn",
   peer_refused: "warn",
   access_refused: "warn",
   few_files: "warn",
@@ -93,7 +95,10 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   fatal: "error",
 };
 
-/** An alert on the name that an event had in an earlier version must not fall silent: the event is told under both. */
+/**
+ * Alerts on an event's former name must keep working, so the event is logged again under that name. Text on a terminal is for people:
+ * it has one line, with the former names as a field.
+ */
 const FORMER_NAMES: Readonly<Record<string, readonly string[]>> = {
   dqlite_accept_failed: ["wire_accept_failed"],
   dqlite_request_failed: ["wire_request_failed"],
@@ -103,12 +108,17 @@ const FORMER_NAMES: Readonly<Record<string, readonly string[]>> = {
   waits_for_cluster: ["join_waits"],
 };
 
-/** Writes events as lines on standard error: `2026-01-31T12:00:00.000Z became_leader term=3`. */
+/**
+ * Writes events as lines on standard error: `2026-01-31T12:00:00.000Z became_leader term=3 level=info`. The level comes last because
+ * programs read the time, the event and its fields by position.
+ */
 export class ConsoleEvents implements EventSink {
   readonly #least: number;
   readonly #format: LogFormat;
+  readonly #isForPeople: boolean;
 
-  constructor(level: LogLevel, format: LogFormat) {
+  constructor(level: LogLevel, format: LogFormat, isTerminal: boolean = Deno.stderr.isTerminal()) {
+    this.#isForPeople = isTerminal && format === "text";
     this.#least = ORDER.indexOf(level);
     this.#format = format;
   }
@@ -117,8 +127,12 @@ export class ConsoleEvents implements EventSink {
     const level = LEVELS[name] ?? "warn";
     if (ORDER.indexOf(level) < this.#least) return;
     const shown = truncateStrings(facts);
+    const formerNames = FORMER_NAMES[name] ?? [];
+    if (this.#isForPeople && formerNames.length > 0) {
+      return this.#write(level, name, { ...shown, formerly: formerNames.join("/") });
+    }
     this.#write(level, name, shown);
-    for (const former of FORMER_NAMES[name] ?? []) this.#write(level, former, { ...shown, now_called: name });
+    for (const former of formerNames) this.#write(level, former, { ...shown, now_called: name });
   }
 
   #write(level: LogLevel, name: string, facts: Record<string, unknown>): void {
@@ -127,7 +141,7 @@ export class ConsoleEvents implements EventSink {
       console.error(JSON.stringify({ time, level, event: name, ...facts }));
     } else {
       const words = Object.entries(facts).map(([key, value]) => `${key}=${text(value)}`);
-      console.error([time, name, ...words].join(" "));
+      console.error([time, name, ...words, `level=${level}`].join(" "));
     }
   }
 }

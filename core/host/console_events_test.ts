@@ -16,6 +16,35 @@ function linesOf(level: LogLevel, names: readonly string[]): string[] {
   return lines.map((line) => JSON.parse(line)).map(({ event, level }) => `${event} ${level}`);
 }
 
+/** @returns the text lines without their time */
+function textOf(name: string, facts: Record<string, unknown>, isTerminal: boolean): string[] {
+  const lines: string[] = [];
+  const { error } = console;
+  console.error = (line) => lines.push(line);
+  try {
+    new ConsoleEvents("info", "text", isTerminal).event(name, facts);
+  } finally {
+    console.error = error;
+  }
+  return lines.map((line) => line.replace(/^[\d:.T-]+Z /, ""));
+}
+
+Deno.test("a text line ends with its level, after the time, the event and its fields", () => {
+  assert.deepEqual(textOf("became_leader", { term: 3 }, false), ["became_leader term=3 level=info"]);
+  assert.deepEqual(textOf("fatal", { reason: "no disk" }, true), ['fatal reason="no disk" level=error']);
+});
+
+Deno.test("a renamed event has one text line on a terminal, and one for each name elsewhere", () => {
+  assert.deepEqual(textOf("executor_replaced", { executor: "copier" }, true), [
+    "executor_replaced executor=copier formerly=sql_worker_replaced level=warn",
+  ]);
+  const lines = textOf("executor_replaced", { executor: "copier" }, false);
+  assert.deepEqual(lines, [
+    "executor_replaced executor=copier level=warn",
+    "sql_worker_replaced executor=copier now_called=executor_replaced level=warn",
+  ]);
+});
+
 Deno.test("a request that failed through a defect is in the log, whatever the protocol", () => {
   const names = ["http_request", "line_request", "dqlite_request", "mysql_command", "pages_request"];
   const failures = names.map((name) => `${name}_failed`);

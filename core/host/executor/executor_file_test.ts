@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ExecutorFile } from "./executor_file.ts";
 
-Deno.test("ExecutorFile has the requested number of records, and clears those of a larger earlier pool", () => {
+Deno.test("ExecutorFile has the requested number of records, and clears a larger earlier pool's records", () => {
   const folder = Deno.makeTempDirSync({ prefix: "walraft-executors-" });
   try {
     const large = new ExecutorFile(folder, 300);

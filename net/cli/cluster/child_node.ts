@@ -4,6 +4,8 @@ import type { PlannedNode } from "./cluster_plan.ts";
 
 /** A line of a node's output is cut into pieces of this length. */
 const LINE_CHARACTERS_MAX = 16 * 1024;
+/** A node logs a renamed event again under its former name, for programs. A person at a terminal needs only the first line. */
+const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 
 export class ChildNode {
   readonly node: PlannedNode;
@@ -34,7 +36,9 @@ export class ChildNode {
     }).spawn();
     this.#stdin = this.#process.stdin;
     const prefix = `${node.name.padEnd(nameWidth)} | `;
-    const pass = (line: string) => output.stderr(`${prefix}${line}\n`);
+    const pass = (line: string): void => {
+      if (!output.isErrorTerminal || !FORMER_NAME_LINE.test(line)) output.stderr(`${prefix}${line}\n`);
+    };
     this.#printed = Promise.all([
       passLines(this.#process.stdout, pass),
       passLines(this.#process.stderr, pass),

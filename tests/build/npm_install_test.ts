@@ -1,16 +1,7 @@
-/** The command `walraft` as people get it who have Node and npm: from a git URL, from a clone and from the packed file. */
+/** The npm launcher, with this machine's Node and npm. `npm_versions_soak.ts` tests each documented way to install it. */
 import assert from "node:assert/strict";
-import denoJson from "../../deno.json" with { type: "json" };
 import { freePorts } from "../support/free_ports.ts";
-import { toolFolder } from "./built_executable.ts";
-
-const ROOT = new URL("../../", import.meta.url).pathname;
-/** For npm, git and shells. */
-const SYSTEM_PATH = "/usr/bin:/bin";
-/** Folders with files of this user, and settings for walraft. What else the environment says may be needed to reach a registry. */
-const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
-/** Only a process that hangs takes this long to start or to end. */
-const WAIT_MS_MAX = 60_000;
+import { copyOfRepository, NewUser, run, until, versionOf } from "./new_user.ts";
 
 const WRITE = `
 import { connect } from "walraft";
@@ -18,120 +9,6 @@ const db = connect(process.argv[2]).database("main");
 await db.execute("CREATE TABLE t AS SELECT 42 AS a");
 console.log((await db.first("SELECT a FROM t")).a);
 `;
-
-interface Result {
-  readonly code: number;
-  readonly out: string;
-  readonly err: string;
-}
-
-/** A user with an empty home, who has Node, npm, git, and the npm configuration of this machine. */
-class NewUser {
-  readonly folder: string;
-  readonly env: Readonly<Record<string, string>>;
-
-  constructor(folder: string, env: Readonly<Record<string, string>>) {
-    this.folder = folder;
-    this.env = env;
-  }
-
-  static async create(): Promise<NewUser> {
-    const folder = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-install-" }));
-    const tools = await toolFolder(`${folder}/tools`, ["node"]);
-    const npm = await run("sh", ["-c", "command -v npm"], { env: Deno.env.toObject() });
-    const npmFolder = (await Deno.realPath(npm.out.trim())).replace(/[^/]*$/, "");
-    for (const name of ["npm", "npx"]) await Deno.symlink(`${npmFolder}${name}-cli.js`, `${tools}/${name}`);
-    const home = `${folder}/home`;
-    await Deno.mkdir(home);
-    const config = await run("npm", ["config", "get", "userconfig"], { env: Deno.env.toObject() });
-    await Deno.symlink(config.out.trim(), `${home}/.npmrc`);
-    const kept = Object.entries(Deno.env.toObject()).filter(([name]) => !OF_THIS_USER.test(name));
-    return new NewUser(folder, {
-      ...Object.fromEntries(kept),
-      PATH: `${tools}:${SYSTEM_PATH}`,
-      HOME: home,
-      npm_config_audit: "false",
-      npm_config_fund: "false",
-    });
-  }
-
-  /** Fails when the command does. */
-  async run(command: string, args: readonly string[], cwd: string, env = {}): Promise<string> {
-    const result = await run(command, args, { cwd, env: { ...this.env, ...env } });
-    assert.equal(result.code, 0, `${command} ${args.join(" ")} failed: ${result.out}${result.err}`);
-    return result.out;
-  }
-
-  /** Processes that run a program of this user, with their command lines. */
-  processes(): { readonly pid: number; readonly line: string }[] {
-    return [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name)).flatMap(({ name }) => {
-      try {
-        const line = Deno.readTextFileSync(`/proc/${name}/cmdline`).replaceAll("\0", " ");
-        return line.includes(this.folder) ? [{ pid: Number(name), line }] : [];
-      } catch {
-        return []; // It ended in this moment.
-      }
-    });
-  }
-
-  async untilAlone(): Promise<void> {
-    await until(() => this.processes().length === 0, () => JSON.stringify(this.processes()));
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    // There are some when a test has failed.
-    for (const { pid } of this.processes()) Deno.kill(pid, "SIGKILL");
-    await Deno.remove(this.folder, { recursive: true });
-  }
-}
-
-async function until(isSo: () => boolean | Promise<boolean>, found: () => string): Promise<void> {
-  for (const start = Date.now(); !await isSo();) {
-    assert.ok(Date.now() - start < WAIT_MS_MAX, `Waited for too long: ${found()}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
-
-async function run(
-  command: string,
-  args: readonly string[],
-  options: { cwd?: string; env: Readonly<Record<string, string>>; input?: string },
-): Promise<Result> {
-  const { input = "", ...rest } = options;
-  const child = new Deno.Command(command, {
-    args: [...args],
-    ...rest,
-    clearEnv: true,
-    stdin: "piped",
-    stdout: "piped",
-    stderr: "piped",
-  }).spawn();
-  const writer = child.stdin.getWriter();
-  await writer.write(new TextEncoder().encode(input)).catch(() => {});
-  await writer.close().catch(() => {});
-  const { code, stdout, stderr } = await child.output();
-  const [out = "", err = ""] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
-  return { code, out, err };
-}
-
-/** A repository of one commit with the files of this one as they are now. */
-async function copyOfRepository(user: NewUser): Promise<string> {
-  const copy = `${user.folder}/walraft`;
-  const { out } = await run("git", ["ls-files", "-z", "-co", "--exclude-standard"], {
-    cwd: ROOT,
-    env: user.env,
-  });
-  for (const path of out.split("\0").filter((each) => each !== "")) {
-    await Deno.mkdir(`${copy}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
-    // One that was removed and not committed yet.
-    await Deno.copyFile(`${ROOT}${path}`, `${copy}/${path}`).catch(() => {});
-  }
-  await user.run("git", ["init", "--quiet"], copy);
-  await user.run("git", ["add", "."], copy);
-  const author = ["-c", "user.name=test", "-c", "user.email=test@localhost"];
-  await user.run("git", [...author, "commit", "--quiet", "--message", "all files"], copy);
-  return copy;
-}
 
 Deno.test(
   "walraft is installed with npm alone, and runs",
@@ -142,32 +19,14 @@ Deno.test(
     const project = `${user.folder}/project`;
     await Deno.mkdir(project);
     const walraft = `${project}/node_modules/.bin/walraft`;
-    const commit = await user.run("git", ["rev-parse", "HEAD"], copy);
-    const version = `walraft ${denoJson.version}${
-      denoJson.version.endsWith("-dev") ? `.g${commit.slice(0, 8)}` : ""
-    }\n`;
+    const version = await versionOf(user, copy);
 
-    // The first, as in the README: npx has nothing yet, and is told by npm that it is global.
-    await test.step("from a clone", async () => {
-      await user.run("npm", ["install", "--global", "."], copy, {
-        npm_config_prefix: `${user.folder}/clone`,
-      });
-      assert.equal(await user.run(`${user.folder}/clone/bin/walraft`, ["--version"], project), version);
-    });
-    await test.step("from a git URL", async () => {
-      await user.run("npm", ["install", `git+file://${copy}`], project);
-      assert.equal(await user.run(walraft, ["--version"], project), version);
-    });
-    await test.step("from the packed file, where the clone has built it", async () => {
-      const packed = await user.run("npm", ["pack", "--ignore-scripts", "--silent"], copy);
-      const prefix = { npm_config_prefix: `${user.folder}/packed` };
-      await user.run(
-        "npm",
-        ["install", "--global", "--offline", `${copy}/${packed.trim()}`],
-        project,
-        prefix,
-      );
-      assert.equal(await user.run(`${user.folder}/packed/bin/walraft`, ["--version"], project), version);
+    await test.step("concurrent first runs build a clone whose build script was skipped", async () => {
+      await user.run("npm", ["install", "--ignore-scripts", copy], project);
+      const outputs = await Promise.all([1, 2].map(() => user.run(walraft, ["--version"], project)));
+      assert.deepEqual(outputs, [version, version]);
+      const later = await run(walraft, ["--version"], { cwd: project, env: user.env });
+      assert.deepEqual(later, { code: 0, out: version, err: "" });
     });
     await test.step("a node serves the client of the package, and ends with its launcher", async () => {
       await Deno.writeTextFile(`${project}/write.mjs`, WRITE);
@@ -183,6 +42,7 @@ Deno.test(
     await test.step("standard input and exit codes pass through", () => passThrough(user, walraft));
     await test.step("the demo shows a page, and loses its leader at a key", () => demo(user, walraft));
     await test.step("where it cannot run, one sentence says what to do", () => refusals(user, walraft));
+    await test.step("a first run that cannot build says why", () => failedBuilds(user, walraft, copy));
   },
 );
 
@@ -235,6 +95,21 @@ async function refusals(user: NewUser, walraft: string): Promise<void> {
     assert.match(lines.at(-1) ?? "", sentence);
     assert.deepEqual([code, lines.filter((line) => !line.startsWith("walraft: "))], [70, []]);
   }
+}
+
+async function failedBuilds(user: NewUser, walraft: string, copy: string): Promise<void> {
+  const fails = async (message: RegExp) => {
+    const { code, out, err } = await run(walraft, ["--version"], { cwd: user.folder, env: user.env });
+    assert.deepEqual([code, out], [70, ""]);
+    assert.match(err, message);
+  };
+  const script = `${copy}/core/host/build/build_package.ts`;
+  await Deno.remove(`${copy}/dist`, { recursive: true });
+  await Deno.writeTextFile(script, `throw new Error("broken build");`);
+  await fails(/Cannot build the program \(exit code 1\).*npm run prepare[^]*broken build/);
+  // A package from a git URL has no source.
+  await Deno.remove(script);
+  await fails(/Reinstall it with --ignore-scripts=false/);
 }
 
 /** A node started by the installed command, which serves. */

@@ -2,8 +2,9 @@
  * `deno task pack`: makes `dist/walraft-VERSION.tgz`, an npm package without dependencies: the command `walraft`, the client, and
  * the program for those who embed it in theirs. With `--folder` it makes `dist/npm` only, from which npm packs the same.
  *
- * Usage: `deno run -A core/host/build/build_package.ts [--output FOLDER | --folder]`
+ * Usage: `deno run -A core/host/build/build_package.ts [--output FOLDER | --folder [--if-missing]]`
  */
+import { existsSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
 import manifest from "../../../package.json" with { type: "json" };
@@ -55,17 +56,28 @@ export async function buildPackage(outputFolder: string): Promise<string> {
   });
 }
 
-/** npm calls this through `prepare` when somebody installs a clone or a git URL. */
-async function buildFolder(): Promise<string> {
+/**
+ * Builds `dist/npm`, for npm's `prepare` script and for the launcher. Concurrent builds take turns, and the directory appears only
+ * when it is complete.
+ *
+ * @param ifMissing keep an existing build, such as the one that a concurrent first run just finished
+ */
+async function buildFolder(ifMissing: boolean): Promise<string> {
+  const path = `${ROOT}${BUILT}`;
+  const staging = `${ROOT}dist/npm.tmp/`;
+  await Deno.mkdir(`${ROOT}dist`, { recursive: true });
+  // The operating system releases the lock if this process is killed.
+  using lock = await Deno.open(`${ROOT}dist/npm.lock`, { create: true, write: true });
+  await lock.lock(true);
+  if (ifMissing && existsSync(`${path}program/launch.json`)) return path;
   return await withBuiltFiles(async (folder) => {
-    const path = `${ROOT}${BUILT}`;
-    await Deno.remove(path, { recursive: true }).catch((error) => {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-    });
+    rmSync(staging, { recursive: true, force: true });
     for (const name of filesBelow(folder)) {
-      await Deno.mkdir(`${path}${name}`.replace(/[^/]*$/, ""), { recursive: true });
-      await Deno.copyFile(`${folder}/${name}`, `${path}${name}`);
+      await Deno.mkdir(`${staging}${name}`.replace(/[^/]*$/, ""), { recursive: true });
+      await Deno.copyFile(`${folder}/${name}`, `${staging}${name}`);
     }
+    rmSync(path, { recursive: true, force: true });
+    await Deno.rename(staging, path);
     return path;
   });
 }
@@ -114,10 +126,14 @@ function toFile(name: string, bytes: Uint8Array): TarFile {
 if (import.meta.main) {
   const { values } = parseArgs({
     args: Deno.args,
-    options: { output: { type: "string", default: "dist" }, folder: { type: "boolean", default: false } },
+    options: {
+      output: { type: "string", default: "dist" },
+      folder: { type: "boolean", default: false },
+      "if-missing": { type: "boolean", default: false },
+    },
   });
   if (values.folder) {
-    console.log(await buildFolder());
+    console.log(await buildFolder(values["if-missing"]));
   } else {
     const path = await buildPackage(values.output);
     console.log(`${path}: ${((await Deno.stat(path)).size / 1_000).toFixed(0)} kB`);

@@ -5,13 +5,18 @@
  * dependencies, because npm links it as it is.
  */
 import { spawn, spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** Written by `deno task pack`. */
-const PROGRAM = fileURLToPath(new URL("../../../dist/npm/program", import.meta.url));
+const ROOT = path.resolve(fileURLToPath(import.meta.url), "../../../..");
+/** Present only in a clone. */
+const BUILD_SCRIPT = path.join(ROOT, "core/host/build/build_package.ts");
+/** Written by the build script. */
+const PROGRAM = path.join(ROOT, "dist/npm/program");
+const LAUNCH = path.join(PROGRAM, "launch.json");
 /** Those that a terminal, a service manager or a person sends. Others end this process, which the program notices. */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
 
@@ -74,89 +79,140 @@ function cacheFolder() {
 }
 
 /**
- * Under npx, Deno does not end with the process that started it, and npm may empty npx's cache while nodes run. So the binary gets a
- * second name here, or is copied.
+ * Returns the path of Deno in the cache directory, and installs it there first if needed. Each first run installs into a temporary
+ * directory of its own, so that concurrent first runs do not write to the same files.
  *
  * @param {string} version
  * @param {string} folder
  */
 function keepDeno(version, folder) {
+  const kept = path.join(folder, `deno-${version}`);
+  if (fs.existsSync(kept)) return kept;
   checkLibrary();
   fs.writeSync(2, `walraft: Getting Deno ${version} from npm into ${folder}, once for this version\n`);
-  const kept = path.join(folder, `deno-${version}`);
-  const temporary = `${kept}.${process.pid}.tmp`;
-  const found = denoOfNpx(version, folder);
+  const temporary = `${kept}.${randomUUID()}.tmp`;
+  const removeTemporary = () => fs.rmSync(temporary, { recursive: true, force: true });
+  process.on("exit", removeTemporary);
   try {
-    try {
-      fs.linkSync(found, temporary);
-    } catch {
-      // Another file system, or the file of another user.
-      fs.copyFileSync(found, temporary);
-    }
+    fs.mkdirSync(temporary);
+    const found = installDeno(version, temporary);
     // The name must not survive a power failure that the bytes do not survive.
-    const file = fs.openSync(temporary, "r");
+    const file = fs.openSync(found, "r");
     fs.fsyncSync(file);
     fs.closeSync(file);
-    fs.renameSync(temporary, kept);
-    fs.rmSync(path.join(folder, NPM_CACHE), { recursive: true, force: true });
-    // It is still there when another first start was faster: both are names of one file then.
-    fs.rmSync(temporary, { force: true });
+    try {
+      fs.linkSync(found, kept);
+    } catch {
+      // If a concurrent first run was faster, its file stays: running nodes start executors from it.
+      // Otherwise this file system has no hard links.
+      if (!fs.existsSync(kept)) fs.renameSync(found, kept);
+    }
   } catch (error) {
-    fs.rmSync(temporary, { force: true });
     fail(`Cannot keep Deno in ${folder}: ${error instanceof Error ? error.message : error}`);
   }
+  removeTemporary();
   return kept;
 }
 
 /**
  * @param {string} version
- * @param {string} folder
+ * @param {string} folder an empty directory
+ * @returns {string} the path of the binary
  */
-function denoOfNpx(version, folder) {
+function installDeno(version, folder) {
   const nodeFolder = path.dirname(process.execPath);
   const { HOME = "", PATH = "" } = process.env;
-  const npxBeside = path.join(nodeFolder, "npx");
-  const npx = fs.existsSync(npxBeside) ? npxBeside : "npx";
-  const { status, stdout, stderr, error } = spawnSync(
-    npx,
-    ["-y", `deno@${version}`, "eval", "console.log(Deno.execPath())"],
-    {
-      // A project around the working directory has no say in what runs.
-      cwd: folder,
-      encoding: "utf8",
-      stdio: ["ignore", "pipe", "pipe"],
-      env: {
-        ...process.env,
-        // A service may have neither the folder of Node in its PATH nor a home.
-        PATH: `${PATH}${path.delimiter}${nodeFolder}`,
-        ...(isWritable(HOME) ? {} : { npm_config_cache: path.join(folder, NPM_CACHE) }),
-        DENO_DIR: path.join(folder, DENO_CACHE),
-        NO_COLOR: "1",
-        // npm itself tries for more than a minute before it says that there is no network.
-        npm_config_fetch_retry_mintimeout: "1000",
-        npm_config_fetch_retry_maxtimeout: "5000",
-        DENO_NO_UPDATE_CHECK: "1",
-      },
+  const npmBeside = path.join(nodeFolder, "npm");
+  const options = {
+    // A project around the working directory has no say in what runs.
+    cwd: folder,
+    encoding: /** @type {const} */ ("utf8"),
+    input: "",
+    env: {
+      ...process.env,
+      // A service may have neither the folder of Node in its PATH nor a home.
+      PATH: `${PATH}${path.delimiter}${nodeFolder}`,
+      ...(isWritable(HOME) ? {} : { npm_config_cache: path.join(folder, NPM_CACHE) }),
+      DENO_DIR: path.join(folder, DENO_CACHE),
+      NO_COLOR: "1",
+      // npm itself tries for more than a minute before it says that there is no network.
+      npm_config_fetch_retry_mintimeout: "1000",
+      npm_config_fetch_retry_maxtimeout: "5000",
+      DENO_NO_UPDATE_CHECK: "1",
     },
+  };
+  const flags = "--no-global --no-save --no-audit --ignore-scripts --include=optional --prefer-offline";
+  const installed = spawnSync(
+    fs.existsSync(npmBeside) ? npmBeside : "npm",
+    ["install", ...flags.split(" "), "--prefix", folder, `deno@${version}`],
+    options,
   );
+  const findPath = ["eval", "--no-config", "console.log(Deno.execPath())"];
+  const { status, stdout, stderr, error } = installed.status === 0
+    ? spawnSync(process.execPath, [path.join(folder, "node_modules/.bin/deno"), ...findPath], options)
+    : installed;
   const found = stdout?.trim() ?? "";
   if (status === 0 && fs.existsSync(found)) return found;
   const [, said] = /^npm (?:error|ERR!) (?!code |errno |syscall )(.+)$/m.exec(stderr ?? "") ?? [];
-  const reason = error?.message ?? said ?? `npx ended with code ${status}: ${stderr.trim()}`;
+  const reason = error?.message ?? said ?? `exit code ${status}: ${stderr.trim()}`;
   return fail(
     `Cannot get Deno ${version} from npm: the first start needs the network; try again when npm reaches its registry (${reason})`,
   );
 }
 
+/**
+ * Does the work of the `prepare` script, which npm 12 and `--ignore-scripts` skip.
+ *
+ * @param {string} folder the cache directory
+ */
+function build(folder) {
+  if (!fs.existsSync(BUILD_SCRIPT)) {
+    fail(
+      `Cannot run: the package in ${ROOT} was installed without its build script, and has no source to build from. ` +
+        `Reinstall it with --ignore-scripts=false, or install a clone or the file made by "npm pack"`,
+    );
+  }
+  const dist = path.join(ROOT, "dist");
+  if (!isWritable(fs.existsSync(dist) ? dist : ROOT)) {
+    fail(`Cannot build the program: ${dist} is not writable. Run "npm run prepare" in ${ROOT} as its owner`);
+  }
+  const { scripts } = JSON.parse(fs.readFileSync(path.join(ROOT, "package.json"), "utf8"));
+  const [, version = ""] = /\bdeno@(\S+)/.exec(scripts.prepare) ?? [];
+  const deno = keepDeno(version, folder);
+  fs.writeSync(
+    2,
+    `walraft: Building the program in ${ROOT}, once, because npm did not run the build script\n`,
+  );
+  const { status, signal, stderr, error } = spawnSync(deno, [
+    "run",
+    "-A",
+    BUILD_SCRIPT,
+    "--folder",
+    "--if-missing",
+  ], {
+    cwd: ROOT,
+    encoding: "utf8",
+    input: "",
+    env: {
+      ...process.env,
+      ...(isWritable(process.env.HOME ?? "") ? {} : { DENO_DIR: path.join(folder, DENO_CACHE) }),
+      NO_COLOR: "1",
+      DENO_NO_UPDATE_CHECK: "1",
+    },
+  });
+  if (status === 0) return;
+  const output = error?.message ?? stderr.replace(/^Download .*\n/gm, "").trim();
+  fail(
+    `Cannot build the program (${signal ?? `exit code ${status}`}). The build needs the npm registry. ` +
+      `Fix the error below and try again, or run "npm run prepare" in ${ROOT}\n${output}`,
+  );
+}
+
 function readLaunch() {
   try {
-    return JSON.parse(fs.readFileSync(path.join(PROGRAM, "launch.json"), "utf8"));
+    return JSON.parse(fs.readFileSync(LAUNCH, "utf8"));
   } catch {
-    return fail(
-      `Cannot find the program in ${PROGRAM}: build it with "npm run prepare" in ${
-        path.resolve(PROGRAM, "../../..")
-      }`,
-    );
+    return fail(`Cannot read ${LAUNCH}: rebuild it with "npm run prepare" in ${ROOT}, or reinstall walraft`);
   }
 }
 
@@ -186,10 +242,10 @@ if (process.platform === "win32") {
     "Cannot run on Windows itself yet: install it in WSL, where it runs as on Linux. The client works here.",
   );
 }
-const launch = readLaunch();
 const folder = cacheFolder();
-const kept = path.join(folder, `deno-${launch.deno}`);
-const deno = fs.existsSync(kept) ? kept : keepDeno(launch.deno, folder);
+if (!fs.existsSync(LAUNCH)) build(folder);
+const launch = readLaunch();
+const deno = keepDeno(launch.deno, folder);
 const args = [...launch.args, path.join(PROGRAM, launch.program)];
 const env = {
   ...process.env,

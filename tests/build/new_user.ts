@@ -1,0 +1,132 @@
+/** A user who has only Node and npm, for the installation tests. */
+import assert from "node:assert/strict";
+import denoJson from "../../deno.json" with { type: "json" };
+import { toolFolder } from "./built_executable.ts";
+
+const ROOT = new URL("../../", import.meta.url).pathname;
+/** For npm, git and shells. */
+const SYSTEM_PATH = "/usr/bin:/bin";
+/** Folders with files of this user, and settings for walraft. What else the environment says may be needed to reach a registry. */
+const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
+/** Only a process that hangs takes this long to start or to end. */
+const WAIT_MS_MAX = 60_000;
+
+interface Result {
+  readonly code: number;
+  readonly out: string;
+  readonly err: string;
+}
+
+/** A user with an empty home, who has Node, npm, git, and the npm configuration of this machine. */
+export class NewUser {
+  readonly folder: string;
+  readonly env: Readonly<Record<string, string>>;
+
+  constructor(folder: string, env: Readonly<Record<string, string>>) {
+    this.folder = folder;
+    this.env = env;
+  }
+
+  static async create(): Promise<NewUser> {
+    const folder = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-install-" }));
+    const tools = await toolFolder(`${folder}/tools`, ["node"]);
+    const npm = await run("sh", ["-c", "command -v npm"], { env: Deno.env.toObject() });
+    const npmFolder = (await Deno.realPath(npm.out.trim())).replace(/[^/]*$/, "");
+    for (const name of ["npm", "npx"]) await Deno.symlink(`${npmFolder}${name}-cli.js`, `${tools}/${name}`);
+    const home = `${folder}/home`;
+    await Deno.mkdir(home);
+    const config = await run("npm", ["config", "get", "userconfig"], { env: Deno.env.toObject() });
+    await Deno.symlink(config.out.trim(), `${home}/.npmrc`);
+    const kept = Object.entries(Deno.env.toObject()).filter(([name]) => !OF_THIS_USER.test(name));
+    return new NewUser(folder, {
+      ...Object.fromEntries(kept),
+      PATH: `${tools}:${SYSTEM_PATH}`,
+      HOME: home,
+      npm_config_audit: "false",
+      npm_config_fund: "false",
+    });
+  }
+
+  /** Fails when the command does. */
+  async run(command: string, args: readonly string[], cwd: string, env = {}): Promise<string> {
+    const result = await run(command, args, { cwd, env: { ...this.env, ...env } });
+    assert.equal(result.code, 0, `${command} ${args.join(" ")} failed: ${result.out}${result.err}`);
+    return result.out;
+  }
+
+  /** Processes that run a program of this user, with their command lines. */
+  processes(): { readonly pid: number; readonly line: string }[] {
+    return [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name)).flatMap(({ name }) => {
+      try {
+        const line = Deno.readTextFileSync(`/proc/${name}/cmdline`).replaceAll("\0", " ");
+        return line.includes(this.folder) ? [{ pid: Number(name), line }] : [];
+      } catch {
+        return []; // It ended in this moment.
+      }
+    });
+  }
+
+  async untilAlone(): Promise<void> {
+    await until(() => this.processes().length === 0, () => JSON.stringify(this.processes()));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    // There are some when a test has failed.
+    for (const { pid } of this.processes()) Deno.kill(pid, "SIGKILL");
+    await Deno.remove(this.folder, { recursive: true });
+  }
+}
+
+export async function until(isSo: () => boolean | Promise<boolean>, found: () => string): Promise<void> {
+  for (const start = Date.now(); !await isSo();) {
+    assert.ok(Date.now() - start < WAIT_MS_MAX, `Waited for too long: ${found()}`);
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+}
+
+export async function run(
+  command: string,
+  args: readonly string[],
+  options: { cwd?: string; env: Readonly<Record<string, string>>; input?: string },
+): Promise<Result> {
+  const { input = "", ...rest } = options;
+  const child = new Deno.Command(command, {
+    args: [...args],
+    ...rest,
+    clearEnv: true,
+    stdin: "piped",
+    stdout: "piped",
+    stderr: "piped",
+  }).spawn();
+  const writer = child.stdin.getWriter();
+  await writer.write(new TextEncoder().encode(input)).catch(() => {});
+  await writer.close().catch(() => {});
+  const { code, stdout, stderr } = await child.output();
+  const [out = "", err = ""] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
+  return { code, out, err };
+}
+
+/** A repository of one commit with the files of this one as they are now. */
+export async function copyOfRepository(user: NewUser): Promise<string> {
+  const copy = `${user.folder}/walraft`;
+  const { out } = await run("git", ["ls-files", "-z", "-co", "--exclude-standard"], {
+    cwd: ROOT,
+    env: user.env,
+  });
+  for (const path of out.split("\0").filter((each) => each !== "")) {
+    await Deno.mkdir(`${copy}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
+    // One that was removed and not committed yet.
+    await Deno.copyFile(`${ROOT}${path}`, `${copy}/${path}`).catch(() => {});
+  }
+  await user.run("git", ["init", "--quiet"], copy);
+  await user.run("git", ["add", "."], copy);
+  const author = ["-c", "user.name=test", "-c", "user.email=test@localhost"];
+  await user.run("git", [...author, "commit", "--quiet", "--message", "all files"], copy);
+  return copy;
+}
+
+/** The output of `walraft --version` for a build of this repository copy. */
+export async function versionOf(user: NewUser, copy: string): Promise<string> {
+  const commit = await user.run("git", ["rev-parse", "HEAD"], copy);
+  return `walraft ${denoJson.version}${denoJson.version.endsWith("-dev") ? `.g${commit.slice(0, 8)}` : ""}\n`;
+}

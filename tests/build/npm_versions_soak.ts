@@ -1,0 +1,68 @@
+/** Runs the installation commands of `core/host/build/README.md` with each supported major version of npm. Each version builds 7 times. */
+import assert from "node:assert/strict";
+import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
+
+const NPM_VERSIONS = ["10.9.11", "11.19.1", "12.2.3"];
+/** npm 12 needs a newer Node than many machines have. */
+const NODE = `node-linux-${Deno.build.arch === "aarch64" ? "arm64" : "x64"}@24.24.0`;
+const README = new URL("../../core/host/build/README.md", import.meta.url);
+const IMPORT = `import { connect } from "walraft"; import { local } from "walraft/procedures";
+  console.log(typeof connect, (await local().first("SELECT 42 AS a")).a);`;
+
+/** Installs Node and npm from the registry. @returns the user's PATH with them in front */
+async function installNpm(user: NewUser, version: string): Promise<string> {
+  const folder = `${user.folder}/npm-${version}`;
+  await Deno.mkdir(folder);
+  const packages = [`npm@${version}`, `node@npm:${NODE}`];
+  await user.run("npm", ["install", "--ignore-scripts", "--prefix", folder, ...packages], folder);
+  return `${folder}/node_modules/.bin:${user.env.PATH}`;
+}
+
+async function installEachWay(test: Deno.TestContext, npm: string): Promise<void> {
+  const lines = (await Deno.readTextFile(README)).matchAll(/^npm (install [^#\n]+)/gm);
+  const commands = [...lines].map(([, command]) => command!.trim());
+  assert.equal(commands.length, 6);
+  await using user = await NewUser.create();
+  const PATH = await installNpm(user, npm);
+  assert.equal(await user.run("npm", ["--version"], user.folder, { PATH }), `${npm}\n`);
+  const copy = await copyOfRepository(user);
+  const version = await versionOf(user, copy);
+  const packed = await user.run("npm", ["pack", "--silent", "--pack-destination", user.folder], copy, {
+    PATH,
+  });
+  const tarball = `${user.folder}/${packed.trim().split("\n").at(-1)}`;
+  const places: Record<string, string> = {
+    "git+URL": `git+file://${copy}`,
+    CLONE: copy,
+    "FILE.tgz": tarball,
+  };
+  for (const command of commands) {
+    await test.step(command, async () => {
+      await Deno.remove(`${copy}/dist`, { recursive: true }).catch(() => {});
+      const project = await Deno.makeTempDir({ dir: user.folder });
+      await Deno.writeTextFile(`${project}/package.json`, "{}");
+      const env = { PATH, npm_config_prefix: `${project}/global` };
+      const args = command.split(/ +/).map((word) => places[word] ?? word);
+      if (args.includes(tarball)) args.push("--ignore-scripts", "--offline");
+      await user.run("npm", args, args.includes(".") ? copy : project, env);
+      const isGlobal = args.includes("--global");
+      // Before the first run of the command, which could build the client.
+      if (!isGlobal) {
+        assert.equal(
+          await user.run("node", ["--input-type=module", "-e", IMPORT], project, env),
+          "function 42\n",
+        );
+      }
+      const walraft = `${project}/${isGlobal ? "global/bin" : "node_modules/.bin"}/walraft`;
+      assert.equal(await user.run(walraft, ["--version"], project, env), version);
+    });
+  }
+}
+
+for (const npm of NPM_VERSIONS) {
+  Deno.test(
+    `the documented commands install walraft with npm ${npm}`,
+    { ignore: Deno.build.os !== "linux" },
+    (test) => installEachWay(test, npm),
+  );
+}

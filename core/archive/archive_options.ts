@@ -1,4 +1,5 @@
 import type { Milliseconds } from "../base/ids.ts";
+import type { Sites } from "./history/site.ts";
 import type { ObjectStore } from "./object_store.ts";
 
 /** The archive as a node is started with it; all members have the same. */
@@ -10,6 +11,8 @@ export interface ArchiveOptions {
   readonly keepMs: Milliseconds;
   /** For all databases together. */
   readonly requestsPerSecond: number;
+  /** Specific to each node. Without it, a running copy is detected only after one of the two has archived a change. */
+  readonly sites?: Sites | undefined;
   /** Left out: `PERIODS`. Tests have shorter ones. */
   readonly periods?: ArchivePeriods;
 }
@@ -17,7 +20,7 @@ export interface ArchiveOptions {
 export interface ArchivePeriods {
   /** Levels 1 to 3: what changed within so long, in one file. A restore reads some dozens of files instead of thousands. */
   readonly windowsMs: readonly Milliseconds[];
-  /** While the leader writes, it renews its claim so often. It stops when that has not succeeded for ten times as long. */
+  /** The interval at which the leader renews its claim. It stops writing after ten intervals without a renewal. */
   readonly claimMs: Milliseconds;
   /** A file of level 0 stays so long after it was merged. Its name fences off a leader whose claim has not run out: far over ten `claimMs`. */
   readonly mergedKeepMs: Milliseconds;
@@ -27,7 +30,7 @@ export interface ArchivePeriods {
 
 export const PERIODS: ArchivePeriods = {
   windowsMs: [30_000, 300_000, 3_600_000],
-  claimMs: 60_000,
+  claimMs: 20_000,
   mergedKeepMs: 3_600_000,
   checkMs: 86_400_000,
 };

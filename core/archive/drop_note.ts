@@ -1,5 +1,6 @@
 /** That a database was dropped: its files stay, but it has no state from then on. README.md has the format. */
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
+import type { FileOrigin } from "./ltx/header.ts";
 import { droppedName } from "./names.ts";
 import type { ObjectStore } from "./object_store.ts";
 
@@ -8,6 +9,8 @@ export interface DropNote {
   readonly timeMs: Milliseconds;
   /** Number of its last file. Those behind it are of another database of the name. */
   readonly last: number;
+  /** The history in which the database was dropped. Release 0.3 omits it. */
+  readonly origin?: FileOrigin;
 }
 
 const VERSION = 1;
@@ -19,9 +22,9 @@ export function encodeDropNote(note: DropNote): Uint8Array {
 /** Undefined: it is damaged, or of a later version. */
 export function decodeDropNote(bytes: Uint8Array | undefined): DropNote | undefined {
   try {
-    const { version, index, timeMs, last } = JSON.parse(new TextDecoder().decode(bytes));
+    const { version, index, timeMs, last, origin } = JSON.parse(new TextDecoder().decode(bytes));
     const isWhole = version === VERSION && [index, timeMs, last].every(Number.isFinite);
-    return isWhole ? { index, timeMs, last } : undefined;
+    return isWhole ? { index, timeMs, last, ...origin && { origin } } : undefined;
   } catch {
     return undefined;
   }

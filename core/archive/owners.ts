@@ -4,9 +4,12 @@ import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 import { crc32 } from "../codec/crc32.ts";
+import type { HistoryMark } from "./history/own_history.ts";
 import { HEADER_BYTES } from "./ltx/header.ts";
 import { ownerName, OWNERS_PREFIX, parseOwnerName } from "./names.ts";
 import type { ObjectStore } from "./object_store.ts";
+import { isMark, isWriter, type Writer } from "./progress.ts";
+import { findNewest } from "./write/newest_file.ts";
 
 /** The cluster that writes into an archive: the last one that has said so. */
 export interface Owner {
@@ -15,7 +18,19 @@ export interface Owner {
   /** As it is stored. */
   readonly bytes: Uint8Array;
   readonly timeMs: Milliseconds;
+  /** Differs between notes, even if the archive was emptied and a number is used again. */
+  readonly key: string;
+  /** Present if an operator took the archive over from another history. */
+  readonly takeover?: Takeover;
 }
+
+/** Identifies which of several copies with one cluster id took the archive over. */
+export interface Takeover {
+  readonly reach: HistoryMark;
+  readonly writer: Writer;
+}
+
+export const TAKEOVER_COMMAND = "walraft take-archive";
 
 const VERSION = 1;
 /** Folders, and objects in each, among which files of Litestream are looked for: the place may hold millions of other things. */
@@ -30,28 +45,85 @@ export function clusterHashOf(clusterId: string): number {
  * Makes the cluster the owner of an empty archive, or of that of the cluster from which it was recovered. Into any other archive that is
  * not its own, nothing is written.
  *
- * @returns why the cluster must not write into it; undefined when it may
+ * @param seen the result of `readOwner`
+ * @returns the cluster's owner note
+ * @throws NodeError `archive_failed` when the cluster must not write to the archive
  */
 export async function claimArchive(
   store: ObjectStore,
+  seen: Owner | undefined,
   clusterId: string,
   timeMs: Milliseconds,
-): Promise<string | undefined> {
-  let owner = await readOwner(store);
-  if (owner === undefined ? await firstFile(store) === undefined : isSuccessor(clusterId, owner.clusterId)) {
-    owner = await follow(store, owner, clusterId, timeMs);
+): Promise<Owner> {
+  const isFree = seen === undefined
+    ? await isUnclaimed(store, clusterId)
+    : isSuccessor(clusterId, seen.clusterId);
+  const owner = isFree ? await follow(store, seen, clusterId, timeMs) : seen;
+  if (owner?.clusterId !== clusterId) throw notOwned(store, owner);
+  if (await keepsNames(store, owner)) return owner;
+  throw new NodeError(
+    "archive_failed",
+    `${store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
+      "two members that lead one after the other could destroy the archive",
+  );
+}
+
+function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
+  return new NodeError(
+    "archive_failed",
+    owner === undefined
+      ? `${name} is not empty; give this cluster an empty --archive, or, if that is the archive of another ` +
+        `program, such as Litestream, bring its databases here and continue it with "walraft restore --all ${name}"`
+      : `${name} is the archive of cluster ${owner.clusterId}; to bring its databases here and continue it, run ` +
+        `"walraft restore --all ${name}", or else give this cluster another --archive`,
+  );
+}
+
+/** For an archive without an owner note: it is empty, or this cluster kept writing to it after the notes were deleted. */
+async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boolean> {
+  const file = await firstFile(store);
+  if (file === undefined) return true;
+  const { header } = await findNewest(store, file.slice(0, file.indexOf("/")));
+  return header?.clusterHash === clusterHashOf(clusterId);
+}
+
+/**
+ * Takes the archive from a copy of this cluster or from a later owner. The archive of an unrelated cluster is rejected.
+ *
+ * @throws NodeError `archive_failed`
+ */
+export async function reclaimArchive(
+  store: ObjectStore,
+  clusterId: string,
+  takeover: Takeover,
+  timeMs: Milliseconds,
+): Promise<void> {
+  const owners = await readOwners(store);
+  const last = owners.at(-1);
+  const isRelated = last === undefined
+    ? await isUnclaimed(store, clusterId)
+    : owners.some((owner) => owner.clusterId === clusterId || isSuccessor(clusterId, owner.clusterId));
+  if (!isRelated) throw notOwned(store, last);
+  const owner = await follow(store, last, clusterId, timeMs, takeover);
+  if (owner?.clusterId === clusterId && owner.timeMs === timeMs) return;
+  throw new NodeError(
+    "archive_failed",
+    `Cannot take over ${store.name}: another cluster took it over at the same time; stop that cluster and try again`,
+  );
+}
+
+export async function wasOwner(store: ObjectStore, clusterId: string): Promise<boolean> {
+  return (await readOwners(store)).some((owner) => owner.clusterId === clusterId);
+}
+
+/** Oldest first. */
+export async function readOwners(store: ObjectStore): Promise<Owner[]> {
+  const owners: Owner[] = [];
+  for await (const { name } of store.list(OWNERS_PREFIX)) {
+    const owner = await readNote(store, parseOwnerName(name) ?? 0);
+    if (owner !== undefined) owners.push(owner);
   }
-  if (owner?.clusterId !== clusterId) {
-    if (owner === undefined) {
-      return `${store.name} is not empty; give this cluster an empty --archive, or, if that is the archive of another ` +
-        `program, such as Litestream, bring its databases here and continue it with "walraft restore --all ${store.name}"`;
-    }
-    return `${store.name} is the archive of cluster ${owner.clusterId}; to bring its databases here and continue it, run ` +
-      `"walraft restore --all ${store.name}", or else give this cluster another --archive`;
-  }
-  if (await keepsNames(store, owner)) return undefined;
-  return `${store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
-    "two members that lead one after the other could destroy the archive";
+  return owners;
 }
 
 /**
@@ -94,11 +166,12 @@ export async function readOwner(store: ObjectStore): Promise<Owner | undefined> 
 async function readNote(store: ObjectStore, number: number): Promise<Owner | undefined> {
   const bytes = number === 0 ? undefined : await store.get(ownerName(number));
   if (bytes === undefined) return undefined;
-  const { version, clusterId, timeMs } = parse(number, bytes);
+  const { version, clusterId, timeMs, reach, writer } = parse(number, bytes);
   if (version !== VERSION || typeof clusterId !== "string" || typeof timeMs !== "number") {
     throw unreadable(number, `this program knows version ${VERSION}`);
   }
-  return { number, clusterId, timeMs, bytes };
+  const takeover = isMark(reach) && isWriter(writer) && { takeover: { reach, writer } };
+  return { number, clusterId, timeMs, bytes, key: `${number}-${crc32(bytes)}`, ...takeover };
 }
 
 /** The name of the first LTX file at or below a folder of the archive. */
@@ -134,8 +207,11 @@ async function follow(
   before: Owner | undefined,
   clusterId: string,
   timeMs: Milliseconds,
+  takeover?: Takeover,
 ): Promise<Owner | undefined> {
-  const note = new TextEncoder().encode(`${JSON.stringify({ version: VERSION, clusterId, timeMs })}\n`);
+  const note = new TextEncoder().encode(
+    `${JSON.stringify({ version: VERSION, clusterId, timeMs, ...takeover })}\n`,
+  );
   await store.put(ownerName((before?.number ?? 0) + 1), [note], timeMs);
   return await readOwner(store);
 }

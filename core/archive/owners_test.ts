@@ -3,20 +3,32 @@ import { ArchivedStates } from "../../tests/support/archived_states.ts";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { drawSuccessorId } from "../base/cluster_lineage.ts";
-import { claimArchive, fingerprintOf, takeOverArchive } from "./owners.ts";
+import { claimArchive, fingerprintOf, readOwner, takeOverArchive } from "./owners.ts";
 
 const [OLD, NEW, THIRD] = ["f", "5", "a"].map((digit) => digit.repeat(32)) as [string, string, string];
 
+/** @returns why the cluster is rejected; undefined if it is not */
+async function claim(
+  store: MemoryObjectStore,
+  clusterId: string,
+  timeMs: number,
+): Promise<string | undefined> {
+  return await claimArchive(store, await readOwner(store), clusterId, timeMs).then(
+    () => undefined,
+    (error) => error.message,
+  );
+}
+
 async function archiveOf(clusterId: string): Promise<MemoryObjectStore> {
   const store = new MemoryObjectStore();
-  strictEqual(await claimArchive(store, clusterId, 1), undefined);
+  strictEqual(await claim(store, clusterId, 1), undefined);
   return store;
 }
 
 /** Why the cluster is refused. It must not even try to write. */
 async function refusal(store: MemoryObjectStore, clusterId: string): Promise<string> {
   store.requests.length = 0;
-  const reason = await claimArchive(store, clusterId, 2);
+  const reason = await claim(store, clusterId, 2);
   deepStrictEqual(store.requests.filter((request) => /^(put|remove)/.test(request)), []);
   return reason ?? "not refused";
 }
@@ -25,7 +37,7 @@ Deno.test("claimArchive() refuses a foreign archive until it is taken over, and 
   const store = await archiveOf(OLD);
   match(await refusal(store, NEW), /^memory is the archive of cluster f{32}; .*walraft restore --all memory/);
   strictEqual(await takeOverArchive(store, (await fingerprintOf(store))!, NEW, 3), true);
-  strictEqual(await claimArchive(store, NEW, 4), undefined);
+  strictEqual(await claim(store, NEW, 4), undefined);
   match(await refusal(store, OLD), /cluster 5{32}/);
 });
 
@@ -34,10 +46,10 @@ Deno.test("claimArchive() leaves Litestream's archive alone until it is taken ov
   await new ArchivedStates(store, "shop.db").change(new SeededRandom(1), 1_000, 0);
   match(await refusal(store, NEW), /another program, such as Litestream/);
   strictEqual(await takeOverArchive(store, (await fingerprintOf(store))!, NEW, 3), true);
-  strictEqual(await claimArchive(store, NEW, 4), undefined);
+  strictEqual(await claim(store, NEW, 4), undefined);
   const other = new MemoryObjectStore();
   await other.put("photos/cat.jpg", [], 0);
-  strictEqual(await claimArchive(other, NEW, 4), undefined);
+  strictEqual(await claim(other, NEW, 4), undefined);
 });
 
 Deno.test("takeOverArchive() takes no other archive than the restored one, and none that has changed hands since", async () => {
@@ -57,8 +69,8 @@ Deno.test("claimArchive() lets a recovered cluster go on, and neither the old on
   const store = await archiveOf(OLD);
   const [recovered, sibling] = [drawSuccessorId(OLD, random), drawSuccessorId(OLD, random)];
   notStrictEqual(recovered, sibling);
-  strictEqual(await claimArchive(store, recovered, 2), undefined);
+  strictEqual(await claim(store, recovered, 2), undefined);
   for (const id of [OLD, sibling]) match(await refusal(store, id), /is the archive of cluster/);
   const twiceMore = drawSuccessorId(drawSuccessorId(recovered, random), random);
-  strictEqual(await claimArchive(store, twiceMore, 3), undefined);
+  strictEqual(await claim(store, twiceMore, 3), undefined);
 });

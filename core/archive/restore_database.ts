@@ -2,7 +2,9 @@ import { NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Disk } from "../base/ports.ts";
 import type { AsOf } from "../service/sql.ts";
-import type { LtxHeader } from "./ltx/header.ts";
+import type { IsForeign } from "./history/foreign_files.ts";
+import { type LtxHeader, stateIdOf } from "./ltx/header.ts";
+import { SNAPSHOT_LEVEL } from "./names.ts";
 import type { ObjectStore } from "./object_store.ts";
 import { type StoredFile, StoredFiles } from "./restore_files.ts";
 import { StateSearch } from "./restore_state.ts";
@@ -24,6 +26,8 @@ export interface RestoreDatabaseOptions {
   readonly asOf?: AsOf | undefined;
   /** Of the cluster whose log indexes are meant, where `asOf` is one. */
   readonly clusterHash?: number | undefined;
+  /** Selects files to skip. Without it, every history in the archive is read. */
+  readonly isForeign?: IsForeign | undefined;
   /** Path of the `.db` file. What lies there is replaced. */
   readonly into: string;
   /** What lies there is the state of this number, and only later files are unpacked. */
@@ -48,9 +52,9 @@ export async function restoreDatabase(
   options: RestoreDatabaseOptions,
 ): Promise<RestoredDatabase> {
   const { store, disk } = deps;
-  const { database, into, asOf, clusterHash } = options;
+  const { database, into, asOf, clusterHash, isForeign } = options;
   const stored = new StoredFiles(store, database);
-  const search = new StateSearch(stored, clusterHash);
+  const search = new StateSearch(stored, clusterHash, isForeign);
   try {
     for (let { continues = 0 } = options;; continues = 0) {
       const { files, header } = await search.find(asOf);
@@ -95,10 +99,18 @@ async function unpackAll(
   };
   for (let i = 0; i < FETCHED_AHEAD_MAX; i++) fetchNext();
   try {
+    let before: Unpacked | undefined;
     for (const [at, file] of files.entries()) {
       if (!await fetches[at]) return { name: file.name, reason: "it is gone" };
-      const reason = await unpackOne(deps, file, pathOf(at), into);
-      if (reason !== undefined) return { name: file.name, reason };
+      const header = await unpackOne(deps, file, pathOf(at), into);
+      if (typeof header === "string") return { name: file.name, reason: header };
+      if (before !== undefined && !isExtension(header, before)) {
+        return {
+          name: file.name,
+          reason: `it was made from another state than the one in ${before.file.name}`,
+        };
+      }
+      before = { file, header };
       disk.remove(pathOf(at));
       fetchNext();
     }
@@ -108,16 +120,29 @@ async function unpackAll(
   }
 }
 
-/** @returns what is wrong with the file */
+interface Unpacked {
+  readonly file: StoredFile;
+  readonly header: LtxHeader;
+}
+
+/** False if the file names the state that it extends, and the previous file holds a different one. */
+function isExtension({ first, stamp }: LtxHeader, { file, header }: Unpacked): boolean {
+  // A merged file may overlap the previous file. Release 0.3 omits the stamp when it writes a snapshot of a stamped state.
+  const isComparable = header.last === first - 1 &&
+    (header.stamp !== undefined || file.level !== SNAPSHOT_LEVEL);
+  return stamp === undefined || stamp.base === 0 || !isComparable || stamp.base === stateIdOf(header);
+}
+
+/** @returns the file's header, or what is wrong with the file */
 async function unpackOne(
   { unpack }: RestoreDatabaseDeps,
   { first, last }: StoredFile,
   ltx: string,
   into: string,
-): Promise<string | undefined> {
+): Promise<LtxHeader | string> {
   try {
     const header = await unpack({ ltx, into });
-    if (header.first === first && header.last === last) return undefined;
+    if (header.first === first && header.last === last) return header;
     return `it has the numbers ${header.first} to ${header.last}, which are not those of its name`;
   } catch (error) {
     if (error instanceof NodeError && error.code === "archive_failed") return error.message;

@@ -1,7 +1,8 @@
 import { NodeError } from "../base/errors.ts";
 import { timeText } from "../base/time_text.ts";
 import type { AsOf } from "../service/sql.ts";
-import { decodeDropNote } from "./drop_note.ts";
+import { decodeDropNote, type DropNote } from "./drop_note.ts";
+import type { IsForeign } from "./history/foreign_files.ts";
 import type { LtxHeader } from "./ltx/header.ts";
 import { fileName, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
 import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files.ts";
@@ -37,9 +38,14 @@ const MERGED_MS_MAX = 12 * 3_600_000;
 export class StateSearch {
   readonly #files: StoredFiles;
   readonly #clusterHash: number | undefined;
+  readonly #isForeign: IsForeign | undefined;
 
-  /** @param clusterHash of the cluster whose log indexes are meant, where a moment is one */
-  constructor(files: StoredFiles, clusterHash: number | undefined) {
+  /**
+   * @param clusterHash of the cluster whose log indexes are meant, where a moment is one
+   * @param isForeign selects the files and drop notes to skip
+   */
+  constructor(files: StoredFiles, clusterHash: number | undefined, isForeign?: IsForeign) {
+    this.#isForeign = isForeign;
     this.#files = files;
     this.#clusterHash = clusterHash;
   }
@@ -94,7 +100,11 @@ export class StateSearch {
     isExact: boolean,
   ): Promise<ArchivedState | undefined> {
     const wanted = await this.#lastAsOf(onePerNumber(files), asOf);
-    const number = restorableNumbers(files).findLast((each) => each <= (wanted?.last ?? 0));
+    const restorable = new Set(restorableNumbers(files));
+    const candidates = onePerNumber(files).filter(({ last }) =>
+      restorable.has(last) && last <= (wanted?.last ?? 0)
+    );
+    const number = (await this.#lastOwn(candidates))?.last;
     if (wanted === undefined || number === undefined || (isExact && number < wanted.last)) return undefined;
     if (number < wanted.last) {
       // No list shows a file that is gone.
@@ -105,11 +115,32 @@ export class StateSearch {
     return { files: chosen, header: await this.#files.header(chosen.at(-1) as StoredFile) };
   }
 
-  #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
-    return lastWhere(
-      files,
-      async (file) => asOf === undefined || this.#isUpTo(await this.#files.header(file), asOf),
-    );
+  /** A foreign file counts as the last own file before it, which keeps times and indexes ascending. */
+  async #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
+    const ownUpTo = (file: StoredFile): Promise<StoredFile | undefined> =>
+      this.#lastOwn(files.slice(0, files.indexOf(file) + 1));
+    const last = asOf === undefined ? files.at(-1) : await lastWhere(files, async (file) => {
+      const own = await ownUpTo(file);
+      return own === undefined || this.#isUpTo(await this.#files.header(own), asOf);
+    });
+    return last && await ownUpTo(last);
+  }
+
+  /** The files written under one owner note form one history, so its foreign files follow its own files and can be bisected. */
+  async #lastOwn(files: readonly StoredFile[]): Promise<StoredFile | undefined> {
+    const isForeign = this.#isForeign;
+    let file = files.at(-1);
+    while (file !== undefined && isForeign !== undefined) {
+      const foreign = await this.#files.header(file);
+      if (!isForeign(foreign)) break;
+      file = await lastWhere(files.slice(0, files.indexOf(file)), async (earlier) => {
+        const header = await this.#files.header(earlier);
+        const hasSameOwner = header.clusterHash === foreign.clusterHash &&
+          header.stamp?.owner === foreign.stamp?.owner;
+        return !hasSameOwner || !isForeign(header);
+      });
+    }
+    return file;
   }
 
   #isUpTo({ timeMs, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
@@ -139,11 +170,9 @@ export class StateSearch {
 
   async #mustNotBeDropped(state: LtxHeader, asOf: AsOf | undefined): Promise<void> {
     const { store, database } = this.#files;
-    const notes = await this.#files.dropNotes();
-    // Earlier notes are of databases that had the name before.
-    const note = notes.find(({ name }) => (parseDroppedName(name) ?? 0) >= state.last);
+    const note = await this.#dropAfter(state);
     if (note === undefined) return;
-    const { timeMs = note.writtenMs, index = 0 } = decodeDropNote(await store.get(note.name)) ?? {};
+    const { timeMs, index } = note;
     if (asOf !== undefined && ("wallMs" in asOf ? asOf.wallMs < timeMs : asOf.index < index)) return;
     throw new NoState(
       "database_not_found",
@@ -152,6 +181,16 @@ export class StateSearch {
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is of ${timeText(state.timeMs)}`,
     );
+  }
+
+  async #dropAfter(state: LtxHeader): Promise<Pick<DropNote, "timeMs" | "index"> | undefined> {
+    for (const { name, writtenMs } of await this.#files.dropNotes()) {
+      // Earlier notes are of databases that had the name before.
+      if ((parseDroppedName(name) ?? 0) < state.last) continue;
+      const note = decodeDropNote(await this.#files.store.get(name));
+      if (note?.origin !== undefined && this.#isForeign?.(note.origin) === true) continue;
+      return note ?? { timeMs: writtenMs, index: 0 };
+    }
   }
 
   /** Why there is no state, with those that there are. */
@@ -167,6 +206,12 @@ export class StateSearch {
       return new NoState("database_not_found", reason, message);
     }
     const [from, to] = [await this.#files.header(oldest), await this.#files.header(newest)];
+    if (this.#isForeign?.(from) === true) {
+      const message =
+        `Cannot restore ${database}${asOfText(asOf)}: its files in ${store.name} for that time were ` +
+        "written by another cluster, or by a copy of this one";
+      return new NoState("database_not_found", "never", message);
+    }
     return new NoState(
       "view_expired",
       oldest.last === 1 ? "later" : "lost",

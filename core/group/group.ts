@@ -149,12 +149,13 @@ export class Group implements DriverListener {
   /** Refuses what waits, and takes part no longer. */
   async stop(): Promise<void> {
     this.timers.onRole(false);
-    this.archive.stop();
+    const closing = this.archive.close();
     this.branches.stop();
     this.writes.stop();
     this.reads.stop();
     this.gate.rejectAll(new NodeError("stopping", "Cannot read: the node is stopping"));
     await this.halt();
+    await closing;
   }
 
   /** Takes part no longer; after a fatal error, all that is left to do. */

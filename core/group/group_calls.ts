@@ -9,7 +9,7 @@ import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
 import type { DatabaseDescription, RestoreAsOfAnswer } from "../service/databases.ts";
 import type { QueryAnswer, QueryRequest, WriteAnswer, WriteRequest } from "../service/sql.ts";
-import type { ArchiveReport } from "./archive_duty.ts";
+import type { ArchiveReport, ArchiveResponse } from "./archive_duty.ts";
 import type { CopyState } from "./branches/branch_copies.ts";
 import type { BranchRequest } from "./branches/branch_maker.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
@@ -84,7 +84,7 @@ export interface GroupMethods {
   /** A page as of an index, or as new as the member asked has it; null when it has no such page. */
   page: { request: PageRequest; answer: PageAnswer | null };
   /** The leader tells how far the archive is; the member answers which archive it has. */
-  archive: { request: ArchiveReport; answer: string | null };
+  archive: { request: ArchiveReport; answer: ArchiveResponse };
   snapshot_begin: { request: SnapshotRequest; answer: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; answer: SnapshotPages };
   snapshot_end: { request: { sessionId: number }; answer: null };

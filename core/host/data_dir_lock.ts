@@ -50,6 +50,12 @@ export class DataDirLock {
     return new DataDirLock(file);
   }
 
+  /** Whether a process holds the lock. */
+  static isTaken(dataFolder: string): boolean {
+    using file = Deno.openSync(`${dataFolder}/${LOCK_FILE}`);
+    return !file.tryLockSync(false);
+  }
+
   /** The file stays: removing it could take the lock away from a process that has just opened it. */
   release(): void {
     this.#file.close();

@@ -334,7 +334,7 @@ export class Node implements NodeService {
     this.#mustHaveDatabases("tell when a database has changed");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return await pastChanges(
-      { ...this.member.options, ...this.#group.options },
+      { ...this.member.options, ...this.#group.options, duty: this.#group.archive },
       name,
       untilMs,
       tokenCreatedMs,
@@ -440,10 +440,12 @@ export class Node implements NodeService {
     return this.#atLeader("transfer", to === undefined ? {} : { to }, timeoutMs);
   }
 
-  async takeOverArchive(fingerprint: string): Promise<ArchiveTakeover> {
+  async takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover> {
     const { archive, clock } = this.#group.options;
+    if (fingerprint === undefined) await this.#group.archive.reclaim();
     const isContinued = archive !== undefined &&
-      await takeOverArchive(archive.store, fingerprint, this.clusterId, clock.wallMs());
+      (fingerprint === undefined ||
+        await takeOverArchive(archive.store, fingerprint, this.clusterId, clock.wallMs()));
     return { archive: archive?.store.name, isContinued };
   }
 

@@ -188,6 +188,11 @@ function archiveMetrics({ archive: { status, archiver } }: Group): Metric[] {
     ),
     gauge("archive_failing", "1 while changes cannot be archived", status.problem === undefined ? 0 : 1),
     gauge(
+      "archive_conflict",
+      "1 while archiving is stopped because another cluster or a copy wrote to the archive",
+      status.hasConflict === true ? 1 : 0,
+    ),
+    gauge(
       "archive_flawed",
       "1 when the last check of the archive found something wrong",
       status.flaw === undefined ? 0 : 1,

@@ -30,7 +30,7 @@ import { hiddenStates } from "./dropped_states.ts";
 export interface PastDeps
   extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive" | "log" | "changed"> {
   readonly clusterId: string;
-  readonly duty: Pick<ArchiveDuty, "status">;
+  readonly duty: Pick<ArchiveDuty, "status" | "foreignFiles">;
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "unpack" | "pagesWithCode">;
   readonly uploads: Uploads;
@@ -251,7 +251,11 @@ export class Past {
     try {
       const files = new StoredFiles(archive.store, database);
       const hidden = await hiddenStates(this.#deps, files, asOf.tokenCreatedMs);
-      const restored = await restoreDatabase({ store: archive.store, disk, unpack }, options).catch(
+      const isForeign = await this.#deps.duty.foreignFiles();
+      const restored = await restoreDatabase({ store: archive.store, disk, unpack }, {
+        ...options,
+        isForeign,
+      }).catch(
         (error) => {
           // The message would give the times of the hidden database.
           throw hidden.hasAny && error instanceof NoState && error.reason !== "lost"

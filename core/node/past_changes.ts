@@ -2,6 +2,7 @@ import { clusterHashOf } from "../archive/owners.ts";
 import { StoredFiles } from "../archive/restore_files.ts";
 import { archivedChanges } from "../archive/restore_history.ts";
 import type { Milliseconds } from "../base/ids.ts";
+import type { ArchiveDuty } from "../group/archive_duty.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { isHiddenInLog } from "../group/reads/name_history.ts";
 import { notFound } from "../group/reads/read_path.ts";
@@ -11,6 +12,7 @@ import { hiddenStates } from "./dropped_states.ts";
 
 export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock" | "changed"> {
   readonly clusterId: string;
+  readonly duty: Pick<ArchiveDuty, "foreignFiles">;
 }
 
 const STEP_MS_MIN = 1_000;
@@ -21,7 +23,7 @@ const AGO_MS_MAX = 10 * 366 * 86_400_000;
 
 /** When a database has changed: what the log of this node knows, and before that, the archive. */
 export async function pastChanges(
-  { store, archive, clock, clusterId, changed }: PastChangesDeps,
+  { store, archive, clock, clusterId, changed, duty }: PastChangesDeps,
   name: string,
   untilMs: Milliseconds = clock.wallMs(),
   tokenCreatedMs?: Milliseconds,
@@ -38,7 +40,9 @@ export async function pastChanges(
   const older = steps.filter((endMs) => endMs < logBeginMs);
   const files = new StoredFiles(archive.store, name);
   const hidden = await hiddenStates({ store, changed, clusterId }, files, tokenCreatedMs);
-  const archived = (await archivedChanges(files, older)).filter(({ header }) => !hidden.includes(header));
+  const isForeign = await duty.foreignFiles();
+  const archived = (await archivedChanges(files, older))
+    .filter(({ header }) => !hidden.includes(header) && isForeign?.(header) !== true);
   if (archived.length === 0 && store.find(name) === undefined) throw notFound(name);
   const clusterHash = clusterHashOf(clusterId);
   return archived.map(({ header, bytes }): PastChange => ({

@@ -28,9 +28,10 @@ export interface Cluster {
   /**
    * Makes the cluster the owner of its archive, if that is the one from which it was restored. May be repeated.
    *
-   * @param fingerprint of the archive that was restored (`core/archive/owners.ts`)
+   * @param fingerprint of the archive that was restored (`core/archive/owners.ts`). If it is undefined, the cluster takes its own
+   * archive back from a copy or a later owner.
    */
-  takeOverArchive(fingerprint: string): Promise<ArchiveTakeover>;
+  takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover>;
   /**
    * Has a client's message answered by the member that holds the client's state, or by whoever leads; here, when that is this
    * node. An answerer that refuses with `not_leader` has done nothing: the next leader is asked.
@@ -106,7 +107,9 @@ export interface ArchiveStatus {
   readonly provenMs: Milliseconds | undefined;
   /** Why changes are not archived. */
   readonly problem: string | undefined;
-  /** What the last check found wrong. */
+  /** Archiving has stopped because a copy of the cluster, or a later owner, wrote to the archive. */
+  readonly hasConflict?: boolean;
+  /** What the last check found wrong, or which files were deleted. */
   readonly flaw: string | undefined;
 }
 

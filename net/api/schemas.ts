@@ -209,7 +209,9 @@ export const ChangeMemberRequestBody = z.strictObject(MEMBER_CHANGE);
 export const TransferRequestBody = z.strictObject({ to: z.int().min(1).optional(), timeout_ms: TimeoutMs });
 
 export const TakeoverRequestBody = z.strictObject({
-  fingerprint: z.string().max(100).describe("Of the archive that was restored; another one is left alone"),
+  fingerprint: z.string().max(100).optional().describe(
+    "Identifies the archive that was restored; any other archive is left alone. Without it, the cluster takes its archive back from a copy or a later owner",
+  ),
   timeout_ms: TimeoutMs,
 });
 

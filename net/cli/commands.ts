@@ -4,6 +4,7 @@ import { JOBS } from "./admin/jobs.ts";
 import { MEMBER } from "./admin/member.ts";
 import { QUOTA } from "./admin/quota.ts";
 import { STATUS } from "./admin/status.ts";
+import { TAKE_ARCHIVE } from "./admin/take_archive.ts";
 import { TOKEN } from "./admin/token.ts";
 import { BACKUP } from "./backup/backup.ts";
 import { BRANCH } from "./backup/branch.ts";
@@ -47,6 +48,7 @@ export const COMMANDS: readonly Command[] = [
   EXPORT,
   BACKUP,
   RESTORE,
+  TAKE_ARCHIVE,
   BRANCH,
   DIFF,
   ROLLBACK,

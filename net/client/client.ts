@@ -282,10 +282,11 @@ export class Client {
 
   /**
    * The last step of `walraft restore --all`: the cluster continues its archive, if that has the fingerprint of the restored one.
-   * `archive` is the name of the cluster's own, if it has one.
+   * `archive` is the name of the cluster's own, if it has one. Without a fingerprint, the cluster takes its archive back from a copy or
+   * a later owner, as `walraft take-archive` does.
    */
   async takeOverArchive(
-    fingerprint: string,
+    fingerprint: string | undefined,
     options: CallOptions = {},
   ): Promise<{ archive: string | undefined; continued: boolean }> {
     const path = "/v1/cluster/archive/takeover";

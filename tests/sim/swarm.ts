@@ -86,7 +86,7 @@ const MERGED_KEEP_MS = 2_500;
 /** Every run has these, on top of what it draws. */
 const ALWAYS: Partial<Record<Operation, number>> = { put: 4, get: 3, append: 4, list: 2 };
 
-export type ArchivePlan = Required<Omit<ArchiveOptions, "store">>;
+export type ArchivePlan = Required<Omit<ArchiveOptions, "store" | "sites">>;
 
 /** One run, drawn from its seed: every run has another mix, because bugs hide behind mixes (swarm testing). */
 export interface Plan {

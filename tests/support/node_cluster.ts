@@ -117,6 +117,8 @@ export class NodeCluster {
   readonly wanted = new Map<NodeId, Partial<NewMember>>();
   /** Where members look for others at their next start; the first member where it is left out. */
   readonly join = new Map<NodeId, readonly string[]>();
+  /** Options of a single node, applied at its next start. */
+  tuningOf: (id: NodeId) => NodeTuning = () => ({});
   /** Statements that end the executor that runs them. */
   isDeadly: (statement: Statement) => boolean = () => false;
   readonly events: { readonly name: string; readonly facts: Record<string, unknown> }[] = [];
@@ -232,6 +234,7 @@ export class NodeCluster {
       logBytesMax: 32 * 1024 * 1024,
       createDatabases: true,
       ...this.#tuning,
+      ...this.tuningOf(id),
       onFatal: (error) => {
         if (isAlive) fatal.push(error);
       },

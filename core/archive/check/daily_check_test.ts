@@ -41,8 +41,9 @@ Deno.test("DailyCheck: takes what has changed, and each of the other databases o
     const { databases } = await archiving.check();
     ok(databases as number <= 6, `${databases} in one day`);
     ok(archiving.wallMs - archiving.status.provenMs! < 60_000);
+    // A restore reads a header and then whole files. The patrol reads only one header.
     const restored = names.filter((name) =>
-      archiving.store.requests.some((request) => request.startsWith(`get ${name}/0009/`))
+      archiving.store.requests.filter((request) => request.startsWith(`get ${name}/`)).length > 1
     );
     for (const name of restored) turns.set(name, (turns.get(name) ?? 0) + 1);
   }

@@ -35,7 +35,9 @@ Deno.test("expiredFiles() leave every moment of the window a state that is at mo
         Math.floor(random.next() < 0.9 ? random.next() * 15 : random.next() * 500);
       times.push(nowMs);
       files.push(file(0, number, number, nowMs));
-      for (const { level, first, last } of windows.add(number, nowMs, times[number - 1]!, wholeSet(1))) {
+      for (
+        const { level, first, last } of windows.add(number, nowMs, times[number - 1]!, wholeSet(1), number)
+      ) {
         files.push(file(level, first, last, nowMs));
       }
       if (random.next() > 0.03) continue;

@@ -2,6 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { PageStore } from "../../pages/page_store.ts";
+import type { IsForeign } from "../history/foreign_files.ts";
 import { pagesPerPiece } from "../ltx/packed_pages.ts";
 import type { ObjectStore } from "../object_store.ts";
 import { restoreDatabase, type RestoreDatabaseOptions, type RestoredDatabase } from "../restore_database.ts";
@@ -12,6 +13,7 @@ export interface ProveDeps {
   readonly pages: Pick<PageStore, "find" | "groupId">;
   readonly pool: Pick<SqlPool, "comparePages" | "unpack">;
   readonly disk: Disk;
+  readonly foreignFiles: () => Promise<IsForeign>;
   /** For a file that is gone after the next start, if it is not before. */
   readonly newPath: () => string;
 }
@@ -44,9 +46,13 @@ export async function findFlaw(
     if (state === undefined || state.view.database.visibleFrom !== visibleFrom) return undefined;
     if (typeof begun === "string") return begun;
     const { last, index, clusterHash } = state.header;
-    const restored = begun.last === last
-      ? begun
-      : await restore(deps, { ...options, asOf: { index }, clusterHash, continues: begun.last });
+    const restored = begun.last === last ? begun : await restore(deps, {
+      ...options,
+      asOf: { index },
+      clusterHash,
+      isForeign: await deps.foreignFiles(),
+      continues: begun.last,
+    });
     if (typeof restored === "string") return restored;
     if (restored.last !== last) return `its files end at number ${restored.last}, and not at ${last}`;
     return await findDifference(deps, state, options.into);

@@ -46,12 +46,12 @@ export function* unpackSteps(
 }
 
 function* writePages(reader: LtxReader, file: DiskFile): Generator<void, void> {
-  const { first, pageSize, pageCount } = reader.header;
+  const { first, pageSize, pageCount, stamp } = reader.header;
   if (pageCount * pageSize > LIMITS.databaseUploadBytesMax) {
     throw damaged(`its database has ${pageCount} pages of ${pageSize} bytes, more than there may be`);
   }
   // It has every page: nothing that was there before may be left.
-  if (first === 1) file.truncate(0);
+  if (first === 1 || stamp?.base === 0) file.truncate(0);
   const pageCountBefore = file.size() / pageSize;
   if (!Number.isInteger(pageCountBefore)) throw damaged("its pages have another size than the file before");
   const newPages = countPages(pageSize, pageCountBefore + 1, pageCount);

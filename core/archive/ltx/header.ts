@@ -1,5 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../../base/ids.ts";
+import { crc32 } from "../../codec/crc32.ts";
 
 /** What a file of the archive says of itself. Files of Litestream have other things in the last three fields. */
 export interface LtxHeader {
@@ -17,6 +18,35 @@ export interface LtxHeader {
   /** Of 32 bits, as is the id: they tell whose archive it is. */
   readonly clusterHash: number;
   readonly databaseId: number;
+  /** Missing in files written by Litestream or by release 0.3. */
+  readonly stamp?: Stamp;
+}
+
+/** Identifies the history that a file belongs to, and the state that it extends. */
+export interface Stamp {
+  /** The number of the owner note under which the file was written. */
+  readonly owner: number;
+  /** Hashes of the Raft log for `index`; see `HistoryMark`. */
+  readonly epoch: number;
+  readonly hash: number;
+  /** The `stateIdOf` the state before `first`; 0 if the file has every page. */
+  readonly base: number;
+  /** The writer follows this level-0 file with a snapshot of the same number. */
+  readonly hasSnapshot: boolean;
+}
+
+/** The fields that determine which history a file or drop note belongs to. */
+export interface FileOrigin extends Pick<LtxHeader, "clusterHash" | "index"> {
+  readonly stamp?: Pick<Stamp, "owner" | "epoch" | "hash">;
+}
+
+const STAMP_VERSION = 1;
+const HAS_SNAPSHOT = 1;
+
+/** Identifies the state that a file ends with. It is the same at every level, and never 0. */
+export function stateIdOf({ stamp, ...header }: LtxHeader): number {
+  const common = { ...header, first: 1, ...stamp && { stamp: { ...stamp, base: 0, hasSnapshot: false } } };
+  return crc32(encodeHeader(common)) || 1;
 }
 
 export const HEADER_BYTES = 100;
@@ -63,7 +93,25 @@ export function encodeHeader(header: LtxHeader): Uint8Array {
   view.setUint32(64, header.clusterHash);
   view.setUint32(68, header.databaseId);
   view.setBigUint64(72, BigInt(header.index));
+  const { stamp } = header;
+  if (stamp === undefined) return bytes;
+  view.setUint8(80, STAMP_VERSION);
+  view.setUint8(81, stamp.hasSnapshot ? HAS_SNAPSHOT : 0);
+  view.setUint32(84, stamp.owner);
+  view.setUint32(88, stamp.epoch);
+  view.setUint32(92, stamp.hash);
+  view.setUint32(96, stamp.base);
   return bytes;
+}
+
+function decodeStamp(view: DataView): Stamp {
+  return {
+    owner: view.getUint32(84),
+    epoch: view.getUint32(88),
+    hash: view.getUint32(92),
+    base: view.getUint32(96),
+    hasSnapshot: (view.getUint8(81) & HAS_SNAPSHOT) !== 0,
+  };
 }
 
 /**
@@ -101,6 +149,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
     index: Number.isSafeInteger(index) ? index : 0,
     clusterHash: view.getUint32(64),
     databaseId: view.getUint32(68),
+    ...view.getUint8(80) === STAMP_VERSION && { stamp: decodeStamp(view) },
   };
 }
 

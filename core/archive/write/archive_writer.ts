@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
 import { RecentMap } from "../../base/recent_map.ts";
+import { timeText } from "../../base/time_text.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { Database } from "../../pages/database.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
@@ -10,19 +11,23 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchiveOptions } from "../archive_options.ts";
 import { DailyCheck } from "../check/daily_check.ts";
 import { goneNames } from "../gone_names.ts";
+import type { ArchiveMemory } from "../history/archive_memory.ts";
+import { foreignFiles, type IsForeign } from "../history/foreign_files.ts";
 import { clusterHashOf } from "../owners.ts";
-import type { Progress } from "../progress.ts";
+import type { Loss } from "../progress.ts";
 import { Backlog } from "./backlog.ts";
 import type { ChangedPages } from "./changed_pages.ts";
-import type { Claim } from "./claim.ts";
+import type { Claim, Work } from "./claim.ts";
 import { DatabaseArchive } from "./database_archive.ts";
 import { LastStates } from "./last_states.ts";
+import { Patrol } from "./patrol.ts";
 import type { RequestBudget } from "./request_budget.ts";
 
-export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store">> {
+export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store" | "sites">> {
   readonly store: RequestBudget;
   readonly claim: Claim;
   readonly clusterId: string;
+  readonly memory: ArchiveMemory;
   readonly pages: PageStore;
   readonly changed: ChangedPages;
   readonly pool: Pick<SqlPool, "packPages" | "comparePages" | "unpack">;
@@ -32,6 +37,9 @@ export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store"
   readonly events: EventSink;
 }
 
+/** In `claimMs`: a small cluster notices a deleted database within a minute. */
+const PATROL_PERIODS = 2;
+
 /** The work of a leader under one claim: writes what has changed, and checks what was written. Nothing else waits for it. */
 export class ArchiveWriter {
   readonly claim: Claim;
@@ -40,23 +48,37 @@ export class ArchiveWriter {
   readonly #deps: ArchiveWriterDeps;
   readonly #archives = new RecentMap<string, DatabaseArchive>(LIMITS.archivesKnownMax);
   readonly #lastStates: LastStates;
-  /** Names that were written when the last note of progress was made. */
-  #notedCount = 0;
+  readonly #patrol: Patrol;
+  #loss: Loss | undefined;
+  #isForeign: IsForeign | undefined;
 
   /** @param completeMs when the archive lacked nothing, as far as is known */
   constructor(deps: ArchiveWriterDeps, completeMs: Milliseconds) {
     this.#deps = deps;
-    const { store, claim, changed, clock } = deps;
+    const { store, claim, changed, clock, events, periods } = deps;
     this.claim = claim;
     this.#lastStates = new LastStates(clock);
     const mayBegin = (): boolean => claim.isFresh && store.isFree;
     const write = (name: string): Promise<void> =>
       store.begin(() => this.#write(name)).catch((error) => this.#onFailure(error));
-    const { index, check } = claim.progress;
+    const { index, check, loss } = claim.progress;
+    this.#loss = loss;
+    if (claim.wasEmptied && loss !== undefined) events.event("archive_lost", { problem: loss.text });
     this.backlog = new Backlog({ ...deps, mayBegin, write }, { index, nowMs: completeMs });
-    this.check = new DailyCheck({ ...deps, archiveOf: (name) => this.#archiveOf(name) }, check);
+    const archiveOf = (name: string): DatabaseArchive => this.#archiveOf(name);
+    this.check = new DailyCheck({ ...deps, archiveOf, foreignFiles: () => this.#foreignFiles() }, check);
+    this.#patrol = new Patrol({
+      ...deps,
+      periodMs: PATROL_PERIODS * periods.claimMs,
+      archivedIndex: () => this.backlog.archived.index,
+      inspect: async (name) => {
+        if (!await archiveOf(name).inspect(() => deps.pages.find(name))) this.backlog.add(name);
+      },
+    });
     // Databases may have been dropped without this member's knowledge.
-    if (index < changed.dropsFrom) this.backlog.add(UNKNOWN_DROPS);
+    if (index < changed.dropsFrom || (index === 0 && claim.owner.takeover !== undefined)) {
+      this.backlog.add(UNKNOWN_DROPS);
+    }
   }
 
   sweep(): void {
@@ -64,6 +86,7 @@ export class ArchiveWriter {
     this.#lastStates.sweep(clock.nowMs());
     this.backlog.sweep();
     if (claim.isFresh && this.#isCheckDue) this.check.work();
+    if (claim.isFresh && this.#patrol.isDue) this.#patrol.run().catch(() => claim.doubt());
   }
 
   /** The first check waits until there is something to check. */
@@ -73,23 +96,40 @@ export class ArchiveWriter {
       (check.progress.beganMs > 0 || (backlog.count === 0 && backlog.doneCount + claim.progress.index > 0));
   }
 
-  /** Something is to be done, or the archive does not know yet what was done. */
-  get needsClaim(): boolean {
-    const { backlog, check, claim } = this;
-    return backlog.count > 0 || backlog.doneCount > this.#notedCount || this.#isCheckDue ||
-      check.progress !== claim.progress.check;
+  get work(): Work {
+    return { index: this.backlog.archived.index, check: this.check.progress, loss: this.#recentLoss };
   }
 
-  async renew(): Promise<void> {
-    const { backlog, check, claim } = this;
-    const { doneCount } = backlog;
-    const progress: Progress = {
-      clusterId: this.#deps.clusterId,
-      index: backlog.archived.index,
-      check: check.progress,
-    };
-    await claim.renew(progress);
-    this.#notedCount = doneCount;
+  /** What the daily check found wrong, or which files were deleted. */
+  get flaw(): string | undefined {
+    return this.check.flaw ?? this.#recentLoss?.text;
+  }
+
+  /** A loss is repaired within seconds, but stays visible for one check period so that it is noticed. */
+  get #recentLoss(): Loss | undefined {
+    const { clock, periods: { checkMs } } = this.#deps;
+    return clock.wallMs() - (this.#loss?.wallMs ?? -Infinity) < checkMs ? this.#loss : undefined;
+  }
+
+  async #onLoss(database: string): Promise<void> {
+    const { claim, clock, events } = this.#deps;
+    // If the whole archive was emptied, this ends the claim, and the next claim reports that instead.
+    await claim.renew();
+    claim.mustHold();
+    const wallMs = clock.wallMs();
+    const text =
+      `at ${timeText(wallMs)} files of database ${database} were found missing; it is archived again, ` +
+      "and earlier states may be lost";
+    this.#loss = { wallMs, text };
+    events.event("archive_lost", { database, problem: text });
+    // Renews again, so that the next leader reports it too.
+    claim.doubt();
+  }
+
+  /** The owner notes do not change during a claim. */
+  async #foreignFiles(): Promise<IsForeign> {
+    const { store, clusterId, memory } = this.#deps;
+    return this.#isForeign ??= await foreignFiles(store, clusterId, memory.history);
   }
 
   /** A database was dropped or replaced with the entry that is being published. */
@@ -135,11 +175,17 @@ export class ArchiveWriter {
   #archiveOf(name: string): DatabaseArchive {
     const known = this.#archives.get(name);
     if (known !== undefined) return known;
-    const { clusterId, periods: { windowsMs } } = this.#deps;
-    const archive = new DatabaseArchive(
-      { ...this.#deps, windowsMs, clusterHash: clusterHashOf(clusterId) },
-      name,
-    );
+    const { clusterId, memory: { history }, everyMs, periods: { windowsMs } } = this.#deps;
+    const archive = new DatabaseArchive({
+      ...this.#deps,
+      windowsMs,
+      history,
+      clusterHash: clusterHashOf(clusterId),
+      archivedIndex: () => this.claim.progress.index,
+      hasSpareRequests: () => this.backlog.intervalMs <= everyMs,
+      foreignFiles: () => this.#foreignFiles(),
+      onLoss: (database) => this.#onLoss(database),
+    }, name);
     this.#archives.set(name, archive);
     return archive;
   }

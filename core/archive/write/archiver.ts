@@ -1,36 +1,46 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ArchiveStatus } from "../../service/cluster.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
+import { Admission, type AdmissionDeps, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
 import { Backoff } from "./backoff.ts";
-import { Claim, type ClaimDeps } from "./claim.ts";
+import { Claim } from "./claim.ts";
 import { RequestBudget } from "./request_budget.ts";
 
 export interface ArchiverDeps
-  extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "claim">, Pick<ClaimDeps, "isCommitted"> {
+  extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "claim">, Pick<AdmissionDeps, "catchUp" | "nodeId"> {
   readonly archive: ArchiveOptions;
 }
 
 /** How often a node that stops looks whether its last changes are archived. */
 const FLUSH_STEP_MS = 20;
+/** In `claimMs`: how often a cluster that is locked out checks for a takeover, or for the other writer's next note. */
+const LOCKED_OUT_PERIODS = 1 / 4;
 
 /** Keeps a claim and a writer going while this member is to write the archive, whatever the store does. */
 export class Archiver {
-  readonly #deps: Omit<ArchiveWriterDeps, "claim"> & Pick<ClaimDeps, "isCommitted">;
+  readonly #deps: Omit<ArchiveWriterDeps, "claim"> & AdmissionDeps;
+  readonly #admission: Admission;
   /** The store, and what was asked of it. */
   readonly requests: RequestBudget;
   #writer: ArchiveWriter | undefined;
+  /** Outlives its claim: the last progress note may still name this node. */
+  #lastWriter: ArchiveWriter | undefined;
   /** Of taking and renewing the claim. Undefined: this member is not to write. */
   #backoff: Backoff | undefined;
   #isClaiming = false;
   #toldProblem = false;
+  #loggedConflict: string | undefined;
   /** When the archive lacked nothing, as far as this member knows. */
   completeMs: Milliseconds;
 
   constructor({ archive, ...deps }: ArchiverDeps) {
     const store = this.requests = new RequestBudget(archive.store, deps.clock, archive.requestsPerSecond);
-    this.#deps = { ...deps, ...archive, periods: archive.periods ?? PERIODS, store };
-    this.completeMs = deps.clock.nowMs();
+    const periods = archive.periods ?? PERIODS;
+    this.#deps = { ...deps, ...archive, periods, claimMs: periods.claimMs, store };
+    this.#admission = new Admission(this.#deps);
+    const wallMs = deps.clock.wallMs();
+    this.completeMs = deps.clock.nowMs() - Math.max(0, wallMs - (deps.memory.behindSinceMs ?? wallMs));
     deps.changed.onGone = (database) => this.#writer?.onGone(database);
   }
 
@@ -41,13 +51,22 @@ export class Archiver {
     const writer = this.#writer;
     writer?.sweep();
     if (this.#isClaiming || !backoff.isOver(this.#deps.clock.nowMs())) return;
-    if (writer === undefined || (writer.claim.isDue && writer.needsClaim)) void this.#claim(backoff);
+    if (writer === undefined || writer.claim.isDue) void this.#claim(backoff);
   }
 
   /** This member is not to write, until the next `sweep`. */
   stop(): void {
     this.#backoff = undefined;
     this.#endWriter();
+  }
+
+  /** Marks the archive as released if this node wrote the last progress note. */
+  async release(): Promise<void> {
+    await this.#lastWriter?.claim.release(this.#lastWriter.work);
+  }
+
+  get hasClaim(): boolean {
+    return this.#writer?.claim.hasEnded === false;
   }
 
   /** Archives what is published without waiting for the next round. Gives up at the deadline, and when the store fails. */
@@ -83,17 +102,22 @@ export class Archiver {
       intervalMs: backlog?.intervalMs ?? everyMs,
       provenMs: check?.progress.proven?.wallMs,
       problem: this.#problem,
-      flaw: check?.flaw,
+      flaw: this.#writer?.flaw,
+      ...this.#deps.memory.conflict && { hasConflict: true },
     };
   }
 
   get #problem(): string | undefined {
-    return this.#backoff?.problem ?? this.#writer?.backlog.problem;
+    return this.#deps.memory.conflict?.problem ?? this.#backoff?.problem ?? this.#writer?.backlog.problem;
   }
 
   /** Tells the log when the archive has begun to fail, and when it works again. */
   tellLog(problem: string | undefined): void {
-    const { store, events } = this.#deps;
+    const { store, events, memory: { conflict } } = this.#deps;
+    if (conflict !== undefined && conflict.owner !== this.#loggedConflict) {
+      events.event("archive_conflict", { archive: store.name, problem: conflict.problem });
+    }
+    this.#loggedConflict = conflict?.owner;
     if (this.#toldProblem === (problem !== undefined)) return;
     this.#toldProblem = problem !== undefined;
     if (problem === undefined) events.event("archive_resumed", { archive: store.name });
@@ -104,17 +128,21 @@ export class Archiver {
     const { clock, periods: { claimMs } } = this.#deps;
     this.#isClaiming = true;
     try {
-      if (this.#writer !== undefined) await this.#writer.renew();
+      if (this.#writer !== undefined) await this.#writer.claim.renew(this.#writer.work);
       else {
-        const claim = await Claim.take({ ...this.#deps, claimMs });
-        if (backoff === this.#backoff) {
-          this.#writer = new ArchiveWriter({ ...this.#deps, claim }, this.completeMs);
+        const claim = await Claim.take({ ...this.#deps, admission: this.#admission });
+        if (backoff === this.#backoff && !claim.hasEnded) {
+          this.#writer = this.#lastWriter = new ArchiveWriter({ ...this.#deps, claim }, this.completeMs);
         }
       }
       backoff.succeeded();
     } catch (error) {
       this.#writer?.claim.doubt();
-      backoff.failed(clock.nowMs(), error);
+      backoff.failed(
+        clock.nowMs(),
+        error,
+        error instanceof ArchiveInUse ? LOCKED_OUT_PERIODS * claimMs : undefined,
+      );
     }
     this.#isClaiming = false;
   }

@@ -5,9 +5,11 @@ import {
   DisturbedStore,
   failStore,
   mustBeSame,
+  SHORT_PERIODS,
   TABLE,
 } from "../../../tests/support/archiving_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
+import { emptyDatabasePage } from "../../pages/database_header.ts";
 import { ownerName, PROGRESS_PREFIX } from "../names.ts";
 import { fingerprintOf, takeOverArchive } from "../owners.ts";
 
@@ -48,18 +50,22 @@ Deno.test("Archiver: what the leader has written is restored with the same bytes
   ok(archiving.files().some(({ level }) => level === 1));
 });
 
-Deno.test("Archiver: idle databases cost no request, also after a restart of all nodes", async () => {
+Deno.test("Archiver: the requests of an idle cluster do not grow with its databases, also after a restart of all nodes", async () => {
   await using archiving = await withData(3);
   const { store, cluster } = archiving;
+  for (let i = 0; i < 20; i++) await archiving.write(TABLE, `d${i}`);
+  await archiving.settle();
+  await archiving.wait(5_000);
   store.requests.length = 0;
-  await archiving.wait(30_000);
-  deepStrictEqual([...store.requests], []);
+  await archiving.wait(10 * SHORT_PERIODS.claimMs);
+  ok(store.requests.length <= 90, `${store.requests.length} requests`);
   strictEqual(archiving.status.behindMs, 0);
 
+  store.requests.length = 0;
   for (const id of [1, 2, 3]) await cluster.restart(id);
   await archiving.settle();
-  await archiving.wait(10_000);
-  deepStrictEqual(store.requests.filter((request) => !request.includes(" _walraft/")), []);
+  await archiving.wait(SHORT_PERIODS.claimMs);
+  ok(store.requests.filter((request) => !request.includes(" _walraft/")).length <= 7, "one patrol at most");
   strictEqual([...store.objects.keys()].filter((name) => name.startsWith(PROGRESS_PREFIX)).length, 1);
   ok(archiving.status.provenMs !== undefined, "the time of the last check is in the archive");
 });
@@ -271,6 +277,7 @@ Deno.test("Archiver: a cluster whose archive was taken over writes no more", asy
   const note = JSON.stringify({ version: 1, clusterId: "successor", timeMs: archiving.wallMs });
   await archiving.store.put(ownerName(2), [new TextEncoder().encode(note)], archiving.wallMs);
   const before = archiving.files();
+  await archiving.wait(SHORT_PERIODS.claimMs + 100);
   await archiving.write(addRows());
   await archiving.wait(5_000);
   match(archiving.status.problem ?? "", /is the archive of cluster successor/);
@@ -296,12 +303,128 @@ Deno.test("Archiver: a cluster that takes over with an older state leaves the ti
   mustBeSame(await next.restored("main", { wallMs: next.wallMs }), await next.live());
 });
 
-Deno.test("Archiver: an archive that was emptied gets all databases again", async () => {
+for (const when of ["idle", "busy", "stopped"]) {
+  Deno.test(`Archiver: an archive that is emptied while the cluster is ${when} is reported and refilled`, async () => {
+    await using archiving = await withData(1);
+    await archiving.write(TABLE, "other");
+    await archiving.settle();
+    archiving.store.objects.clear();
+    if (when === "busy") await archiving.write(addRows());
+    if (when === "stopped") await archiving.cluster.restart(1);
+    await archiving.wait(6_000);
+    for (const name of ["main", "other"]) await archiving.mustEqual(name);
+    await archiving.cluster.restart(1);
+    await archiving.settle();
+    match(archiving.status.flaw ?? "", /the archive was found empty/);
+    strictEqual(archiving.events("archive_lost").length, 1);
+    await archiving.check();
+    strictEqual(archiving.status.flaw, undefined);
+  });
+}
+
+for (
+  const [when, prefix] of [["idle", "main/"], ["busy", "main/"], ["idle", "main/0009/"], [
+    "busy",
+    "main/0000/",
+  ]]
+) {
+  Deno.test(`Archiver: the deletion of ${prefix} is reported and repaired while the database is ${when}`, async () => {
+    await using archiving = await withData(1);
+    await archiving.write(addRows());
+    await archiving.settle();
+    for (const { name } of archiving.files()) {
+      if (name.startsWith(prefix!)) archiving.store.objects.delete(name);
+    }
+    if (when === "busy") await archiving.write(addRows());
+    else await archiving.wait(3 * SHORT_PERIODS.claimMs);
+    await archiving.mustEqual();
+    match(archiving.status.flaw ?? "", /files of database main were found missing/);
+  });
+}
+
+Deno.test("Archiver: a cluster recognizes its own files after the notes were deleted", async () => {
   await using archiving = await withData(1);
-  archiving.store.objects.clear();
-  await archiving.write(TABLE, "other");
-  await archiving.wait(6_000);
-  for (const name of ["main", "other"]) await archiving.mustEqual(name);
+  const { objects } = archiving.store;
+  for (const name of objects.keys()) if (name.startsWith("_walraft/")) objects.delete(name);
+  await archiving.cluster.restart(1);
+  await archiving.write(addRows());
+  await archiving.mustEqual();
+});
+
+Deno.test("Archiver: the lag survives a restart of all nodes while the store fails", async () => {
+  await using archiving = await withData(3);
+  const { store, cluster } = archiving;
+  store.beforePut = () => failStore("it answers 503");
+  await archiving.write(addRows());
+  await archiving.wait(30_000);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2, 3]) await cluster.boot(id);
+  await archiving.wait(3_000);
+  ok(archiving.status.behindMs >= 30_000, `${archiving.status.behindMs} ms behind`);
+  store.beforePut = () => {};
+  await archiving.mustEqual();
+  await archiving.wait(3_000);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2, 3]) await cluster.boot(id);
+  for (const { node } of cluster.members) ok(metric(node, "archive_behind_seconds") < 5);
+});
+
+/** An empty database with 512-byte pages replaces `main`. */
+async function changePageSize({ cluster, leader }: ArchivingCluster): Promise<void> {
+  await cluster.finish(leader.restore("main", ReadableStream.from([emptyDatabasePage(512)]), 10_000));
+}
+
+Deno.test("Archiver: a deposed leader cannot give the number of a page size change a second state", async () => {
+  await using archiving = await withData(3);
+  const { store, cluster } = archiving;
+  const late = Promise.withResolvers<void>();
+  let isHeld = false;
+  store.beforePut = (name) => {
+    if (isHeld || !name.startsWith("main/")) return;
+    isHeld = true;
+    return late.promise;
+  };
+  await archiving.write(addRows());
+  await archiving.until(() => isHeld);
+  store.beforePut = () => failStore("it is down");
+  await cluster.finish(archiving.leader.transferLeadership(archiving.leader.nodeId % 3 + 1, 10_000));
+  await changePageSize(archiving);
+  store.beforePut = () => {};
+  await archiving.mustEqual();
+  const before = archiving.files();
+  late.resolve();
+  await archiving.wait(1_000);
+  deepStrictEqual(archiving.files(), before);
+});
+
+Deno.test("Archiver: a page size change whose snapshot fails is restorable, and the next leader adds the snapshot", async () => {
+  await using archiving = await withData(1);
+  const { store } = archiving;
+  await archiving.write(addRows(1));
+  await archiving.settle();
+  store.beforePut = (name) => name.startsWith("main/0009/") ? failStore("it is down") : undefined;
+  await changePageSize(archiving);
+  await archiving.until(() => archiving.status.problem !== undefined);
+  mustBeSame(await archiving.restored(), await archiving.live());
+  await archiving.cluster.restart(1);
+  store.beforePut = () => {};
+  await archiving.mustEqual();
+  deepStrictEqual(archiving.files().slice(-2).map(({ level, last }) => [level, last]), [[0, 3], [9, 3]]);
+});
+
+Deno.test("Archiver: a restored database that is dropped before it was archived gets a drop note, and a skipped one does not", async () => {
+  await using lost = await withData(1);
+  await lost.write(TABLE, "skipped");
+  await lost.settle();
+  lost.leader.member.group.archive.stop();
+  await using next = await ArchivingCluster.start(1, { store: lost.store }, {}, 2);
+  await next.write(TABLE);
+  await next.cluster.finish(next.leader.dropDatabase("main", 10_000));
+  await next.cluster.finish(next.leader.takeOverArchive(await fingerprintOf(lost.store)));
+  await next.settle();
+  await next.check();
+  await rejects(next.restored(), /it was dropped at/);
+  mustBeSame(await next.restored("skipped"), await lost.live("skipped"));
 });
 
 Deno.test("Archiver: a node that stops, and has nobody to hand over to, archives its last changes", async () => {
@@ -370,7 +493,7 @@ Deno.test("Archiver: a data folder that was put back from an older copy writes n
     for (let row = 0; row < 10; row++) await archiving.write(addRows(1));
     await archiving.wait(5_000);
     deepStrictEqual(archiving.files(), before);
-    match(archiving.status.problem ?? "", /data folders were put back from older copies/);
+    match(archiving.status.problem ?? "", /a data directory was copied or replaced with an older copy/);
     await cluster.restart(1);
   }
 });

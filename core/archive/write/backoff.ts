@@ -16,9 +16,9 @@ export class Backoff {
     return nowMs >= this.#untilMs;
   }
 
-  failed(nowMs: Milliseconds, error: unknown): void {
+  failed(nowMs: Milliseconds, error: unknown, pauseMsMax: Milliseconds = PAUSE_MS_MAX): void {
     this.problem = error instanceof Error ? error.message : String(error);
-    this.#untilMs = nowMs + Math.min(PAUSE_MS_MIN * 2 ** this.count, PAUSE_MS_MAX);
+    this.#untilMs = nowMs + Math.min(PAUSE_MS_MIN * 2 ** this.count, pauseMsMax);
     this.count++;
   }
 

@@ -1,69 +1,100 @@
 import { NodeError } from "../../base/errors.ts";
-import type { LogIndex, Milliseconds } from "../../base/ids.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import { DATABASE_NAME_PATTERN } from "../../base/limits.ts";
 import { RecentMap } from "../../base/recent_map.ts";
-import { parseProgressName, PROGRESS_PREFIX, progressName } from "../names.ts";
-import type { ObjectInfo, ObjectStore } from "../object_store.ts";
-import { claimArchive } from "../owners.ts";
-import { decodeProgress, encodeProgress, noProgress, type Progress } from "../progress.ts";
+import { timeText } from "../../base/time_text.ts";
+import { markOf } from "../history/foreign_files.ts";
+import type { HistoryMark } from "../history/own_history.ts";
+import type { LtxHeader } from "../ltx/header.ts";
+import { progressName } from "../names.ts";
+import { clusterHashOf, type Owner, readOwner } from "../owners.ts";
+import { encodeProgress, listProgressNotes, type Progress, type ProgressNote } from "../progress.ts";
+import { type Admission, type AdmissionDeps, type Admitted, foreignChanges } from "./admission.ts";
+import { findNewest } from "./newest_file.ts";
 
-export interface ClaimDeps {
-  readonly store: ObjectStore;
-  readonly clusterId: string;
-  readonly clock: Clock;
-  readonly claimMs: Milliseconds;
-  /** Whether the cluster has committed the index, under this leader or another one. */
-  readonly isCommitted: (index: LogIndex) => Promise<boolean>;
+export interface ClaimDeps extends AdmissionDeps {
+  readonly admission: Admission;
 }
+
+/** The part of a progress note that the holder of the claim supplies. */
+export type Work = Pick<Progress, "index" | "check" | "loss">;
+
+/**
+ * How the newest file of a database relates to this cluster's history.
+ *
+ * - `own`: it holds a state of this history, so the next file needs only the changed pages
+ * - `unverified`: it was written under this cluster's id, and nothing shows which history it belongs to
+ * - `inherited`: an earlier owner wrote it
+ * - `replaced`: it predates a takeover, so the database starts over with a snapshot
+ */
+export type Standing = "own" | "unverified" | "inherited" | "replaced";
 
 /** In `claimMs`: work begins under a claim that is no older than the first, and writes under one that is no older than the second. */
 const FRESH = 2;
 const VALID = 10;
 /** Clusters that had the archive before: few, but stock Litestream looks like another one in each file. */
 const PREDECESSORS_MAX = 16;
+/** Databases inspected before an abandoned archive is continued: a few seconds of requests. The first round inspects the rest. */
+const INSPECTED_MAX = 100;
 
 /**
- * A leader's right to write into the archive: its cluster owns the archive, and nobody else has written there since the leader looked.
- * It is renewed while there is work, with a note of the progress, and lapses without a request while there is none.
+ * A leader's permission to write to the archive: its cluster owns the archive, and no other node has written a progress note since the
+ * leader's last one. Each renewal writes a note, which also shows copies of this cluster that the archive is in use.
  */
 export class Claim {
   readonly #deps: ClaimDeps;
-  readonly #predecessors = new RecentMap<number, true>(PREDECESSORS_MAX);
+  readonly #predecessors = new RecentMap<string, true>(PREDECESSORS_MAX);
+  readonly owner: Owner;
   /** The last note in the archive. */
   #number: number;
+  /** No file written so far has a later state. */
+  #reach: HistoryMark | undefined;
   #renewed: { readonly nowMs: Milliseconds; readonly wallMs: Milliseconds };
+  #lastRenewal: Promise<unknown> = Promise.resolve();
   #isDoubted = false;
   #hasEnded = false;
   /** What the archive says of itself. */
   progress: Progress;
   /** By the clock of the store, the time is this or later. */
   storeMs: Milliseconds = 0;
+  /** The cluster had written to the archive before, and its notes are gone. */
+  readonly wasEmptied: boolean;
 
   /** @throws NodeError `archive_failed` when the cluster must not write into the archive, or the store fails */
   static async take(deps: ClaimDeps): Promise<Claim> {
-    const { store, clusterId } = deps;
-    const notes = await lookAsOwner(deps);
-    const last = notes.at(-1);
-    const bytes = last === undefined ? undefined : await store.get(last.name);
-    const found = bytes === undefined ? undefined : decodeProgress(bytes);
-    const progress = found?.clusterId === clusterId ? found : noProgress(clusterId);
-    const claim = new Claim(deps, last?.number ?? 0, progress);
-    if (progress.isForked) throw forked(store, progress);
-    if (!await deps.isCommitted(progress.index)) {
-      // Later leaders could not tell, once the log has grown.
-      await claim.#note({ ...progress, isForked: true }, notes);
-      throw forked(store, progress);
-    }
+    const admitted = await deps.admission.admit();
+    const claim = new Claim(deps, admitted);
+    if (admitted.wasAbandoned) await claim.#inspect();
+    const wallMs = deps.clock.wallMs();
+    const text = `at ${
+      timeText(wallMs)
+    } the archive was found empty; all databases are archived again, and earlier states are lost`;
+    const work = claim.wasEmptied ? { ...claim.progress, loss: { wallMs, text } } : claim.progress;
     // Whoever led before learns from it that this member has written.
-    await claim.#note(progress, notes);
+    await claim.#note(work, admitted.notes);
+    if (!claim.hasEnded) deps.memory.conflict = undefined;
     return claim;
   }
 
-  constructor(deps: ClaimDeps, number: number, progress: Progress) {
+  constructor(deps: ClaimDeps, { owner, notes, progress }: Admitted) {
     this.#deps = deps;
-    this.#number = number;
+    this.owner = owner;
+    this.#number = notes.at(-1)?.number ?? 0;
+    this.#reach = progress.reach;
     this.progress = progress;
+    this.wasEmptied = notes.length === 0 && deps.memory.notedIndex !== undefined;
     this.#renewed = this.#now();
+  }
+
+  async #inspect(): Promise<void> {
+    const { store } = this.#deps;
+    let count = 0;
+    for await (const name of store.listFolders("")) {
+      if (!DATABASE_NAME_PATTERN.test(name)) continue;
+      const { header } = await findNewest(store, name);
+      if (header !== undefined) await this.standingOf(name, header);
+      if (++count === INSPECTED_MAX) return;
+    }
   }
 
   /** Nothing that was learned under it can be trusted: a new one has to be taken. */
@@ -106,63 +137,101 @@ export class Claim {
     throw new NodeError("archive_failed", `Cannot write to ${name}: another member may have gone on with it`);
   }
 
-  /** A file of another cluster was met. Either this cluster has taken the archive over from that one, or the other way round. */
-  async mustSucceed(clusterHash: number): Promise<void> {
-    if (this.#predecessors.get(clusterHash) === true) return;
-    await mustOwn(this.#deps);
-    this.#predecessors.set(clusterHash, true);
+  /** @throws NodeError `archive_failed`, after ending the claim, if the file belongs to another history or to a later owner */
+  async standingOf(database: string, header: LtxHeader): Promise<Standing> {
+    const { clusterId, admission } = this.#deps;
+    const { number, takeover } = this.owner;
+    const isOfCluster = header.clusterHash === clusterHashOf(clusterId);
+    if (!isOfCluster || (header.stamp?.owner ?? (takeover === undefined ? number : 0)) !== number) {
+      await this.#mustSucceed(header);
+      if (takeover !== undefined) return "replaced";
+      if (!isOfCluster) return "inherited";
+    }
+    const verdict = await admission.judge(markOf(header));
+    if (verdict !== "foreign") return verdict === "own" ? "own" : "unverified";
+    this.mustHold();
+    this.end();
+    throw admission.stop(this.owner, foreignChanges(`changes to ${database} up to index ${header.index}`));
   }
 
-  /** Ends the claim when somebody else has written a note, or has emptied the archive. */
-  async renew(progress: Progress): Promise<void> {
+  /** Another owner wrote the file. Either this cluster took the archive over from that one, or the other way around. */
+  async #mustSucceed({ clusterHash, stamp }: LtxHeader): Promise<void> {
+    const key = `${clusterHash}-${stamp?.owner}`;
+    if (this.#predecessors.get(key) === true) return;
+    if ((await readOwner(this.#deps.store))?.key !== this.owner.key) this.end();
+    this.mustHold();
+    this.#predecessors.set(key, true);
+  }
+
+  /** Call before writing a state. The first file of an epoch waits for a note, so that a copy finds the fork without reading files. */
+  async announce(mark: HistoryMark): Promise<void> {
+    if (mark.index > (this.#reach?.index ?? 0)) this.#reach = mark;
+    const isAnnounced = (): boolean => {
+      const { index = 0, epoch = 0 } = this.progress.reach ?? {};
+      return mark.index <= index || mark.epoch === epoch;
+    };
+    if (!isAnnounced()) await this.#inTurn(() => isAnnounced() ? undefined : this.#renew(this.progress));
+  }
+
+  /** Ends the claim if another node has written a note, or the archive was emptied or taken over. */
+  renew(work?: Work): Promise<void> {
+    return this.#inTurn(() => this.#renew(work ?? this.progress));
+  }
+
+  /** Records that this node has stopped, so that its directory can be moved without a pause. Also works after `end`. */
+  release(work: Work): Promise<void> {
+    this.end();
+    return this.#inTurn(async () => {
+      const notes = await this.#notesIfHeld();
+      if (notes !== undefined) await this.#note(work, notes, true);
+    });
+  }
+
+  #inTurn(call: () => Promise<void> | undefined): Promise<void> {
+    const result = this.#lastRenewal.then(call);
+    this.#lastRenewal = result.catch(() => {});
+    return result;
+  }
+
+  async #renew(work: Work): Promise<void> {
     const began = this.#now();
-    const notes = await lookAsOwner(this.#deps);
-    if (notes.at(-1)?.number !== this.#number) return this.end();
-    await this.#note(progress, notes);
+    const notes = await this.#notesIfHeld();
+    if (notes === undefined || this.#hasEnded) return this.end();
+    await this.#note(work, notes);
     this.#renewed = began;
     this.#isDoubted = false;
   }
 
-  async #note(progress: Progress, before: readonly Note[]): Promise<void> {
-    const { store, clock } = this.#deps;
-    if (this.#hasEnded) return;
-    const isWritten = await store.put(
-      progressName(this.#number + 1),
-      [encodeProgress(progress)],
-      clock.wallMs(),
-    );
-    if (!isWritten) return this.end();
+  async #notesIfHeld(): Promise<ProgressNote[] | undefined> {
+    const { store } = this.#deps;
+    if ((await readOwner(store))?.key !== this.owner.key) return undefined;
+    const notes = await listProgressNotes(store);
+    return notes.at(-1)?.number === this.#number ? notes : undefined;
+  }
+
+  async #note(
+    { index, check, loss }: Work,
+    before: readonly ProgressNote[],
+    isReleased = false,
+  ): Promise<void> {
+    const { store, clock, clusterId, nodeId, sites, memory } = this.#deps;
+    const progress: Progress = {
+      clusterId,
+      index,
+      check,
+      owner: this.owner.number,
+      reach: this.#reach ?? { index: 0, epoch: 0, hash: 0 },
+      complete: memory.history.markAt(index),
+      writer: { nodeId, site: sites?.own() },
+      loss,
+      ...isReleased && { isReleased },
+    };
+    const name = progressName(this.#number + 1);
+    if (!await store.put(name, [encodeProgress(progress)], clock.wallMs())) return this.end();
     this.#number++;
     this.progress = progress;
+    memory.notedIndex = index;
     this.storeMs = before.at(-1)?.writtenMs ?? 0;
     await store.remove(before.map(({ name }) => name));
   }
-}
-
-interface Note extends ObjectInfo {
-  readonly number: number;
-}
-
-function forked({ name }: ObjectStore, { index }: Progress): NodeError {
-  return new NodeError(
-    "archive_failed",
-    `Cannot write to ${name}: it has changes up to index ${index} that this cluster has lost, as when data folders were put back ` +
-      "from older copies; keep it for restores, and name another place in --archive",
-  );
-}
-
-async function mustOwn({ store, clusterId, clock }: ClaimDeps): Promise<void> {
-  const refusal = await claimArchive(store, clusterId, clock.wallMs());
-  if (refusal !== undefined) throw new NodeError("archive_failed", refusal);
-}
-
-/** @returns the notes of progress, the oldest first */
-async function lookAsOwner(deps: ClaimDeps): Promise<Note[]> {
-  await mustOwn(deps);
-  const notes: Note[] = [];
-  for await (const object of deps.store.list(PROGRESS_PREFIX)) {
-    const number = parseProgressName(object.name);
-    if (number !== undefined) notes.push({ ...object, number });
-  }
-  return notes;
 }

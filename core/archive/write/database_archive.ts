@@ -1,29 +1,39 @@
 import { NodeError } from "../../base/errors.ts";
-import type { Milliseconds } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Database, View } from "../../pages/database.ts";
-import { fileShapeOf } from "../../pages/file_shape.ts";
+import { changeIndexOf, fileShapeOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { writeDropNote } from "../drop_note.ts";
-import type { LtxHeader } from "../ltx/header.ts";
+import { type IsForeign, markOf } from "../history/foreign_files.ts";
+import type { OwnHistory } from "../history/own_history.ts";
+import { type LtxHeader, type Stamp, stateIdOf } from "../ltx/header.ts";
 import { type ArchiveFile, fileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo, ObjectStore } from "../object_store.ts";
 import type { ChangedPages, Drop } from "./changed_pages.ts";
-import type { Claim } from "./claim.ts";
+import type { Claim, Standing } from "./claim.ts";
 import { type FilePieces, makeFile, type PagePacker } from "./file_pieces.ts";
 import { MergeWindows, wholeSet } from "./merge_windows.ts";
-import { findNewest, type NewestFile } from "./newest_file.ts";
+import { findNewest, type NewestFile, readHeader } from "./newest_file.ts";
 import type { PageSet } from "./page_set.ts";
 
 export interface DatabaseArchiveDeps {
   readonly store: ObjectStore;
-  readonly claim: Pick<Claim, "mustHold" | "mustSucceed">;
+  readonly claim: Pick<Claim, "mustHold" | "standingOf" | "announce" | "owner">;
+  readonly history: Pick<OwnHistory, "markAt">;
   readonly pages: Pick<PageStore, "publishedIndex" | "times" | "find">;
   readonly pool: PagePacker;
   readonly changed: ChangedPages;
   readonly clock: Clock;
   readonly clusterHash: number;
   readonly windowsMs: readonly Milliseconds[];
+  /** Every database that had its name at this index has files. */
+  readonly archivedIndex: () => LogIndex;
+  /** Whether the request budget allows reading the previous file's header before each write. */
+  readonly hasSpareRequests: () => boolean;
+  readonly foreignFiles: () => Promise<IsForeign>;
+  /** Reports that files of the database were deleted. */
+  readonly onLoss: (name: string) => Promise<void>;
 }
 
 /** Asked at the moment when the pages are needed. Undefined: the database is gone. */
@@ -45,7 +55,18 @@ const CLOCK_SKEW_MS_MAX = 15 * 60_000;
 /** A file that is to be written, and which pages it has. */
 interface PlannedFile extends ArchiveFile {
   readonly pages: PageSet | "all";
+  /** The id of the state that it extends; 0 if it has every page. */
+  readonly base: number;
 }
+
+interface Newest extends NewestFile {
+  /** Undefined if there is no header. */
+  readonly standing: Standing | undefined;
+  /** Where this node stored it, if it did. */
+  readonly file?: ArchiveFile | undefined;
+}
+
+type StampedHeader = LtxHeader & { readonly stamp: Stamp };
 
 /**
  * The files of one name, as the member that leads writes them. Whoever gets the next number has written the next file; who loses it
@@ -55,7 +76,7 @@ export class DatabaseArchive {
   readonly #deps: DatabaseArchiveDeps;
   readonly #name: string;
   /** Undefined: somebody else may have gone on with it. */
-  #newest: NewestFile | undefined;
+  #newest: Newest | undefined;
   #windows: MergeWindows | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
 
@@ -90,42 +111,70 @@ export class DatabaseArchive {
   /** Writes the state as one file, so that restores need no file before it. */
   async writeSnapshot({ header, view }: ArchivedView): Promise<void> {
     const file = { level: SNAPSHOT_LEVEL, first: 1, last: header.last };
-    await this.#put(
-      file,
-      await makeFile(this.#deps.pool, view, { ...header, first: 1 }, "all"),
-      header.timeMs,
-    );
+    const whole = { ...header, first: 1, ...header.stamp && { stamp: { ...header.stamp, base: 0 } } };
+    await this.#put(file, await makeFile(this.#deps.pool, view, whole, "all"), header.timeMs);
+  }
+
+  /** Checks that the newest files are still as expected. @returns false if the database must be written again */
+  inspect(find: FindDatabase): Promise<boolean> {
+    return this.#inTurn(async () => {
+      this.#deps.claim.mustHold();
+      const { isSound, standing } = this.#newest = await this.#look(find);
+      return isSound && standing !== "replaced";
+    });
   }
 
   /** Files are damaged or gone: the database is written as a whole, behind the highest number that any file has. */
   beginAnew(find: FindDatabase, highest: number): Promise<unknown> {
     return this.#inTurn(async () => {
       const newest = await this.#look();
-      this.#newest = { ...newest, number: Math.max(newest.number, highest), isSound: false };
+      this.#newest = {
+        ...newest,
+        number: Math.max(newest.number, highest),
+        isSound: false,
+        lacksSnapshot: false,
+      };
       await this.#update(find, () => {});
     });
   }
 
-  /** Says that the name has no database any more, unless the newest file is of another cluster, or of a later database. */
-  noteDrop({ index, timeMs }: Omit<Drop, "name">): Promise<void> {
+  /** Records that this cluster dropped the database, unless the newest file belongs to a later database of that name. */
+  noteDrop(drop: Omit<Drop, "name">): Promise<void> {
+    return this.#inTurn(async () => this.#noteDrop(this.#newest ??= await this.#look(), drop));
+  }
+
+  /** Does the same for a name that has no database and no known drop. Databases that a restore skipped are left alone. */
+  noteUnknownDrop(): Promise<void> {
     return this.#inTurn(async () => {
-      const { store, claim, clusterHash } = this.#deps;
-      const { header } = this.#newest ??= await this.#look();
-      if (header?.clusterHash !== clusterHash || header.index > index) return;
-      claim.mustHold();
-      await writeDropNote(store, this.#name, {
-        index,
-        timeMs: this.#plausible(timeMs, header.timeMs),
-        last: header.last,
-      });
+      const { pages, clock, clusterHash, foreignFiles } = this.#deps;
+      if (pages.find(this.#name) !== undefined) return;
+      const drop = { index: pages.publishedIndex, timeMs: clock.wallMs() };
+      const newest = this.#newest ??= await this.#look();
+      const { header, standing } = newest;
+      if (header === undefined) return;
+      if (header.clusterHash === clusterHash || (standing === "replaced" && (await foreignFiles())(header))) {
+        await this.#noteDrop(newest, drop);
+      }
     });
   }
 
-  /** The same where this member does not know of a drop, and the name has no database now. */
-  async noteUnknownDrop(): Promise<void> {
-    const { pages, clock } = this.#deps;
-    if (pages.find(this.#name) !== undefined) return;
-    await this.noteDrop({ index: pages.publishedIndex, timeMs: clock.wallMs() });
+  async #noteDrop(newest: Newest, { index, timeMs }: Omit<Drop, "name">): Promise<void> {
+    const { store, claim, clusterHash, history } = this.#deps;
+    const { header } = newest;
+    if (header === undefined || (sharesIndexes(newest) && header.index > index)) return;
+    const mark = history.markAt(index);
+    await claim.announce(mark);
+    claim.mustHold();
+    await writeDropNote(store, this.#name, {
+      index,
+      timeMs: this.#plausible(timeMs, header.timeMs),
+      last: header.last,
+      origin: {
+        clusterHash,
+        index,
+        stamp: { owner: claim.owner.number, epoch: mark.epoch, hash: mark.hash },
+      },
+    });
   }
 
   /**
@@ -157,7 +206,7 @@ export class DatabaseArchive {
    */
   async #update(find: FindDatabase, onState: (database: Database) => void): Promise<LtxHeader | undefined> {
     for (let attempt = 0; attempt < LOST_NAMES_MAX; attempt++) {
-      const newest = this.#newest ??= await this.#look();
+      const newest = this.#newest = await this.#confirmed(find) ?? await this.#look(find);
       this.#deps.claim.mustHold();
       const database = find();
       if (database === undefined) return undefined;
@@ -170,43 +219,75 @@ export class DatabaseArchive {
     throw this.#failure("somebody else writes its files, too; only one cluster may have this --archive");
   }
 
-  async #look(): Promise<NewestFile> {
-    const { store, claim, clusterHash } = this.#deps;
-    this.#windows = undefined;
-    const newest = await findNewest(store, this.#name);
-    const { header } = newest;
-    if (header !== undefined && header.clusterHash !== clusterHash) {
-      await claim.mustSucceed(header.clusterHash);
+  /** The cached newest file, unless it was deleted or replaced since this node wrote it. */
+  async #confirmed(find: FindDatabase): Promise<Newest | undefined> {
+    const { store, hasSpareRequests } = this.#deps;
+    const [newest, database] = [this.#newest, find()];
+    if (newest?.header === undefined || database === undefined || !hasSpareRequests()) return newest;
+    if (!newest.isSound || changeIndexOf(database) <= newest.header.index) return newest;
+    const stored = newest.file && await readHeader(store, this.#name, newest.file);
+    return stored !== undefined && stateIdOf(stored) === stateIdOf(newest.header) ? newest : undefined;
+  }
+
+  /** Reads where the files end, and compares that with what is known. */
+  async #look(find?: FindDatabase): Promise<Newest> {
+    const { store, claim, archivedIndex, onLoss } = this.#deps;
+    const known = this.#newest;
+    const isExpected = (find?.()?.namedAt() ?? Infinity) <= archivedIndex();
+    const found = await findNewest(store, this.#name);
+    const { header } = found;
+    if (
+      known?.header !== undefined && header !== undefined && stateIdOf(known.header) === stateIdOf(header)
+    ) {
+      if (found.isSound) return known;
     }
-    return newest;
+    this.#windows = undefined;
+    const standing = header && await claim.standingOf(this.#name, header);
+    const isLost = known?.isSound === true
+      ? found.isLost || found.number < known.number
+      : found.isLost && isExpected;
+    if (!isLost) return { ...found, standing };
+    await onLoss(this.#name);
+    const number = Math.max(found.number, known?.number ?? 0);
+    return { number, header, standing, isSound: false };
   }
 
   /** @returns the header of the newest file; undefined when somebody else has written the next one */
-  async #writeNext(newest: NewestFile, view: View): Promise<LtxHeader | undefined> {
-    const { pool, changed, clusterHash } = this.#deps;
+  async #writeNext(newest: Newest, view: View): Promise<LtxHeader | undefined> {
+    const { pool, changed, claim } = this.#deps;
     const { id } = view.database;
     const { header: before } = newest;
     const header = this.#nextHeader(newest, view);
-    if (before?.clusterHash === clusterHash) {
-      this.#mustNotBeAhead(before);
-      if (header.index < before.index || (header.index === before.index && newest.isSound)) return before;
+    if (before !== undefined && sharesIndexes(newest) && header.index <= before.index) {
+      if (header.index < before.index || newest.isSound) return before;
+      if (newest.lacksSnapshot === true && newest.standing === "own") {
+        await this.writeSnapshot({ header: before, view });
+        this.#newest = { ...newest, isSound: true, lacksSnapshot: false };
+        return before;
+      }
     }
+    const plan = this.#plan(newest, header, view.database);
+    const hasSnapshot = plan.some(({ level }) => level === SNAPSHOT_LEVEL);
     const files: (ArchiveFile & FilePieces)[] = [];
-    for (const { pages, ...file } of this.#plan(newest, header, view.database)) {
-      files.push({ ...file, ...await makeFile(pool, view, { ...header, first: file.first }, pages) });
+    for (const { pages, base, ...file } of plan) {
+      const stamp = { ...header.stamp, base, hasSnapshot };
+      files.push({ ...file, ...await makeFile(pool, view, { ...header, first: file.first, stamp }, pages) });
     }
     if (files.every(({ isComplete }) => isComplete)) view.close();
+    await claim.announce(markOf(header));
     for (const file of files) {
       // The first one has the name that others compete for.
       if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
     }
     changed.archived(id, header.index);
-    this.#newest = { number: header.last, header, isSound: true };
+    const { level, first, last } = plan[0] as PlannedFile;
+    this.#newest = { number: last, header, isSound: true, standing: "own", file: { level, first, last } };
     return header;
   }
 
-  #nextHeader({ number, header: before }: NewestFile, view: View): LtxHeader {
-    const { changed, pages, clock, clusterHash } = this.#deps;
+  #nextHeader(newest: Newest, view: View): StampedHeader {
+    const { changed, pages, clock, clusterHash, history, claim } = this.#deps;
+    const { number, header: before } = newest;
     const { id, pageSize } = view.database;
     const { index, pageCount } = fileShapeOf(view);
     // Neither time is before the last change: a restore never shows what came after its moment.
@@ -216,9 +297,10 @@ export class DatabaseArchive {
     );
     const leastMs = (before?.timeMs ?? 0) + 1;
     // After `recover` the state may be older than the last one of the cluster before, which counts until now.
-    const isStepBack = before?.clusterHash !== clusterHash && changedMs < leastMs;
+    const isStepBack = !sharesIndexes(newest) && changedMs < leastMs;
     const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
     const next = number + 1;
+    const { epoch, hash } = history.markAt(index);
     return {
       pageSize,
       pageCount,
@@ -229,6 +311,7 @@ export class DatabaseArchive {
       clusterHash,
       databaseId: id % 2 ** 32,
       ...(view.database.isUndone ? { isUndone: true } : {}),
+      stamp: { owner: claim.owner.number, epoch, hash, base: 0, hasSnapshot: false },
     };
   }
 
@@ -242,25 +325,28 @@ export class DatabaseArchive {
   }
 
   /** The next file, and those of higher levels that it completes. */
-  #plan({ header: before, isSound }: NewestFile, header: LtxHeader, database: Database): PlannedFile[] {
+  #plan({ header: before, isSound, standing }: Newest, header: LtxHeader, database: Database): PlannedFile[] {
     const { last, timeMs, pageCount, pageSize } = header;
-    const snapshot = { level: SNAPSHOT_LEVEL, first: 1, last, pages: "all" } as const;
+    const snapshot = { level: SNAPSHOT_LEVEL, first: 1, last, pages: "all", base: 0 } as const;
     const next = { level: 0, first: last, last };
-    const continues = last > 1 && (before?.pageSize ?? pageSize) === pageSize;
-    if (!continues || !isSound || before === undefined) {
+    if (!isSound || before?.pageSize !== pageSize || standing === "replaced") {
       this.#windows = undefined;
-      return continues ? [{ ...next, pages: "all" }, snapshot] : [snapshot];
+      // Writers compete for every number but the first at level 0, so a snapshot alone could give a number two states.
+      return last > 1 ? [{ ...next, pages: "all", base: 0 }, snapshot] : [snapshot];
     }
-    const pages = this.#changedPages(database, before, header) ?? wholeSet(pageCount);
+    // Only a state that is verified as this cluster's own may be extended.
+    const changes = standing === "own" ? this.#changedPages(database, before, header) : undefined;
+    const pages = changes ?? wholeSet(pageCount);
     this.#windows ??= new MergeWindows(this.#deps.windowsMs);
-    return [{ ...next, pages }, ...this.#windows.add(last, timeMs, before.timeMs, pages)];
+    return [
+      { ...next, pages, base: changes === undefined ? 0 : stateIdOf(before) },
+      ...this.#windows.add(last, timeMs, before.timeMs, pages, stateIdOf(header)),
+    ];
   }
 
   /** Undefined: nobody knows. */
   #changedPages({ id }: Database, before: LtxHeader, header: LtxHeader): PageSet | undefined {
-    if (before.clusterHash !== header.clusterHash || before.databaseId !== header.databaseId) {
-      return undefined;
-    }
+    if (before.databaseId !== header.databaseId) return undefined;
     const changes = this.#deps.changed.since(id, before.index);
     if (changes === undefined) return undefined;
     // What was beyond the end for a moment reads as zeros if nobody has written it since.
@@ -268,16 +354,6 @@ export class DatabaseArchive {
     // It shows the index of the state, whether or not somebody has written it.
     changes.pages.add(1);
     return changes.pages;
-  }
-
-  /** For a moment that is so on a member that has just begun or ceased to lead. */
-  #mustNotBeAhead({ index }: LtxHeader): void {
-    const { publishedIndex } = this.#deps.pages;
-    if (index <= publishedIndex) return;
-    throw this.#failure(
-      `the archive has it at index ${index}, and the log ends at ${publishedIndex}; if the data folders were put back from older ` +
-        "copies, name another place in --archive",
-    );
   }
 
   #put(file: ArchiveFile, { pieces }: FilePieces, timeMs: Milliseconds): Promise<boolean> {
@@ -291,6 +367,11 @@ export class DatabaseArchive {
       `Cannot archive ${this.#name} in ${this.#deps.store.name}: ${reason}`,
     );
   }
+}
+
+/** Whether the file's index refers to this cluster's Raft log. */
+function sharesIndexes({ standing }: Newest): boolean {
+  return standing === "own" || standing === "unverified";
 }
 
 /** A view that may be closed before its time. */

@@ -5,10 +5,14 @@ import { PageSet } from "./page_set.ts";
 interface Window {
   /** The number behind which it begins. */
   readonly after: number;
+  /** The id of the state with that number. */
+  readonly base: number;
   readonly pages: PageSet;
 }
 
 export interface MergedFile extends ArchiveFile {
+  /** The id of the state that it extends. */
+  readonly base: number;
   readonly pages: PageSet;
 }
 
@@ -30,9 +34,16 @@ export class MergeWindows {
    * Takes in a file of level 0.
    *
    * @param beforeMs the time of the file before
+   * @param stateId the id of its state
    * @returns the files that it completes
    */
-  add(number: number, timeMs: Milliseconds, beforeMs: Milliseconds, pages: PageSet): MergedFile[] {
+  add(
+    number: number,
+    timeMs: Milliseconds,
+    beforeMs: Milliseconds,
+    pages: PageSet,
+    stateId: number,
+  ): MergedFile[] {
     const merged: MergedFile[] = [];
     let longest = 1;
     this.#windowsMs.forEach((windowMs, at) => {
@@ -40,13 +51,13 @@ export class MergeWindows {
       const window = this.#windows.get(level);
       window?.pages.addAll(pages);
       if (Math.floor(timeMs / windowMs) === Math.floor(beforeMs / windowMs)) return;
-      this.#windows.set(level, { after: number, pages: new PageSet() });
+      this.#windows.set(level, { after: number, base: stateId, pages: new PageSet() });
       // The same range is in a file of a lower level already.
       if (window === undefined || number - window.after <= longest) return;
       // The file before stands for a long time, and must not give way to a merged one.
       if (timeMs - beforeMs > windowMs) return;
       longest = number - window.after;
-      merged.push({ level, first: window.after + 1, last: number, pages: window.pages });
+      merged.push({ level, first: window.after + 1, last: number, base: window.base, pages: window.pages });
     });
     return merged;
   }

@@ -17,6 +17,10 @@ export interface NewestFile {
   readonly header: LtxHeader | undefined;
   /** Nothing says that its state cannot be restored. */
   readonly isSound: boolean;
+  /** Its writer stopped before the snapshot that belongs to it was stored. */
+  readonly lacksSnapshot?: boolean;
+  /** No snapshot exists, so no state can be restored. */
+  readonly isLost?: boolean;
 }
 
 /** Where an archive of a database ends: two lists, and the first bytes of a file. */
@@ -25,7 +29,8 @@ export async function findNewest(store: ObjectStore, database: string): Promise<
   if (snapshot === undefined) return await findLeftovers(store, database);
   const newest = await lastOfLevel(store, database, 0, snapshot.last) ?? snapshot;
   const header = await readHeader(store, database, newest);
-  return { number: newest.last, header, isSound: header !== undefined };
+  const lacksSnapshot = newest !== snapshot && header?.stamp?.hasSnapshot === true;
+  return { number: newest.last, header, isSound: header !== undefined && !lacksSnapshot, lacksSnapshot };
 }
 
 /** Mostly there is nothing. A removal that was broken off leaves files and notes, which must not be taken for those of a new database. */
@@ -37,7 +42,12 @@ async function findLeftovers(store: ObjectStore, database: string): Promise<Newe
     if (file !== undefined && file.last > (newest?.last ?? 0)) newest = file;
     number = Math.max(number, file?.last ?? parseDroppedName(name) ?? 0);
   }
-  return { number, header: newest && await readHeader(store, database, newest), isSound: false };
+  return {
+    number,
+    header: newest && await readHeader(store, database, newest),
+    isSound: false,
+    isLost: true,
+  };
 }
 
 async function lastOfLevel(
@@ -55,7 +65,7 @@ async function lastOfLevel(
   return newest;
 }
 
-async function readHeader(
+export async function readHeader(
   store: ObjectStore,
   database: string,
   file: ArchiveFile,

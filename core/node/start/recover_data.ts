@@ -216,6 +216,10 @@ export function explainRecovery(plan: RecoveryPlan): string[] {
     "",
     "The new cluster refuses members that are cut off. To bring one of these machines back, start it with an empty data",
     "folder and --join.",
+    "",
+    "If you start this node with the old cluster's --archive, it takes over that archive unless the old cluster is still",
+    "writing to it. The old cluster then stops archiving until you run walraft take-archive on it. For a rehearsal or a",
+    "staging copy, start this node with another --archive, or none.",
   ];
 }
 

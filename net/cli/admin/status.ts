@@ -68,8 +68,9 @@ export function formatStatus(
 /** How far behind the archive is, how often it is written, and when it was last restored on trial. */
 function formatArchive(archive: ArchiveInfo | undefined): string {
   if (archive === undefined) return "";
-  const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt } = archive;
-  const behind = behindMs === 0 ? "up to date" : `${roughDuration(behindMs)} behind`;
+  const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt, problem } = archive;
+  const lag = behindMs === 0 ? "up to date" : `${roughDuration(behindMs)} behind`;
+  const behind = problem === undefined ? lag : `not archiving${behindMs === 0 ? "" : `, ${lag}`}`;
   const proven = provenAt === undefined ? "not proven yet" : `proven ${timeText(provenAt.getTime())}`;
   const stretched =
     `  each database is written every ${roughDuration(intervalMs)}, not every ${roughDuration(everyMs)}: ` +

@@ -126,6 +126,15 @@ const RULES: readonly Alert[] = [
       "Look for timer_failed in the log of the leader: it names database and procedure. CALL timers.list() there shows the error.",
   },
   {
+    name: "WalraftArchiveConflict",
+    when: "max by (job) (walraft_archive_conflict) > 0",
+    lasts: "0s",
+    severity: "critical",
+    summary: "Archiving has stopped because another cluster or a copy wrote to the archive",
+    whatToDo:
+      "Run walraft status for the cause. Stop the other cluster, then run walraft take-archive on the one to keep.",
+  },
+  {
     name: "WalraftArchiveBehind",
     when:
       "max by (job) (walraft_archive_behind_seconds) > 300 + max by (job) (walraft_archive_interval_seconds)",
@@ -156,7 +165,7 @@ const RULES: readonly Alert[] = [
     when: "max by (job) (walraft_archive_flawed) > 0",
     lasts: "0s",
     severity: "critical",
-    summary: "The check of the archive has found a database that could not be restored",
+    summary: "Files in the archive were missing or corrupt",
     whatToDo:
       "Run walraft status: it names the database and the file. See who else changes or removes objects there.",
   },

@@ -17,16 +17,27 @@ export interface OpenArchive {
  * the store itself is not asked yet.
  */
 export async function openArchive(
-  { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests }: NodeTuning,
+  { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory }:
+    & NodeTuning
+    & { readonly dataDirectory: string },
   deps: Omit<StoreDeps, "signal">,
 ): Promise<OpenArchive> {
   if (url === undefined) return { options: {}, close: () => {} };
   const { openStore } = await import("../../archive/open_store.ts");
+  const { LocalSites } = await import("./local_sites.ts");
   const closing = new AbortController();
   try {
     const store = openStore(url, { ...deps, signal: closing.signal });
     return {
-      options: { archive: { store, everyMs, keepMs, requestsPerSecond: archiveRequests } },
+      options: {
+        archive: {
+          store,
+          everyMs,
+          keepMs,
+          requestsPerSecond: archiveRequests,
+          sites: new LocalSites(dataDirectory),
+        },
+      },
       close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node stops`)),
     };
   } catch (cause) {

@@ -11,8 +11,9 @@ Deno.test("openArchive() has times and a budget beside the store, and nothing wi
   const line =
     "serve --data d --archive /srv/archive --archive-every 1m --archive-keep 7d --archive-requests 5";
   const { options: { archive } } = await openArchive(options(SERVE, line), deps);
-  const { store, ...rest } = archive!;
+  const { store, sites, ...rest } = archive!;
   assert.equal(store.name, "/srv/archive");
+  assert.ok(sites !== undefined);
   assert.deepEqual(rest, { everyMs: 60_000, keepMs: 604_800_000, requestsPerSecond: 5 });
   assert.deepEqual((await openArchive(options(SERVE, "serve --data d"), deps)).options, {});
 });

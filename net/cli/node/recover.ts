@@ -19,7 +19,8 @@ export const RECOVER = command({
     `A cluster goes on by itself as long as a majority of its voters can answer. Below that nothing is written, and this
 command is the way out: the node keeps all that its folder holds, and the cluster it belongs to then has a new id, so
 that members of the old one are refused. Start the node as before, the others with an empty folder and --join. With
-the same --archive, the new cluster takes the archive over and continues it. Exit code 1 when nothing was recovered.`,
+the same --archive, the new cluster takes over the archive, unless the old cluster is still writing to it. Give a
+rehearsal or a staging copy another --archive. Exit code 1 when nothing was recovered.`,
   read: ({ yes }, reader) => ({ data: reader.required("data"), yes }),
   async run({ data, yes }, { output }) {
     const [{ withDataOf }, { explainRecovery, readRemains, recoverData }, { SystemRandom }] = await Promise

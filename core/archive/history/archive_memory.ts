@@ -1,0 +1,106 @@
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { Conflict, LocalRecord } from "./local_record.ts";
+import { type CommittedLog, type Epoch, OwnHistory } from "./own_history.ts";
+import { isSameSite, type Site } from "./site.ts";
+
+export interface ArchiveMemoryDeps {
+  readonly clusterId: string;
+  readonly url: string;
+  readonly site: Site | undefined;
+  readonly log: CommittedLog & { lastIndex(): LogIndex };
+}
+
+/** Enough for every node of a large cluster to have moved once. */
+const MEMBER_SITES_MAX = 64;
+/** Nodes recompute the start of the lag from each report; smaller differences are not worth a disk write. */
+const LAG_PRECISION_MS = 5_000;
+
+/** The local record in memory. Its owner saves it whenever `isDirty` is set. */
+export class ArchiveMemory {
+  readonly #deps: ArchiveMemoryDeps;
+  readonly history: OwnHistory;
+  #memberSites: readonly Site[] = [];
+  #notedIndex: LogIndex | undefined;
+  #conflict: Conflict | undefined;
+  #behindSinceMs: Milliseconds | undefined;
+  isDirty = false;
+
+  constructor(deps: ArchiveMemoryDeps, stored: LocalRecord | undefined) {
+    this.#deps = deps;
+    const { clusterId, url, site, log } = deps;
+    // `recover` starts a new Raft log under a new cluster id.
+    const record = stored?.clusterId === clusterId ? stored : undefined;
+    this.history = new OwnHistory(log, withinLog(record?.epochs ?? [], log), () => this.isDirty = true);
+    if (record?.site !== undefined && site !== undefined && isSameSite(record.site, site)) {
+      this.#memberSites = record.memberSites;
+    }
+    if (record?.url !== url) return;
+    this.#notedIndex = record.notedIndex;
+    this.#conflict = record.conflict;
+    this.#behindSinceMs = record.behindSinceMs;
+  }
+
+  get record(): LocalRecord {
+    const { clusterId, url, site } = this.#deps;
+    const { history: { epochs }, notedIndex, conflict, behindSinceMs } = this;
+    return {
+      clusterId,
+      epochs,
+      site,
+      memberSites: this.#memberSites,
+      url,
+      notedIndex,
+      conflict,
+      behindSinceMs,
+    };
+  }
+
+  /** Whether the site is this node's, or belongs to a node that it has been connected to. */
+  isMemberSite(site: Site): boolean {
+    return [this.#deps.site, ...this.#memberSites].some((known) =>
+      known !== undefined && isSameSite(known, site)
+    );
+  }
+
+  addMemberSite(site: Site | undefined): void {
+    if (site === undefined || this.isMemberSite(site)) return;
+    this.#memberSites = [...this.#memberSites, site].slice(-MEMBER_SITES_MAX);
+    this.isDirty = true;
+  }
+
+  get notedIndex(): LogIndex | undefined {
+    return this.#notedIndex;
+  }
+
+  /** The index changes with every note, so later values are saved only along with other changes. */
+  set notedIndex(index: LogIndex) {
+    this.isDirty ||= this.#notedIndex === undefined;
+    this.#notedIndex = index;
+  }
+
+  get conflict(): Conflict | undefined {
+    return this.#conflict;
+  }
+
+  set conflict(conflict: Conflict | undefined) {
+    this.isDirty ||= conflict?.owner !== this.#conflict?.owner;
+    this.#conflict = conflict;
+  }
+
+  get behindSinceMs(): Milliseconds | undefined {
+    return this.#behindSinceMs;
+  }
+
+  set behindSinceMs(wallMs: Milliseconds | undefined) {
+    if (Math.abs((wallMs ?? 0) - (this.#behindSinceMs ?? 0)) < LAG_PRECISION_MS) return;
+    this.#behindSinceMs = wallMs;
+    this.isDirty = true;
+  }
+}
+
+/** A directory that was copied while its node ran can have a record that is newer than its Raft log. */
+function withinLog(epochs: readonly Epoch[], log: ArchiveMemoryDeps["log"]): Epoch[] {
+  return epochs
+    .map((epoch) => ({ ...epoch, last: Math.min(epoch.last, log.lastIndex()) }))
+    .filter(({ first, last, term }) => first <= last && (log.termAt(last) ?? term) === term);
+}

@@ -1,0 +1,322 @@
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { addRows, failStore, mustBeSame, TABLE } from "../../../tests/support/archiving_cluster.ts";
+import { CopiedCluster } from "../../../tests/support/copied_cluster.ts";
+import { metric } from "../../../tests/support/node_cluster.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { readRemains, recoverData } from "../../node/start/recover_data.ts";
+import { PROGRESS_PREFIX } from "../names.ts";
+import { decodeProgress, encodeProgress } from "../progress.ts";
+
+const SMALL_LOG = { logBytesMax: 2 ** 21 };
+const insert = (name: string): string => `INSERT INTO t (name) VALUES ('${name}')`;
+
+async function withData(size: number): Promise<CopiedCluster> {
+  const original = await CopiedCluster.original(size, SMALL_LOG);
+  for (const sql of [TABLE, insert("both"), addRows(100)]) await original.write(sql);
+  await original.settle();
+  await original.until(() => original.status.provenMs !== undefined);
+  return original;
+}
+
+/** Writes until every node's Raft log starts after the current index. */
+async function compact(cluster: CopiedCluster, database = "main"): Promise<void> {
+  const { index } = await cluster.write(addRows(1), database) as { index: number };
+  const running = () => cluster.cluster.members.filter(({ node }) => node.isReady());
+  while (running().some(({ node }) => metric(node, "log_first_index") <= index + 1)) {
+    await cluster.write("UPDATE t SET name = hex(randomblob(500)) WHERE length(name) > 100", database);
+    await cluster.write(addRows(5), database);
+  }
+}
+
+async function mustConflict(cluster: CopiedCluster, reason: RegExp): Promise<void> {
+  await cluster.until(() => cluster.status.hasConflict === true);
+  await cluster.wait(1_100);
+  match(cluster.status.problem ?? "", reason);
+  match(cluster.status.problem ?? "", /run "walraft take-archive"/);
+  for (const { node } of cluster.cluster.members) strictEqual(metric(node, "archive_conflict"), 1);
+  ok(cluster.events("archive_conflict").length > 0);
+}
+
+/** The copy starts while the original is stopped, which looks like a move, and archives a change of its own. */
+async function overtaken(
+  size: number,
+): Promise<{ original: CopiedCluster; copy: CopiedCluster; wallMs: number }> {
+  const original = await withData(size);
+  await original.stop();
+  const copy = original.copy();
+  await copy.start();
+  await copy.write(insert("copy"));
+  await copy.write(TABLE, "staging");
+  await copy.mustEqual();
+  await copy.wait(1_000);
+  original.syncClock(copy);
+  return { original, copy, wallMs: copy.wallMs };
+}
+
+for (const size of [1, 3]) {
+  Deno.test(`copies: after ${size} copied nodes write first, the original stops until it takes the archive back`, async () => {
+    const { original, copy, wallMs } = await overtaken(size);
+    const before = original.objectNames(true);
+    await original.start();
+    await mustConflict(original, /changes up to index \d+ that this cluster never made/);
+    await original.write(insert("original"));
+    await compact(original);
+    original.kill();
+    await original.start();
+    await mustConflict(original, /never made/);
+    deepStrictEqual(original.objectNames(true), before);
+    await rejects(original.namesAsOf({ wallMs }, "staging"), /written by another cluster, or by a copy/);
+
+    await original.takeArchive(size);
+    await original.mustEqual();
+    strictEqual(original.status.hasConflict, undefined);
+    ok(before.every((name) => name.includes("/progress/") || original.store.objects.has(name)));
+    await rejects(original.restored("staging"), /it was dropped/);
+    for (let id = 1; id <= size; id++) {
+      deepStrictEqual(await original.namesAsOf({ wallMs }, "main", id), ["both"]);
+    }
+    await original.check();
+    strictEqual(original.status.flaw, undefined);
+
+    await copy.write(insert("late"));
+    await mustConflict(copy, /never made/);
+    await original.mustEqual();
+  });
+}
+
+Deno.test("copies: equal terms and indexes do not pass for equal histories, even after compaction", async () => {
+  const original = await withData(1);
+  await original.stop();
+  const copy = original.copy();
+  original.store.beforePut = () => failStore("it is down");
+  await original.start();
+  const { index } = await original.write(insert("original")) as { index: number };
+  const term = metric(original.leader, "raft_term");
+  await original.write(TABLE, "other");
+  await original.write(addRows(100), "other");
+  await compact(original, "other");
+  original.kill();
+  original.store.beforePut = () => {};
+
+  await copy.start();
+  await copy.write(insert("copy"));
+  await copy.mustEqual();
+  deepStrictEqual([copy.files().at(-1)?.index, metric(copy.leader, "raft_term")], [index, term]);
+  await copy.stop();
+  await original.start();
+  await mustConflict(original, /never made/);
+  await original.takeArchive();
+  await original.mustEqual();
+});
+
+Deno.test("copies: a file from another history is never extended, even if the progress note does not show it", async () => {
+  const { original, copy } = await overtaken(1);
+  await copy.stop();
+  for (const name of original.objectNames(true)) {
+    if (name.startsWith(PROGRESS_PREFIX)) original.store.objects.delete(name);
+  }
+  const before = original.objectNames();
+  await original.start();
+  for (let row = 0; row < 5; row++) await original.write(insert("original"));
+  await mustConflict(original, /changes to (main|staging) up to index/);
+  deepStrictEqual(original.objectNames(), before);
+});
+
+for (const size of [1, 3]) {
+  Deno.test(`copies: ${size} nodes copied from a running, idle cluster write and delete nothing`, async () => {
+    const original = await withData(size);
+    await original.wait(3_000);
+    const copy = original.copy();
+    const before = original.objectNames();
+    await copy.start();
+    await copy.write(insert("copy"));
+    await copy.runWith(original, 8_000);
+    await mustConflict(copy, /on original-\d was writing to it while this cluster ran/);
+    await original.stop();
+    copy.kill();
+    await copy.start();
+    await copy.wait(10_000);
+    deepStrictEqual(original.objectNames(), before);
+    await original.start();
+    await original.write(insert("original"));
+    await original.mustEqual();
+    deepStrictEqual(original.events("archive_failed"), []);
+  });
+}
+
+Deno.test("copies: a stopped cluster that is moved archives immediately, and uploads only changed pages", async () => {
+  const original = await withData(3);
+  await original.stop();
+  const moved = original.copy("moved");
+  await moved.start();
+  await moved.write(insert("moved"));
+  await moved.mustEqual();
+  deepStrictEqual(moved.events("archive_failed"), []);
+  ok(moved.files().findLast(({ level }) => level === 0)!.stamp!.base !== 0);
+});
+
+Deno.test("copies: a killed node that is moved to another host archives after the old one has stayed inactive", async () => {
+  const original = await withData(1);
+  original.kill();
+  const moved = original.copy("moved");
+  await moved.start();
+  await moved.write(insert("moved"));
+  await moved.until(() => /may still be writing/.test(moved.status.problem ?? ""));
+  await moved.mustEqual();
+  deepStrictEqual(moved.events("archive_conflict"), []);
+});
+
+Deno.test("copies: a copy that runs briefly without archiving a change does not stop the original", async () => {
+  const original = await withData(1);
+  await original.stop();
+  const [older, idle] = [original.copy("older"), original.copy("idle")];
+  for (let round = 0; round < 3; round++) {
+    await idle.start();
+    await idle.wait(3_000);
+    await idle.stop();
+  }
+  await original.start();
+  await original.write(insert("original"));
+  await original.mustEqual();
+  await original.stop();
+
+  const before = original.objectNames(true);
+  await older.start();
+  await mustConflict(older, /never made/);
+  await older.stop();
+  deepStrictEqual(original.objectNames(true), before);
+  await original.start();
+  await original.write(insert("again"));
+  await original.mustEqual();
+  deepStrictEqual(original.events("archive_failed"), []);
+});
+
+Deno.test("copies: the fork flag that release 0.3 sets stops the older copy, not the original", async () => {
+  const original = await withData(1);
+  const older = original.copy();
+  await original.write(insert("original"));
+  await original.settle();
+  await original.stop();
+  const name = original.objectNames(true).find((name) => name.startsWith(PROGRESS_PREFIX))!;
+  const { clusterId, index, check } = decodeProgress(original.store.objects.get(name)!.bytes)!;
+  original.store.objects.set(name, {
+    bytes: encodeProgress({ clusterId, index, check, isForked: true }),
+    writtenMs: 0,
+  });
+  await older.start();
+  await mustConflict(older, /never made/);
+  await original.start();
+  await original.write(insert("again"));
+  await original.mustEqual();
+});
+
+Deno.test("copies: a drop in the other history is not part of this cluster's past", async () => {
+  const original = await withData(1);
+  await original.stop();
+  const copy = original.copy();
+  await copy.start();
+  await copy.cluster.finish(copy.leader.dropDatabase("main", 10_000));
+  await copy.settle();
+  await copy.stop();
+  original.syncClock(copy);
+  const { wallMs } = original;
+  await original.start();
+  await mustConflict(original, /never made/);
+  await original.takeArchive();
+  await original.mustEqual();
+  await compact(original);
+  deepStrictEqual(await original.namesAsOf({ wallMs }), ["both"]);
+});
+
+Deno.test("copies: a node that joins by snapshot learns which files are the cluster's own", async () => {
+  const { original, copy, wallMs } = await overtaken(1);
+  await copy.stop();
+  await original.start();
+  await mustConflict(original, /never made/);
+  await original.takeArchive();
+  await original.write(insert("original"));
+  await compact(original);
+  await original.cluster.add(2);
+  await original.wait(5_000);
+  ok(metric(original.cluster.node(2), "log_first_index") > 10);
+  await original.cluster.finish(original.leader.transferLeadership(2, 10_000));
+  await original.mustEqual();
+  deepStrictEqual(await original.namesAsOf({ wallMs }, "main", 2), ["both"]);
+});
+
+async function recovered(original: CopiedCluster): Promise<CopiedCluster> {
+  const copy = original.copy();
+  copy.cluster.members.length = 1;
+  const { disk } = copy.cluster.member(1);
+  await copy.cluster.finish(
+    recoverData(disk, await copy.cluster.finish(readRemains(disk)), new SeededRandom(3)),
+  );
+  await copy.start();
+  await copy.write(insert("copy"));
+  return copy;
+}
+
+Deno.test("copies: a recovered copy leaves the archive to the cluster that is still running", async () => {
+  const original = await withData(3);
+  const copy = await recovered(original);
+  const before = original.objectNames();
+  await copy.runWith(original, 8_000);
+  await mustConflict(copy, /was writing to it while this cluster ran/);
+  deepStrictEqual(original.objectNames(), before);
+  strictEqual(original.status.problem, undefined);
+});
+
+Deno.test("copies: a cluster takes its archive back from a recovered copy, and never reads that copy's files", async () => {
+  const original = await withData(3);
+  await original.stop();
+  const copy = await recovered(original);
+  await copy.write(TABLE, "staging");
+  await copy.mustEqual();
+  await copy.wait(1_000);
+  original.syncClock(copy);
+  const { wallMs } = original;
+  await original.start();
+  await mustConflict(original, /took it over from this cluster/);
+  await original.write(insert("original"));
+  await compact(original);
+  await original.takeArchive();
+  await original.mustEqual();
+  deepStrictEqual(await original.namesAsOf({ wallMs }), ["both"]);
+  await rejects(original.restored("staging"), /it was dropped/);
+
+  await mustConflict(copy, /took it over from this cluster/);
+  mustBeSame(await original.restored(), await original.live());
+});
+
+Deno.test("copies: a takeover changes nothing while archiving works", async () => {
+  const original = await withData(1);
+  const before = original.objectNames();
+  await original.takeArchive();
+  await original.wait(5_000);
+  deepStrictEqual(original.objectNames(), before);
+});
+
+Deno.test("copies: a restore rejects a file that was made from another state", async () => {
+  const original = await withData(1);
+  await original.stop();
+  const copy = original.copy();
+  const shared = new Map(original.store.objects);
+  await copy.start();
+  await copy.write(insert("copy"));
+  await copy.settle();
+  await copy.stop();
+  const { name } = copy.files().findLast(({ level }) => level === 0)!;
+  const [foreign, state] = [copy.store.objects.get(name)!, await copy.restored()];
+  original.store.objects.clear();
+  for (const entry of shared) original.store.objects.set(...entry);
+  await original.start();
+  for (let row = 0; row < 2; row++) {
+    await original.write(insert("original"));
+    await original.settle();
+  }
+  original.store.objects.set(name, foreign);
+  mustBeSame(await original.restored(), state);
+  await original.check();
+  match(original.status.flaw ?? "", /was made from another state than the one in main\/0000/);
+  await original.mustEqual();
+});

@@ -1,0 +1,32 @@
+/** Where a data directory is stored. A copy has the same contents as its original, but a different site. */
+export interface Site {
+  /** The host name. */
+  readonly host: string;
+  /** Identifies the running kernel, which all containers on a host share. */
+  readonly boot: string;
+  /** Identifies the file system until the next boot. */
+  readonly device: string;
+  /** Identifies the directory within its file system. A rename keeps it; a copy does not. */
+  readonly directory: string;
+  readonly path: string;
+  /** Identifies the set of mounts in which `path` is valid. */
+  readonly mounts: string;
+}
+
+/** The port that locates data directories. */
+export interface Sites {
+  /** The site of this node's data directory. */
+  own(): Site;
+  /** Whether a node is running in another directory; undefined if this host cannot see that directory. */
+  isInUse(other: Site): boolean | undefined;
+}
+
+/** True after a restart, a rename, a reboot or the recreation of a container; false for a copy or a disk snapshot. */
+export function isSameSite(a: Site, b: Site): boolean {
+  return a.directory === b.directory && (a.boot === b.boot ? a.device === b.device : a.host === b.host);
+}
+
+export function isSite(value: unknown): value is Site {
+  const { host, boot, device, directory, path, mounts } = (value ?? {}) as Partial<Site>;
+  return [host, boot, device, directory, path, mounts].every((field) => typeof field === "string");
+}

@@ -1,0 +1,188 @@
+/** Decides whether this cluster may write to the archive. Nothing is written or deleted before it has agreed. */
+import { isSuccessor } from "../../base/cluster_lineage.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { ArchiveMemory } from "../history/archive_memory.ts";
+import type { HistoryMark, Verdict } from "../history/own_history.ts";
+import type { Sites } from "../history/site.ts";
+import type { ObjectStore } from "../object_store.ts";
+import { claimArchive, type Owner, readOwner, TAKEOVER_COMMAND, wasOwner } from "../owners.ts";
+import {
+  decodeProgress,
+  listProgressNotes,
+  noProgress,
+  type Progress,
+  type ProgressNote,
+} from "../progress.ts";
+
+export interface AdmissionDeps {
+  readonly store: ObjectStore;
+  readonly clusterId: string;
+  readonly nodeId: NodeId;
+  readonly clock: Clock;
+  readonly claimMs: Milliseconds;
+  readonly memory: ArchiveMemory;
+  readonly sites?: Sites | undefined;
+  /** Resolves when this node has published the index, or everything that the cluster has committed. */
+  readonly catchUp: (index: LogIndex) => Promise<void>;
+}
+
+export interface Admitted {
+  readonly owner: Owner;
+  /** The progress notes in the archive, oldest first. */
+  readonly notes: readonly ProgressNote[];
+  readonly progress: Progress;
+  /** The last writer was not a known node and did not release the archive, so its note may not cover its last files. */
+  readonly wasAbandoned: boolean;
+}
+
+/** Another cluster or a copy has the archive, or may have it. */
+export class ArchiveInUse extends NodeError {
+  constructor(message: string) {
+    super("archive_failed", message);
+  }
+}
+
+/** In `claimMs`. A running writer renews its note once per period, so it has stopped if the note stays unchanged for this long. */
+const SILENT_PERIODS = 3;
+/** In `claimMs`. An older note needs no watching. The margin allows for a difference between the store's clock and this node's. */
+const EXPIRED_PERIODS = 15;
+/** One new note can be a request that was in flight when its writer died. */
+const RENEWALS_MIN = 2;
+
+interface Watched {
+  readonly number: number;
+  readonly sinceMs: Milliseconds;
+  /** How many times the note has been seen to change. */
+  readonly renewals: number;
+}
+
+export class Admission {
+  readonly #deps: AdmissionDeps;
+  /** The note of a writer that may still be running. */
+  #watched: Watched | undefined;
+
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps;
+  }
+
+  /** @throws NodeError `archive_failed` when the cluster must not write to the archive, or the store fails */
+  async admit(): Promise<Admitted> {
+    const { store, clusterId, clock, memory } = this.#deps;
+    const seen = await readOwner(store);
+    const { conflict } = memory;
+    // A copy must not claim the original's archive just because it was emptied.
+    if (conflict !== undefined && (seen?.key ?? conflict.owner) === conflict.owner) {
+      throw new ArchiveInUse(conflict.problem);
+    }
+    const isOwner = seen?.clusterId === clusterId;
+    if (seen !== undefined && !isOwner && await wasOwner(store, clusterId)) {
+      throw this.stop(
+        seen,
+        `it is the archive of cluster ${seen.clusterId}, which took it over from this cluster`,
+      );
+    }
+    const notes = await listProgressNotes(store);
+    const found = seen && await this.#readProgress(seen, notes.at(-1));
+    let progress = noProgress(clusterId);
+    let wasAbandoned = false;
+    if (found !== undefined && seen !== undefined && (isOwner || isSuccessor(clusterId, seen.clusterId))) {
+      if (isOwner) progress = await this.#verified(seen, found);
+      wasAbandoned = this.#mustBeVacant(seen, found, notes.at(-1)) && isOwner;
+    }
+    this.#watched = undefined;
+    const owner = await claimArchive(store, seen, clusterId, clock.wallMs());
+    return { owner, notes, progress: wasAbandoned ? { ...progress, index: 0 } : progress, wasAbandoned };
+  }
+
+  /** Records a conflict, which lasts until the archive has another owner note. @returns the error to throw */
+  stop(owner: Owner, reason: string): ArchiveInUse {
+    const { store, memory } = this.#deps;
+    const problem =
+      `Cannot write to ${store.name}: ${reason}. If this cluster is the one to keep, stop the other one and run ` +
+      `"${TAKEOVER_COMMAND}", which deletes nothing. If this cluster is a copy, give it another --archive`;
+    memory.conflict = { owner: owner.key, problem };
+    this.#watched = undefined;
+    return new ArchiveInUse(problem);
+  }
+
+  async judge(mark: HistoryMark): Promise<Verdict> {
+    await this.#deps.catchUp(mark.index);
+    return this.#deps.memory.history.judge(mark);
+  }
+
+  /** The owner's last progress note. Until the first one after a takeover, the owner note stands in for it. */
+  async #readProgress(owner: Owner, note: ProgressNote | undefined): Promise<Progress | undefined> {
+    const { store } = this.#deps;
+    const bytes = note && await store.get(note.name);
+    if (note !== undefined && bytes === undefined) {
+      throw new ArchiveInUse(
+        `Cannot write to ${store.name} yet: another node has just replaced ${note.name}`,
+      );
+    }
+    const progress = bytes && decodeProgress(bytes);
+    const { clusterId, number, takeover } = owner;
+    if (takeover !== undefined && progress?.owner !== number) {
+      return { ...noProgress(clusterId), ...takeover };
+    }
+    return progress?.clusterId === clusterId ? progress : undefined;
+  }
+
+  /** @returns the part of the progress that holds for this cluster's history */
+  async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
+    const { history, notedIndex = -1 } = this.#deps.memory;
+    // Release 0.3 writes no marks. An older copy that runs it also flags the note, which does not concern the note's author.
+    const unmarked = { index: progress.index, epoch: 0, hash: 0 };
+    const { reach = unmarked, complete = unmarked } = progress;
+    if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {
+      throw this.stop(owner, foreignChanges(`changes up to index ${reach.index}`));
+    }
+    // A copy that wrote no files did no harm, but its indexes beyond the last file are not this cluster's.
+    const isShared = await this.judge(complete) !== "foreign";
+    const index = isShared ? progress.index : Math.min(progress.index, reach.index);
+    return { ...progress, index, reach: progress.reach ?? history.markAt(reach.index) };
+  }
+
+  /** @returns whether the last writer was an unknown node that stopped without releasing the archive */
+  #mustBeVacant(owner: Owner, { writer, isReleased }: Progress, note: ProgressNote | undefined): boolean {
+    const { store, clusterId, nodeId, clock, claimMs, memory, sites } = this.#deps;
+    if (writer?.site === undefined || sites === undefined || memory.isMemberSite(writer.site)) return false;
+    const where =
+      `node ${writer.nodeId} of cluster ${owner.clusterId} in ${writer.site.path} on ${writer.site.host}`;
+    const inUse = (): ArchiveInUse =>
+      this.stop(owner, `${where} was writing to it while this cluster ran, so one of them is a copy`);
+    if (isReleased) {
+      if (this.#watched !== undefined) throw inUse();
+      return false;
+    }
+    const isRunning = sites.isInUse(writer.site);
+    if (isRunning === false) return true;
+    const { renewals, sinceMs } = this.#watch(note?.number ?? 0);
+    const isTwin = isRunning === true && owner.clusterId === clusterId && writer.nodeId === nodeId;
+    if (isTwin || renewals >= RENEWALS_MIN) throw inUse();
+    const ageMs = clock.wallMs() - Math.max(note?.writtenMs ?? 0, owner.timeMs);
+    const isExpired = isRunning === undefined && ageMs > EXPIRED_PERIODS * claimMs;
+    if (isExpired || clock.nowMs() - sinceMs >= SILENT_PERIODS * claimMs) return true;
+    throw new ArchiveInUse(
+      `Cannot write to ${store.name} yet: ${where} may still be writing to it. Archiving starts once that node has been ` +
+        `inactive for ${
+          SILENT_PERIODS * claimMs / 1_000
+        } s; if it is gone for good, "${TAKEOVER_COMMAND}" skips the wait`,
+    );
+  }
+
+  #watch(number: number): Watched {
+    const watched = this.#watched;
+    if (watched?.number === number) return watched;
+    return this.#watched = {
+      number,
+      sinceMs: this.#deps.clock.nowMs(),
+      renewals: (watched?.renewals ?? -1) + 1,
+    };
+  }
+}
+
+export function foreignChanges(what: string): string {
+  return `it has ${what} that this cluster never made, because a data directory was copied or replaced with an older copy`;
+}

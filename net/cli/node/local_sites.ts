@@ -1,0 +1,60 @@
+import { hostname } from "node:os";
+import type { Site, Sites } from "../../../core/archive/history/site.ts";
+import { DataDirLock } from "../../../core/host/data_dir_lock.ts";
+
+/** Locates data directories on this host. The node's own directory must exist by the time of the first call. */
+export class LocalSites implements Sites {
+  readonly #dataDirectory: string;
+  #own: Site | undefined;
+
+  constructor(dataDirectory: string) {
+    this.#dataDirectory = dataDirectory;
+  }
+
+  own(): Site {
+    return this.#own ??= {
+      host: hostname(),
+      // Only Linux has these two files. Elsewhere the host name stands for the kernel, and there is one set of mounts.
+      boot: unlessFailing(() => Deno.readTextFileSync("/proc/sys/kernel/random/boot_id").trim()) ??
+        hostname(),
+      mounts: unlessFailing(() => Deno.readLinkSync("/proc/self/ns/mnt")) ?? "",
+      path: Deno.realPathSync(this.#dataDirectory),
+      ...identify(this.#dataDirectory),
+    };
+  }
+
+  isInUse(other: Site): boolean | undefined {
+    const own = this.own();
+    if (other.boot !== own.boot) return undefined;
+    const found = unlessFailing(() => identify(other.path));
+    if (found?.directory === other.directory && found.device === other.device) {
+      return unlessFailing(() => DataDirLock.isTaken(other.path));
+    }
+    // The directory is gone or replaced, unless the path refers to another container or this user may not read it.
+    const isVisible = other.host === own.host && other.mounts === own.mounts;
+    return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
+  }
+}
+
+/** The creation time distinguishes directories that reuse an inode number. */
+function identify(path: string): Pick<Site, "device" | "directory"> {
+  const { dev, ino, birthtime } = Deno.statSync(path);
+  return { device: String(dev), directory: `${ino}-${birthtime?.getTime() ?? 0}` };
+}
+
+function isMissing(path: string): boolean {
+  try {
+    Deno.statSync(path);
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound;
+  }
+}
+
+function unlessFailing<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

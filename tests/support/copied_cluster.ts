@@ -1,0 +1,91 @@
+/** Clusters that share one archive and whose data directories can be copied, in one thread. */
+import type { Site } from "../../core/archive/history/site.ts";
+import type { NodeId } from "../../core/base/ids.ts";
+import type { AsOf } from "../../core/service/sql.ts";
+import { ArchivingCluster, DisturbedStore } from "./archiving_cluster.ts";
+import { Gate, type Member, NodeCluster, type NodeTuning } from "./node_cluster.ts";
+
+/** Each node runs on a host of its own, so no node can see whether another one is running. */
+export class CopiedCluster extends ArchivingCluster {
+  readonly #name: string;
+
+  constructor(name: string, store: DisturbedStore, tuning: NodeTuning, seed: number) {
+    super({ store }, tuning);
+    this.#name = name;
+    this.cluster = new NodeCluster(seed, this.tuning);
+    this.cluster.tuningOf = (id) => ({
+      archive: { ...this.tuning.archive!, sites: { own: () => this.#siteOf(id), isInUse: () => undefined } },
+    });
+  }
+
+  static async original(size: number, tuning: NodeTuning = {}): Promise<CopiedCluster> {
+    const original = new CopiedCluster("original", new DisturbedStore(), tuning, 1);
+    for (let id = 1; id <= size; id++) await original.cluster.add(id);
+    await original.settle();
+    return original;
+  }
+
+  #siteOf(id: NodeId): Site {
+    const name = `${this.#name}-${id}`;
+    return { host: name, boot: name, device: "1", directory: name, path: "/data", mounts: "" };
+  }
+
+  /** Copies every data directory as it is now. The copy is not running. */
+  copy(name = "copy"): CopiedCluster {
+    const copy = new CopiedCluster(name, this.store, this.tuning, 2);
+    for (const { id, disk } of this.cluster.members) {
+      const gates = { writerGate: new Gate(), readerGate: new Gate(), branchGate: new Gate() };
+      const shell = { id, disk: disk.clone(id), groupDisks: new Map(), ...gates, fatal: [], kill: () => {} };
+      copy.cluster.members.push(shell as unknown as Member);
+    }
+    copy.syncClock(this);
+    return copy;
+  }
+
+  /** Each cluster has a clock of its own, which moves only while a test waits on that cluster. */
+  syncClock(other: ArchivingCluster): void {
+    this.cluster.network.clock.stepWall(Math.max(0, other.wallMs - this.wallMs));
+  }
+
+  async start(): Promise<void> {
+    for (const { id } of this.cluster.members) await this.cluster.boot(id);
+    await this.until(() => this.cluster.leader?.node.isReady() === true);
+  }
+
+  /** A graceful stop of all nodes. */
+  async stop(): Promise<void> {
+    await this.cluster.close();
+    this.kill();
+  }
+
+  kill(): void {
+    for (const { id } of this.cluster.members) this.cluster.crash(id);
+  }
+
+  /** Lets both clusters run side by side. */
+  async runWith(other: ArchivingCluster, milliseconds: number): Promise<void> {
+    for (let passed = 0; passed < milliseconds; passed += 250) {
+      await this.wait(250);
+      await other.wait(250);
+    }
+  }
+
+  async takeArchive(id: NodeId = this.leader.nodeId): Promise<void> {
+    await this.cluster.finish(this.cluster.node(id).takeOverArchive(undefined));
+  }
+
+  /** The names in table `t` at a point in time that the Raft log no longer has. */
+  async namesAsOf(asOf: AsOf, database = "main", id: NodeId = this.leader.nodeId): Promise<unknown[]> {
+    const options = { from: database, asOf, replace: true, timeoutMs: 10_000 };
+    const { shows } = await this.cluster.finish(this.cluster.node(id).restoreAsOf("past", options));
+    if (shows.source !== "archive") throw new Error("The state was read from the Raft log");
+    return (await this.cluster.rows(id, "SELECT name FROM t WHERE length(name) < 100", { database: "past" }))
+      .flat();
+  }
+
+  /** The names of all objects, or of all but the progress notes. */
+  objectNames(withProgress = false): string[] {
+    return [...this.store.objects.keys()].filter((name) => withProgress || !name.includes("/progress/"))
+      .sort();
+  }
+}

@@ -41,7 +41,7 @@ export async function archivedChanges(
   for (const { level, agoMsMax } of LEVELS) {
     const before = known.findLast(({ writtenMs }) => writtenMs <= untilMs - agoMsMax);
     const after = known.find(({ writtenMs }) => writtenMs > untilMs);
-    known.push(...await files.list(level, before?.last, after?.last));
+    for (const file of await files.list(level, before?.last, after?.last)) known.push(file);
     known.sort((a, b) => a.last - b.last);
   }
   const changes = new Map<number, StepChange>();
@@ -73,7 +73,7 @@ async function withHeaders(files: StoredFiles, changes: readonly StepChange[]): 
         throw error;
       }
     });
-    found.push(...(await Promise.all(some)).filter((change) => change !== undefined));
+    for (const each of (await Promise.all(some)).filter((change) => change !== undefined)) found.push(each);
   }
   return found;
 }

@@ -41,7 +41,7 @@ export function sealRequests(requests: readonly BundledRequest[]): {
     request.statements.map(({ sql }) => ({ sql, parameters: [] }))
   );
   const bundle = { count: requests.length, sealed: toBytes(requests) };
-  const timeoutMs = Math.max(...requests.map((request) => request.timeoutMs));
+  const timeoutMs = requests.reduce((longest, request) => Math.max(longest, request.timeoutMs), 0);
   return { kind: "batch", statements, bundle, timeoutMs, format: "bundle", rowShape: "arrays" };
 }
 

@@ -332,7 +332,7 @@ export class Log implements LogReader {
     const paths = list.slice(0, count).map((segment) => segment.path);
     this.#table.removeBefore((list[count] as SegmentInfo).firstIndex);
     this.#setSegments(list.slice(count));
-    this.#gone.push(...paths);
+    for (const path of paths) this.#gone.push(path);
     const removed = this.#removal.then(() => this.#removeFiles());
     // Seen by whoever waits for it; the failure itself stays in `#group`.
     this.#removal = removed.catch(() => {});
@@ -511,7 +511,7 @@ export class Log implements LogReader {
       for (const sync of syncs) await sync.catch((other) => isDiskFull(other) || Promise.reject(other));
       for (const file of files) this.#dirty.add(file);
       for (const file of retired) this.#retired.add(file);
-      this.#dead.unshift(...dead);
+      for (const path of dead.toReversed()) this.#dead.unshift(path);
       this.#folderChanged ||= folderChanged;
       this.#isToWriteAgain = true;
       throw error;

@@ -13,7 +13,7 @@ export async function listInPieces(
   for (;;) {
     const count = Math.min(limit - found.length, LIMITS.databasesListedPerTurn);
     const piece = await listPiece({ prefix, after: found.at(-1)?.name ?? after, limit: count });
-    found.push(...piece);
+    for (const each of piece) found.push(each);
     if (piece.length < count || found.length === limit) return found;
     await new Promise<void>((resolve) => void clock.after(0, resolve));
   }

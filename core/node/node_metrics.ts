@@ -209,7 +209,8 @@ function archiveMetrics({ archive: { status, archiver } }: Group): Metric[] {
 
 function silence({ admin, driver }: Group): number {
   if (driver.role !== "leader") return 0;
-  return Math.max(0, ...admin.members().map(({ lastContactMs }) => lastContactMs ?? 0)) / 1_000;
+  return admin.members().reduce((longest, { lastContactMs }) => Math.max(longest, lastContactMs ?? 0), 0) /
+    1_000;
 }
 
 function poolMetrics(pool: SqlPool): Metric[] {

@@ -163,7 +163,7 @@ export class HranaService {
           const results: (string | Uint8Array)[] = [];
           for (const request of requests) {
             if (results.length > 0) results.push(",");
-            results.push(...await stream.answer(request, signal));
+            for (const result of await stream.answer(request, signal)) results.push(result);
           }
           return ["{", ...await tail(), ',"results":[', ...results, "]}"];
         });

@@ -94,7 +94,7 @@ export class HttpMetrics {
       "certificate_left_seconds",
       "gauge",
       "Time until the first certificate of this node expires; +Inf where there is none",
-      Math.min(...this.certificates.map((each) => each.leftMs())) / 1_000,
+      this.certificates.reduce((least, each) => Math.min(least, each.leftMs()), Infinity) / 1_000,
     );
     text += single(
       "write_parse_seconds_total",

@@ -151,7 +151,7 @@ export function feed(
     const space = reader.space();
     const count = Math.min(space.byteLength, chunkBytes, bytes.byteLength - offset);
     space.set(bytes.subarray(offset, offset + count));
-    frames.push(...reader.received(count));
+    for (const frame of reader.received(count)) frames.push(frame);
     offset += count;
   }
   return frames;

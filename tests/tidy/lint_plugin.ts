@@ -182,6 +182,37 @@ const noAny: Deno.lint.Rule = {
   },
 };
 
+/** Methods that are usually called with a whole collection. */
+const VARIADIC: ReadonlyMap<string, string> = new Map([
+  ["push", "a loop"],
+  ["unshift", "an array literal"],
+  ["splice", "an array literal"],
+  ["max", "reduce"],
+  ["min", "reduce"],
+]);
+/** This code assembles WebAssembly modules from short, fixed sequences of bytes. */
+const FIXED_SEQUENCES = ["core/sql/wasm/int64_adapter.ts", "core/sql/wasm/own_stack.ts"];
+
+const noSpreadArguments: Deno.lint.Rule = {
+  create(context) {
+    const path = pathOf(context);
+    if (!/^(?:core|net)\/.*\.tsx?$/.test(path) || isTest(path) || FIXED_SEQUENCES.includes(path)) return {};
+    return {
+      CallExpression(node) {
+        const { callee } = node;
+        if (callee.type !== "MemberExpression" || callee.property.type !== "Identifier") return;
+        const instead = VARIADIC.get(callee.property.name);
+        if (instead === undefined || !node.arguments.some(({ type }) => type === "SpreadElement")) return;
+        context.report({
+          node,
+          message:
+            `Spreading about 100,000 items into ${callee.property.name}() overflows the stack; use ${instead}`,
+        });
+      },
+    };
+  },
+};
+
 const noUnfinishedNote: Deno.lint.Rule = {
   create(context) {
     return {
@@ -238,6 +269,7 @@ export default {
     "no-default-export": noDefaultExport,
     "no-barrel": noBarrel,
     "no-any": noAny,
+    "no-spread-arguments": noSpreadArguments,
     "no-unfinished-note": noUnfinishedNote,
     "file-length": fileLength,
     "function-length": functionLength,

@@ -135,7 +135,7 @@ export class ReadGate {
   }
 
   #askAgain(waiters: readonly Waiter[]): void {
-    this.#gathering.push(...waiters);
+    for (const waiter of waiters) this.#gathering.push(waiter);
     this.#retryAtMs ??= this.#deps.clock.nowMs() + RETRY_MS;
   }
 }

@@ -268,7 +268,7 @@ class WaitingWrites implements Iterable<Pending> {
   /** Puts requests that have to run again at the front of the queue. @param oneByOne each of them alone */
   putBack(pending: readonly Pending[], oneByOne: boolean): void {
     if (oneByOne) this.#aloneCount = pending.length;
-    this.#waiting.unshift(...pending);
+    this.#waiting = [...pending, ...this.#waiting];
     for (const each of pending) this.#bytes += sizeOf(each);
   }
 

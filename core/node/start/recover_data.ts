@@ -175,9 +175,9 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
       ? {}
       : { removedCertificates: membership.removedCertificates }),
     // Ids are never given twice: an old member that still has one must not pass for a new one.
-    nextNodeId: Math.max(
-      membership.nextNodeId,
-      ...[id, ...peers.map((peer) => peer.id)].map((each) => each + 1),
+    nextNodeId: peers.reduce(
+      (next, peer) => Math.max(next, peer.id + 1),
+      Math.max(membership.nextNodeId, id + 1),
     ),
   };
   await writeCatalog(disk, { index, databases: catalog });

@@ -49,7 +49,7 @@ export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): Row
     if (shape === undefined) return "SELECT 1 WHERE 0";
     const own = new Set(shape.columns.map(folded));
     const values = columns.map((name) => own.has(folded(name)) || name === rowidName ? quoted(name) : "NULL");
-    if (key === undefined) values.push(...values.map((value) => `typeof(${value})`));
+    if (key === undefined) { for (const value of [...values]) values.push(`typeof(${value})`); }
     if (hasTies) values.push(shape.keyMayBeNull ? rowidName! : "NULL");
     return `SELECT ${values.join(", ")} FROM ${quoted(shape.name)} ORDER BY ${orderBy.join(", ")}`;
   };

@@ -84,7 +84,7 @@ export class ForeignKeyCheck {
     for (const { table, values, count } of after.values()) {
       const names = [table, ...this.#formerNames.get(table) ?? []];
       const more = count -
-        Math.max(...names.map((name) => this.#before.get(keyOf(name, values))?.count ?? 0));
+        names.reduce((most, name) => Math.max(most, this.#before.get(keyOf(name, values))?.count ?? 0), 0);
       // No row is to blame: the columns referred to have no key.
       if (more > 0 && changed !== undefined && values.startsWith(MISMATCH)) {
         throw new SqliteError(ResultCode.error, values, undefined);

@@ -131,7 +131,7 @@ export class DevelopmentCluster {
   #startNode(node: PlannedNode): void {
     const command = [...this.#context.selfCommand, ...node.serveArgs];
     const environment = nodeEnvironment(this.#context.environment, this.#options);
-    const nameWidth = Math.max(...this.#nodes.map((each) => each.name.length));
+    const nameWidth = this.#nodes.reduce((width, each) => Math.max(width, each.name.length), 0);
     const child = new ChildNode(node, command, environment, this.#context.output, nameWidth);
     this.#children.set(node.name, child);
     this.#context.output.stdout(`${this.#describeStart(node, child.pid)}\n`);

@@ -51,7 +51,7 @@ export function dotCommandNames(): string[] {
 }
 
 function helpText(): string {
-  const width = Math.max(...[...COMMANDS.values()].map((command) => command.usage.length));
+  const width = [...COMMANDS.values()].reduce((widest, { usage }) => Math.max(widest, usage.length), 0);
   const lines = [...COMMANDS.values()].map((command) => `${command.usage.padEnd(width)}  ${command.help}\n`);
   return `${
     lines.join("")

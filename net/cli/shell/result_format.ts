@@ -121,7 +121,7 @@ function formatJson(names: readonly string[], rows: Rows): string {
 
 function formatLines(names: readonly string[], rows: Rows, nullText: string): string {
   const shown = names.map(visible);
-  const width = Math.max(0, ...shown.map(displayWidth));
+  const width = shown.reduce((widest, name) => Math.max(widest, displayWidth(name)), 0);
   const text = (value: SqlValue) => value === null ? nullText : visible(formatValue(value));
   return rows.map((row) =>
     row.map((value, i) => `${pad(shown[i] ?? "", width, true)} = ${text(value)}\n`).join("")

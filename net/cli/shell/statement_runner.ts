@@ -255,7 +255,7 @@ export class StatementRunner implements Disposable {
       nodeMs: undefined,
       note: undefined,
     }));
-    outcomes.push(...toOutcomes(batch));
+    for (const outcome of toOutcomes(batch)) outcomes.push(outcome);
     outcomes.push({
       ...noted(
         `${countStatements(statements.length)} ${this.dryRun ? "tried" : "committed"}, ${

@@ -65,8 +65,8 @@ function fitWidths(widths: readonly number[], columns: number | undefined): numb
   if (columns === undefined) return fitted;
   const room = Math.max(columns - 2 * (fitted.length - 1), fitted.length);
   for (let excess = sum(fitted) - room; excess > 0; excess = sum(fitted) - room) {
-    const widest = Math.max(...fitted);
-    const next = Math.max(...fitted.filter((width) => width < widest), CELL_WIDTH_MIN);
+    const widest = fitted.reduce((a, b) => Math.max(a, b), 0);
+    const next = fitted.filter((width) => width < widest).reduce((a, b) => Math.max(a, b), CELL_WIDTH_MIN);
     const count = fitted.filter((width) => width === widest).length;
     if (widest <= CELL_WIDTH_MIN) break;
     const step = Math.min(widest - next, Math.max(1, Math.floor(excess / count)));

@@ -120,7 +120,7 @@ function join(values: readonly SqlTagValue[], separator: Sql<object> = raw(", ")
   values.forEach((value, i) => {
     if (i > 0) {
       text += separator.sql;
-      params.push(...separator.params);
+      for (const param of separator.params) params.push(param);
     }
     const part = isSql(value) ? value : tag`${value}`;
     for (const list of listsOf(part, text.length)) lists.push(list);

@@ -46,7 +46,7 @@ export function planText(details: readonly string[]): string {
     steps.push({ table, type, key: own, ref: condition ?? null, extra });
   }
   if (steps.length === 0) steps.push({ table: "", type: "", key: null, ref: null, extra: [] });
-  steps[0]!.extra.push(...extras);
+  for (const each of extras) steps[0]!.extra.push(each);
   const rows = quoted(JSON.stringify(steps.map((step) => ({ ...step, extra: step.extra.join("; ") }))));
   return `SELECT 1 AS id, 'SIMPLE' AS select_type, nullif(value ->> 'table', '') AS "table", NULL AS partitions,
     nullif(value ->> 'type', '') AS type, value ->> 'key' AS possible_keys, value ->> 'key' AS "key", NULL AS key_len,

@@ -141,7 +141,7 @@ function tablesIn(tokens: Tokens): readonly NamedTable[] {
   // `EXTRACT(YEAR FROM a)` has no table.
   const readsRows = tokens.some(({ word }) => READS_ROWS.has(word));
   for (const [at, { kind, word, inner }] of tokens.entries()) {
-    if (kind === "group") found.push(...tablesIn(inner));
+    if (kind === "group") { for (const table of tablesIn(inner)) found.push(table); }
     // `FOR UPDATE`, `ON DUPLICATE KEY UPDATE`
     const isBefore = word === "FROM" || (word === "UPDATE" && (at === 0 || tokens[at - 1]!.kind === "group"));
     if (!readsRows || !isBefore) continue;

@@ -73,9 +73,13 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["YEAR", part("%Y")],
 ]);
 
+/** No build of SQLite accepts more arguments, and several times as many would overflow the stack. */
+const ARGUMENTS_MAX = 32_767;
+
 /** @param name one of `FUNCTIONS` */
 export function rewritten(name: string, values: readonly string[]): string {
   const rewrite = FUNCTIONS.get(name)!;
+  if (values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${values.length} arguments`);
   if (rewrite.length === 0 || rewrite.length === values.length) return rewrite(...values);
   throw unsupported(`${name} with ${values.length} instead of ${rewrite.length} values`);
 }

@@ -307,7 +307,7 @@ function nextMs(tables: OwnTables, scopes: readonly JobScope[]): number | null {
       if (typeof first?.due_ms === "number") times.push(first.due_ms);
     }
   }
-  return times.length === 0 ? null : Math.max(0, Math.min(...times) - tables.nowMs);
+  return times.length === 0 ? null : Math.max(0, times.reduce((a, b) => Math.min(a, b)) - tables.nowMs);
 }
 
 function finishJob(tables: OwnTables, input: unknown): null {

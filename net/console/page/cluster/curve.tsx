@@ -95,7 +95,8 @@ function optionsFor(host: HTMLElement, latest: { readonly current: CurveProps })
       },
       {
         ...axis,
-        size: (_, labels) => 10 + 7 * Math.max(1, ...(labels ?? []).map((label) => label.length)),
+        size: (_, labels) =>
+          10 + 7 * (labels ?? []).reduce((longest, label) => Math.max(longest, label.length), 1),
         gap: 6,
         space: 36,
         grid: { stroke: colour("--line"), width: 1 },

@@ -23,7 +23,7 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
   const [managed, setManaged] = useState<number>();
   if (picture === undefined) return null;
   const top = topRate(samples.values());
-  const nowMs = Math.max(...[...samples.values()].map((own) => own.at(-1)?.atMs ?? 0));
+  const nowMs = [...samples.values()].reduce((latest, own) => Math.max(latest, own.at(-1)?.atMs ?? 0), 0);
   const member = picture.members.find(({ info }) => info.id === managed);
   return (
     <section class="members">

@@ -65,7 +65,7 @@ export function toPicture(
   if (newest === undefined) return undefined;
   const leaderId = leaderOf(newest, replies);
   const info = leaderId === newest.leaderId ? newest : { ...newest, leaderId };
-  const tip = Math.max(newest.tip, ...answersOf(replies).map((answer) => answer.tip));
+  const tip = answersOf(replies).reduce((highest, answer) => Math.max(highest, answer.tip), newest.tip);
   const members = newest.members.map((member) =>
     toMember(member, replies.get(member.id), info, { tip, before: before.get(member.id) })
   );

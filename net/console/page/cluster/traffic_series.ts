@@ -21,7 +21,7 @@ export function remember(memory: TrafficMemory, { members, stepMs }: Traffic): T
   const next = new Map([...memory].map(([step, points]) => [step, new Map(points)]));
   const lastOf = ({ until }: MemberTraffic): number => Math.round(until.getTime() / stepMs);
   // The next step has begun on some nodes only.
-  const newest = Math.min(...members.map(lastOf));
+  const newest = members.map(lastOf).reduce((a, b) => Math.min(a, b), Infinity);
   const add = (member: MemberTraffic, kind: Kind): void => {
     const { rates, medianMs, p99Ms }: CallSeries = member[kind];
     const last = lastOf(member);
@@ -60,8 +60,8 @@ export interface CallCurves {
 
 export function toSeries(memory: TrafficMemory, stepMs: number): TrafficSeries {
   const known = [...memory.keys()];
-  const first = known.length === 0 ? 0 : Math.min(...known);
-  const count = known.length === 0 ? 0 : Math.max(...known) - first + 1;
+  const first = known.length === 0 ? 0 : known.reduce((a, b) => Math.min(a, b));
+  const count = known.length === 0 ? 0 : known.reduce((a, b) => Math.max(a, b)) - first + 1;
   const steps = Array.from({ length: count }, (_, i) => first + i);
   const curves = (kind: Kind): CallCurves => {
     const points = steps.map((step) =>
@@ -72,7 +72,7 @@ export function toSeries(memory: TrafficMemory, stepMs: number): TrafficSeries {
       medianMs: points.map(meanMedian),
       p99Ms: points.map((all) => {
         const slowest = all.flatMap(({ p99Ms }) => p99Ms ?? []);
-        return slowest.length === 0 ? null : Math.max(...slowest);
+        return slowest.length === 0 ? null : slowest.reduce((a, b) => Math.max(a, b));
       }),
     };
   };

@@ -137,7 +137,9 @@ export async function readPage(
   const request = { table: quoteName(table.name), columns: rowColumns(table), conditions, limit: limit + 1 };
   const rows: Row[] = [];
   const add = (found: readonly (readonly SqlValue[])[]) => {
-    rows.push(...found.slice(0, limit + 1 - rows.length).map((values) => toRow(table, values)));
+    for (const row of found.slice(0, limit + 1 - rows.length).map((values) => toRow(table, values))) {
+      rows.push(row);
+    }
   };
   if (key === undefined) {
     const sorted = column === undefined

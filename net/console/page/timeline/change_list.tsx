@@ -30,7 +30,7 @@ export function ChangeList(
   const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
   const shown = showsAll ? entries : entries.slice(0, firstPending < 0 ? undefined : firstPending)
     .filter((entry) => !isIdle(entry, summaries) || isSelected(entry));
-  const bytesMax = Math.max(1, ...entries.map(({ change }) => change.bytes));
+  const bytesMax = entries.reduce((largest, { change }) => Math.max(largest, change.bytes), 1);
   const days = Map.groupBy(shown, ({ change }) => formatDay(change.time));
   return (
     <>

@@ -193,7 +193,9 @@ class ExpressionParser {
   #integerDivision(start: number): void {
     const left = grouped(this.#out.splice(start));
     const quotient = [left, made("sqlite", "/"), grouped(this.#takeRight(Level.product))];
-    this.#out.push(...called("CAST", [...quotient, made("word", "AS"), made("word", "INTEGER")]));
+    for (const token of called("CAST", [...quotient, made("word", "AS"), made("word", "INTEGER")])) {
+      this.#out.push(token);
+    }
   }
 
   /** SQLite's `%` truncates its operands to integers, and its `mod()` never returns an integer. */
@@ -203,7 +205,7 @@ class ExpressionParser {
     this.#rightSide(Level.product, Level.concatenation);
     if (this.#decimalAt < inputStart) return;
     const right = this.#out.splice(sign).slice(1);
-    this.#out.push(...called("MOD", this.#out.splice(start), right));
+    for (const token of called("MOD", this.#out.splice(start), right)) this.#out.push(token);
   }
 
   /** `a - INTERVAL 1 DAY` is `DATE_SUB(a, INTERVAL 1 DAY)`. */
@@ -215,7 +217,9 @@ class ExpressionParser {
     while (unit < tokens.length && !isUnit()) unit += 1;
     if (unit >= tokens.length) throw unsupported("INTERVAL without a unit such as DAY");
     const name = this.#word() === "+" ? "DATE_ADD" : "DATE_SUB";
-    this.#out.push(...called(name, this.#out.splice(start), tokens.slice(this.#at + 1, unit + 1)));
+    for (const token of called(name, this.#out.splice(start), tokens.slice(this.#at + 1, unit + 1))) {
+      this.#out.push(token);
+    }
     this.#at = unit + 1;
   }
 
@@ -265,7 +269,7 @@ class ExpressionParser {
       const [document, path] = [this.#out.splice(start), [this.#tokens[this.#at + 1]!]];
       if (this.#word() === "->>") this.#unquoted(document, path);
       else {
-        this.#out.push(...called("JSON_EXTRACT", document, path));
+        for (const token of called("JSON_EXTRACT", document, path)) this.#out.push(token);
         this.#at += 2;
       }
     }
@@ -310,7 +314,9 @@ class ExpressionParser {
     if (before === "REGEXP" || before === "RLIKE") {
       // Functions receive no collation, but they compare bytes case-sensitively.
       const value = this.#out.splice(start);
-      this.#out.push(...called("CAST", [...value, made("word", "AS"), made("word", "BINARY")]));
+      for (const token of called("CAST", [...value, made("word", "AS"), made("word", "BINARY")])) {
+        this.#out.push(token);
+      }
     } else if (before !== "LIKE") this.#out.push(made("word", "COLLATE"), made("word", "BINARY"));
   }
 
@@ -337,7 +343,7 @@ class ExpressionParser {
 
   /** Writes other tokens instead of the next one. */
   #replace(...tokens: Tokens): void {
-    this.#out.push(...tokens);
+    for (const token of tokens) this.#out.push(token);
     this.#at += 1;
   }
 

@@ -1,5 +1,4 @@
 /** `MATCH (a, b) AGAINST ('words')` without an index: a function looks for them in each row. */
-import { listOf } from "./clauses.ts";
 import { called, grouped, made, type Token } from "./statement.ts";
 
 /** @param text what stands behind AGAINST: the words, then how to search */
@@ -7,7 +6,7 @@ export function searched(columns: Token, text: Token, gap: string): Token {
   const mode = text.inner.findIndex(({ word }) => word === "IN" || word === "WITH");
   const words = mode < 0 ? text.inner : text.inner.slice(0, mode);
   const isBoolean = text.inner.some(({ word }, at) => at > mode && word === "BOOLEAN");
-  const whole = called("CONCAT_WS", [made("sqlite", "' '", "")], ...listOf(columns.inner));
+  const whole = called("CONCAT_WS", [made("sqlite", "' '", "")], columns.inner);
   const flag = made("sqlite", isBoolean ? "1" : "0", "");
   return grouped(called("MATCH_AGAINST", whole, words, [flag]), gap === "" ? " " : gap);
 }

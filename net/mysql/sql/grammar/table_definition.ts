@@ -96,7 +96,7 @@ export function tableOptionsOf(tokens: Tokens): Pick<TableDefinition, "options" 
     if (token.word === "STRICT" || isNext(tokens, at, "WITHOUT", "ROWID")) {
       const end = at + (token.word === "STRICT" ? 1 : 2);
       if (ownOptions.length > 0) ownOptions.push(tokens[at - 1]!);
-      ownOptions.push(...tokens.slice(at, end));
+      for (const token of tokens.slice(at, end)) ownOptions.push(token);
       at = end;
       continue;
     }

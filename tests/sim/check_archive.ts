@@ -14,12 +14,15 @@ import { SimDisk } from "../support/sim_disk.ts";
 import { type LogModel, type PageSums, type State, sumOfPage, sumsOfFile } from "./log_model.ts";
 import type { ArchivePlan } from "./swarm.ts";
 
-interface CheckedFile extends LtxHeader {
+export interface FileSums extends LtxHeader {
+  /** Checksums of the file's pages, by page number. */
+  readonly pages: ReadonlyMap<number, number>;
+}
+
+interface CheckedFile extends FileSums {
   readonly name: string;
   /** By the clock of the store. */
   readonly writtenMs: Milliseconds;
-  /** Checksums of the pages in it, by their numbers. */
-  readonly pages: ReadonlyMap<number, number>;
 }
 
 /** What the store has of a database, by the names of the objects. */
@@ -170,7 +173,10 @@ function databaseOf(name: string): string {
 }
 
 /** Undefined: the archive has no such database. */
-async function restored(store: ObjectStore, options: RestoreDatabaseOptions): Promise<PageSums | undefined> {
+export async function restored(
+  store: ObjectStore,
+  options: RestoreDatabaseOptions,
+): Promise<PageSums | undefined> {
   const disk = new SimDisk({ seed: 1 });
   const unpack = ({ ltx, into }: { ltx: string; into: string }) =>
     Promise.resolve(unpackFile(disk, ltx, into));
@@ -196,11 +202,11 @@ function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
 }
 
 /** What the file makes of a state; NaN for a page that neither has. */
-function unpacked({ pageCount, pages }: CheckedFile, before: PageSums): PageSums {
+export function unpacked({ pageCount, pages }: FileSums, before: PageSums): PageSums {
   return Array.from({ length: pageCount }, (_, at) => pages.get(at + 1) ?? before[at] ?? NaN);
 }
 
-function readFile(bytes: Uint8Array): LtxHeader & Pick<CheckedFile, "pages"> {
+export function readFile(bytes: Uint8Array): FileSums {
   const reader = new LtxReader({
     size: () => bytes.length,
     readAt: (into, offset) => {

@@ -4,10 +4,12 @@
  *   deno task sim --seed 17            one seed, with a report; --trace also tells what happened when
  *   deno task sim --minutes 5          seeds one after the other, from a random one on
  *   deno task sim --from 1 --count 200 seeds 1 to 200
+ *   deno task sim --clone --minutes 5  runs in which a cluster is copied and both use one archive
  *   deno task sim --seed 17 --record "what was wrong"
  *                                      keeps its plan in regressions.jsonl: the soak repeats it from now on
  */
 import { parseArgs } from "node:util";
+import { simulateClone } from "./clone_simulation.ts";
 import { record } from "./regressions.ts";
 import { type OnNote, planOf, simulate } from "./simulation.ts";
 
@@ -18,6 +20,7 @@ const { values } = parseArgs({
     from: { type: "string" },
     count: { type: "string" },
     trace: { type: "boolean", default: false },
+    clone: { type: "boolean", default: false },
     record: { type: "string" },
   },
 });
@@ -50,14 +53,14 @@ let steps = 0;
 for (let seed = from; runs < count; seed++) {
   if (count === Infinity && performance.now() - startMs > minutes * 60_000) break;
   try {
-    const report = await simulate(seed, onNote);
+    const report = await (values.clone ? simulateClone : simulate)(seed, onNote);
     if (only !== undefined) console.log(JSON.stringify(report, undefined, 2));
     steps += report.steps;
   } catch (error) {
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
     console.error(`Seed ${seed} failed after ${runs} sound ones in ${seconds} s:`);
     console.error(error);
-    console.error(`Replay it with: deno task sim --seed ${seed}`);
+    console.error(`Replay it with: deno task sim ${values.clone ? "--clone " : ""}--seed ${seed}`);
     Deno.exit(1);
   }
   runs++;

@@ -1,4 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
+import { simulateClones } from "./clone_simulation.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS } from "./swarm.ts";
@@ -39,4 +40,15 @@ Deno.test("simulate(): a fixed set of seeds is sound, and reaches every feature 
   const counts = await simulateAll(SEEDS);
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
+});
+
+Deno.test("simulateClone(): a fixed set of seeds passes and reaches every outcome", async () => {
+  deepStrictEqual([...await simulateClones(SEEDS.slice(0, 40))].sort(), [
+    "copy kept out",
+    "copy took over",
+    "copy wrote first",
+    "original took over",
+    "past of the kept cluster",
+    "past of the other cluster",
+  ]);
 });

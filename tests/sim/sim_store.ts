@@ -33,8 +33,8 @@ export class SimStore {
   readonly memory = new MemoryObjectStore();
   /** What is wrong with it now. */
   readonly faults = new Set<StoreFault>();
-  onPut: (name: string, bytes: Uint8Array, slot: number) => void = () => {};
-  onRemove: (names: readonly string[], slot: number) => void = () => {};
+  onPut: (name: string, bytes: Uint8Array, slot: number, cluster: string) => void = () => {};
+  onRemove: (names: readonly string[], slot: number, cluster: string) => void = () => {};
   readonly #clock: Clock;
   readonly #random: SeededRandom;
 
@@ -48,14 +48,14 @@ export class SimStore {
    *
    * @param clock of the process
    */
-  seenBy(slot: number, life: Life, clock: Clock): ObjectStore {
+  seenBy(cluster: string, slot: number, life: Life, clock: Clock): ObjectStore {
     const { memory } = this;
     const ask = <T>(request: () => Promise<T>): Promise<T> => this.#ask(life, clock, request);
     return {
       name: memory.name,
       put: async (name, pieces) => {
         const body = await Array.fromAsync(pieces);
-        const put = (): Promise<boolean> => ask(() => this.#put(name, body, slot));
+        const put = (): Promise<boolean> => ask(() => this.#put(name, body, slot, cluster));
         const isNew = await put();
         if (!this.#hits("lost_answers")) return isNew;
         // A client of S3 tries again, and hears that the name is taken.
@@ -72,21 +72,21 @@ export class SimStore {
       remove: async (names) => {
         // S3 removes each by itself.
         const done = this.#hits("lost_answers") ? names.filter(() => this.#random.chance(0.5)) : names;
-        await ask(() => this.#remove(done, slot));
+        await ask(() => this.#remove(done, slot, cluster));
         if (done !== names) throw failure("the answer was lost");
       },
     };
   }
 
-  async #put(name: string, body: readonly Uint8Array[], slot: number): Promise<boolean> {
+  async #put(name: string, body: readonly Uint8Array[], slot: number, cluster: string): Promise<boolean> {
     if (this.faults.has("full_store")) throw failure("it is full");
     const isNew = await this.memory.put(name, body, this.#clock.wallMs());
-    if (isNew) this.onPut(name, this.memory.objects.get(name)?.bytes as Uint8Array, slot);
+    if (isNew) this.onPut(name, this.memory.objects.get(name)?.bytes as Uint8Array, slot, cluster);
     return isNew;
   }
 
-  #remove(names: readonly string[], slot: number): Promise<void> {
-    this.onRemove(names, slot);
+  #remove(names: readonly string[], slot: number, cluster: string): Promise<void> {
+    this.onRemove(names, slot, cluster);
     return this.memory.remove(names);
   }
 

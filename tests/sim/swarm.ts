@@ -181,7 +181,11 @@ function drawPast(random: SeededRandom) {
   const hasArchive = isIn && random.chance(0.8);
   const operations = drawWeights(random, PAST_OPERATIONS, isIn ? 0.7 : 0);
   const storeFaults = drawWeights(random, STORE_FAULTS, hasArchive ? 0.45 : 0);
-  const archive: ArchivePlan | undefined = !hasArchive ? undefined : {
+  return { archive: hasArchive ? drawArchive(random) : undefined, storeFaults, operations };
+}
+
+export function drawArchive(random: SeededRandom): ArchivePlan {
+  return {
     everyMs: random.pick([50, 300, 1_000]),
     keepMs: random.pick([MERGED_KEEP_MS, MERGED_KEEP_MS, 30 * 86_400_000]),
     requestsPerSecond: random.pick([50, 1_000, 1_000]),
@@ -192,7 +196,6 @@ function drawPast(random: SeededRandom) {
       checkMs: random.pick([1_000, 3_000, 86_400_000]),
     },
   };
-  return { archive, storeFaults, operations };
 }
 
 /** The run needs a model of the log. */

@@ -1,0 +1,54 @@
+/** Checks an archive that two clusters with a common past write to. */
+import { parseFileName } from "../../core/archive/names.ts";
+import { type FileSums, readFile, unpacked } from "./check_archive.ts";
+import type { LogModel, PageSums } from "./log_model.ts";
+
+interface WrittenFile extends FileSums {
+  readonly name: string;
+  readonly database: string;
+  /** The history of the cluster that wrote it. */
+  readonly model: LogModel;
+}
+
+/** Every file must turn each state that a restore could apply it to into the state that its writer had. */
+export class HistoriesChecker {
+  readonly #files = new Map<string, WrittenFile>();
+  /** Files that were in the store at the same time, with the lower number first. A file also pairs with itself. */
+  readonly #pairs: (readonly [WrittenFile, WrittenFile])[] = [];
+
+  onPut(name: string, bytes: Uint8Array, model: LogModel): void {
+    if (parseFileName(name) === undefined) return;
+    const file = { ...readFile(bytes), name, database: name.split("/")[0]!, model };
+    this.#files.set(name, file);
+    for (const other of this.#files.values()) {
+      if (other.database !== file.database) continue;
+      this.#pairs.push(other.last <= file.last ? [other, file] : [file, other]);
+    }
+  }
+
+  onRemove(names: readonly string[]): void {
+    for (const name of names) this.#files.delete(name);
+  }
+
+  /** Call this once the models have every index that was archived. */
+  check(): void {
+    for (const [older, newer] of this.#pairs) {
+      const { model, database, index } = newer;
+      if (newer.first === 1) model.mustHave(database, index, unpacked(newer, []), newer.name);
+      if (older.last === newer.last) {
+        model.mustHave(
+          database,
+          index,
+          stateOf(older),
+          `${older.name}, which has the number of ${newer.name},`,
+        );
+      } else if (newer.first > 1 && older.last >= newer.first - 1) {
+        model.mustHave(database, index, unpacked(newer, stateOf(older)), `${newer.name} on ${older.name}`);
+      }
+    }
+  }
+}
+
+function stateOf({ model, database, index }: WrittenFile): PageSums {
+  return model.stateAt(database, index)?.sums ?? [];
+}

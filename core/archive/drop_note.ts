@@ -9,7 +9,7 @@ export interface DropNote {
   readonly timeMs: Milliseconds;
   /** Number of its last file. Those behind it are of another database of the name. */
   readonly last: number;
-  /** The history in which the database was dropped. Release 0.3 omits it. */
+  /** The history in which the database was dropped. Older releases omit it. */
   readonly origin?: FileOrigin;
 }
 

@@ -10,7 +10,7 @@ export interface Progress {
   /** Every change of every database up to here is in the archive. */
   readonly index: LogIndex;
   readonly check: CheckProgress;
-  /** Set only by release 0.3, when a leader finds the archive ahead of its Raft log. That release omits the remaining fields. */
+  /** Set only by older releases, when a leader finds the archive ahead of its Raft log. They omit the remaining fields. */
   readonly isForked?: true;
   /** The number of the owner note under which this note was written. */
   readonly owner?: number | undefined;

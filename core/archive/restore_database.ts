@@ -127,7 +127,7 @@ interface Unpacked {
 
 /** False if the file names the state that it extends, and the previous file holds a different one. */
 function isExtension({ first, stamp }: LtxHeader, { file, header }: Unpacked): boolean {
-  // A merged file may overlap the previous file. Release 0.3 omits the stamp when it writes a snapshot of a stamped state.
+  // A merged file may overlap the previous file. Older releases omit the stamp when they write a snapshot of a stamped state.
   const isComparable = header.last === first - 1 &&
     (header.stamp !== undefined || file.level !== SNAPSHOT_LEVEL);
   return stamp === undefined || stamp.base === 0 || !isComparable || stamp.base === stateIdOf(header);

@@ -3,7 +3,7 @@ import { foreignFiles, type IsForeign } from "../archive/history/foreign_files.t
 import type { Conflict } from "../archive/history/local_record.ts";
 import type { Epoch } from "../archive/history/own_history.ts";
 import type { Site } from "../archive/history/site.ts";
-import { reclaimArchive } from "../archive/owners.ts";
+import { readOwner, reclaimArchive, takeOverArchive } from "../archive/owners.ts";
 import { Archiver } from "../archive/write/archiver.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -25,7 +25,7 @@ export interface ArchiveReport {
   readonly status: ArchiveStatus;
   /** The archive itself says that it lacks nothing up to here: notes of what has changed before can go. */
   readonly notedIndex: LogIndex;
-  /** Release 0.3 neither sends nor reads the remaining fields. */
+  /** Older releases neither send nor read the remaining fields. */
   readonly history?: SharedHistory;
   readonly hasClaim?: boolean;
   readonly conflict?: Conflict | undefined;
@@ -112,18 +112,24 @@ export class ArchiveDuty {
       await foreignFiles(archive.store, clusterId, this.#record.memory.history);
   }
 
-  /** Takes the archive from a copy or a later owner. Does nothing while archiving works. */
-  async reclaim(): Promise<void> {
-    const { archive, clusterId, nodeId, store, clock } = this.#deps;
+  /** See `NodeService.takeOverArchive`. @returns whether this cluster continues the archive */
+  async takeOver(fingerprint: string | undefined): Promise<boolean> {
+    const { archive, clusterId, nodeId, store: pages, clock } = this.#deps;
     const history = this.#record?.memory.history;
-    if (archive === undefined || history === undefined) return;
+    if (archive === undefined || history === undefined) return false;
+    const { store, sites } = archive;
+    if (fingerprint !== undefined) {
+      // A copy that restores from the original's archive has the owner's id, but does not become the writer.
+      if (this.status?.hasConflict === true && (await readOwner(store))?.clusterId === clusterId) {
+        return false;
+      }
+      return await takeOverArchive(store, fingerprint, clusterId, clock.wallMs());
+    }
     await this.#catchUp(Infinity);
-    if (this.status?.problem === undefined) return;
-    const takeover = {
-      reach: history.markAt(store.publishedIndex),
-      writer: { nodeId, site: archive.sites?.own() },
-    };
-    await reclaimArchive(archive.store, clusterId, takeover, clock.wallMs());
+    if (this.status?.problem === undefined) return true;
+    const takeover = { reach: history.markAt(pages.publishedIndex), writer: { nodeId, site: sites?.own() } };
+    await reclaimArchive(store, clusterId, takeover, clock.wallMs());
+    return true;
   }
 
   onRole(): void {

@@ -1,4 +1,3 @@
-import { takeOverArchive } from "../archive/owners.ts";
 import { callText } from "../base/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
@@ -441,11 +440,8 @@ export class Node implements NodeService {
   }
 
   async takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover> {
-    const { archive, clock } = this.#group.options;
-    if (fingerprint === undefined) await this.#group.archive.reclaim();
-    const isContinued = archive !== undefined &&
-      (fingerprint === undefined ||
-        await takeOverArchive(archive.store, fingerprint, this.clusterId, clock.wallMs()));
+    const { archive } = this.#group.options;
+    const isContinued = await this.#group.archive.takeOver(fingerprint);
     return { archive: archive?.store.name, isContinued };
   }
 

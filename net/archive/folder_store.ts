@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import { withoutCaseSuffix } from "../../core/base/case_suffix.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
@@ -17,7 +18,8 @@ export class FolderStore implements ObjectStore {
   readonly name: string;
   readonly #clock: Pick<Clock, "wallMs">;
   readonly #directories: DatabaseDirectories;
-  #isPrepared = false;
+  /** The file system that held the archive at the first write. */
+  #device: number | undefined;
 
   constructor(folder: string, clock: Pick<Clock, "wallMs">) {
     this.#clock = clock;
@@ -35,7 +37,7 @@ export class FolderStore implements ObjectStore {
       stepMs = nowMs;
     };
     return await this.#run(`write ${name} to`, async () => {
-      if (!this.#isPrepared) await this.#prepare();
+      if (this.#device === undefined || await this.#wasEmptied()) await this.#prepare();
       const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
       try {
         await writeWhole(unfinished, pieces, timeMs, step);
@@ -106,7 +108,14 @@ export class FolderStore implements ObjectStore {
     }
   }
 
-  /** Not again later: when a disk that was mounted here is gone, the archive must not go on in the empty folder below it. */
+  /** False if a disk was unmounted: the archive must not continue in the empty directory underneath. */
+  async #wasEmptied(): Promise<boolean> {
+    if (await unlessMissing(Deno.stat(`${this.name}/${UNFINISHED}`)) !== undefined) return false;
+    const info = await unlessMissing(Deno.stat(this.name)) ??
+      await unlessMissing(Deno.stat(dirname(this.name)));
+    return info?.dev === this.#device;
+  }
+
   async #prepare(): Promise<void> {
     const folder = `${this.name}/${UNFINISHED}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
@@ -115,7 +124,7 @@ export class FolderStore implements ObjectStore {
       const ageMs = this.#clock.wallMs() - (info?.ctime?.getTime() ?? Infinity);
       if (ageMs > UNFINISHED_MS_MAX) await unlessMissing(Deno.remove(`${folder}/${name}`));
     }
-    this.#isPrepared = true;
+    this.#device = (await Deno.stat(folder)).dev;
   }
 
   /** Unlike a rename it fails where something is. */

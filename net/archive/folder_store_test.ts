@@ -26,13 +26,21 @@ Deno.test("FolderStore has files where Litestream looks for them, with the time 
 
 Deno.test("FolderStore does not go on in the empty folder below a disk that is gone", () =>
   inFolder(async (folder) => {
-    const store = new FolderStore(`${folder}/archive`, CLOCK);
+    const store = new FolderStore(`${folder}/disk/archive`, CLOCK);
     await store.put(NAME, [], TIME_MS);
-    await Deno.remove(store.name, { recursive: true });
+    await Deno.remove(`${folder}/disk`, { recursive: true });
     await assert.rejects(store.put("shop/0000/2", [], TIME_MS), {
       code: "archive_failed",
       message: /^Cannot write shop\/0000\/2 to .*archive: No such file/,
     });
+  }));
+
+Deno.test("FolderStore continues after its directory was deleted from a disk that is still there", () =>
+  inFolder(async (folder) => {
+    const store = new FolderStore(`${folder}/archive`, CLOCK);
+    await store.put(NAME, [], TIME_MS);
+    await Deno.remove(store.name, { recursive: true });
+    assert.equal(await store.put(NAME, [], TIME_MS), true);
   }));
 
 Deno.test("FolderStore leaves alone what others are writing", () =>

@@ -7,11 +7,14 @@ import { deepStrictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { decodeDropNote, encodeDropNote } from "../../core/archive/drop_note.ts";
 import { unpackFile } from "../../core/archive/files/unpack_file.ts";
-import { decodeHeader, encodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
+import { decodeHeader, encodeHeader, type LtxHeader, stateIdOf } from "../../core/archive/ltx/header.ts";
 import { PagePacker } from "../../core/archive/ltx/packed_pages.ts";
 import { LtxWriter } from "../../core/archive/ltx/writer.ts";
+import { decodeLocalRecord, encodeLocalRecord } from "../../core/archive/history/local_record.ts";
+import { readOwner, reclaimArchive } from "../../core/archive/owners.ts";
 import { decodeProgress, encodeProgress } from "../../core/archive/progress.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
+import { MemoryObjectStore } from "../support/memory_object_store.ts";
 
 const FOLDER = new URL("./archive/", import.meta.url);
 const PAGE_SIZE = 512;
@@ -111,4 +114,76 @@ Deno.test("the header of an undone database's file matches its golden file", () 
   const header = { ...headerOf(1, 8), isUndone: true } as const;
   deepStrictEqual(encodeHeader(header), kept);
   deepStrictEqual(decodeHeader(kept), header);
+});
+
+const stored = (name: string): Uint8Array => Deno.readFileSync(new URL(`walraft/${name}`, FOLDER));
+const MARK = { index: 4_712, epoch: 0x1122_3344, hash: 0x8899_aabb };
+const SITE = {
+  host: "db1",
+  machine: "a1",
+  boot: "b2",
+  device: "2049",
+  directory: "7-1798",
+  path: "/data",
+  mounts: "m",
+};
+
+Deno.test("a stamped header matches its golden file", () => {
+  const kept = Uint8Array.fromHex(new TextDecoder().decode(stored("stamped_header.hex")).trim());
+  const stamp = { owner: 3, epoch: MARK.epoch, hash: MARK.hash, base: 0xdead_beef, hasSnapshot: true };
+  const header = { ...headerOf(2, 8), stamp };
+  deepStrictEqual(encodeHeader(header), kept);
+  deepStrictEqual(decodeHeader(kept), header);
+  deepStrictEqual(stateIdOf(header), 1291362040);
+});
+
+Deno.test("notes with marks, and a node's local record, match their golden files", async () => {
+  const clusterId = "0123456789abcdef";
+  const writer = { nodeId: 2, site: SITE };
+  const origin = { clusterHash: 7, index: 4_712, stamp: { owner: 3, epoch: MARK.epoch, hash: MARK.hash } };
+  const drop = { index: 4_712, timeMs: 1_798_106_400_003, last: 2, origin };
+  deepStrictEqual([encodeDropNote(drop), drop], [
+    stored("marked_dropped.note"),
+    decodeDropNote(stored("marked_dropped.note")),
+  ]);
+
+  const loss = { wallMs: 1_798_106_400_000, text: "files were deleted" };
+  const check = { count: 0, beganMs: 0 };
+  const progress = {
+    clusterId,
+    index: 4_712,
+    check,
+    owner: 3,
+    reach: MARK,
+    complete: MARK,
+    writer,
+    loss,
+    isReleased: true,
+  } as const;
+  deepStrictEqual([encodeProgress(progress), progress], [
+    stored("marked_progress.note"),
+    decodeProgress(stored("marked_progress.note")),
+  ]);
+
+  const epochs = [{ first: 2, last: 4_712, term: 2, hash: MARK.epoch, hasData: true }];
+  const conflict = { owner: "3-17", problem: "a copy wrote to it" };
+  const record = {
+    clusterId,
+    epochs,
+    site: SITE,
+    memberSites: [SITE],
+    url: "s3://b/p",
+    notedIndex: 4_712,
+    conflict,
+    behindSinceMs: 17,
+  };
+  deepStrictEqual([encodeLocalRecord(record), record], [
+    stored("archive-state"),
+    decodeLocalRecord(stored("archive-state")),
+  ]);
+
+  const store = new MemoryObjectStore();
+  await reclaimArchive(store, clusterId, { reach: MARK, writer }, 1_798_106_400_000);
+  const { bytes, takeover } = (await readOwner(store))!;
+  deepStrictEqual([bytes, takeover], [stored("takeover.note"), { reach: MARK, writer }]);
 });

@@ -5,6 +5,7 @@ import { metric } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { readRemains, recoverData } from "../../node/start/recover_data.ts";
 import { PROGRESS_PREFIX } from "../names.ts";
+import { fingerprintOf } from "../owners.ts";
 import { decodeProgress, encodeProgress } from "../progress.ts";
 
 const SMALL_LOG = { logBytesMax: 2 ** 21 };
@@ -65,6 +66,11 @@ for (const size of [1, 3]) {
     await original.start();
     await mustConflict(original, /never made/);
     deepStrictEqual(original.objectNames(true), before);
+    const restoredFrom = await fingerprintOf(original.store);
+    strictEqual(
+      (await original.cluster.finish(original.leader.takeOverArchive(restoredFrom))).isContinued,
+      false,
+    );
     await rejects(original.namesAsOf({ wallMs }, "staging"), /written by another cluster, or by a copy/);
 
     await original.takeArchive(size);
@@ -191,7 +197,7 @@ Deno.test("copies: a copy that runs briefly without archiving a change does not 
   deepStrictEqual(original.events("archive_failed"), []);
 });
 
-Deno.test("copies: the fork flag that release 0.3 sets stops the older copy, not the original", async () => {
+Deno.test("copies: the fork flag that an older release sets stops the older copy, not the original", async () => {
   const original = await withData(1);
   const older = original.copy();
   await original.write(insert("original"));

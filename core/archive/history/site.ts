@@ -2,6 +2,8 @@
 export interface Site {
   /** The host name. */
   readonly host: string;
+  /** Identifies the operating system installation. Most containers have none. */
+  readonly machine?: string | undefined;
   /** Identifies the running kernel, which all containers on a host share. */
   readonly boot: string;
   /** Identifies the file system until the next boot. */
@@ -23,7 +25,10 @@ export interface Sites {
 
 /** True after a restart, a rename, a reboot or the recreation of a container; false for a copy or a disk snapshot. */
 export function isSameSite(a: Site, b: Site): boolean {
-  return a.directory === b.directory && (a.boot === b.boot ? a.device === b.device : a.host === b.host);
+  if (a.directory !== b.directory) return false;
+  if (a.boot === b.boot) return a.device === b.device;
+  // The host name is not enough: a pod that is started from a volume snapshot has the name of the original.
+  return a.host === b.host && a.machine !== undefined && a.machine === b.machine;
 }
 
 export function isSite(value: unknown): value is Site {

@@ -18,7 +18,7 @@ export interface LtxHeader {
   /** Of 32 bits, as is the id: they tell whose archive it is. */
   readonly clusterHash: number;
   readonly databaseId: number;
-  /** Missing in files written by Litestream or by release 0.3. */
+  /** Missing in files written by Litestream or by older releases. */
   readonly stamp?: Stamp;
 }
 

@@ -93,7 +93,7 @@ export class Admission {
     }
     this.#watched = undefined;
     const owner = await claimArchive(store, seen, clusterId, clock.wallMs());
-    return { owner, notes, progress: wasAbandoned ? { ...progress, index: 0 } : progress, wasAbandoned };
+    return { owner, notes, progress, wasAbandoned };
   }
 
   /** Records a conflict, which lasts until the archive has another owner note. @returns the error to throw */
@@ -132,7 +132,7 @@ export class Admission {
   /** @returns the part of the progress that holds for this cluster's history */
   async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
     const { history, notedIndex = -1 } = this.#deps.memory;
-    // Release 0.3 writes no marks. An older copy that runs it also flags the note, which does not concern the note's author.
+    // Older releases write no marks. An outdated copy that runs one also flags the note, which does not concern the note's author.
     const unmarked = { index: progress.index, epoch: 0, hash: 0 };
     const { reach = unmarked, complete = unmarked } = progress;
     if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {

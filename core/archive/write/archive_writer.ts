@@ -175,14 +175,14 @@ export class ArchiveWriter {
   #archiveOf(name: string): DatabaseArchive {
     const known = this.#archives.get(name);
     if (known !== undefined) return known;
-    const { clusterId, memory: { history }, everyMs, periods: { windowsMs } } = this.#deps;
+    const { clusterId, memory: { history }, periods: { windowsMs } } = this.#deps;
     const archive = new DatabaseArchive({
       ...this.#deps,
       windowsMs,
       history,
       clusterHash: clusterHashOf(clusterId),
       archivedIndex: () => this.claim.progress.index,
-      hasSpareRequests: () => this.backlog.intervalMs <= everyMs,
+      hasSpareRequests: () => this.backlog.hasSpareRequests,
       foreignFiles: () => this.#foreignFiles(),
       onLoss: (database) => this.#onLoss(database),
     }, name);

@@ -24,6 +24,9 @@ export interface Mark {
   readonly nowMs: Milliseconds;
 }
 
+/** A busy database needs 1.4 requests per round, or 2.4 with the extra one. The rest is for the claim and the daily check. */
+const SPARE_REQUESTS_PER_NAME = 4;
+
 /** A name whose files lack something. */
 interface Due {
   /** They lack nothing up to here. */
@@ -44,6 +47,8 @@ export class Backlog {
   #round: Mark;
   #nextRoundMs = -Infinity;
   #waitedMs = 0;
+  /** Names in the queue when the last round began. */
+  #roundCount = 0;
   /** Names that were written. */
   doneCount = 0;
 
@@ -74,6 +79,12 @@ export class Backlog {
     return everyMs * Math.max(1, Math.ceil(waitMs / everyMs));
   }
 
+  /** Whether the round stays well within the request budget even with one more request per name. */
+  get hasSpareRequests(): boolean {
+    const { everyMs, requestsPerSecond } = this.#deps;
+    return this.#roundCount * SPARE_REQUESTS_PER_NAME <= requestsPerSecond * everyMs / 1_000;
+  }
+
   /** Why a name could not be written. */
   get problem(): string | undefined {
     for (const { backoff } of this.#all()) if (backoff.problem !== undefined) return backoff.problem;
@@ -100,6 +111,7 @@ export class Backlog {
       for (const { name, index } of changed.drops.values()) if (index > before) this.add(name);
     }
     this.#round = { index: Math.max(before, pages.publishedIndex), nowMs: clock.nowMs() };
+    this.#roundCount = this.#queue.size;
     this.#nextRoundMs = clock.nowMs() + everyMs;
   }
 

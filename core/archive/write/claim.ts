@@ -34,7 +34,7 @@ const FRESH = 2;
 const VALID = 10;
 /** Clusters that had the archive before: few, but stock Litestream looks like another one in each file. */
 const PREDECESSORS_MAX = 16;
-/** Databases inspected before an abandoned archive is continued: a few seconds of requests. The first round inspects the rest. */
+/** Databases inspected before an abandoned archive is continued: a few seconds of requests. The rest are inspected when they change, and by the patrol. */
 const INSPECTED_MAX = 100;
 
 /**

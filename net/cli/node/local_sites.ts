@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 import type { Site, Sites } from "../../../core/archive/history/site.ts";
 import { DataDirLock } from "../../../core/host/data_dir_lock.ts";
@@ -12,11 +13,13 @@ export class LocalSites implements Sites {
   }
 
   own(): Site {
-    return this.#own ??= {
-      host: hostname(),
-      // Only Linux has these two files. Elsewhere the host name stands for the kernel, and there is one set of mounts.
-      boot: unlessFailing(() => Deno.readTextFileSync("/proc/sys/kernel/random/boot_id").trim()) ??
-        hostname(),
+    if (this.#own !== undefined) return this.#own;
+    const host = unlessFailing(hostname) ?? "";
+    return this.#own = {
+      host,
+      // Only Linux has these files. Elsewhere the host name stands for the kernel, and there is one set of mounts.
+      machine: readId("/etc/machine-id"),
+      boot: readId("/proc/sys/kernel/random/boot_id") ?? host,
       mounts: unlessFailing(() => Deno.readLinkSync("/proc/self/ns/mnt")) ?? "",
       path: Deno.realPathSync(this.#dataDirectory),
       ...identify(this.#dataDirectory),
@@ -34,6 +37,12 @@ export class LocalSites implements Sites {
     const isVisible = other.host === own.host && other.mounts === own.mounts;
     return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
   }
+}
+
+/** Hashed, because a machine id is not meant to leave its machine. */
+function readId(path: string): string | undefined {
+  const id = unlessFailing(() => Deno.readTextFileSync(path).trim());
+  return id ? createHash("sha256").update(`walraft ${id}`).digest("hex").slice(0, 16) : undefined;
 }
 
 /** The creation time distinguishes directories that reuse an inode number. */

@@ -107,7 +107,7 @@ async function takeOver(
   if (continued) return `The cluster continues the archive in ${archive}`;
   if (archive === undefined) return `${name} is left as it is; this cluster has no archive (serve --archive)`;
   if (archive === name) {
-    return `${name} is not taken over: it has changed hands meanwhile, or the cluster has another store with that name; see walraft status`;
+    return `${name} is not taken over: another cluster or a copy of this one has written to it, or this cluster has another store with that name; see walraft status`;
   }
   return `${name} is left as it is; the archive of this cluster is another one, ${archive}`;
 }

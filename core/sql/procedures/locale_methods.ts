@@ -1,5 +1,6 @@
 /** QuickJS ignores the locale and options of `toLocale…` and `localeCompare`. These replacements use the host's `Intl`. */
 import { RecentMap } from "../../base/recent_map.ts";
+import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 
 /** Defaults that do not depend on the node's environment. */
 const [DEFAULT_LOCALE, DEFAULT_TIME_ZONE] = ["en-US", "UTC"];
@@ -10,8 +11,8 @@ const FORMATTERS_MAX = 64;
 
 /**
  * Runs in QuickJS before the module. Its argument calls `runLocaleMethod`. Without arguments, the formatting methods keep QuickJS's
- * output, which the standard leaves to the implementation. Strings that first differ in an ASCII character are compared here, because
- * a host call makes sorting several times slower.
+ * output, which the standard leaves to the implementation. Strings that first differ in ASCII or a common letter are compared here,
+ * because a host call makes sorting several times slower.
  */
 export const INSTALL_LOCALE_METHODS = `(host) => {
   const { parse, stringify } = JSON;
@@ -42,25 +43,32 @@ export const INSTALL_LOCALE_METHODS = `(host) => {
     replace(owner, "toLocaleString", (list, locales, options) =>
       Array.from(list, (each) => each?.toLocaleString(locales, options) ?? "").join(","));
   }
-  const ORDER = " _-,;:!?.'\\"()[]{}@*/\\\\&#%\`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
+  const ORDER = ${JSON.stringify(ASCII_ORDER)};
   const ranks = { undefined: -1 }; // The end of a string sorts first.
   for (let i = 0; i < ORDER.length; i++) ranks[ORDER[i]] = ranks[ORDER[i].toUpperCase()] = i;
+  const rank = (character) => ranks[character] ??= call("rank", undefined, undefined, [character]) ?? NaN;
   define(String.prototype, "localeCompare", function (other, locales, options) {
     "use strict";
     if (this === undefined || this === null) throw new TypeError("Cannot call localeCompare on " + this);
     const a = \`\${this}\`, b = \`\${other}\`;
     if (options === undefined && (locales === undefined || locales === "en" || locales === "en-US")) {
       if (a === b) return 0;
-      for (let i = 0, byCase = 0; ; i++) {
+      for (let i = 0, byCase = 0, isAscii = true; ; i++) {
         const x = a[i], y = b[i];
         if (x === y) {
-          if (x === undefined) return byCase;
-          continue;
+          if (x !== undefined) continue;
+          if (isAscii) return byCase;
+          break;
         }
-        const difference = ranks[x] - ranks[y];
+        let difference = ranks[x] - ranks[y];
+        if (x > "~" || y > "~") {
+          isAscii = false;
+          // A combining mark can turn the letter before it into another one, and has no rank.
+          difference = rank(x) - rank(y) + 0 * (rank(a[i + 1]) + rank(b[i + 1]));
+        }
         if (difference < 0) return -1;
         if (difference > 0) return 1;
-        if (difference !== 0) break; // One of the characters is not printable ASCII.
+        if (difference !== 0) break; // One of the characters has no rank.
         byCase ||= x > y ? -1 : 1;
       }
     }
@@ -101,6 +109,7 @@ export function runLocaleMethod(settings: string, values: string): string {
 
 function createFormatter(method: string, locales: string[], options: Options): Formatter {
   if (method === "compare") return new Intl.Collator(locales, options).compare;
+  if (method === "rank") return letterRank;
   if (method === "lowerCase") return (text) => text.toLocaleLowerCase(locales);
   if (method === "upperCase") return (text) => text.toLocaleUpperCase(locales);
   if (method === "number" || method === "bigint") {

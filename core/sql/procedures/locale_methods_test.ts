@@ -81,6 +81,27 @@ Deno.test("localeCompare orders strings as Intl.Collator does", async () => {
   check(characters);
   const word = fc.string({ unit: fc.constantFrom(..."aAbB1 -_äÄ\u0308\u200dß"), maxLength: 4 });
   fc.assert(fc.property(fc.array(word, { minLength: 10 }), check), { seed: 1, numRuns: 300 });
+  check(Array.from({ length: 0x700 }, (_, code) => `${String.fromCharCode(code)}${"az"[code % 2]}`));
+  for (
+    const alphabet of [
+      "иИйЙкеё\u0306\u0323 a",
+      "sStßæaeéłlŀ·zþ",
+      "アあぁかがー中一丁z",
+      "اآأب\u0653\u0654אเกσςΣ",
+    ]
+  ) {
+    const word = fc.string({ unit: fc.constantFrom(...alphabet), maxLength: 4 });
+    fc.assert(fc.property(fc.array(word, { minLength: 20 }), check), { seed: 1, numRuns: 50 });
+  }
+});
+
+Deno.test("localeCompare does not call the host for each comparison of non-ASCII words", async () => {
+  let checks = 0; // Every host call checks the time limit.
+  const script = (await scriptsOf().open()).load(EVALUATE, { ...HOST, shouldStop: () => ++checks < 0 });
+  const letters = [..."яблокéü中文"];
+  const words = letters.flatMap((a) => letters.flatMap((b) => letters.map((c) => a + b + c)));
+  script.run("", `${JSON.stringify(words)}.sort((a, b) => a.localeCompare(b))`);
+  assert.ok(checks < 100, `${checks} checks`);
 });
 
 Deno.test("procedures use UTC and en-US whatever the node's time zone and language", async () => {

@@ -26,7 +26,7 @@ export function countFields(fields: object): number {
 /**
  * One value as msgpack: null, booleans, numbers (safe integers as integers in their shortest form, others as float64),
  * bigints, strings, bytes, arrays and plain objects of these; fields that are undefined are left out. Throws TypeError
- * for anything else.
+ * for anything else. A bigint that does not fit in 64 bits is written as in tagged JSON: `{ int64: "…" }`.
  */
 export function encodeMsgpack(value: unknown): Uint8Array {
   const writer = new MsgpackWriter();
@@ -84,7 +84,8 @@ class MsgpackWriter {
   }
 
   #bigint(value: bigint): void {
-    if (value < 0n) this.#typed(0xd3, 8, (at) => this.#view.setBigInt64(at, value));
+    if (value < -(2n ** 63n) || value >= 2n ** 64n) this.write({ int64: String(value) });
+    else if (value < 0n) this.#typed(0xd3, 8, (at) => this.#view.setBigInt64(at, value));
     else this.#typed(0xcf, 8, (at) => this.#view.setBigUint64(at, value));
   }
 

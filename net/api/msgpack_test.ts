@@ -146,3 +146,10 @@ Deno.test("fields without a header, undefined ones left out, match the count", (
   assert.deepEqual([...msgpackMapHeader(16)], [0xde, 0, 16]);
   assert.throws(() => encodeMsgpack(() => 1), TypeError);
 });
+
+Deno.test("a bigint beyond 64 bits keeps its digits", () => {
+  for (const value of [2n ** 64n, -(2n ** 63n) - 1n, 10n ** 30n]) {
+    assert.deepEqual(encodeMsgpack(value), encodeMsgpack({ int64: String(value) }));
+  }
+  for (const value of [2n ** 64n - 1n, -(2n ** 63n)]) assert.equal(encodeMsgpack(value).length, 9);
+});

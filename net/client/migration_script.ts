@@ -31,8 +31,8 @@ const HEADINGS: readonly (readonly [RegExp, Marker])[] = [
     "undo",
   ],
 ];
-/** `-- Down: drop the table` and `-- Down (rollback)` are headings only in a script that has an up marker. */
-const ANNOTATED_HEADING = /\s*(?:[:(]| - ).*$/;
+/** `-- Down: drop the table`, `-- Down (rollback)` and `-- Down migration for users` are headings only in a script that has an up marker. */
+const ANNOTATED_HEADING = /\s*(?:[:(]| - ).*$|(?<=^(?:up|down)\s+migration)\s.*$/i;
 
 const COMMENT_LINE = /^(?:--|#)(.*)$|^\/\*(.*)\*\/$/;
 const GOOSE_VARIABLES = /^\+goose\s+envsub\s+on\b/i;

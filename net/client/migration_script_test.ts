@@ -13,6 +13,7 @@ Deno.test("forwardStatements() skips the undo section of each tool's format", ()
     ["-- Up Migration", "-- Down Migration"],
     ["-- ==== UP ====", "-- ==== ROLLBACK ===="],
     ["-- Up: create the table", "-- Down (drop it again)"],
+    ["-- Up migration for table a", "-- Down migration for table a"],
     ["/* up */", "/* down */"],
     ["# --- !Ups", "# --- !Downs"],
     ["-- // create a", "-- //@UNDO"],

@@ -10,6 +10,7 @@ import { messageOf, tell } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { ImportPlan } from "./import_plan.tsx";
 import { tableNameOf } from "./table_name.ts";
+import { withoutFlags } from "./without_flags.ts";
 import "./files.css";
 
 interface ImportDialogProps {
@@ -38,7 +39,7 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
       onProgress: (progress) => setRows(progress.rows),
     });
     tell(`Added ${formatNumberOf(done.rows, "row")} to ${name}`);
-    for (const note of done.notes) tell(note);
+    for (const note of done.notes) tell(withoutFlags(note));
     onDone(name);
   };
   return (
@@ -101,7 +102,7 @@ function useInspection(file: File | undefined, database: Database, table: string
       };
       inspect().then(
         (found) => signal.aborted || setPlan(found),
-        (thrown) => signal.aborted || setError(messageOf(thrown)),
+        (thrown) => signal.aborted || setError(withoutFlags(messageOf(thrown))),
       );
     }
     return () => end.abort();

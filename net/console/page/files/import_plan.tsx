@@ -8,6 +8,7 @@ import {
   type ReadOptions,
   toAnswer,
 } from "../../../tabular/tabular_types.ts";
+import { withoutFlags } from "./without_flags.ts";
 
 interface ImportPlanProps {
   readonly plan: Inspection;
@@ -44,7 +45,7 @@ export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
           ))}
         </fieldset>
       ))}
-      {plan.notes.map((note) => <p key={note} class="quiet">{note}</p>)}
+      {plan.notes.map((note) => <p key={note} class="quiet">{withoutFlags(note)}</p>)}
       <EncodingChoice encoding={plan.layout.encoding} onAnswer={onAnswer} />
       <div class="import-columns">
         <table>

@@ -1,0 +1,63 @@
+/** A copy of a data directory writes to the original's archive, and one command gives the archive back. Real processes. */
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { cpSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
+import { runCommandLine } from "../../net/cli/command_line.ts";
+import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { capturedContext } from "../support/captured_context.ts";
+import { isLitestreamMissing, litestream } from "../support/litestream.ts";
+import { addItem, archived, clientOf, storeAt, temporaryFolder } from "./restore_command.ts";
+
+async function run(cluster: ProcessCluster, command: string): Promise<string> {
+  const context = capturedContext({});
+  strictEqual(await runCommandLine([command, cluster.nodes[0]!.url], context), 0, context.output.err);
+  return context.output.out;
+}
+
+Deno.test({
+  name:
+    "take-archive resumes archiving after a copy wrote first, and litestream restores the original's rows",
+  ignore: isLitestreamMissing,
+  async fn() {
+    using archive = temporaryFolder();
+    const store = storeAt(archive.path);
+    await using cluster = await ProcessCluster.start(1, ["--archive", archive.path, "--archive-every", "1s"]);
+    const node = cluster.nodes[0]!;
+    const original = `${node.dataFolder}-original`;
+    await addItem(clientOf(cluster), "shop", "both");
+    match(await run(cluster, "take-archive"), /already archiving to .*\. Nothing was changed/);
+    await node.stop();
+
+    Deno.renameSync(node.dataFolder, original);
+    cpSync(original, node.dataFolder, { recursive: true });
+    node.start();
+    await cluster.ready();
+    await addItem(clientOf(cluster), "shop", "copy");
+    await archived(clientOf(cluster), store);
+    await node.stop();
+
+    Deno.removeSync(node.dataFolder, { recursive: true });
+    Deno.renameSync(original, node.dataFolder);
+    node.start();
+    await cluster.ready();
+    await addItem(clientOf(cluster), "shop", "original");
+    await eventually(
+      "status names the command",
+      async () => /take-archive/.test(await run(cluster, "status")),
+    );
+    match(await run(cluster, "status"), /^archive \S+ {2}not archiving/m);
+    match(await run(cluster, "take-archive"), /This cluster now owns/);
+    await eventually(
+      "the archive has caught up",
+      async () => /^archive \S+ {2}up to date/m.test(await run(cluster, "status")),
+    );
+
+    const path = `${cluster.folder}/shop.db`;
+    await litestream(["restore", "-o", path, `file://${archive.path}/shop`]);
+    using restored = new DatabaseSync(path);
+    deepStrictEqual(restored.prepare("SELECT value FROM item").all().map(({ value }) => value), [
+      "both",
+      "original",
+    ]);
+  },
+});

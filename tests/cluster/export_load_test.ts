@@ -6,6 +6,7 @@ import { runCommand } from "../support/run_command.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
 const SEED = 20_261_226;
+/** Each run is ten commands against a real node, which takes about half a second. */
 const RUNS = 12;
 
 const integer = fc.oneof(

@@ -54,8 +54,8 @@ export const EXPORT = clientCommand({
       kind: "text",
       name: "delimiter",
       value: "CHARACTER",
-      defaultText: "tab for a .tsv file, else a comma",
-      help: "between cells of CSV; tab for a tab",
+      default: ",",
+      help: "separator between CSV cells; tab for a tab, which a .tsv file gets automatically",
     },
     {
       kind: "boolean",
@@ -91,10 +91,8 @@ a blob in a TEXT column. A note names each column that \`walraft load\` would no
         `Cannot write a whole database as ${format}: name a --table or a --query, or use --format sql`,
       );
     }
-    const delimiter = (given.delimiter ?? (/\.(?:tsv|tab)$/i.test(file) ? "tab" : ",")).replace(
-      /^(?:tab|\\t)$/,
-      "\t",
-    );
+    const isTsv = /\.(?:tsv|tab)$/i.test(file) && reader.source("delimiter") === "default";
+    const delimiter = isTsv ? "\t" : given.delimiter.replace(/^(?:tab|\\t)$/, "\t");
     if (delimiter.length !== 1) {
       throw new UsageError(`Cannot use "${delimiter}" for --delimiter: it must be one character`);
     }

@@ -12,8 +12,11 @@ export class MigrationScriptError extends Error {
   override readonly name = "MigrationScriptError";
 }
 
-/** `undo` is a heading such as `-- Rollback`, which forward migrations use too. */
+/** `undo` is a comment that may start a down section but that forward migrations use too, such as `-- Rollback`. */
 type Marker = "up" | "down" | "undo";
+
+/** What has marked the sections of a script so far. A tool ignores headings, so they count for less in its scripts. */
+type Style = "none" | "headings" | "tool";
 
 /** Markers that only a migration tool writes: goose, sql-migrate, micrate, dbmate, Play, MyBatis, dbdeploy and tern. */
 const TOOL_MARKERS: readonly (readonly [RegExp, Marker])[] = [
@@ -57,6 +60,7 @@ function forwardSection(script: string): string[] {
   const statements: string[] = [];
   let isForward = true;
   let hasUpMarker = false;
+  let style: Style = "none";
   let ambiguousLine: number | undefined;
   let hasSkipped = false;
   const keep = (text: string | undefined): void => {
@@ -66,37 +70,49 @@ function forwardSection(script: string): string[] {
     else throw ambiguousHeading(ambiguousLine);
   };
   for (const [i, line] of script.split("\n").entries()) {
-    const marker = markerOf(line, scanner.open, hasUpMarker);
+    const comment = commentOf(line, scanner.open);
+    const toolMarker = TOOL_MARKERS.find(([pattern]) => pattern.test(comment))?.[1];
+    // Headings count only between statements: inside CREATE TABLE, `-- down` may describe a column.
+    const marker: Marker | undefined = toolMarker ??
+      (scanner.open === "nothing" ? headingMarker(comment, style) : undefined);
     if (marker === undefined) {
       for (const { text } of scanner.push(`${line}\n`)) keep(text);
       continue;
     }
     keep(scanner.finish().last?.text);
     hasUpMarker ||= marker === "up";
-    if (marker !== "undo" || hasUpMarker) isForward = marker === "up";
-    else if (statements.length > 0) ambiguousLine ??= i + 1;
+    if (toolMarker !== undefined) style = "tool";
+    else if (marker === "up") style = "headings";
+    if (marker !== "undo") isForward = marker === "up";
+    else if (isForward && statements.length > 0) ambiguousLine ??= i + 1;
   }
   keep(scanner.finish().last?.text);
   if (statements.length > 0 || hasUpMarker || !hasSkipped) return statements;
   throw new MigrationScriptError("it has only a down section; remove the marker to run these statements");
 }
 
-/** Headings count only between statements: inside CREATE TABLE, `-- down` may describe a column. */
-function markerOf(line: string, open: OpenPart, hasUpMarker: boolean): Marker | undefined {
-  if (open === "string" || open === "comment") return undefined;
+/** @returns an empty string unless the whole line is a comment */
+function commentOf(line: string, open: OpenPart): string {
+  if (open === "string" || open === "comment") return "";
   const [, afterDashes, inBlock] = COMMENT_LINE.exec(line.trim()) ?? [];
-  const comment = (afterDashes ?? inBlock)?.trim();
-  if (comment === undefined) return undefined;
+  const comment = (afterDashes ?? inBlock ?? "").trim();
   if (GOOSE_VARIABLES.test(comment)) {
     throw new MigrationScriptError(
       "goose's ENVSUB is not supported; replace the variables with their values and remove the annotation",
     );
   }
-  const marker = TOOL_MARKERS.find(([pattern]) => pattern.test(comment))?.[1];
-  if (marker !== undefined || open !== "nothing") return marker;
+  return comment;
+}
+
+function headingMarker(comment: string, style: Style): Marker | undefined {
+  if (comment === "") return undefined;
   const title = comment.replace(/^[^\p{L}\p{N}]+/u, "");
-  const heading = headingOf(title.replace(ANNOTATED_HEADING, ""));
-  return heading === "up" || hasUpMarker ? heading : headingOf(title);
+  const [bare, annotated] = [headingOf(title), headingOf(title.replace(ANNOTATED_HEADING, ""))];
+  if (style === "tool") return bare === "up" ? undefined : bare;
+  if (annotated === "up") return "up";
+  if (style === "none") return bare ?? (/^down\s+migration\b/i.test(title) ? "undo" : undefined);
+  // The npm package sqlite ends the up section at any comment that starts with "down".
+  return annotated !== undefined ? "down" : /^down\s/i.test(title) ? "undo" : undefined;
 }
 
 function headingOf(title: string): Marker | undefined {

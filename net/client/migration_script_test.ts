@@ -63,8 +63,21 @@ Deno.test("forwardStatements() rejects scripts whose meaning is unclear", () => 
     () => forwardStatements([`${CREATE};\n-- Rollback\n${DROP};`]),
     /comment on line 2 may start a section/,
   );
+  for (
+    const [up, down] of [["-- Up", "-- Down drop it"], ["", "-- Down migration: drop"], [
+      "-- migrate:up",
+      "-- Undo",
+    ]]
+  ) {
+    throws(() => forwardStatements([`${up}\n${CREATE};\n${down}\n${DROP};`]), /comment on line 3 may start/);
+  }
   throws(() => forwardStatements([`-- Down\n${DROP};`]), /only a down section/);
   throws(() => forwardStatements([`BEGIN; ${CREATE}; ROLLBACK;`]), /contains ROLLBACK/);
   throws(() => forwardStatements([`BEGIN; ${CREATE};`]), /BEGIN but no COMMIT/);
   throws(() => forwardStatements(["-- +goose ENVSUB ON\nSELECT '${HOME}'"]), /ENVSUB is not supported/);
+});
+
+Deno.test("forwardStatements() follows a tool's markers, not the comments between them", () => {
+  const up = `-- +goose Up\nSELECT 1;\n-- Rollback: ${DROP}\n-- down (votes)\n${CREATE};`;
+  deepEqual(forwardStatements([`${up}\n-- +goose Down\n-- Upgrade\n${DROP};`]), ["SELECT 1", CREATE]);
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { ScriptStopped } from "./script_engine.ts";
 import { scriptsOf } from "./script_file.ts";
 
 const HOST = { ask: () => "{}", print: () => {}, shouldStop: () => false };
@@ -120,4 +121,12 @@ Deno.test("procedures use UTC and en-US whatever the node's time zone and langua
     `19=[23,0,"2026-01-01T00:00:00.000Z",0,"23:30:00","0.5"]\n`,
     new TextDecoder().decode(stderr),
   );
+});
+
+Deno.test("a time limit that expires in a locale method stops the script", async () => {
+  let isLate = false;
+  const code = `function walraft() { try { "a".localeCompare("b", "de"); } catch { return "!{}"; } }`;
+  const script = (await scriptsOf().open()).load(code, { ...HOST, shouldStop: () => isLate });
+  isLate = true;
+  assert.throws(() => script.run("", ""), ScriptStopped);
 });

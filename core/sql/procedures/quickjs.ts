@@ -222,6 +222,8 @@ class QuickJsScript implements Script {
     return this.#memory.use(() => {
       try {
         const text = this.#call(name, input);
+        // The module catches the error with which a locale method stops it.
+        if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
         const failure = text.startsWith("=") ? this.#finishAsyncWork() : undefined;
         this.#endCall();
         return failure === undefined ? text : `!${JSON.stringify(failure)}`;

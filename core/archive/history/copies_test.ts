@@ -4,7 +4,7 @@ import { CopiedCluster } from "../../../tests/support/copied_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { readRemains, recoverData } from "../../node/start/recover_data.ts";
-import { PROGRESS_PREFIX } from "../names.ts";
+import { parseProgressName, PROGRESS_PREFIX, progressName } from "../names.ts";
 import { fingerprintOf } from "../owners.ts";
 import { decodeProgress, encodeProgress } from "../progress.ts";
 
@@ -326,3 +326,31 @@ Deno.test("copies: a restore rejects a file that was made from another state", a
   match(original.status.flaw ?? "", /was made from another state than the one in main\/0000/);
   await original.mustEqual();
 });
+
+for (const isListed of [true, false]) {
+  const when = isListed ? "right after" : "during";
+  Deno.test(`copies: a progress note that is replaced ${when} its listing raises no alarm`, async () => {
+    const original = await withData(1);
+    await original.stop();
+    const { store } = original;
+    const list = store.list.bind(store);
+    // The previous leader writes its last note and removes the one before it.
+    store.list = async function* (prefix, after) {
+      const objects = await Array.fromAsync(list(prefix, after));
+      if (prefix !== PROGRESS_PREFIX) return yield* objects;
+      store.list = list;
+      const { name } = objects.at(-1)!;
+      store.objects.set(progressName(parseProgressName(name)! + 1), store.objects.get(name)!);
+      store.objects.delete(name);
+      if (isListed) yield* objects;
+    };
+    await original.start();
+    const alarms = new Set<string | undefined>();
+    for (let step = 0; step < 40; step++) {
+      alarms.add(original.status.problem ?? original.status.flaw);
+      await original.wait(25);
+    }
+    deepStrictEqual([...alarms], [undefined]);
+    await original.mustEqual();
+  });
+}

@@ -50,6 +50,8 @@ const SILENT_PERIODS = 3;
 const EXPIRED_PERIODS = 15;
 /** One new note can be a request that was in flight when its writer died. */
 const RENEWALS_MIN = 2;
+/** The previous leader may replace its note while the notes are listed. The listing then has the removed note, or neither note. */
+const LISTINGS_MAX = 2;
 
 interface Watched {
   readonly number: number;
@@ -83,8 +85,8 @@ export class Admission {
         `it is the archive of cluster ${seen.clusterId}, which took it over from this cluster`,
       );
     }
-    const notes = await listProgressNotes(store);
-    const found = seen && await this.#readProgress(seen, notes.at(-1));
+    const { notes, last } = await this.#readNotes();
+    const found = seen && progressUnder(seen, last);
     let progress = noProgress(clusterId);
     let wasAbandoned = false;
     if (found !== undefined && seen !== undefined && (isOwner || isSuccessor(clusterId, seen.clusterId))) {
@@ -112,21 +114,18 @@ export class Admission {
     return this.#deps.memory.history.judge(mark);
   }
 
-  /** The owner's last progress note. Until the first one after a takeover, the owner note stands in for it. */
-  async #readProgress(owner: Owner, note: ProgressNote | undefined): Promise<Progress | undefined> {
+  /** The progress notes, and the contents of the last one. */
+  async #readNotes(): Promise<{ notes: ProgressNote[]; last?: Progress | undefined }> {
     const { store } = this.#deps;
-    const bytes = note && await store.get(note.name);
-    if (note !== undefined && bytes === undefined) {
-      throw new ArchiveInUse(
-        `Cannot write to ${store.name} yet: another node has just replaced ${note.name}`,
-      );
+    for (let attempt = 1;; attempt++) {
+      const notes = await listProgressNotes(store);
+      const name = notes.at(-1)?.name;
+      const bytes = name === undefined ? undefined : await store.get(name);
+      if (bytes !== undefined) return { notes, last: decodeProgress(bytes) };
+      if (attempt < LISTINGS_MAX) continue;
+      if (name === undefined) return { notes };
+      throw new ArchiveInUse(`Cannot write to ${store.name} yet: another node has just replaced ${name}`);
     }
-    const progress = bytes && decodeProgress(bytes);
-    const { clusterId, number, takeover } = owner;
-    if (takeover !== undefined && progress?.owner !== number) {
-      return { ...noProgress(clusterId), ...takeover };
-    }
-    return progress?.clusterId === clusterId ? progress : undefined;
   }
 
   /** @returns the part of the progress that holds for this cluster's history */
@@ -181,6 +180,15 @@ export class Admission {
       renewals: (watched?.renewals ?? -1) + 1,
     };
   }
+}
+
+/** The owner's last progress note. Until the first one after a takeover, the owner note stands in for it. */
+function progressUnder(
+  { clusterId, number, takeover }: Owner,
+  last: Progress | undefined,
+): Progress | undefined {
+  if (takeover !== undefined && last?.owner !== number) return { ...noProgress(clusterId), ...takeover };
+  return last?.clusterId === clusterId ? last : undefined;
 }
 
 export function foreignChanges(what: string): string {

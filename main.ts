@@ -7,13 +7,13 @@ if (import.meta.main) {
   if (command === "executor") {
     const [{ runExecutor }, { SQL_ADDITIONS }] = await Promise.all([
       import("./core/host/executor/executor_program.ts"),
-      import("./net/sql_additions.ts"),
+      import("./net/server/sql_additions.ts"),
     ]);
     await runExecutor(settings, SQL_ADDITIONS);
     Deno.exit(0);
   }
   const { runProgram } = command === "serve"
-    ? await import("./net/node_program.ts")
+    ? await import("./net/cli/node_program.ts")
     : await import("./net/cli/program.ts");
   Deno.exit(await runProgram(import.meta.url));
 }

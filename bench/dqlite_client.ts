@@ -1,7 +1,7 @@
 /** A client of dqlite's protocol that does what the bench needs. */
-import { tupleOf } from "../net/dqlite/parameters.ts";
-import { type Request, Role } from "../net/dqlite/request.ts";
-import type { Response } from "../net/dqlite/response.ts";
+import { tupleOf } from "../net/protocols/dqlite/parameters.ts";
+import { type Request, Role } from "../net/protocols/dqlite/request.ts";
+import type { Response } from "../net/protocols/dqlite/response.ts";
 import { WireClient } from "../tests/dqlite/wire_client.ts";
 
 export interface DqliteStatement {

@@ -7,11 +7,11 @@
  */
 import type { NodeService } from "../core/service/node_service.ts";
 import type { QueryAnswer, WriteAnswer } from "../core/service/sql.ts";
-import { createApp } from "../net/http/app.ts";
+import { createApp } from "../net/server/http/app.ts";
 import { openAccess } from "../tests/support/open_access.ts";
-import type { HttpHandler } from "../net/http/http_message.ts";
-import { HttpMetrics } from "../net/http/metrics.ts";
-import { HttpServer } from "../net/http/server.ts";
+import type { HttpHandler } from "../net/server/http/http_message.ts";
+import { HttpMetrics } from "../net/server/http/metrics.ts";
+import { HttpServer } from "../net/server/http/server.ts";
 import { prepareRequest, runLoad } from "./http_load.ts";
 
 const CONNECTION_COUNTS = [1, 16, 64];

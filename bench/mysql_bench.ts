@@ -3,7 +3,7 @@
  *
  *     deno run -A bench/mysql_bench.ts [seconds]
  */
-import { Command } from "../net/mysql/packets/protocol.ts";
+import { Command } from "../net/protocols/mysql/packets/protocol.ts";
 import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { PacketClient } from "../tests/mysql/packet_client.ts";
 import { freePorts } from "../tests/support/free_ports.ts";

@@ -53,7 +53,7 @@ Deno.test("cluster_bench: two versions are measured in turns, and compared", asy
 
 Deno.test("files_of_a_write: from the HTTP server to the log", async () => {
   const files = await filesOfWrite();
-  const expected = ["net/http/app.ts", "core/raft/raft.ts", "core/log/log.ts"];
+  const expected = ["net/server/http/app.ts", "core/raft/raft.ts", "core/log/log.ts"];
   deepStrictEqual(expected.filter((file) => !files.includes(file)), []);
 });
 

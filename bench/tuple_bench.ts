@@ -13,9 +13,9 @@ import {
   type WireValue,
   writeEndMarker,
   writeRow,
-} from "../net/dqlite/tuple/tuple.ts";
-import { TupleReader } from "../net/dqlite/tuple/tuple_reader.ts";
-import { TupleWriter } from "../net/dqlite/tuple/tuple_writer.ts";
+} from "../net/protocols/dqlite/tuple/tuple.ts";
+import { TupleReader } from "../net/protocols/dqlite/tuple/tuple_reader.ts";
+import { TupleWriter } from "../net/protocols/dqlite/tuple/tuple_writer.ts";
 
 /** A point read has one row, a part of a result about this many. */
 const ROWS = 100;

@@ -13,10 +13,10 @@ import {
   FRAME_REST_BYTES_MIN,
   frameBytes,
   FrameKind,
-} from "../net/wire/frame.ts";
-import { feed, FrameReader } from "../net/wire/frame_reader.ts";
-import { decodeMessage, encodeMessage } from "../net/wire/message_codec.ts";
-import { SEALED_PIECE_BYTES_MAX, SealedReader, Sealer } from "../net/wire/sealing.ts";
+} from "../net/peer/wire/frame.ts";
+import { feed, FrameReader } from "../net/peer/wire/frame_reader.ts";
+import { decodeMessage, encodeMessage } from "../net/peer/wire/message_codec.ts";
+import { SEALED_PIECE_BYTES_MAX, SealedReader, Sealer } from "../net/peer/wire/sealing.ts";
 
 const KIB = 1024;
 const FRAME_BYTES_MIN = FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN;

@@ -1,5 +1,5 @@
 /**
- * The one list of errors that leave the process. Nothing is declared elsewhere; `net/api/error_body.ts` gives each
+ * The one list of errors that leave the process. Nothing is declared elsewhere; `net/common/error_body.ts` gives each
  * code its HTTP status. For every code the list says two things a caller must know (promise 5):
  * may the same request be sent again, and may the write have happened although the answer is an error.
  */

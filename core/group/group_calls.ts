@@ -1,6 +1,6 @@
 /**
  * What the members of a group ask of each other: requests that a follower passes on to the leader, and questions about state.
- * The names are part of the peer protocol (net/wire/README.md); `core/node/calls/peer_calls.ts` makes bytes of all this.
+ * The names are part of the peer protocol (net/peer/wire/README.md); `core/node/calls/peer_calls.ts` makes bytes of all this.
  */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber } from "../base/ids.ts";
 import type { NameRange } from "../base/name_range.ts";

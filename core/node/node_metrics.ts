@@ -4,7 +4,7 @@ import type { StageTotals } from "../group/writes/commit_queue.ts";
 import type { Member } from "./member.ts";
 import type { Metric } from "../service/cluster.ts";
 
-/** README.md says where the stages begin and end; `net/http/metrics.ts` has the first and the last of them. */
+/** README.md says where the stages begin and end; `net/server/http/metrics.ts` has the first and the last of them. */
 const STAGES: readonly (readonly [name: string, total: keyof StageTotals, help: string])[] = [
   ["queue", "queueMs", "in the queue of their database until their batch starts"],
   ["sqlite", "sqliteMs", "their batch at the executor, the way there and back included"],
@@ -22,7 +22,7 @@ const counter = (name: string, help: string, value: number): Metric => ({
   value,
 });
 
-/** What the node tells Prometheus about itself; `net/http/metrics.ts` adds its requests and writes the text. */
+/** What the node tells Prometheus about itself; `net/server/http/metrics.ts` adds its requests and writes the text. */
 export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[] {
   const { driver, known: { current: membership }, writes, options: { raft, log, store } } = group;
   const { reserve, transport: { traffic } } = options;

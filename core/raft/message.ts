@@ -1,5 +1,5 @@
 /**
- * Entries and messages of the Raft module: data only. `net/wire` turns them into bytes. Names follow the Raft paper
+ * Entries and messages of the Raft module: data only. `net/peer/wire` turns them into bytes. Names follow the Raft paper
  * (Ongaro and Ousterhout 2014) and Ongaro's thesis.
  */
 import type { LogIndex, Milliseconds, NodeId, Term } from "../base/ids.ts";

@@ -5,7 +5,7 @@ import { COMMANDS } from "./commands.ts";
 import { nameWords } from "./connection/url_argument.ts";
 import { OptionReader } from "./options/option_reader.ts";
 import { environmentName, isTruthValue, type OptionSpec, readOptionValue } from "./options/option_spec.ts";
-import { UsageError } from "./options/usage_error.ts";
+import { UsageError } from "../common/usage_error.ts";
 import { messageOf } from "./terminal/describe_error.ts";
 
 export interface ParsedCommand {

@@ -1,6 +1,6 @@
 import { parseCommandLine } from "./arguments.ts";
 import { type Command, type CommandContext, EXIT } from "./command.ts";
-import { UsageError } from "./options/usage_error.ts";
+import { UsageError } from "../common/usage_error.ts";
 import { describeError } from "./terminal/describe_error.ts";
 import { ReaderGone } from "./terminal/output.ts";
 

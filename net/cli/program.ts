@@ -3,7 +3,7 @@ import { programVersion } from "../../core/host/program_version.ts";
 import type { CommandContext } from "./command.ts";
 import { runCommandLine } from "./command_line.ts";
 import { type Input, type Output, ReaderGone } from "./terminal/output.ts";
-import { visibleLines } from "./terminal/table_format.ts";
+import { visibleLines } from "../common/table_format.ts";
 import { installedCommand, selfCommand } from "./self_command.ts";
 
 /** A killed launcher is noticed within this time. */

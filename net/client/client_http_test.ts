@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { NodeError } from "../../core/base/errors.ts";
 import { serverFixture } from "../../tests/support/http_fixture.ts";
-import { errorResponse } from "../http/error_response.ts";
+import { errorResponse } from "../server/http/error_response.ts";
 import { type Client, connect } from "./client.ts";
 import { isWalraftError } from "./walraft_error.ts";
 

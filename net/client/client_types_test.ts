@@ -5,7 +5,7 @@ import type {
   SqlValue as CoreValue,
 } from "../../core/sql/values.ts";
 import type { ReadLevel as CoreReadLevel } from "../../core/service/sql.ts";
-import type { AnswerBody } from "../api/answer_schemas.ts";
+import type { AnswerBody } from "../server/api/answer_schemas.ts";
 import {
   type ActivityEntry,
   type AsOf,

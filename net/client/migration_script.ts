@@ -2,7 +2,7 @@
  * Selects the statements of a migration that must run. Scripts written for other migration tools often contain a second section
  * that undoes the first, and their own BEGIN and COMMIT.
  */
-import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../service/sql_text.ts";
+import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../common/sql_text.ts";
 import type { SqlStatement } from "./values/row_types.ts";
 
 export type MigrationStatement = string | SqlStatement;

@@ -4,7 +4,7 @@ import type { DatabaseDefaults } from "./database.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
 import { toMoment, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
-import { pack, unpack } from "./values/packed_json.ts";
+import { pack, unpack } from "../common/packed_json.ts";
 import type { QueryOptions, WriteOptions } from "./values/row_types.ts";
 import { invalidArgument } from "./walraft_error.ts";
 

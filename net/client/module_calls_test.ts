@@ -1,10 +1,10 @@
 /** Calls of modules by the typed client, on whole nodes in one thread whose clock the test moves. */
 import assert from "node:assert/strict";
-import { createApp } from "../http/app.ts";
-import type { HttpHandler } from "../http/http_message.ts";
+import { createApp } from "../server/http/app.ts";
+import type { HttpHandler } from "../server/http/http_message.ts";
 import { fetchFrom } from "../embedded/app_fetch.ts";
-import { HranaHttp } from "../hrana/http.ts";
-import { HranaService } from "../hrana/service.ts";
+import { HranaHttp } from "../protocols/hrana/http.ts";
+import { HranaService } from "../protocols/hrana/service.ts";
 import { deployment } from "../../tests/support/module_text.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { openAccess } from "../../tests/support/open_access.ts";

@@ -1,5 +1,10 @@
 import type { Fetch } from "../client/calls/runtime.ts";
-import { type BodyReader, type HttpHandler, type HttpResponse, isStream } from "../http/http_message.ts";
+import {
+  type BodyReader,
+  type HttpHandler,
+  type HttpResponse,
+  isStream,
+} from "../server/http/http_message.ts";
 
 const UTF8 = new TextEncoder();
 

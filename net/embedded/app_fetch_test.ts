@@ -2,7 +2,7 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { openAccess } from "../../tests/support/open_access.ts";
 import { connect } from "../client/client.ts";
-import { createApp } from "../http/app.ts";
+import { createApp } from "../server/http/app.ts";
 import { fetchFrom } from "./app_fetch.ts";
 
 Deno.test("fetchFrom() lets a client upload and download files", async () => {

@@ -3,8 +3,8 @@ import type { ErrorCode } from "../../core/base/errors.ts";
 import { fromErrorRecord } from "../../core/base/errors.ts";
 import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
-import { CALL_BODY_BYTES_MAX, decodeAnswer, encodeRequest } from "../wire/call_codec.ts";
-import type { Frame } from "../wire/frame.ts";
+import { CALL_BODY_BYTES_MAX, decodeAnswer, encodeRequest } from "./wire/call_codec.ts";
+import type { Frame } from "./wire/frame.ts";
 import type { SendQueue } from "./send_queue.ts";
 
 interface PendingCall {

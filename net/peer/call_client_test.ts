@@ -1,8 +1,8 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { ManualClock } from "../../tests/support/memory_transport.ts";
-import { CALL_BODY_BYTES_MAX, encodeResponse } from "../wire/call_codec.ts";
-import { frameBytes } from "../wire/frame.ts";
-import { readFrames } from "../wire/frame_reader.ts";
+import { CALL_BODY_BYTES_MAX, encodeResponse } from "./wire/call_codec.ts";
+import { frameBytes } from "./wire/frame.ts";
+import { readFrames } from "./wire/frame_reader.ts";
 import { CallClient } from "./call_client.ts";
 import { SendQueue } from "./send_queue.ts";
 

@@ -5,8 +5,8 @@ import {
   decodeRequest,
   encodeFailure,
   encodeResponse,
-} from "../wire/call_codec.ts";
-import type { EncodedFrame, Frame } from "../wire/frame.ts";
+} from "./wire/call_codec.ts";
+import type { EncodedFrame, Frame } from "./wire/frame.ts";
 
 export interface CallServerOptions {
   readonly serve: (method: string, body: Uint8Array) => Promise<Uint8Array>;

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
-import { CALL_BODY_BYTES_MAX, type CallAnswer, decodeAnswer, encodeRequest } from "../wire/call_codec.ts";
-import { frameBytes } from "../wire/frame.ts";
-import { readFrames } from "../wire/frame_reader.ts";
+import { CALL_BODY_BYTES_MAX, type CallAnswer, decodeAnswer, encodeRequest } from "./wire/call_codec.ts";
+import { frameBytes } from "./wire/frame.ts";
+import { readFrames } from "./wire/frame_reader.ts";
 import { CallServer } from "./call_server.ts";
 
 const FRAME_MAX = 30_000_000;

@@ -1,17 +1,17 @@
 import type { Clock } from "../../core/base/ports.ts";
 import { LIMITS } from "../../core/base/limits.ts";
-import { encodeControl } from "../wire/control.ts";
-import { encodeFrame, type Frame, FrameKind } from "../wire/frame.ts";
-import { FrameReader } from "../wire/frame_reader.ts";
-import { SealedReader, Sealer } from "../wire/sealing.ts";
-import type { SessionKeys } from "../wire/session_keys.ts";
-import { WireError } from "../wire/wire_error.ts";
+import { encodeControl } from "./wire/control.ts";
+import { encodeFrame, type Frame, FrameKind } from "./wire/frame.ts";
+import { FrameReader } from "./wire/frame_reader.ts";
+import { SealedReader, Sealer } from "./wire/sealing.ts";
+import type { SessionKeys } from "./wire/session_keys.ts";
+import { WireError } from "./wire/wire_error.ts";
 import { Gatherer } from "./gather.ts";
 import type { Lane, SendQueue } from "./send_queue.ts";
-import { type ByteStream, closeSocket, writeAll } from "../tcp/byte_stream.ts";
+import { type ByteStream, closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 import type { PeerTiming } from "./timing.ts";
 import type { Traffic } from "./traffic.ts";
-import type { EncodedFrame } from "../wire/frame.ts";
+import type { EncodedFrame } from "./wire/frame.ts";
 
 /** Frames joined into one write, and so the longest an urgent frame waits for others; a larger frame goes alone. */
 const WRITE_BYTES_MAX = 256 * 1024;

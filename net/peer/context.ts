@@ -1,5 +1,5 @@
 import type { Clock, EventSink, Random, ServeCall, TransportHandler } from "../../core/base/ports.ts";
-import type { Identity } from "../wire/handshake.ts";
+import type { Identity } from "./wire/handshake.ts";
 import type { MemberTls } from "./member_tls.ts";
 import type { PeerBounds } from "./bounds.ts";
 import type { PeerTiming } from "./timing.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../core/base/ports.ts";
-import { DiallerHandshake, type DiallerOptions, HandshakeRefused, type Opening } from "../wire/handshake.ts";
-import { type ByteStream, closeSocket } from "../tcp/byte_stream.ts";
+import { DiallerHandshake, type DiallerOptions, HandshakeRefused, type Opening } from "./wire/handshake.ts";
+import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
 import { parseAddress } from "./address.ts";
 import type { TransportContext } from "./context.ts";
 import { openConnection } from "./open_connection.ts";

@@ -1,13 +1,13 @@
 import type { PeerAddress } from "../../core/base/ports.ts";
-import type { Frame } from "../wire/frame.ts";
-import { HandshakeRefused } from "../wire/handshake.ts";
-import type { Channel } from "../wire/hello.ts";
+import type { Frame } from "./wire/frame.ts";
+import { HandshakeRefused } from "./wire/handshake.ts";
+import type { Channel } from "./wire/hello.ts";
 import { type CloseReason, Connection } from "./connection.ts";
 import type { TransportContext } from "./context.ts";
 import { dialOpened, type Opened } from "./dial.ts";
 import { backoffMs } from "./reconnect.ts";
 import type { SendQueue } from "./send_queue.ts";
-import { closeSocket } from "../tcp/byte_stream.ts";
+import { closeSocket } from "../common/tcp/byte_stream.ts";
 
 export interface DialledChannelOptions extends Omit<TransportContext, "member" | "serveBefore" | "bounds"> {
   readonly peer: PeerAddress;

@@ -1,4 +1,4 @@
-import type { EncodedFrame } from "../wire/frame.ts";
+import type { EncodedFrame } from "./wire/frame.ts";
 
 /**
  * Pieces below this are copied together, larger ones are written from where they lie. Measured on loopback: copying

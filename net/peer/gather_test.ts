@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { encodeFrame, frameBytes, FrameKind } from "../wire/frame.ts";
+import { encodeFrame, frameBytes, FrameKind } from "./wire/frame.ts";
 import { Gatherer } from "./gather.ts";
 
 const sample = (...bodyBytes: number[]) =>

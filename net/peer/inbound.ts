@@ -1,15 +1,15 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
-import type { Frame } from "../wire/frame.ts";
-import type { Opening } from "../wire/handshake.ts";
-import { decodeMessage } from "../wire/message_codec.ts";
-import { WireError } from "../wire/wire_error.ts";
+import type { Frame } from "./wire/frame.ts";
+import type { Opening } from "./wire/handshake.ts";
+import { decodeMessage } from "./wire/message_codec.ts";
+import { WireError } from "./wire/wire_error.ts";
 import { CallServer } from "./call_server.ts";
 import { type CloseReason, Connection } from "./connection.ts";
 import type { TransportContext } from "./context.ts";
 import { SendQueue } from "./send_queue.ts";
-import { type ByteStream, closeSocket } from "../tcp/byte_stream.ts";
+import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
 
 /** The opened connections that others dialled: at most one per member and channel, and a few of joining processes. */
 export class Inbound {

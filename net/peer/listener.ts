@@ -1,9 +1,9 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
-import { HandshakeRefused, ListenerHandshake, type Opening } from "../wire/handshake.ts";
-import { listen } from "../tcp/listen.ts";
-import { type ByteStream, closeSocket } from "../tcp/byte_stream.ts";
-import { type Placed, Places } from "../tcp/places.ts";
+import { HandshakeRefused, ListenerHandshake, type Opening } from "./wire/handshake.ts";
+import { listen } from "../common/tcp/listen.ts";
+import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
+import { type Placed, Places } from "../common/tcp/places.ts";
 import { parseAddress } from "./address.ts";
 import type { TransportContext } from "./context.ts";
 import { openConnection } from "./open_connection.ts";

@@ -3,12 +3,12 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
 import { Recorder } from "../../tests/contracts/transport_contract.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
-import { type Frame, frameBytes, FrameKind } from "../wire/frame.ts";
-import { FrameReader } from "../wire/frame_reader.ts";
-import { DiallerHandshake, ListenerHandshake } from "../wire/handshake.ts";
-import { decodeMessage, encodeMessage } from "../wire/message_codec.ts";
+import { type Frame, frameBytes, FrameKind } from "./wire/frame.ts";
+import { FrameReader } from "./wire/frame_reader.ts";
+import { DiallerHandshake, ListenerHandshake } from "./wire/handshake.ts";
+import { decodeMessage, encodeMessage } from "./wire/message_codec.ts";
 import { openConnection } from "./open_connection.ts";
-import { closeSocket, writeAll } from "../tcp/byte_stream.ts";
+import { closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 import { PEER_TIMING } from "./timing.ts";
 
 const OLDER = { min: 1, max: 1 };

@@ -1,10 +1,10 @@
 import type { Clock } from "../../core/base/ports.ts";
-import { FrameReader } from "../wire/frame_reader.ts";
-import { frameBytes } from "../wire/frame.ts";
-import { type Handshake, HandshakeRefused, type Opening } from "../wire/handshake.ts";
-import { HELLO_FRAME_BYTES_MAX } from "../wire/hello.ts";
-import { WireError } from "../wire/wire_error.ts";
-import { type ByteStream, closeSocket, writeAll } from "../tcp/byte_stream.ts";
+import { FrameReader } from "./wire/frame_reader.ts";
+import { frameBytes } from "./wire/frame.ts";
+import { type Handshake, HandshakeRefused, type Opening } from "./wire/handshake.ts";
+import { HELLO_FRAME_BYTES_MAX } from "./wire/hello.ts";
+import { WireError } from "./wire/wire_error.ts";
+import { type ByteStream, closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 import { beginsTls, writeLast } from "./socket.ts";
 import type { PeerTiming } from "./timing.ts";
 

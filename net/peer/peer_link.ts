@@ -2,13 +2,13 @@ import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
-import { encodeMessage, messageBytes } from "../wire/message_codec.ts";
-import { WireError } from "../wire/wire_error.ts";
+import { encodeMessage, messageBytes } from "./wire/message_codec.ts";
+import { WireError } from "./wire/wire_error.ts";
 import { CallClient } from "./call_client.ts";
 import type { TransportContext } from "./context.ts";
 import { DialledChannel, type DialledChannelOptions } from "./dialled_channel.ts";
-import type { Frame } from "../wire/frame.ts";
-import type { Channel } from "../wire/hello.ts";
+import type { Frame } from "./wire/frame.ts";
+import type { Channel } from "./wire/hello.ts";
 import { type Lane, SendQueue } from "./send_queue.ts";
 
 /** Everything this node sends to one peer: a connection for Raft messages, and one for calls that may be large. */

@@ -2,9 +2,9 @@
 import { deepEqual } from "node:assert/strict";
 import { Recorder, settle } from "../../tests/contracts/transport_contract.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
-import { encodeRequest } from "../wire/call_codec.ts";
-import { frameBytes } from "../wire/frame.ts";
-import { closeSocket, writeAll } from "../tcp/byte_stream.ts";
+import { encodeRequest } from "./wire/call_codec.ts";
+import { frameBytes } from "./wire/frame.ts";
+import { closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 
 /** Passes on what it gets, both ways, and can say something of its own to the listening side. */
 class Relay {

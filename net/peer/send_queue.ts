@@ -1,5 +1,5 @@
 import { assert, mustHave } from "../../core/base/assert.ts";
-import type { EncodedFrame } from "../wire/frame.ts";
+import type { EncodedFrame } from "./wire/frame.ts";
 
 /** `urgent` frames overtake `bulk` ones: a heartbeat must not wait behind megabytes of entries. */
 export type Lane = "urgent" | "bulk";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import fc from "fast-check";
-import type { EncodedFrame } from "../wire/frame.ts";
+import type { EncodedFrame } from "./wire/frame.ts";
 import { type Lane, SendQueue } from "./send_queue.ts";
 
 const frame = (byteLength: number, tag = 0): EncodedFrame => ({

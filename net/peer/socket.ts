@@ -1,7 +1,7 @@
 /** The few things done with a TCP socket before and after it is a connection. */
 import type { Clock } from "../../core/base/ports.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
-import { type ByteStream, closeSocket, writeAll } from "../tcp/byte_stream.ts";
+import { type ByteStream, closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 import type { PeerTiming } from "./timing.ts";
 
 /** Bytes thrown away while a refusal is on its way. */

@@ -2,14 +2,14 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
 import { append, heartbeat, Recorder, settle } from "../../tests/contracts/transport_contract.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
-import { encodeControl } from "../wire/control.ts";
-import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "../wire/frame.ts";
-import { FrameReader } from "../wire/frame_reader.ts";
-import { DiallerHandshake, type Handshake, ListenerHandshake } from "../wire/handshake.ts";
-import type { Channel } from "../wire/hello.ts";
-import { encodeMessage } from "../wire/message_codec.ts";
-import { encodeRequest } from "../wire/call_codec.ts";
-import { writeAll } from "../tcp/byte_stream.ts";
+import { encodeControl } from "./wire/control.ts";
+import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "./wire/frame.ts";
+import { FrameReader } from "./wire/frame_reader.ts";
+import { DiallerHandshake, type Handshake, ListenerHandshake } from "./wire/handshake.ts";
+import type { Channel } from "./wire/hello.ts";
+import { encodeMessage } from "./wire/message_codec.ts";
+import { encodeRequest } from "./wire/call_codec.ts";
+import { writeAll } from "../common/tcp/byte_stream.ts";
 
 /** The other end of a connection in the hands of the test: it can do what no member does. */
 class Puppet {

@@ -13,7 +13,7 @@ import type {
   TransportHandler,
 } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
-import type { Identity } from "../wire/handshake.ts";
+import type { Identity } from "./wire/handshake.ts";
 import { PEER_BOUNDS, type PeerBounds } from "./bounds.ts";
 import type { TransportContext } from "./context.ts";
 import { Inbound } from "./inbound.ts";

@@ -5,7 +5,7 @@ import { findNewest } from "../../core/archive/write/newest_file.ts";
 import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
-import { openStore } from "../../net/archive/open_store.ts";
+import { openStore } from "../../net/common/object_stores/open_store.ts";
 import { connect } from "../../net/client/client.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { isLitestreamMissing, litestream } from "../support/litestream.ts";

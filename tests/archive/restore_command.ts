@@ -4,7 +4,7 @@ import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { clusterHashOf } from "../../core/archive/owners.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
-import { openStore } from "../../net/archive/open_store.ts";
+import { openStore } from "../../net/common/object_stores/open_store.ts";
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { type Client, connect } from "../../net/client/client.ts";
 import { eventually, type ProcessCluster } from "../cluster/process_cluster.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";
-import { buildExecutable } from "../../core/host/build/build_executable.ts";
+import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { programVersion } from "../../core/host/program_version.ts";
 import { type BuiltExecutable, withBuiltExecutable } from "./built_executable.ts";
 

@@ -1,6 +1,6 @@
 /** The client as a stranger gets it: the npm package in an empty project, with `tsc`, a bundler, Node and a browser. */
 import assert from "node:assert/strict";
-import { buildPackage, TSC } from "../../core/host/build/build_package.ts";
+import { buildPackage, TSC } from "../../net/cli/packaging/build_package.ts";
 import { programVersion } from "../../core/host/program_version.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { connect } from "../../net/client/mod.ts";

@@ -1,11 +1,11 @@
-/** Runs the installation commands of `core/host/build/README.md` with each supported major version of npm. Each version builds 7 times. */
+/** Runs the installation commands of `net/cli/packaging/README.md` with each supported major version of npm. Each version builds 7 times. */
 import assert from "node:assert/strict";
 import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
 
 const NPM_VERSIONS = ["10.9.11", "11.19.1", "12.2.3"];
 /** npm 12 needs a newer Node than many machines have. */
 const NODE = `node-linux-${Deno.build.arch === "aarch64" ? "arm64" : "x64"}@24.24.0`;
-const README = new URL("../../core/host/build/README.md", import.meta.url);
+const README = new URL("../../net/cli/packaging/README.md", import.meta.url);
 const IMPORT = `import { connect } from "walraft"; import { local } from "walraft/procedures";
   console.log(typeof connect, (await local().first("SELECT 42 AS a")).a);`;
 

@@ -1,8 +1,8 @@
 import { Buffer } from "node:buffer";
 import { ok } from "node:assert/strict";
 import { LIMITS } from "../../core/base/limits.ts";
-import { tupleOf } from "../../net/dqlite/parameters.ts";
-import { Command } from "../../net/mysql/packets/protocol.ts";
+import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { GrpcClient } from "../grpsqlite/grpc_client.ts";
 import { packet, PacketClient } from "../mysql/packet_client.ts";

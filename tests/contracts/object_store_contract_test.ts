@@ -1,6 +1,6 @@
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
-import { openStore } from "../../net/archive/open_store.ts";
+import { openStore } from "../../net/common/object_stores/open_store.ts";
 import { isMinioMissing, Minio } from "../support/minio.ts";
 import { MemoryObjectStore } from "../support/memory_object_store.ts";
 import { objectStoreContract } from "./object_store_contract.ts";

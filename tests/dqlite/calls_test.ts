@@ -1,7 +1,7 @@
 /** The calls that only walraft has, byte by byte from a client that says what a test wants. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import type { CallStatement, ReadRequest, WriteRequest } from "../../net/dqlite/call.ts";
-import { type Parameter, tupleOf } from "../../net/dqlite/parameters.ts";
+import type { CallStatement, ReadRequest, WriteRequest } from "../../net/protocols/dqlite/call.ts";
+import { type Parameter, tupleOf } from "../../net/protocols/dqlite/parameters.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 

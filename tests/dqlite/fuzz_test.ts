@@ -1,12 +1,12 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { LIMITS } from "../../core/base/limits.ts";
-import { tupleOf } from "../../net/dqlite/parameters.ts";
-import { type Request, RequestType } from "../../net/dqlite/request.ts";
-import { ResponseType } from "../../net/dqlite/response.ts";
-import { decodeResponse } from "../../net/dqlite/response_codec.ts";
-import { writeRequest } from "../../net/dqlite/request_codec.ts";
-import { TupleWriter } from "../../net/dqlite/tuple/tuple_writer.ts";
+import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import { type Request, RequestType } from "../../net/protocols/dqlite/request.ts";
+import { ResponseType } from "../../net/protocols/dqlite/response.ts";
+import { decodeResponse } from "../../net/protocols/dqlite/response_codec.ts";
+import { writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { FixtureClock } from "../support/http_fixture.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { WireClient } from "./wire_client.ts";

@@ -1,9 +1,9 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { ValueType } from "../../net/dqlite/tuple/tuple.ts";
-import { tupleOf } from "../../net/dqlite/parameters.ts";
-import type { Request } from "../../net/dqlite/request.ts";
-import { writeRequest } from "../../net/dqlite/request_codec.ts";
-import { TupleWriter } from "../../net/dqlite/tuple/tuple_writer.ts";
+import { ValueType } from "../../net/protocols/dqlite/tuple/tuple.ts";
+import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import type { Request } from "../../net/protocols/dqlite/request.ts";
+import { writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { WireClient } from "./wire_client.ts";
 import { deployment } from "../support/module_text.ts";
 import { WireNode } from "./wire_node.ts";

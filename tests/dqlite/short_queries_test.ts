@@ -1,9 +1,9 @@
 /** What short queries answer over the dqlite protocol: encoded where SQLite gives the rows, not by way of an executor. */
 import { deepStrictEqual, fail, ok, strictEqual } from "node:assert/strict";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
-import { tupleOf } from "../../net/dqlite/parameters.ts";
-import type { Request } from "../../net/dqlite/request.ts";
-import { ResponseType } from "../../net/dqlite/response.ts";
+import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import type { Request } from "../../net/protocols/dqlite/request.ts";
+import { ResponseType } from "../../net/protocols/dqlite/response.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 

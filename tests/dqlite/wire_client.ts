@@ -1,15 +1,15 @@
 /** A client of the dqlite protocol that says what a test wants it to say, and no more. */
 import { fail } from "node:assert/strict";
-import { FrameReader } from "../../net/dqlite/frame_reader.ts";
-import type { Frame } from "../../net/dqlite/frame.ts";
-import { encodeHandshake, type ProtocolVersion } from "../../net/dqlite/handshake.ts";
-import { type Parameter, tupleOf } from "../../net/dqlite/parameters.ts";
-import type { Request } from "../../net/dqlite/request.ts";
-import { writeRequest } from "../../net/dqlite/request_codec.ts";
-import type { Response, ResponseKind } from "../../net/dqlite/response.ts";
-import { decodeResponse } from "../../net/dqlite/response_codec.ts";
-import type { Tuple } from "../../net/dqlite/tuple/tuple.ts";
-import { TupleWriter } from "../../net/dqlite/tuple/tuple_writer.ts";
+import { FrameReader } from "../../net/protocols/dqlite/frame_reader.ts";
+import type { Frame } from "../../net/protocols/dqlite/frame.ts";
+import { encodeHandshake, type ProtocolVersion } from "../../net/protocols/dqlite/handshake.ts";
+import { type Parameter, tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import type { Request } from "../../net/protocols/dqlite/request.ts";
+import { writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
+import type { Response, ResponseKind } from "../../net/protocols/dqlite/response.ts";
+import { decodeResponse } from "../../net/protocols/dqlite/response_codec.ts";
+import type { Tuple } from "../../net/protocols/dqlite/tuple/tuple.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 
 type ResponseOf<K extends ResponseKind> = Extract<Response, { kind: K }>;
 

@@ -1,7 +1,7 @@
 /** The TypeScript client of the dqlite protocol against three node processes. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { isWalraftError } from "../../net/client/walraft_error.ts";
-import { WireDatabase } from "../../net/dqlite/wire/wire_database.ts";
+import { WireDatabase } from "../../net/client/wire/wire_database.ts";
 import type { NodeProcess } from "../cluster/process_cluster.ts";
 import { WireCluster } from "./wire_cluster.ts";
 

@@ -6,14 +6,14 @@
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
-import { encodeFilesHeads } from "../../net/dqlite/files_head.ts";
-import type { Frame } from "../../net/dqlite/frame.ts";
-import { FrameReader } from "../../net/dqlite/frame_reader.ts";
-import { tupleOf } from "../../net/dqlite/parameters.ts";
-import { type Request, RequestType } from "../../net/dqlite/request.ts";
-import { decodeRequest, writeRequest } from "../../net/dqlite/request_codec.ts";
-import { type Response, ResponseType } from "../../net/dqlite/response.ts";
-import { decodeResponse, writeResponse } from "../../net/dqlite/response_codec.ts";
+import { encodeFilesHeads } from "../../net/protocols/dqlite/files_head.ts";
+import type { Frame } from "../../net/protocols/dqlite/frame.ts";
+import { FrameReader } from "../../net/protocols/dqlite/frame_reader.ts";
+import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
+import { type Request, RequestType } from "../../net/protocols/dqlite/request.ts";
+import { decodeRequest, writeRequest } from "../../net/protocols/dqlite/request_codec.ts";
+import { type Response, ResponseType } from "../../net/protocols/dqlite/response.ts";
+import { decodeResponse, writeResponse } from "../../net/protocols/dqlite/response_codec.ts";
 import {
   readParameters,
   readRow,
@@ -21,10 +21,14 @@ import {
   ValueType,
   writeParameters,
   writeRow,
-} from "../../net/dqlite/tuple/tuple.ts";
-import { declaredTypeOf, StorageClass, wireTypeOf } from "../../net/dqlite/tuple/tuple_declared_type.ts";
-import { TupleReader } from "../../net/dqlite/tuple/tuple_reader.ts";
-import { TupleWriter } from "../../net/dqlite/tuple/tuple_writer.ts";
+} from "../../net/protocols/dqlite/tuple/tuple.ts";
+import {
+  declaredTypeOf,
+  StorageClass,
+  wireTypeOf,
+} from "../../net/protocols/dqlite/tuple/tuple_declared_type.ts";
+import { TupleReader } from "../../net/protocols/dqlite/tuple/tuple_reader.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { encodeRows } from "../support/encode_rows.ts";
 
 type Messages = Readonly<Record<string, Request | Response>>;

@@ -7,10 +7,10 @@ import fc from "fast-check";
 import { JsonEncoder } from "../../core/sql/answers/json_encoder.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
 import { NodeError } from "../../core/base/errors.ts";
-import { decodeJsonBody } from "../../net/api/json_body.ts";
-import { narrowInteger } from "../../net/api/json_values.ts";
-import { ExecuteRequestBody } from "../../net/api/schemas.ts";
-import { validate } from "../../net/api/validate.ts";
+import { decodeJsonBody } from "../../net/server/api/json_body.ts";
+import { narrowInteger } from "../../net/server/api/json_values.ts";
+import { ExecuteRequestBody } from "../../net/server/api/schemas.ts";
+import { validate } from "../../net/server/api/validate.ts";
 import { decodeValue, encodeParameter } from "../../net/client/values/json_values.ts";
 import { appFixture, bodyText, request } from "../support/http_fixture.ts";
 

@@ -6,11 +6,17 @@
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
-import { encodeFailure, encodeRequest, encodeResponse } from "../../net/wire/call_codec.ts";
-import { decodeAnswer, decodeRequest } from "../../net/wire/call_codec.ts";
-import { encodeControl } from "../../net/wire/control.ts";
-import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "../../net/wire/frame.ts";
-import { feed, readFrames } from "../../net/wire/frame_reader.ts";
+import { encodeFailure, encodeRequest, encodeResponse } from "../../net/peer/wire/call_codec.ts";
+import { decodeAnswer, decodeRequest } from "../../net/peer/wire/call_codec.ts";
+import { encodeControl } from "../../net/peer/wire/control.ts";
+import {
+  type EncodedFrame,
+  encodeFrame,
+  type Frame,
+  frameBytes,
+  FrameKind,
+} from "../../net/peer/wire/frame.ts";
+import { feed, readFrames } from "../../net/peer/wire/frame_reader.ts";
 import {
   decodeAccept,
   decodeChallenge,
@@ -22,12 +28,12 @@ import {
   encodeHello,
   encodeProof,
   encodeRefusal,
-} from "../../net/wire/hello.ts";
-import { decodeMessage, encodeMessage } from "../../net/wire/message_codec.ts";
-import { makeProof } from "../../net/wire/proof.ts";
-import { SealedReader, Sealer } from "../../net/wire/sealing.ts";
-import { deriveKeys } from "../../net/wire/session_keys.ts";
-import { SPOKEN_VERSIONS } from "../../net/wire/version.ts";
+} from "../../net/peer/wire/hello.ts";
+import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
+import { makeProof } from "../../net/peer/wire/proof.ts";
+import { SealedReader, Sealer } from "../../net/peer/wire/sealing.ts";
+import { deriveKeys } from "../../net/peer/wire/session_keys.ts";
+import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 import type { Message } from "../../core/raft/message.ts";
 
 interface Golden {

@@ -2,8 +2,8 @@ import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
 import { CREATE_QUOTAS } from "../../core/base/quota_table.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
-import { CALLS_V2, SERVICE_V2 } from "../../net/grpsqlite/messages_v2.ts";
-import { encodeMessage } from "../../net/grpsqlite/protobuf.ts";
+import { CALLS_V2, SERVICE_V2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
+import { encodeMessage } from "../../net/protocols/grpsqlite/protobuf.ts";
 import { GrpcClient } from "./grpc_client.ts";
 import { PagesNode } from "./pages_node.ts";
 

@@ -2,10 +2,10 @@
 import createModule from "wa-sqlite/dist/wa-sqlite.mjs";
 import { createXXHash3 } from "hash-wasm";
 import * as sqlite from "wa-sqlite/src/sqlite-api.js";
-import { GrpcError } from "../../net/grpsqlite/grpc_status.ts";
-import { CALLS_V1, SERVICE_V1 } from "../../net/grpsqlite/messages_v1.ts";
-import { CALLS_V2, SERVICE_V2 } from "../../net/grpsqlite/messages_v2.ts";
-import { type CallTable, decodeMessage, encodeMessage } from "../../net/grpsqlite/protobuf.ts";
+import { GrpcError } from "../../net/protocols/grpsqlite/grpc_status.ts";
+import { CALLS_V1, SERVICE_V1 } from "../../net/protocols/grpsqlite/messages_v1.ts";
+import { CALLS_V2, SERVICE_V2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
+import { type CallTable, decodeMessage, encodeMessage } from "../../net/protocols/grpsqlite/protobuf.ts";
 import type { Ask } from "./vfs_base.ts";
 import { VfsV1 } from "./vfs_v1.ts";
 import { VfsV2 } from "./vfs_v2.ts";

@@ -1,7 +1,7 @@
 import type { IHasher } from "hash-wasm";
 import { FacadeVFS } from "wa-sqlite/src/FacadeVFS.js";
-import { GrpcError } from "../../net/grpsqlite/grpc_status.ts";
-import type { CallTable, MessageOf } from "../../net/grpsqlite/protobuf.ts";
+import { GrpcError } from "../../net/protocols/grpsqlite/grpc_status.ts";
+import type { CallTable, MessageOf } from "../../net/protocols/grpsqlite/protobuf.ts";
 
 /** Waits for the answer of a call. @throws GrpcError */
 export type Ask<T extends CallTable> = <C extends keyof T & string>(

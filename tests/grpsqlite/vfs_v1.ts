@@ -1,5 +1,5 @@
-import { GrpcError, GrpcStatus } from "../../net/grpsqlite/grpc_status.ts";
-import type { AnswerV1, CALLS_V1, FileV1 } from "../../net/grpsqlite/messages_v1.ts";
+import { GrpcError, GrpcStatus } from "../../net/protocols/grpsqlite/grpc_status.ts";
+import type { AnswerV1, CALLS_V1, FileV1 } from "../../net/protocols/grpsqlite/messages_v1.ts";
 import {
   type Ask,
   Code,

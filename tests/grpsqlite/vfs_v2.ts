@@ -1,5 +1,5 @@
-import { GrpcError, GrpcStatus } from "../../net/grpsqlite/grpc_status.ts";
-import type { AnswerV2, CALLS_V2 } from "../../net/grpsqlite/messages_v2.ts";
+import { GrpcError, GrpcStatus } from "../../net/protocols/grpsqlite/grpc_status.ts";
+import type { AnswerV2, CALLS_V2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
 import {
   type Ask,
   Code,

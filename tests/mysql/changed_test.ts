@@ -1,6 +1,6 @@
 /** An UPDATE counts the rows that it changes, or those that it finds where the client has asked for that. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { Capability } from "../../net/mysql/packets/protocol.ts";
+import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 

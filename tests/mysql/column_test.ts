@@ -1,6 +1,6 @@
 /** The columns of an answer say where they come from: clients tell those of one name apart by it. */
 import { deepStrictEqual } from "node:assert/strict";
-import { ColumnFlag } from "../../net/mysql/packets/protocol.ts";
+import { ColumnFlag } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Answer } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 

@@ -1,6 +1,6 @@
 /** Columns of an answer have the type that they were declared with, as long as their values do. */
 import { deepStrictEqual } from "node:assert/strict";
-import { ColumnType } from "../../net/mysql/packets/protocol.ts";
+import { ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Answer } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 

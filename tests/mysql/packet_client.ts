@@ -1,10 +1,16 @@
 import { Buffer } from "node:buffer";
-import { NONCE_BYTES } from "../../net/mysql/packets/handshake.ts";
-import { type Packet, PacketReader } from "../../net/mysql/packets/packet_reader.ts";
-import { PacketWriter } from "../../net/mysql/packets/packet_writer.ts";
-import { PayloadReader } from "../../net/mysql/packets/payload_reader.ts";
-import { Capability, ColumnType, Command, TEXT_CHARSET, VERSION } from "../../net/mysql/packets/protocol.ts";
-import { sha256 } from "../../net/service/tokens.ts";
+import { NONCE_BYTES } from "../../net/protocols/mysql/packets/handshake.ts";
+import { type Packet, PacketReader } from "../../net/protocols/mysql/packets/packet_reader.ts";
+import { PacketWriter } from "../../net/protocols/mysql/packets/packet_writer.ts";
+import { PayloadReader } from "../../net/protocols/mysql/packets/payload_reader.ts";
+import {
+  Capability,
+  ColumnType,
+  Command,
+  TEXT_CHARSET,
+  VERSION,
+} from "../../net/protocols/mysql/packets/protocol.ts";
+import { sha256 } from "../../net/server/service/tokens.ts";
 
 /** Behind the protocol, the version with its zero, and the id of the connection. */
 const NONCE_AT = 1 + VERSION.length + 1 + 4;

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
-import { Command } from "../../net/mysql/packets/protocol.ts";
+import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { packet, PacketClient } from "./packet_client.ts";
 import { withServer } from "./with_server.ts";

@@ -1,6 +1,6 @@
 /** What a connection keeps from one statement to the next. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { Command } from "../../net/mysql/packets/protocol.ts";
+import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "./packet_client.ts";
 import { withClient, withServer } from "./with_server.ts";
 

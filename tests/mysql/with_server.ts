@@ -1,8 +1,8 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import type { EngineName } from "../../core/sql/engine.ts";
-import { MysqlServer } from "../../net/mysql/server.ts";
-import { listen } from "../../net/tcp/listen.ts";
+import { MysqlServer } from "../../net/protocols/mysql/server.ts";
+import { listen } from "../../net/common/tcp/listen.ts";
 import { WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";
 import { SeededRandom } from "../support/seeded_random.ts";

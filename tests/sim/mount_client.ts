@@ -1,9 +1,9 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { Node } from "../../core/node/node.ts";
-import { counterOf, showCounter } from "../../net/grpsqlite/change_counter.ts";
-import { GrpcError } from "../../net/grpsqlite/grpc_status.ts";
-import { Mount } from "../../net/grpsqlite/mount.ts";
-import { ADMIN } from "../../net/service/principal.ts";
+import { counterOf, showCounter } from "../../net/protocols/grpsqlite/change_counter.ts";
+import { GrpcError } from "../../net/protocols/grpsqlite/grpc_status.ts";
+import { Mount } from "../../net/protocols/grpsqlite/mount.ts";
+import { ADMIN } from "../../net/common/principal.ts";
 import { changedPages } from "../support/outside_sqlite.ts";
 import { Lost } from "./clients.ts";
 import type { Machine } from "./sim_cluster.ts";

@@ -1,7 +1,7 @@
 /** What nodes say of a cluster, for tests of the console. */
 import { toClusterInfo } from "../../net/client/cluster/cluster_types.ts";
 import type { ClusterInfo } from "../../net/client/mod.ts";
-import { type ClusterPicture, type Reply, toPicture } from "../../net/console/page/cluster/picture.ts";
+import { type ClusterPicture, type Reply, toPicture } from "../../net/console/cluster/picture.ts";
 
 interface Said {
   readonly leader: number | undefined;

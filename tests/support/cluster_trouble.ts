@@ -1,6 +1,6 @@
 import { runStatus } from "../../net/cli/admin/status.ts";
 import { fetchFrom } from "../../net/embedded/app_fetch.ts";
-import { createApp } from "../../net/http/app.ts";
+import { createApp } from "../../net/server/http/app.ts";
 import { capturedContext } from "./captured_context.ts";
 import type { NodeCluster } from "./node_cluster.ts";
 import { openAccess } from "./open_access.ts";

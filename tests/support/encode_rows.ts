@@ -1,7 +1,7 @@
 import type { ResultColumn, ValueSink } from "../../core/sql/answers/answer_writer.ts";
-import { DqliteAnswerWriter } from "../../net/dqlite/answer_writer.ts";
-import { frameBytes } from "../../net/dqlite/frame.ts";
-import { type Tuple, ValueType } from "../../net/dqlite/tuple/tuple.ts";
+import { DqliteAnswerWriter } from "../../net/protocols/dqlite/answer_writer.ts";
+import { frameBytes } from "../../net/protocols/dqlite/frame.ts";
+import { type Tuple, ValueType } from "../../net/protocols/dqlite/tuple/tuple.ts";
 
 const UTF8 = new TextEncoder();
 

@@ -4,7 +4,8 @@
  * whose ports the environment variable FAKE_HTTP_PORTS lists.
  */
 import { parseCommandLine } from "../../net/cli/arguments.ts";
-import { SERVE, type ServeOptions } from "../../net/cli/node/serve.ts";
+import { SERVE } from "../../net/cli/node/serve.ts";
+import type { ServeOptions } from "../../net/server/serve_options.ts";
 
 const parsed = parseCommandLine(Deno.args, Deno.env.toObject(), (path) => Deno.readTextFileSync(path), "0");
 if (typeof parsed === "string" || parsed.command !== SERVE) throw new Error("Cannot run this command");

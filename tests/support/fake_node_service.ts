@@ -38,7 +38,7 @@ import type {
   WriteRequest,
 } from "../../core/service/sql.ts";
 import type { AnswerFormat, EncodedFields } from "../../core/sql/values.ts";
-import { encodeMsgpack } from "../../net/api/msgpack_encode.ts";
+import { encodeMsgpack } from "../../net/server/api/msgpack_encode.ts";
 
 /**
  * A node without SQL, log or peers: it remembers what it was asked and answers what it was told to. Only for tests

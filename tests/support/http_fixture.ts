@@ -1,15 +1,15 @@
 import type { Clock } from "../../core/base/ports.ts";
-import { ErrorAnswer } from "../../net/api/answer_schemas.ts";
-import { type AppOptions, createApp } from "../../net/http/app.ts";
+import { ErrorAnswer } from "../../net/server/api/answer_schemas.ts";
+import { type AppOptions, createApp } from "../../net/server/http/app.ts";
 import {
   bodyLength,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
   isStream,
-} from "../../net/http/http_message.ts";
-import { HttpMetrics } from "../../net/http/metrics.ts";
-import { HttpServer, type HttpServerLimits } from "../../net/http/server.ts";
+} from "../../net/server/http/http_message.ts";
+import { HttpMetrics } from "../../net/server/http/metrics.ts";
+import { HttpServer, type HttpServerLimits } from "../../net/server/http/server.ts";
 import { openAccess } from "./open_access.ts";
 import { FakeNodeService } from "./fake_node_service.ts";
 

@@ -1,4 +1,4 @@
-import type { FileSource } from "../../net/tabular/tabular_types.ts";
+import type { FileSource } from "../../net/client/tabular/tabular_types.ts";
 
 /** A file in memory that comes in pieces of any size. */
 export function memoryFile(

@@ -15,10 +15,10 @@ import type {
   TransportHandler,
 } from "../../core/base/ports.ts";
 import type { Message } from "../../core/raft/message.ts";
-import { frameBytes } from "../../net/wire/frame.ts";
-import { readFrames } from "../../net/wire/frame_reader.ts";
-import { decodeMessage, encodeMessage } from "../../net/wire/message_codec.ts";
-import { SPOKEN_VERSIONS } from "../../net/wire/version.ts";
+import { frameBytes } from "../../net/peer/wire/frame.ts";
+import { readFrames } from "../../net/peer/wire/frame_reader.ts";
+import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
+import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 
 /** Members of older versions say by a call, `introduce`, where they are reached. */
 const SAYS_ADDRESS = 4;

@@ -1,4 +1,4 @@
-import type { ServerFacts } from "../../net/mysql/sql/translate.ts";
+import type { ServerFacts } from "../../net/protocols/mysql/sql/translate.ts";
 
 /** Of a server that knows nothing: for tests of the translation alone. */
 export const NO_FACTS: ServerFacts = {

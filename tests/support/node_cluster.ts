@@ -2,7 +2,7 @@
  * Whole nodes in one thread: the real Raft core, log, page store and SQLite over simulated disks, a network in memory, and a
  * clock that the test moves. executors answer in tasks of their own, as threads would, and can be held up.
  */
-import { SQL_ADDITIONS } from "../../net/sql_additions.ts";
+import { SQL_ADDITIONS } from "../../net/server/sql_additions.ts";
 import { setImmediate } from "node:timers";
 import { NodeError } from "../../core/base/errors.ts";
 import type { GroupId, NodeId } from "../../core/base/ids.ts";

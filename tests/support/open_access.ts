@@ -1,6 +1,6 @@
 import type { Clock } from "../../core/base/ports.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
-import { Access } from "../../net/service/access.ts";
+import { Access } from "../../net/server/service/access.ts";
 import { SeededRandom } from "./seeded_random.ts";
 
 /** Of a node without tokens, or with one. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { parseCommandLine } from "../../net/cli/arguments.ts";
 import type { Command } from "../../net/cli/command.ts";
-import { UsageError } from "../../net/cli/options/usage_error.ts";
+import { UsageError } from "../../net/common/usage_error.ts";
 
 type Line = readonly [
   line: string,

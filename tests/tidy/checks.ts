@@ -29,7 +29,7 @@ const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }
 
 const isSource = (path: string): boolean => /\.tsx?$/.test(path) && !isTest(path);
 /** The console's page is a program of its own, which browsers run. */
-const PROGRAMS = ["main.ts", "net/console/page/main.tsx"];
+const PROGRAMS = ["main.ts", "net/console/main.tsx"];
 const linesOf = (text: string): number => text.split("\n").length - (text.endsWith("\n") ? 1 : 0);
 
 export const linksAlive: Check = (files) => {
@@ -124,9 +124,9 @@ export const foldersExplained: Check = (files) => {
 
 /** @param codes of core/base/errors.ts */
 export const errorCodesDocumented = (codes: readonly string[]): Check => (files) => {
-  const page = files.get("net/api/README.md") ?? "";
+  const page = files.get("net/server/api/README.md") ?? "";
   return codes.filter((code) => !page.includes(`\`${code}\``)).map((code) =>
-    `net/api/README.md does not mention the error code \`${code}\` of core/base/errors.ts`
+    `net/server/api/README.md does not mention the error code \`${code}\` of core/base/errors.ts`
   );
 };
 

@@ -59,12 +59,12 @@ const RULES: readonly TidyRule[] = [
     complaint: /^core\/raft\/ has no README\.md/,
   },
   {
-    name: "every error code is in net/api/README.md",
+    name: "every error code is in net/server/api/README.md",
     check: checks.errorCodesDocumented(Object.keys(ERROR_CODES)),
     broken: {
-      "net/api/README.md": Object.keys(ERROR_CODES).filter((code) => code !== "queue_full").map((code) =>
-        `\`${code}\``
-      )
+      "net/server/api/README.md": Object.keys(ERROR_CODES).filter((code) => code !== "queue_full").map((
+        code,
+      ) => `\`${code}\``)
         .join(),
     },
     complaint: /`queue_full`/,

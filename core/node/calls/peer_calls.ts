@@ -1,4 +1,4 @@
-/** The calls between members, and their bytes, which are msgpack. The names are part of the peer protocol (net/wire/README.md). */
+/** The calls between members, and their bytes, which are msgpack. The names are part of the peer protocol (net/peer/wire/README.md). */
 import { decode, encode } from "@msgpack/msgpack";
 import { type ErrorRecord, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";

@@ -5,7 +5,7 @@ import { JsonEncoder } from "./json_encoder.ts";
 import { MsgpackEncoder } from "./msgpack_encoder.ts";
 import type { AnswerFormat, RowShape } from "../values.ts";
 
-/** Makes a writer of each format; protocols add theirs (`net/sql_additions.ts`). */
+/** Makes a writer of each format; protocols add theirs (`net/server/sql_additions.ts`). */
 export type AnswerFormats = { readonly [format: AnswerFormat]: (rowShape: RowShape) => AnswerWriter };
 
 /** Those of the HTTP API, which members also speak among themselves. */

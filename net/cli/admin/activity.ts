@@ -2,7 +2,7 @@ import type { Activity, CancelOutcome } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { alignTable, visible } from "../terminal/table_format.ts";
+import { alignTable, visible } from "../../common/table_format.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
   cancelled: "is cancelled",

@@ -2,8 +2,8 @@ import type { JobInfo, JobState } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { UsageError } from "../options/usage_error.ts";
-import { alignTable, visible, visibleLines } from "../terminal/table_format.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { alignTable, visible, visibleLines } from "../../common/table_format.ts";
 
 const LISTED_MAX = 1_000;
 

@@ -2,7 +2,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { memberTraits } from "../node/member_traits.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 export const MEMBER = clientCommand({
   name: "member",

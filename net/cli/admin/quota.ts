@@ -4,8 +4,8 @@ import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { formatSize, parseSize } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
-import { UsageError } from "../options/usage_error.ts";
-import { alignTable } from "../terminal/table_format.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { alignTable } from "../../common/table_format.ts";
 
 /** Stands for no limit, on the command line and in the list. */
 const NONE = "none";

@@ -4,7 +4,7 @@ import { options } from "../../../tests/support/parsed_line.ts";
 import { answer, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import type { QuotaChange } from "../../client/mod.ts";
 import { QUOTA } from "./quota.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 const parse = (...words: string[]) => options(QUOTA, ["quota", ...words].join(" "));
 

@@ -5,7 +5,7 @@ import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { messageOf } from "../terminal/describe_error.ts";
-import { alignTable, formatBytes } from "../terminal/table_format.ts";
+import { alignTable, formatBytes } from "../../common/table_format.ts";
 
 /** More would push the members out of what a terminal keeps. */
 const SHOWN_MAX = 1_000;

@@ -3,8 +3,8 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { DAY_MS } from "../options/amount.ts";
-import { UsageError } from "../options/usage_error.ts";
-import { alignTable, visible } from "../terminal/table_format.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { alignTable, visible } from "../../common/table_format.ts";
 
 type TokenAction =
   | { readonly action: "create"; readonly wish: NewToken }

@@ -9,7 +9,7 @@ import { ProgressBar } from "../terminal/progress_bar.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { openSource } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
-import { formatBytes, visible } from "../terminal/table_format.ts";
+import { formatBytes, visible } from "../../common/table_format.ts";
 import { hasUndoneMarker, setUndoneMarker, uploadWithMark } from "./undone_mark.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 

@@ -4,7 +4,7 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { mustBePast, readMoment, TIME_EXAMPLE } from "../options/moment.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 export const replaceOption = (help: string) =>
   ({ kind: "boolean", name: "replace", default: false, help }) as const;

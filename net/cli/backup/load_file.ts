@@ -1,5 +1,5 @@
 import type { Client, SqlStatement } from "../../client/mod.ts";
-import { importIntoNew, type ImportResult } from "../../tabular/import_rows.ts";
+import { importIntoNew, type ImportResult } from "../../client/tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";
@@ -8,7 +8,7 @@ import { otherFormat } from "./other_formats.ts";
 import { shellWord } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
 import { isSqliteFile } from "./sqlite_file.ts";
-import { formatBytes } from "../terminal/table_format.ts";
+import { formatBytes } from "../../common/table_format.ts";
 import { checkSource, findContent, mustStillBeEmpty, upload, type Uploaded } from "./upload.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { isTableFile, loadTable, type RowWriter } from "../tables/load_table.ts";

@@ -8,9 +8,9 @@ import type { Source } from "./source.ts";
 import { adviceForError } from "../scripts/script_origin.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { ScriptReader } from "../scripts/read_script.ts";
-import { LastWrite } from "../scripts/last_write.ts";
+import { LastWrite } from "../../client/last_write.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
-import type { StatementText } from "../../service/sql_text.ts";
+import type { StatementText } from "../../common/sql_text.ts";
 
 /** Calls `onStatement` for each statement of a script, and gives their number. Errors name file and line. */
 async function eachStatement(

@@ -1,6 +1,6 @@
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import type { OptionReader } from "../options/option_reader.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import { copyArguments, type CopyOptions, readCopy, readState, replaceOption } from "./file_options.ts";
 import { PAST, readPast, restorePast } from "./restore_past.ts";
 

@@ -6,7 +6,7 @@ import { TIME_EXAMPLE } from "../options/moment.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
 
 export const PAST = [

@@ -3,7 +3,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { TIME_EXAMPLE } from "../options/moment.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
 import { noteDamagedFiles } from "./restore_past.ts";
 

@@ -1,6 +1,6 @@
 /** Which statements of a script go to the cluster, and in which batches. Pure. */
 import type { BatchOptions, SqlStatement } from "../../client/mod.ts";
-import type { StatementText } from "../../service/sql_text.ts";
+import type { StatementText } from "../../common/sql_text.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 
 /** What one request carries. A body may have 16 MiB; half of it leaves room for the escapes of JSON. */

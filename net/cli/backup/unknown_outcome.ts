@@ -1,5 +1,5 @@
 import { isWalraftError } from "../../client/mod.ts";
-import { withMessage } from "../../tabular/rejected_row.ts";
+import { withMessage } from "../../client/tabular/rejected_row.ts";
 import { shellWord } from "./shell_word.ts";
 
 /**

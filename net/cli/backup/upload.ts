@@ -2,7 +2,7 @@
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
-import { formatBytes } from "../terminal/table_format.ts";
+import { formatBytes } from "../../common/table_format.ts";
 import { OF_USERS } from "../schema/user_objects.ts";
 import { mustBeWhole } from "./leftovers.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { command } from "../command.ts";
 import { CONFIG } from "../options/shared_options.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 export interface CertsOptions {
   /** Of the authority, with a folder for each certificate. */

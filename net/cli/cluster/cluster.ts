@@ -1,19 +1,13 @@
-import { isLoopback } from "../../http/auth.ts";
+import { type HostPort, isLoopback } from "../../common/host_port.ts";
 import { command } from "../command.ts";
-import {
-  checkClusterSecret,
-  NODE_TUNING,
-  type NodeTuning,
-  readNodeTuning,
-  tuningFlags,
-} from "../node/node_options.ts";
+import { checkClusterSecret, NODE_TUNING, readNodeTuning, tuningFlags } from "../node/node_options.ts";
+import { type NodeTuning, type StartWarning } from "../../server/serve_options.ts";
 import { Insistence } from "../node/older_folder.ts";
-import { checkArchive } from "../node/open_archive.ts";
+import { checkArchive } from "../../server/open_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../node/port_options.ts";
-import type { HostPort } from "../options/host_port.ts";
-import { OLD_CLUSTER_OPTIONS, type StartWarning } from "../options/old_options.ts";
+import { OLD_CLUSTER_OPTIONS } from "../options/old_options.ts";
 import { CONFIG } from "../options/shared_options.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 export interface ClusterOptions extends Pick<NodeTuning, "token" | "clusterSecrets"> {
   readonly dataDirectory: string;

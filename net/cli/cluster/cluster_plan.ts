@@ -1,5 +1,5 @@
 /** Which processes a development cluster consists of, and what each is started with. Pure. */
-import { formatHostPort } from "../options/host_port.ts";
+import { formatHostPort } from "../../common/host_port.ts";
 import type { ClusterOptions } from "./cluster.ts";
 
 export interface PlannedNode {

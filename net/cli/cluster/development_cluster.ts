@@ -3,8 +3,8 @@ import { ChildNode } from "./child_node.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { nodeEnvironment, type PlannedNode, planNodes } from "./cluster_plan.ts";
 import { type CommandContext, EXIT } from "../command.ts";
-import { listen } from "../../tcp/listen.ts";
-import { parseHostPort } from "../options/host_port.ts";
+import { listen } from "../../common/tcp/listen.ts";
+import { parseHostPort } from "../../common/host_port.ts";
 
 /** A cluster that is not ready after this has a problem that waiting does not solve. */
 const READY_MS_MAX = 60_000;

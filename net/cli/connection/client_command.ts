@@ -12,7 +12,7 @@ import { DAY_MS } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec } from "../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../options/shared_options.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { untilFirstAnswer } from "./first_answer.ts";
 import { readUrls } from "./url_argument.ts";

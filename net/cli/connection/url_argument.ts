@@ -1,5 +1,5 @@
 import type { Command } from "../command.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 /** First argument of every command that speaks to a cluster. */
 export const URL_ARGUMENT = {

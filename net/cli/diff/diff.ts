@@ -12,7 +12,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { mustBePast, readMoment, TIME_EXAMPLE } from "../options/moment.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { AS_JSON } from "./diff_json.ts";
 import { AS_TEXT, type DiffFormat } from "./diff_text.ts";

@@ -1,7 +1,7 @@
 /** Differences for people: a line for each row, with values as SQL writes them. Pure. */
 import type { Diff, DiffSide, DiffValue, RowDiff, SchemaDiff, TableDiff } from "../../client/mod.ts";
 import { changedLines } from "../../client/values/changed_lines.ts";
-import { formatBytes, visible } from "../terminal/table_format.ts";
+import { formatBytes, visible } from "../../common/table_format.ts";
 
 /** Each gives whole lines. */
 export interface DiffFormat {

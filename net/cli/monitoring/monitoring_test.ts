@@ -2,7 +2,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { ArchivingCluster } from "../../../tests/support/archiving_cluster.ts";
 import { bodyText, request } from "../../../tests/support/http_fixture.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
-import { createApp } from "../../http/app.ts";
+import { createApp } from "../../server/http/app.ts";
 import { prometheusAlerts } from "./alerts.ts";
 import { grafanaDashboard } from "./dashboard.ts";
 

@@ -1,5 +1,5 @@
 /** What a node is in its cluster, as options: `serve` announces it, `member` changes it. */
-import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
+import type { OptionSpec } from "../options/option_spec.ts";
 
 const ROLES = ["voter", "stand_by", "spare"] as const;
 
@@ -27,6 +27,3 @@ export const memberTraits = (role: Pick<OptionSpec, "defaultText" | "help">) =>
       help: "the same for members that fail together, such as those of one site",
     },
   ] as const satisfies readonly OptionSpec[];
-
-/** What is undefined stays as it is. */
-export type MemberTraits = OptionValues<ReturnType<typeof memberTraits>>;

@@ -1,10 +1,11 @@
 /** What the nodes of a cluster have in common, as options of `serve`, `cluster` and `demo`. */
 import { LIMITS } from "../../../core/base/limits.ts";
+import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
-import { type OptionSpec, optionText, type OptionValues } from "../options/option_spec.ts";
+import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { TOKEN } from "../options/shared_options.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import type { Insistence } from "./older_folder.ts";
 
 const MIB = 1024 * 1024;
@@ -218,12 +219,6 @@ const TUNING = [
 
 /** What every node of a cluster has in common. */
 export const NODE_TUNING = [...TOKEN, ...CLUSTER_SECRET, ...TUNING] as const;
-
-export interface NodeTuning extends OptionValues<typeof TUNING> {
-  readonly token: string | undefined;
-  /** The present one first, then those that still count. */
-  readonly clusterSecrets: readonly string[];
-}
 
 export function readNodeTuning(reader: OptionReader): NodeTuning {
   const tuning = reader.valuesOf(TUNING);

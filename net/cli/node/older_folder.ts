@@ -2,15 +2,8 @@
  * Later versions insist on more than version 0.1 did. An update of the program must not stop a cluster, so a data folder that
  * version 0.1 made goes on with the options that it was started with, and a warning at each start says what to give instead.
  */
-import { UsageError } from "../options/usage_error.ts";
-import type { StartWarning } from "../options/old_options.ts";
-
-/** Its presence says so, once another version has started there. */
-export const OLDER_FOLDER_MARK = "options-as-in-0.1";
-export const OLDER_FOLDER_TEXT =
-  `Version 0.1 of walraft made this data folder. So the node goes on with options that later versions refuse, and
-logs old_folder_accepted at each start. When that is mended, delete this file: the node then insists on safe options.
-`;
+import { UsageError } from "../../common/usage_error.ts";
+import { OLDER_FOLDER_MARK, type StartWarning } from "../../server/serve_options.ts";
 
 /**
  * Whether version 0.1 made a data folder, and no version that insists has been started there.

@@ -1,10 +1,9 @@
 /** Ports for clients: which protocols are spoken there, TLS, and the rule that says which may do without. */
-import { isLoopback } from "../../http/auth.ts";
-import type { TlsFiles } from "../../tcp/credentials.ts";
-import { formatHostPort, type HostPort, parseHostPort } from "../options/host_port.ts";
+import { formatHostPort, type HostPort, isLoopback, parseHostPort } from "../../common/host_port.ts";
+import type { TlsFiles } from "../../common/tcp/credentials.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec } from "../options/option_spec.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 export const LISTEN = {
   kind: "list",

@@ -1,17 +1,22 @@
 /** `walraft serve`: one node, its options, and the checks that one option needs of another. */
-import { isLoopback } from "../../http/auth.ts";
-import type { TlsFiles } from "../../tcp/credentials.ts";
+import {
+  formatHostPort,
+  type HostPort,
+  isLoopback,
+  isWildcard,
+  parseHostPort,
+} from "../../common/host_port.ts";
 import { command, type CommandContext, EXIT } from "../command.ts";
-import { formatHostPort, type HostPort, isWildcard, parseHostPort } from "../options/host_port.ts";
-import { OLD_SERVE_OPTIONS, type StartWarning } from "../options/old_options.ts";
+import { OLD_SERVE_OPTIONS } from "../options/old_options.ts";
+import type { NodeTuning, ProtocolListener, ServeOptions } from "../../server/serve_options.ts";
 import { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { CONFIG } from "../options/shared_options.ts";
-import { UsageError } from "../options/usage_error.ts";
-import { type MemberTraits, memberTraits } from "./member_traits.ts";
-import { checkClusterSecret, NODE_TUNING, type NodeTuning, readNodeTuning } from "./node_options.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { memberTraits } from "./member_traits.ts";
+import { checkClusterSecret, NODE_TUNING, readNodeTuning } from "./node_options.ts";
 import { Insistence } from "./older_folder.ts";
-import { checkArchive } from "./open_archive.ts";
+import { checkArchive } from "../../server/open_archive.ts";
 import {
   checkListeners,
   type ClientAccess,
@@ -20,38 +25,6 @@ import {
   readServerTls,
   SERVER_TLS,
 } from "./port_options.ts";
-
-/** A protocol for clients beside HTTP. `net/start_node.ts` knows which there are. */
-export interface ProtocolListener extends HostPort {
-  readonly protocol: string;
-  /** HOST:PORT that clients are told. */
-  readonly advertised: string;
-}
-
-export interface ServeOptions extends NodeTuning, MemberTraits {
-  readonly dataDirectory: string;
-  readonly http: HostPort;
-  readonly raft: HostPort;
-  /** HOST:PORT others use; undefined: the address the node listens on. */
-  readonly advertiseHttp: string | undefined;
-  readonly advertiseRaft: string | undefined;
-  /** Undefined: members share a secret, or speak in clear. */
-  readonly raftTls: TlsFiles | undefined;
-  readonly listeners: readonly ProtocolListener[];
-  /** Undefined: clients speak in clear. */
-  readonly tls: TlsFiles | undefined;
-  /** Peer addresses of the members of the cluster, this node perhaps among them. */
-  readonly join: readonly string[];
-  /** An empty data folder becomes a cluster of this node alone. */
-  readonly bootstrap: boolean;
-  /** Accept members whose version does not seal its connections, although there is a secret. */
-  readonly allowOldMembers: boolean;
-  /** Stop when standard input ends. */
-  readonly exitWithParent: boolean;
-  /** Version 0.1 made the data folder, which goes on as before. */
-  readonly isOlderFolder: boolean;
-  readonly warnings: readonly StartWarning[];
-}
 
 export const SERVE_OPTIONS = [
   { kind: "text", name: "data", value: "DIR", help: "folder of this node's data (required)" },
@@ -141,7 +114,7 @@ clients --tls-cert and --tls-key, with a token for --http and --tls-ca for a --l
   endsBySignal: true,
   read: readServeOptions,
   async run(options, { entry, signal }) {
-    const { startNode } = await import("../../start_node.ts");
+    const { startNode } = await import("../../server/start_node.ts");
     const ending = endOf(signal, options.exitWithParent);
     // A node that waits for its cluster can be stopped as well.
     const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);

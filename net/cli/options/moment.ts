@@ -1,7 +1,7 @@
 import { isCalendarDay } from "../../../core/base/time_text.ts";
 import type { AsOf } from "../../client/mod.ts";
 import { DAY_MS } from "./amount.ts";
-import { UsageError } from "./usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 /** For messages. */
 export const TIME_EXAMPLE = "2026-11-21T10:00:00Z";

@@ -1,13 +1,7 @@
 /** Options of earlier versions that have another name now. They go on working, and a warning names their successor. */
-import { isLoopback } from "../../http/auth.ts";
-import { formatHostPort, parseHostPort } from "./host_port.ts";
+import type { StartWarning } from "../../server/serve_options.ts";
+import { formatHostPort, isLoopback, parseHostPort } from "../../common/host_port.ts";
 import type { OptionSpec, ResolvedOption } from "./option_spec.ts";
-
-/** What a node logs once at each start about its options. */
-export interface StartWarning {
-  readonly event: "option_renamed" | "old_folder_accepted";
-  readonly facts: Readonly<Record<string, string>>;
-}
 
 const HIDDEN = { isHidden: true, help: "" } as const;
 

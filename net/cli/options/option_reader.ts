@@ -1,7 +1,8 @@
 /** What one command line gives a command, and where each value came from. */
 import { messageOf } from "../terminal/describe_error.ts";
 import { isOlderFolder } from "../node/older_folder.ts";
-import { type StartWarning, withPresentNames } from "./old_options.ts";
+import { withPresentNames } from "./old_options.ts";
+import type { StartWarning } from "../../server/serve_options.ts";
 import {
   environmentName,
   type GivenOption,
@@ -13,7 +14,7 @@ import {
   type ResolvedOption,
   resolveOptions,
 } from "./option_spec.ts";
-import { UsageError } from "./usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 const SOURCE_STRENGTH = { flag: 3, environment: 2, file: 1, default: 0 } as const;
 

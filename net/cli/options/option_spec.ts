@@ -1,6 +1,6 @@
 /** Options as data, so that help, flags, environment variables and config file cannot disagree. */
 import { formatDuration, formatSize, parseDuration, parseSize } from "./amount.ts";
-import { UsageError } from "./usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 interface BaseSpec {
   /** The flag without dashes, such as `http-port`; also the key in the config file. */

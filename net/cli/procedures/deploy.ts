@@ -4,7 +4,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { describePatterns } from "../options/pattern_report.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { deploying } from "./call_modules.ts";
 

@@ -10,7 +10,7 @@ export interface LibraryFiles {
   readonly globals: string;
 }
 
-/** Files that become a part of each module. The bundled program has them beside it: `core/host/build/bundle_program.ts`. */
+/** Files that become a part of each module. The bundled program has them beside it: `net/cli/packaging/bundle_program.ts`. */
 export function libraryFiles(): LibraryFiles {
   const beside = {
     library: new URL("./procedures.js", import.meta.url),

@@ -2,8 +2,8 @@ import { LIBRARY_VERSION } from "../../client/procedures/library_version.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { UsageError } from "../options/usage_error.ts";
-import { alignTable, formatBytes } from "../terminal/table_format.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { callModules } from "./call_modules.ts";
 
 /** What a database tells of a module. */

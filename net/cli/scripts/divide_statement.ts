@@ -1,7 +1,7 @@
 /** Makes smaller statements of one that is too large for a request. Pure. */
 import { Buffer } from "node:buffer";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
-import { CLOSINGS } from "../../service/sql_text.ts";
+import { CLOSINGS } from "../../common/sql_text.ts";
 
 /** Literals from this length on become parameters, which a request carries beside the text. */
 const LITERAL_CHARACTERS_MIN = 1024;

@@ -1,7 +1,7 @@
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { messageOf } from "../terminal/describe_error.ts";
-import { keywordOf } from "../../service/sql_text.ts";
+import { keywordOf } from "../../common/sql_text.ts";
 import { PythonDump } from "./python_dump.ts";
 import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 

@@ -1,5 +1,5 @@
 /** Rewrites the virtual tables in a dump from Python's `iterdump()` to the form that sqlite3's `.dump` writes. Pure. */
-import { quoteName, sqlLiteral } from "../../tabular/value_text.ts";
+import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { ENTRY, SHADOW } from "./virtual_tables.ts";
 

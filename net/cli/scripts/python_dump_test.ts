@@ -3,7 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { runCommand } from "../../../tests/support/run_command.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect } from "../../client/mod.ts";
-import { sqlLiteral } from "../../tabular/value_text.ts";
+import { sqlLiteral } from "../../common/value_text.ts";
 
 const SCHEMA = `
 CREATE VIRTUAL TABLE box USING rtree(id, low, high); INSERT INTO box VALUES (4, 1, 2);

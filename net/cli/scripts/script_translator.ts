@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { foreignKeysSwitch, SWITCHED_ON } from "../../../core/base/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { SqlStatement } from "../../client/mod.ts";
-import { keywordOf, type StatementText } from "../../service/sql_text.ts";
+import { keywordOf, type StatementText } from "../../common/sql_text.ts";
 import { divideStatement } from "./divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
 import { nameAt, textAt } from "./sql_names.ts";

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { statementsOf } from "../../service/sql_text.ts";
+import { statementsOf } from "../../common/sql_text.ts";
 import { PrivateDatabase } from "./private_database.ts";
 import { ScriptTranslator } from "./script_translator.ts";
 

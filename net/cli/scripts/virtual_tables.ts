@@ -1,6 +1,6 @@
 import { DatabaseSync, type SQLOutputValue } from "node:sqlite";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
-import { quoteName } from "../../tabular/value_text.ts";
+import { quoteName } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 
 /** What sqlite3's `.dump` writes in place of CREATE VIRTUAL TABLE, with the name and the statement as texts. */

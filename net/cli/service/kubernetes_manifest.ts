@@ -1,5 +1,5 @@
 import { shellWord } from "../backup/shell_word.ts";
-import { parseHostPort } from "../options/host_port.ts";
+import { parseHostPort } from "../../common/host_port.ts";
 import { CONTAINER_USER } from "./containerfile.ts";
 import {
   archiveKeysNote,

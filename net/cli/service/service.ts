@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
-import { type ArchivePlace, archivePlace } from "../../archive/archive_place.ts";
+import { type ArchivePlace, archivePlace } from "../../common/object_stores/archive_place.ts";
 import { command, EXIT } from "../command.ts";
-import { formatHostPort, parseHostPort } from "../options/host_port.ts";
+import { formatHostPort, parseHostPort } from "../../common/host_port.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import {
   type GivenOption,
@@ -12,7 +12,7 @@ import {
 } from "../options/option_spec.ts";
 import { readProtocolAddresses } from "../node/port_options.ts";
 import { SERVE, SERVE_OPTIONS } from "../node/serve.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 /** What `service` has beside the options of `serve`. */
 const SERVICE_OPTIONS = [

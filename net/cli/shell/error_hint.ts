@@ -1,6 +1,6 @@
 /** Points at the part of a statement that an error of SQLite speaks of. Pure. */
-import { errorPlace } from "../../service/error_place.ts";
-import { displayWidth, visible } from "../terminal/table_format.ts";
+import { errorPlace } from "../../common/error_position.ts";
+import { displayWidth, visible } from "../../common/table_format.ts";
 
 /** Characters of the line that are shown around the place. */
 const LINE_WIDTH_MAX = 100;

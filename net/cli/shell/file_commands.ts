@@ -1,7 +1,7 @@
 /** Commands that read and write files. */
 import { saveDatabase, targetName } from "../backup/save_database.ts";
 import { decodeScript } from "../scripts/decode_script.ts";
-import { formatBytes } from "../terminal/table_format.ts";
+import { formatBytes } from "../../common/table_format.ts";
 import { withCopy } from "../tables/copied_database.ts";
 import { dumpDatabase } from "../tables/dump_database.ts";
 import { type DotCommands, required } from "./dot_command.ts";

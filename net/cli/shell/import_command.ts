@@ -1,5 +1,5 @@
 /** `.import`: sqlite3's command, with the readers of `walraft load`. */
-import { readTable } from "../../tabular/target_table.ts";
+import { readTable } from "../../client/tabular/target_table.ts";
 import { openSource } from "../backup/source.ts";
 import { OptionReader } from "../options/option_reader.ts";
 import { loadTable } from "../tables/load_table.ts";

@@ -1,7 +1,7 @@
 /** The rows of a statement in the form that a user chose. Pure. */
 import type { SqlValue } from "../../client/mod.ts";
-import { rowWriter } from "../../tabular/row_writer.ts";
-import { formatReal, formatValue, quoteName, sqlLiteral, toHex } from "../../tabular/value_text.ts";
+import { rowWriter } from "../../client/tabular/row_writer.ts";
+import { formatReal, formatValue, quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
 import {
   alignCells,
   alignTable,
@@ -9,7 +9,7 @@ import {
   displayWidth,
   pad,
   visible,
-} from "../terminal/table_format.ts";
+} from "../../common/table_format.ts";
 
 /** `column` is sqlite3's name for `table`. */
 export const OUTPUT_MODES = [

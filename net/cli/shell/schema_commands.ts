@@ -1,6 +1,6 @@
 /** Commands that tell what there is in a database and a cluster. */
 import { fetchStatus, formatDatabases, formatStatus } from "../admin/status.ts";
-import { visible } from "../terminal/table_format.ts";
+import { visible } from "../../common/table_format.ts";
 import { OF_USERS } from "../schema/user_objects.ts";
 import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";

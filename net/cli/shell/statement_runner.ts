@@ -12,8 +12,8 @@ import type {
 import { isWalraftError, WalraftError } from "../../client/mod.ts";
 import { findContent, mustStillBeEmpty } from "../backup/upload.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
-import { LastWrite } from "../scripts/last_write.ts";
-import type { StatementText } from "../../service/sql_text.ts";
+import { LastWrite } from "../../client/last_write.ts";
+import type { StatementText } from "../../common/sql_text.ts";
 import { LargeTransaction } from "./large_transaction.ts";
 import type { ShellLevel } from "./shell.ts";
 

@@ -1,7 +1,7 @@
 /** What a file does not tell is asked in a terminal, and refused where nobody can answer. */
-import { type Question, type ReadOptions, toAnswer } from "../../tabular/tabular_types.ts";
+import { type Question, type ReadOptions, toAnswer } from "../../client/tabular/tabular_types.ts";
 import type { CommandContext } from "../command.ts";
-import { visible } from "../terminal/table_format.ts";
+import { visible } from "../../common/table_format.ts";
 import { optionFor } from "./table_options.ts";
 
 /**

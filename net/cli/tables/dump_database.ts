@@ -1,7 +1,7 @@
 /** A database as a script, in the form of sqlite3's `.dump`, which sqlite3, `walraft load` and the shell read. */
 import { Buffer } from "node:buffer";
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
-import { quoteName, sqlLiteral } from "../../tabular/value_text.ts";
+import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import { OF_USERS } from "../schema/user_objects.ts";
 import type { CopiedDatabase } from "./copied_database.ts";
 

@@ -1,8 +1,8 @@
-import type { ExportFormat } from "../../tabular/row_writer.ts";
+import type { ExportFormat } from "../../client/tabular/row_writer.ts";
 import { readState, replaceOption, STATE, type StateOptions } from "../backup/file_options.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 export interface ExportOptions extends StateOptions {
   readonly database: string;

@@ -1,15 +1,15 @@
 /** `walraft load DB people.csv`, and `.import` of the shell: rows of a file into one table. */
-import { type ImportOptions, type ImportResult, importRows } from "../../tabular/import_rows.ts";
-import { encodingOf } from "../../tabular/file_text.ts";
-import { inspectFile } from "../../tabular/inspect_file.ts";
-import { storedForm } from "../../tabular/row_encoder.ts";
-import { readTable } from "../../tabular/target_table.ts";
-import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
+import { type ImportOptions, type ImportResult, importRows } from "../../client/tabular/import_rows.ts";
+import { encodingOf } from "../../client/tabular/file_text.ts";
+import { inspectFile } from "../../client/tabular/inspect_file.ts";
+import { storedForm } from "../../client/tabular/row_encoder.ts";
+import { readTable } from "../../client/tabular/target_table.ts";
+import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
 import type { Database } from "../../client/mod.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "../backup/source.ts";
 import type { CommandContext } from "../command.ts";
-import { alignTable, visible } from "../terminal/table_format.ts";
+import { alignTable, visible } from "../../common/table_format.ts";
 import { askQuestions } from "./ask_questions.ts";
 import { withTableFile } from "./table_file.ts";
 

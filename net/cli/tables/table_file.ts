@@ -1,5 +1,5 @@
 /** A file or pipe that can be read twice. */
-import type { FileSource } from "../../tabular/tabular_types.ts";
+import type { FileSource } from "../../client/tabular/tabular_types.ts";
 import { openStream, readChunks, writeChunks } from "../backup/file_stream.ts";
 import type { Source } from "../backup/source.ts";
 import { messageOf } from "../terminal/describe_error.ts";

@@ -1,8 +1,8 @@
 /** How CSV and JSON files are read, as options of a command line and of the shell's `.import`. */
-import type { ColumnType, ReadOptions } from "../../tabular/tabular_types.ts";
+import type { ColumnType, ReadOptions } from "../../client/tabular/tabular_types.ts";
 import { shellWord } from "../backup/shell_word.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
-import { UsageError } from "../options/usage_error.ts";
+import { UsageError } from "../../common/usage_error.ts";
 
 const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];
 

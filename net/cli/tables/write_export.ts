@@ -1,16 +1,16 @@
 /** `walraft export`: rows as text, from one moment and of any size. */
 import { type Client, type Database, isWalraftError, type SqlRowArray } from "../../client/mod.ts";
-import { quoteName } from "../../tabular/value_text.ts";
-import { ExportNotes } from "../../tabular/export_notes.ts";
-import type { TargetTable } from "../../tabular/tabular_types.ts";
-import { describeTable } from "../../tabular/target_table.ts";
-import { exportRows } from "../../tabular/export_rows.ts";
-import { rowWriter } from "../../tabular/row_writer.ts";
+import { quoteName } from "../../common/value_text.ts";
+import { ExportNotes } from "../../client/tabular/export_notes.ts";
+import type { TargetTable } from "../../client/tabular/tabular_types.ts";
+import { describeTable } from "../../client/tabular/target_table.ts";
+import { exportRows } from "../../client/tabular/export_rows.ts";
+import { rowWriter } from "../../client/tabular/row_writer.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { isStandardOutput, saveText, targetName } from "../backup/save_database.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
-import { formatBytes, visible } from "../terminal/table_format.ts";
+import { formatBytes, visible } from "../../common/table_format.ts";
 import { type CopiedDatabase, withCopy } from "./copied_database.ts";
 import { dumpDatabase } from "./dump_database.ts";
 import type { ExportOptions as OwnOptions } from "./export.ts";

@@ -1,5 +1,5 @@
 import { isWalraftError } from "../../client/mod.ts";
-import { visibleLines } from "./table_format.ts";
+import { visibleLines } from "../../common/table_format.ts";
 
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -1,5 +1,5 @@
 import type { Output } from "./output.ts";
-import { formatBytes } from "./table_format.ts";
+import { formatBytes } from "../../common/table_format.ts";
 
 const BAR_WIDTH = 30;
 /** Redrawing more often costs more than it tells. */

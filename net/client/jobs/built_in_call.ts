@@ -1,5 +1,5 @@
 import { toInputText } from "../module_calls.ts";
-import { unpack } from "../values/packed_json.ts";
+import { unpack } from "../../common/packed_json.ts";
 
 /** A statement with its only value: `execute` or `query` of a database, or `run` of a transaction. */
 export type RunCall = (sql: string, values: [string]) => Promise<{ readonly rows: readonly object[] }>;

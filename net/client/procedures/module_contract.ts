@@ -2,7 +2,7 @@
  * What a stored module says to a node. It is bundled with the user's code, so nodes of later versions meet it as it is today:
  * what changes here needs another number.
  */
-import { pack, unpack } from "../values/packed_json.ts";
+import { pack, unpack } from "../../common/packed_json.ts";
 import { describe } from "./globals/describe.ts";
 import { LIBRARY_VERSION } from "./library_version.ts";
 import type { Module, ModuleOptions } from "./procedure_types.ts";

@@ -1,5 +1,5 @@
 import { toCacheInput, toJobInput } from "../jobs/call_inputs.ts";
-import { pack, unpack } from "../values/packed_json.ts";
+import { pack, unpack } from "../../common/packed_json.ts";
 import type { SqlParameter, SqlParameters } from "../values/row_types.ts";
 import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 

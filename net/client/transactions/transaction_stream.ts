@@ -1,4 +1,4 @@
-/** A transaction over several requests: a stream of libSQL's pipeline protocol (`net/hrana`). */
+/** A transaction over several requests: a stream of libSQL's pipeline protocol (`net/protocols/hrana`). */
 import type { Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";

@@ -4,7 +4,7 @@
  */
 import { toPlainText } from "../../../core/base/json_tags.ts";
 import { type ListPosition, misplacedList } from "./list_positions.ts";
-import { pack } from "./packed_json.ts";
+import { pack } from "../../common/packed_json.ts";
 import type { SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 

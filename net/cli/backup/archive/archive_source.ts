@@ -14,7 +14,7 @@ import type { AsOf } from "../../../../core/service/sql.ts";
 import { DenoDisk } from "../../../../core/host/deno_disk.ts";
 import { SystemClock } from "../../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../../core/host/system_random.ts";
-import { openStore } from "../../../archive/open_store.ts";
+import { openStore } from "../../../common/object_stores/open_store.ts";
 import type { CommandContext } from "../../command.ts";
 
 /** What Litestream adds to a database for its own use. */

@@ -6,7 +6,7 @@ import type { AsOf } from "../../../../core/service/sql.ts";
 import { EXIT } from "../../command.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
-import { formatBytes } from "../../terminal/table_format.ts";
+import { formatBytes } from "../../../common/table_format.ts";
 import { openStream } from "../file_stream.ts";
 import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";

@@ -1,4 +1,4 @@
-import { decodeBytes, encodeBytes } from "../../values/packed_json.ts";
+import { decodeBytes, encodeBytes } from "../../../common/packed_json.ts";
 
 /** Base64 of a text whose characters are bytes. */
 export function btoa(text: string): string {

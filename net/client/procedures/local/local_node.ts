@@ -1,7 +1,7 @@
 import { callText } from "../../../../core/base/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
-import { toErrorBody } from "../../../api/error_body.ts";
+import { toErrorBody } from "../../../common/error_body.ts";
 import type { Fetch } from "../../calls/runtime.ts";
 import { toWalraftError } from "../../walraft_error.ts";
 import type { Module } from "../procedure_types.ts";

@@ -1,5 +1,5 @@
 import type { NodeError } from "../../../../core/base/errors.ts";
-import { toErrorBody } from "../../../api/error_body.ts";
+import { toErrorBody } from "../../../common/error_body.ts";
 import type { HranaResult, HranaStatement } from "../../transactions/hrana_values.ts";
 import type { LocalModules } from "./local_modules.ts";
 import type { LocalResult, LocalSqlite } from "./sqlite.ts";

@@ -1,0 +1,66 @@
+/**
+ * `deno task build`: makes `dist/walraft`, one file that runs on a machine without Deno; with `--target` for another platform.
+ *
+ * Usage: `deno run -A net/cli/packaging/build_executable.ts [--target linux-x64|linux-arm64|macos-x64|macos-arm64] [--output PATH]`
+ */
+import { parseArgs } from "node:util";
+import { bundleProgram } from "./bundle_program.ts";
+import { selfExtracting } from "./self_extracting.ts";
+import { denoBinary, esbuildBinary, ownTarget } from "./targets.ts";
+
+export interface BuildOptions {
+  readonly entryPath: string;
+  readonly outputPath: string;
+  /** Such as `linux-x64`. */
+  readonly target: string;
+  /** Of gzip. 6 takes 5 s and gives 42 MB; 1 takes 2 s and gives 45 MB. */
+  readonly compressionLevel: number;
+}
+
+/** The file appears under its name at once and complete; an executable that runs meanwhile is not disturbed. */
+export async function buildExecutable(options: BuildOptions): Promise<void> {
+  const folder = await Deno.makeTempDir({ prefix: "walraft-build-" });
+  try {
+    const { programName, assetNames } = await bundleProgram(options.entryPath, folder);
+    const read = async (name: string) => ({ name, bytes: await Deno.readFile(`${folder}/${name}`) });
+    const executable = selfExtracting({
+      target: options.target,
+      runtime: await denoBinary(options.target),
+      program: await read(programName),
+      assets: [...await Promise.all(assetNames.map(read)), await esbuildBinary(options.target)],
+      stub: await Deno.readTextFile(new URL("./stub.sh", import.meta.url)),
+    }, options.compressionLevel);
+    await place(executable, options.outputPath);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+async function place(executable: Uint8Array, path: string): Promise<void> {
+  await Deno.mkdir(path.replace(/[^/]*$/, "") || ".", { recursive: true });
+  const besidePath = `${path}.${Deno.pid}.tmp`;
+  await Deno.writeFile(besidePath, executable);
+  await Deno.chmod(besidePath, 0o755);
+  await Deno.rename(besidePath, path);
+}
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: {
+      target: { type: "string" },
+      output: { type: "string" },
+      entry: { type: "string", default: new URL("../../../main.ts", import.meta.url).pathname },
+    },
+  });
+  const { target = ownTarget(), entry: entryPath } = values;
+  const outputPath = values.output ??
+    (values.target === undefined ? "dist/walraft" : `dist/walraft-${target}`);
+  await buildExecutable({ entryPath, outputPath, target, compressionLevel: 6 });
+  const { size } = await Deno.stat(outputPath);
+  console.log(
+    `${outputPath}: ${(size / 1_000_000).toFixed(1)} MB for ${target}; unpacks itself at its first start`,
+  );
+}
+
+if (import.meta.main) await main();

@@ -1,0 +1,141 @@
+/**
+ * `deno task pack`: makes `dist/walraft-VERSION.tgz`, an npm package without dependencies: the command `walraft`, the client, and
+ * the program for those who embed it in theirs. With `--folder` it makes `dist/npm` only, from which npm packs the same.
+ *
+ * Usage: `deno run -A net/cli/packaging/build_package.ts [--output FOLDER | --folder [--if-missing]]`
+ */
+import { existsSync, rmSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { gzipSync } from "node:zlib";
+import manifest from "../../../package.json" with { type: "json" };
+import project from "../../../deno.json" with { type: "json" };
+import { programVersion } from "../../../core/host/program_version.ts";
+import { bundleProgram } from "./bundle_program.ts";
+import { runDeno } from "./run_deno.ts";
+import { tarArchive, type TarFile } from "./tar_archive.ts";
+
+const ROOT = decodeURIComponent(new URL("../../../", import.meta.url).pathname);
+/** What is built for the package. `package.json` lists it with the other files, and points into it. */
+const BUILT = "dist/npm/";
+const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "net/embedded/types.ts"];
+/** npm adds them by itself, whatever `files` says. */
+const ALWAYS_PACKED = ["README.md", "LICENSE"];
+
+/** Locked apart from `deno.json`, whose packages everybody downloads who runs walraft: this one has 30 MB. */
+export const TSC: readonly string[] = [
+  "run",
+  "-A",
+  "--no-config",
+  `--lock=${ROOT}net/cli/packaging/tsc.lock`,
+  "--frozen",
+  "npm:typescript@7.0.2/tsc",
+];
+
+/** The code then imports `./a.js`. Declarations go on to say `./a.ts`, and TypeScript finds `./a.d.ts` for it. */
+const TSC_OPTIONS =
+  "--ignoreConfig --declaration --rewriteRelativeImportExtensions --strict --target es2022 " +
+  "--module esnext --moduleResolution bundler --lib es2023,dom,dom.iterable,dom.asynciterable";
+
+/** Gives the path of the package. */
+export async function buildPackage(outputFolder: string): Promise<string> {
+  return await withBuiltFiles(async (folder) => {
+    const version = await programVersion(import.meta.url);
+    const text = `${JSON.stringify({ ...manifest, version }, null, 2)}\n`;
+    const files = [...ALWAYS_PACKED, ...manifest.files].flatMap((name) =>
+      name === BUILT
+        ? filesBelow(folder).map((below) =>
+          toFile(`${BUILT}${below}`, Deno.readFileSync(`${folder}/${below}`))
+        )
+        : [toFile(name, Deno.readFileSync(`${ROOT}${name}`))]
+    );
+    const archive = tarArchive([toFile("package.json", new TextEncoder().encode(text)), ...files]);
+    const path = `${outputFolder}/${manifest.name}-${version}.tgz`;
+    await Deno.mkdir(outputFolder, { recursive: true });
+    await Deno.writeFile(path, gzipSync(archive));
+    return path;
+  });
+}
+
+/**
+ * Builds `dist/npm`, for npm's `prepare` script and for the launcher. Concurrent builds take turns, and the directory appears only
+ * when it is complete.
+ *
+ * @param ifMissing keep an existing build, such as the one that a concurrent first run just finished
+ */
+async function buildFolder(ifMissing: boolean): Promise<string> {
+  const path = `${ROOT}${BUILT}`;
+  const staging = `${ROOT}dist/npm.tmp/`;
+  await Deno.mkdir(`${ROOT}dist`, { recursive: true });
+  // The operating system releases the lock if this process is killed.
+  using lock = await Deno.open(`${ROOT}dist/npm.lock`, { create: true, write: true });
+  await lock.lock(true);
+  if (ifMissing && existsSync(`${path}program/launch.json`)) return path;
+  return await withBuiltFiles(async (folder) => {
+    rmSync(staging, { recursive: true, force: true });
+    for (const name of filesBelow(folder)) {
+      await Deno.mkdir(`${staging}${name}`.replace(/[^/]*$/, ""), { recursive: true });
+      await Deno.copyFile(`${folder}/${name}`, `${staging}${name}`);
+    }
+    rmSync(path, { recursive: true, force: true });
+    await Deno.rename(staging, path);
+    return path;
+  });
+}
+
+async function withBuiltFiles<T>(use: (folder: string) => Promise<T>): Promise<T> {
+  const folder = await Deno.makeTempDir({ prefix: "walraft-package-" });
+  try {
+    const sources = CLIENT_SOURCES.map((name) => `${ROOT}${name}`);
+    const compiled = await runDeno([
+      ...TSC,
+      ...TSC_OPTIONS.split(" "),
+      "--rootDir",
+      ROOT,
+      "--outDir",
+      folder,
+      ...sources,
+    ]);
+    if (!compiled.success) throw new Error(`Cannot compile the client: ${compiled.output}`);
+    await Deno.mkdir(`${folder}/program`);
+    const { programName } = await bundleProgram(`${ROOT}main.ts`, `${folder}/program`);
+    await Deno.writeTextFile(`${folder}/program/launch.json`, launchText(programName));
+    return await use(folder);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+/** For `npm_launcher.js`: which Deno it starts, and how. The bundle needs nothing from elsewhere. */
+function launchText(programName: string): string {
+  const [, ...task] = project.tasks.walraft.split(" ");
+  const args = [...task.slice(0, -1), "--no-prompt", "--no-config", "--no-lock", "--no-remote", "--no-npm"];
+  return `${JSON.stringify({ deno: Deno.version.deno, args, program: programName }, null, 2)}\n`;
+}
+
+function filesBelow(folder: string, prefix = ""): string[] {
+  return [...Deno.readDirSync(`${folder}/${prefix}`)].flatMap(({ name, isDirectory }) =>
+    isDirectory ? filesBelow(folder, `${prefix}${name}/`) : [`${prefix}${name}`]
+  ).sort();
+}
+
+/** npm unpacks what lies in the folder `package`. */
+function toFile(name: string, bytes: Uint8Array): TarFile {
+  return { name: `package/${name}`, bytes, executable: Object.values(manifest.bin).includes(name) };
+}
+
+if (import.meta.main) {
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: {
+      output: { type: "string", default: "dist" },
+      folder: { type: "boolean", default: false },
+      "if-missing": { type: "boolean", default: false },
+    },
+  });
+  if (values.folder) {
+    console.log(await buildFolder(values["if-missing"]));
+  } else {
+    const path = await buildPackage(values.output);
+    console.log(`${path}: ${((await Deno.stat(path)).size / 1_000).toFixed(0)} kB`);
+  }
+}

@@ -1,0 +1,263 @@
+#!/usr/bin/env node
+// @ts-check
+/**
+ * The command `walraft` of the npm package: gets Deno from npm once, and runs the program with it. Plain JavaScript without
+ * dependencies, because npm links it as it is.
+ */
+import { spawn, spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+
+const ROOT = path.resolve(fileURLToPath(import.meta.url), "../../../..");
+/** Present only in a clone. */
+const BUILD_SCRIPT = path.join(ROOT, "net/cli/packaging/build_package.ts");
+/** Written by the build script. */
+const PROGRAM = path.join(ROOT, "dist/npm/program");
+const LAUNCH = path.join(PROGRAM, "launch.json");
+/** Those that a terminal, a service manager or a person sends. Others end this process, which the program notices. */
+const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
+
+/** Below the cache folder: what Deno keeps, and what npm keeps while there is no better place. */
+const [DENO_CACHE, NPM_CACHE] = ["deno_dir", "npm"];
+
+/**
+ * @param {string} text
+ * @returns {never}
+ */
+function fail(text) {
+  fs.writeSync(2, `walraft: ${text}\n`);
+  process.exit(70);
+}
+
+function checkLibrary() {
+  if (process.platform !== "linux" || process.report === undefined) return;
+  // Otherwise the report asks name servers for the names of open connections.
+  Object.assign(process.report, { excludeNetwork: true });
+  const { header } = /** @type {{ header: Record<string, unknown> }} */ (process.report.getReport());
+  if (header.glibcVersionRuntime !== undefined) return;
+  fail(
+    "Cannot run on this Linux: Deno needs glibc, and there is none, as on Alpine. Use a system or an image with glibc, " +
+      "such as Debian or node:24-slim. The client works here.",
+  );
+}
+
+function isWritable(/** @type {string} */ folder) {
+  try {
+    fs.accessSync(folder, fs.constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Another user must not be able to place a program here that this user then runs. */
+function ownFolder(/** @type {string} */ folder) {
+  try {
+    fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const stat = fs.lstatSync(folder);
+    return isWritable(folder) && stat.isDirectory() && stat.uid === process.getuid?.();
+  } catch {
+    return false;
+  }
+}
+
+/** As the one-file executable chooses it. */
+function cacheFolder() {
+  const { XDG_CACHE_HOME = "", HOME = "" } = process.env;
+  const folders = [
+    ...(path.isAbsolute(XDG_CACHE_HOME) ? [`${XDG_CACHE_HOME}/walraft`] : []),
+    ...(path.isAbsolute(HOME) && fs.existsSync(HOME) ? [`${HOME}/.cache/walraft`] : []),
+    `${os.tmpdir()}/walraft-${process.getuid?.()}`,
+  ];
+  return folders.find(ownFolder) ??
+    fail(
+      `Cannot write to ${folders.join(" or ")}: set XDG_CACHE_HOME to a folder of this user with 100 MB free`,
+    );
+}
+
+/**
+ * Returns the path of Deno in the cache directory, and installs it there first if needed. Each first run installs into a temporary
+ * directory of its own, so that concurrent first runs do not write to the same files.
+ *
+ * @param {string} version
+ * @param {string} folder
+ */
+function keepDeno(version, folder) {
+  const kept = path.join(folder, `deno-${version}`);
+  if (fs.existsSync(kept)) return kept;
+  checkLibrary();
+  fs.writeSync(2, `walraft: Getting Deno ${version} from npm into ${folder}, once for this version\n`);
+  const temporary = `${kept}.${randomUUID()}.tmp`;
+  const removeTemporary = () => fs.rmSync(temporary, { recursive: true, force: true });
+  process.on("exit", removeTemporary);
+  try {
+    fs.mkdirSync(temporary);
+    const found = installDeno(version, temporary);
+    // The name must not survive a power failure that the bytes do not survive.
+    const file = fs.openSync(found, "r");
+    fs.fsyncSync(file);
+    fs.closeSync(file);
+    try {
+      fs.linkSync(found, kept);
+    } catch {
+      // If a concurrent first run was faster, its file stays: running nodes start executors from it.
+      // Otherwise this file system has no hard links.
+      if (!fs.existsSync(kept)) fs.renameSync(found, kept);
+    }
+  } catch (error) {
+    fail(`Cannot keep Deno in ${folder}: ${error instanceof Error ? error.message : error}`);
+  }
+  removeTemporary();
+  return kept;
+}
+
+/**
+ * @param {string} version
+ * @param {string} folder an empty directory
+ * @returns {string} the path of the binary
+ */
+function installDeno(version, folder) {
+  const nodeFolder = path.dirname(process.execPath);
+  const { HOME = "", PATH = "" } = process.env;
+  const npmBeside = path.join(nodeFolder, "npm");
+  const options = {
+    // A project around the working directory has no say in what runs.
+    cwd: folder,
+    encoding: /** @type {const} */ ("utf8"),
+    input: "",
+    env: {
+      ...process.env,
+      // A service may have neither the folder of Node in its PATH nor a home.
+      PATH: `${PATH}${path.delimiter}${nodeFolder}`,
+      ...(isWritable(HOME) ? {} : { npm_config_cache: path.join(folder, NPM_CACHE) }),
+      DENO_DIR: path.join(folder, DENO_CACHE),
+      NO_COLOR: "1",
+      // npm itself tries for more than a minute before it says that there is no network.
+      npm_config_fetch_retry_mintimeout: "1000",
+      npm_config_fetch_retry_maxtimeout: "5000",
+      DENO_NO_UPDATE_CHECK: "1",
+    },
+  };
+  const flags = "--no-global --no-save --no-audit --ignore-scripts --include=optional --prefer-offline";
+  const installed = spawnSync(
+    fs.existsSync(npmBeside) ? npmBeside : "npm",
+    ["install", ...flags.split(" "), "--prefix", folder, `deno@${version}`],
+    options,
+  );
+  const findPath = ["eval", "--no-config", "console.log(Deno.execPath())"];
+  const { status, stdout, stderr, error } = installed.status === 0
+    ? spawnSync(process.execPath, [path.join(folder, "node_modules/.bin/deno"), ...findPath], options)
+    : installed;
+  const found = stdout?.trim() ?? "";
+  if (status === 0 && fs.existsSync(found)) return found;
+  const [, said] = /^npm (?:error|ERR!) (?!code |errno |syscall )(.+)$/m.exec(stderr ?? "") ?? [];
+  const reason = error?.message ?? said ?? `exit code ${status}: ${stderr.trim()}`;
+  return fail(
+    `Cannot get Deno ${version} from npm: the first start needs the network; try again when npm reaches its registry (${reason})`,
+  );
+}
+
+/**
+ * Does the work of the `prepare` script, which npm 12 and `--ignore-scripts` skip.
+ *
+ * @param {string} folder the cache directory
+ */
+function build(folder) {
+  if (!fs.existsSync(BUILD_SCRIPT)) {
+    fail(
+      `Cannot run: the package in ${ROOT} was installed without its build script, and has no source to build from. ` +
+        `Reinstall it with --ignore-scripts=false, or install a clone or the file made by "npm pack"`,
+    );
+  }
+  const dist = path.join(ROOT, "dist");
+  if (!isWritable(fs.existsSync(dist) ? dist : ROOT)) {
+    fail(`Cannot build the program: ${dist} is not writable. Run "npm run prepare" in ${ROOT} as its owner`);
+  }
+  const { scripts } = JSON.parse(fs.readFileSync(path.join(ROOT, "package.json"), "utf8"));
+  const [, version = ""] = /\bdeno@(\S+)/.exec(scripts.prepare) ?? [];
+  const deno = keepDeno(version, folder);
+  fs.writeSync(
+    2,
+    `walraft: Building the program in ${ROOT}, once, because npm did not run the build script\n`,
+  );
+  const { status, signal, stderr, error } = spawnSync(deno, [
+    "run",
+    "-A",
+    BUILD_SCRIPT,
+    "--folder",
+    "--if-missing",
+  ], {
+    cwd: ROOT,
+    encoding: "utf8",
+    input: "",
+    env: {
+      ...process.env,
+      ...(isWritable(process.env.HOME ?? "") ? {} : { DENO_DIR: path.join(folder, DENO_CACHE) }),
+      NO_COLOR: "1",
+      DENO_NO_UPDATE_CHECK: "1",
+    },
+  });
+  if (status === 0) return;
+  const output = error?.message ?? stderr.replace(/^Download .*\n/gm, "").trim();
+  fail(
+    `Cannot build the program (${signal ?? `exit code ${status}`}). The build needs the npm registry. ` +
+      `Fix the error below and try again, or run "npm run prepare" in ${ROOT}\n${output}`,
+  );
+}
+
+function readLaunch() {
+  try {
+    return JSON.parse(fs.readFileSync(LAUNCH, "utf8"));
+  } catch {
+    return fail(`Cannot read ${LAUNCH}: rebuild it with "npm run prepare" in ${ROOT}, or reinstall walraft`);
+  }
+}
+
+/**
+ * For Node before 22.15, which cannot become another program.
+ *
+ * @param {string} deno
+ * @param {string[]} args
+ * @param {Record<string, string | undefined>} env
+ */
+function runBeside(deno, args, env) {
+  const child = spawn(deno, args, {
+    stdio: "inherit",
+    env: { ...env, WALRAFT_LAUNCHER_PID: String(process.pid) },
+  });
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, () => child.kill(signal));
+  child.on("error", (error) => fail(`Cannot start ${deno}: ${error.message}`));
+  child.on("exit", (code, signal) => {
+    if (signal === null) process.exit(code ?? 1);
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  });
+}
+
+if (process.platform === "win32") {
+  fail(
+    "Cannot run on Windows itself yet: install it in WSL, where it runs as on Linux. The client works here.",
+  );
+}
+const folder = cacheFolder();
+if (!fs.existsSync(LAUNCH)) build(folder);
+const launch = readLaunch();
+const deno = keepDeno(launch.deno, folder);
+const args = [...launch.args, path.join(PROGRAM, launch.program)];
+const env = {
+  ...process.env,
+  WALRAFT_SELF_COMMAND: JSON.stringify([deno, ...args]),
+  WALRAFT_INSTALLED_COMMAND: JSON.stringify([process.execPath, process.argv[1]]),
+  // Where the packages of a project lie that `walraft deploy` bundles.
+  WALRAFT_USER_DENO_DIR: process.env.DENO_DIR ?? "",
+  DENO_DIR: path.join(folder, DENO_CACHE),
+  DENO_NO_UPDATE_CHECK: "1",
+};
+args.push(...process.argv.slice(2));
+const execve =
+  /** @type {{ execve?: (file: string, args: string[], env: object) => never }} */ (process).execve;
+if (execve === undefined) runBeside(deno, args, env);
+else execve(deno, [deno, ...args], env);

@@ -1,0 +1,165 @@
+/** A table or the answer of a query as text, at one moment. */
+import {
+  type AsOf,
+  type Database,
+  isWalraftError,
+  type SqlParameter,
+  type SqlRowArray,
+  type SqlValue,
+} from "../mod.ts";
+import { ExportNotes } from "./export_notes.ts";
+import { describeTable } from "./target_table.ts";
+import { quoteName } from "../../common/value_text.ts";
+import { type ExportFormat, rowWriter, type WriterOptions } from "./row_writer.ts";
+import { TabularError } from "./tabular_types.ts";
+
+export type ExportSubject =
+  | { readonly table: string }
+  /** Its answer may have 64 MiB. */
+  | { readonly sql: string; readonly params?: readonly SqlParameter[] };
+
+export interface ExportOptions extends WriterOptions {
+  readonly signal?: AbortSignal;
+  /** For each request; the answer of a query comes with one. Default: that of the client. */
+  readonly timeoutMs?: number;
+  readonly asOf?: AsOf;
+  readonly onRows?: (rows: number) => void;
+}
+
+export interface ExportResult {
+  readonly rows: number;
+  /** Values that the format does not preserve. */
+  readonly notes: readonly string[];
+}
+
+/** Rows of one request: some MiB, where a row has a KiB. */
+const PAGE_ROWS = 5_000;
+/** As long as the nodes let a transaction read. */
+const TRANSACTION_MS_MAX = 600_000;
+
+type Run = (
+  sql: string,
+  params: readonly SqlParameter[],
+) => Promise<{ columns: string[]; rows: SqlRowArray[] }>;
+
+/**
+ * Text in pieces. A table may have any size: a transaction that only reads shows one moment for ten minutes, and `take` must ask for
+ * the next piece within ten seconds.
+ *
+ * @param take is called with one piece after the other
+ * @throws WalraftError also when the moment was lost: what has been written is not whole then
+ */
+export async function exportRows(
+  database: Pick<Database, "query" | "transaction">,
+  subject: ExportSubject,
+  format: ExportFormat,
+  take: (text: string) => Promise<void> | void,
+  options: ExportOptions = {},
+): Promise<ExportResult> {
+  const { signal, timeoutMs, asOf } = options;
+  const call = {
+    rows: "arrays",
+    integers: "bigint",
+    ...(signal === undefined ? {} : { signal }),
+    ...(timeoutMs === undefined ? {} : { timeoutMs }),
+  } as const;
+  const past = asOf === undefined ? {} : { asOf };
+  const query: Run = (sql, params) => database.query(sql, params, { ...call, ...past });
+  if ("sql" in subject) return await writeAnswer(query, subject, format, take, options);
+  if (asOf !== undefined) return await writeTable(query, subject.table, format, take, options);
+  let attempts = 0;
+  return await database.transaction((tx) => {
+    // Half of it has been written already.
+    if (++attempts > 1) {
+      throw new TabularError(`Cannot go on with ${subject.table}: the moment was lost; begin again`);
+    }
+    return writeTable(
+      (sql, params) => tx.query<SqlRowArray>(sql, params, call),
+      subject.table,
+      format,
+      take,
+      options,
+    );
+  }, { timeoutMs: TRANSACTION_MS_MAX, ...(signal === undefined ? {} : { signal }) });
+}
+
+async function writeAnswer(
+  run: Run,
+  { sql, params = [] }: { readonly sql: string; readonly params?: readonly SqlParameter[] },
+  format: ExportFormat,
+  take: (text: string) => Promise<void> | void,
+  options: ExportOptions,
+): Promise<ExportResult> {
+  const { columns, rows } = await run(sql, params);
+  const writer = rowWriter(format, columns, options);
+  await take(writer.begin() + writer.rows(rows) + writer.end());
+  options.onRows?.(rows.length);
+  const notes = new ExportNotes(format, columns, options);
+  notes.add(rows);
+  return { rows: rows.length, notes: notes.list() };
+}
+
+async function writeTable(
+  run: Run,
+  table: string,
+  format: ExportFormat,
+  take: (text: string) => Promise<void> | void,
+  options: ExportOptions,
+): Promise<ExportResult> {
+  const { columns: [first, ...others], keys } = await readKeys(run, table);
+  if (first === undefined) throw new TabularError(`Cannot export ${table}: there is no such table`);
+  const names = [first, ...others];
+  const from = `FROM ${quoteName(table)}`;
+  // A view has no key: its answer must fit into one.
+  if (keys.length === 0) {
+    return await writeAnswer(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
+  }
+  const writing = { table, ...options, definition: await describeTable(run, table) };
+  const writer = rowWriter(format, names, writing);
+  const notes = new ExportNotes(format, names, writing);
+  await take(writer.begin());
+  const keyList = keys.join(", ");
+  const select = `SELECT ${keyList}, ${names.map(quoteName).join(", ")} ${from}`;
+  const after = `WHERE (${keyList}) > (${keys.map(() => "?").join(", ")})`;
+  let last: readonly SqlValue[] | undefined;
+  let [count, size] = [0, PAGE_ROWS];
+  for (;;) {
+    options.signal?.throwIfAborted();
+    const sql = `${select} ${last === undefined ? "" : after} ORDER BY ${keyList} LIMIT ${size}`;
+    const rows = await run(sql, last ?? []).then((answer) => answer.rows, (error) => {
+      // Long rows: fewer of them.
+      if (size === 1 || !isWalraftError(error, "result_too_large")) throw error;
+      return undefined;
+    });
+    if (rows === undefined) size = Math.ceil(size / 8);
+    else {
+      const values = rows.map((row) => row.slice(keys.length));
+      notes.add(values);
+      await take(writer.rows(values));
+      count += rows.length;
+      options.onRows?.(count);
+      last = rows.at(-1)?.slice(0, keys.length) ?? last;
+      if (rows.length < size) break;
+    }
+  }
+  await take(writer.end());
+  return { rows: count, notes: notes.list() };
+}
+
+/** What tells the rows of a table apart, in their order: the rowid, else the primary key; nothing for a view. */
+async function readKeys(run: Run, table: string): Promise<{ columns: string[]; keys: string[] }> {
+  const { rows } = await run(
+    `SELECT x.name, x.pk, l.wr, l.type FROM pragma_table_list AS l JOIN pragma_table_xinfo(l.name) AS x
+     WHERE l.schema = 'main' AND l.name = ?1 COLLATE NOCASE AND x.hidden <> 1 ORDER BY x.cid`,
+    [table],
+  );
+  const columns = rows.map(([name]) => String(name));
+  const taken = new Set(columns.map((name) => name.toLowerCase()));
+  const rowid = ["rowid", "_rowid_", "oid"].find((name) => !taken.has(name));
+  if (rows[0]?.[3] === "view") return { columns, keys: [] };
+  if (!rows[0]?.[2] && rowid !== undefined) return { columns, keys: [rowid] };
+  const keys = rows.filter(([, position]) => Number(position) > 0).sort((a, b) =>
+    Number(a[1]) - Number(b[1])
+  );
+  return { columns, keys: keys.map(([name]) => quoteName(String(name))) };
+}

@@ -1,0 +1,381 @@
+/** Writes the rows of a file into a table: all of them or none, whatever their number. */
+import { type CallOptions, type Database, isWalraftError, type SqlStatement } from "../mod.ts";
+import { columnDefinition, columnValue, RowEncoder } from "./row_encoder.ts";
+import { quoteName } from "../../common/value_text.ts";
+import { nameColumns } from "./csv_layout.ts";
+import { inspectFile } from "./inspect_file.ts";
+import { isUneven, readRows } from "./read_rows.ts";
+import { findRejectedLine, isRejectedRow, rejectedRowError, withMessage } from "./rejected_row.ts";
+import { clearLeftovers, newStagingName } from "./staging_tables.ts";
+import { readTable } from "./target_table.ts";
+import {
+  CHOSEN,
+  type ColumnPlan,
+  type FileSource,
+  type Inspection,
+  TabularError,
+  type TargetTable,
+} from "./tabular_types.ts";
+
+/** Characters of rows in one statement, and statements in one request, which may have 16 MiB. Measured: more is slower. */
+const STATEMENT_CHARACTERS = 1024 * 1024;
+const STATEMENTS_PER_REQUEST = 5;
+
+/** Copied by one statement: some MiB, so that it ends long before nodes stop it. */
+const SLICE_STATEMENTS = 16;
+/** As long as nodes let a transaction go on. */
+const COPY_MS_MAX = 600_000;
+
+export interface ImportProgress {
+  readonly rows: number;
+  /** Of the file. */
+  readonly bytes: number;
+}
+
+export interface ImportOptions {
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: ImportProgress) => void;
+  /** For each request; the last one may copy all rows. */
+  readonly timeoutMs?: number;
+  /** Of a table that exists, the rows go that it has. */
+  readonly replace?: boolean;
+  /** Called when all rows are gathered: nothing is imported when it throws. */
+  readonly beforeEnd?: () => Promise<void>;
+}
+
+export interface ImportResult {
+  readonly rows: number;
+  readonly index: number;
+  /** The table was there before. */
+  readonly isAppended: boolean;
+  readonly notes: readonly string[];
+}
+
+/** What is needed of a database. */
+export type ImportDatabase = Pick<Database, "query" | "batch" | "transaction" | "lastIndex">;
+
+/** What is needed where nothing can be in the way. */
+export interface BatchTarget {
+  batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<BatchOutcome>;
+}
+
+interface BatchOutcome {
+  readonly index: number;
+  readonly results?: readonly { readonly changes: number }[];
+}
+
+interface Written {
+  readonly rows: number;
+  readonly index: number;
+  /** Rows that the table's conflict clauses or triggers ignored. */
+  readonly ignored: number;
+}
+
+/** A table that exists, and its database. */
+interface Destination extends TargetTable {
+  readonly database: ImportDatabase;
+}
+
+/**
+ * Puts all rows into a table that is new, or has columns of the same names. Nobody sees a part of them: they are gathered in a
+ * table of another name, which is renamed or copied at the end.
+ *
+ * @throws TabularError when the file or a value does not fit; WalraftError when the database refuses. Nothing has changed then.
+ */
+export async function importRows(
+  database: ImportDatabase,
+  table: string,
+  source: FileSource,
+  inspection: Inspection,
+  options: ImportOptions = {},
+): Promise<ImportResult> {
+  const target = await readTable(database, table, options);
+  const destination = target === undefined ? undefined : { ...target, database };
+  const isPlanned = JSON.stringify(target) === JSON.stringify(inspection.options.target);
+  const plan = isPlanned ? inspection : await inspectAgain(source, inspection, target, options);
+  const { rows, index, ignored } = await writeRows(database, table, destination, source, plan, options);
+  // The rows are there: whoever heard of a failure now would import them again.
+  const leftovers = await clearLeftovers(database).catch(() => []);
+  const notes = plan.notes.filter((note) => !inspection.notes.includes(note)).concat(leftovers);
+  if (ignored > 0) {
+    notes.push(`${ignored} of ${rows} rows were ignored by an ON CONFLICT clause or a trigger of ${table}`);
+  }
+  return { rows: rows - ignored, index, isAppended: target !== undefined, notes };
+}
+
+/** Reads the file again for a table that the first inspection did not know. Keeps the names and types that the caller chose. */
+function inspectAgain(
+  source: FileSource,
+  { layout, columns, options }: Inspection,
+  target: TargetTable | undefined,
+  { signal }: ImportOptions,
+): Promise<Inspection> {
+  const names = nameColumns(layout.names, layout.names.length);
+  const nameOf = ({ position }: ColumnPlan) => names[position] as string;
+  const chosen = columns.filter(({ why }) => why === CHOSEN);
+  return inspectFile(source, {
+    ...options,
+    target,
+    renamed: new Map(columns.map((column) => [nameOf(column), column.name])),
+    types: Object.fromEntries(chosen.map((column) => [nameOf(column), column.type])),
+  }, signal === undefined ? {} : { signal });
+}
+
+/** The same for a database that has no tables, such as a new file. */
+export function importIntoNew(
+  database: BatchTarget,
+  table: string,
+  source: FileSource,
+  inspection: Inspection,
+  options: ImportOptions = {},
+): Promise<{ readonly rows: number }> {
+  return writeRows(database, table, undefined, source, inspection, options);
+}
+
+async function writeRows(
+  database: BatchTarget,
+  table: string,
+  target: Destination | undefined,
+  source: FileSource,
+  inspection: Inspection,
+  options: ImportOptions,
+): Promise<Written> {
+  let job: ImportJob | undefined;
+  try {
+    const [question] = inspection.questions;
+    if (question !== undefined) throw new TabularError(question.text);
+    job = new ImportJob(database, table, target, inspection, options);
+    return await job.run(source);
+  } catch (cause) {
+    const line = isRejectedRow(cause) ? await job?.findLine(cause) : undefined;
+    await job?.cleanUp();
+    if (isRejectedRow(cause)) throw rejectedRowError(cause, source.name, line);
+    if (isWalraftError(cause) && cause.mayHaveCommitted) {
+      const outcome = job?.isCommitting
+        ? `the rows may have been imported (all or none); before retrying, run SELECT count(*) FROM ${
+          quoteName(table)
+        }`
+        : "nothing was imported";
+      throw withMessage(cause, `Cannot confirm the import of ${source.name}: ${cause.message}; ${outcome}`);
+    }
+    const [broken] = cause instanceof Error ? /error in (?:view|trigger) .*/.exec(cause.message) ?? [] : [];
+    if (broken !== undefined) {
+      throw new TabularError(
+        `Cannot import ${source.name}: mend or drop what no longer works in the database: ${broken}`,
+        {
+          cause,
+        },
+      );
+    }
+    if (!(cause instanceof TabularError)) throw cause;
+    throw new TabularError(`Cannot import ${source.name}: ${cause.message}; nothing was imported`, { cause });
+  }
+}
+
+const isTooLarge = (error: unknown): boolean => isWalraftError(error, "transaction_too_large");
+
+class ImportJob {
+  /** Whether the step that makes the rows visible has begun. */
+  isCommitting = false;
+  readonly #database: BatchTarget;
+  readonly #table: string;
+  readonly #target: Destination | undefined;
+  readonly #inspection: Inspection;
+  readonly #options: ImportOptions;
+  readonly #columns: readonly ColumnPlan[];
+  /** Nobody else has this name. */
+  readonly #staging: string;
+  readonly #firstName: string;
+  readonly #insert: string;
+  #statements: SqlStatement[] = [];
+  #sent: Promise<{ readonly index: number } | undefined> = Promise.resolve(undefined);
+  #hasSent = false;
+  /** Numbers of the last rows of each `SLICE_STATEMENTS` statements. */
+  readonly #sliceEnds: number[] = [];
+  #insertCount = 0;
+  #rowCount = 0;
+  /** Statements that filled the staging table in the same request as the copy, and were rolled back with it. */
+  #rolledBack: readonly SqlStatement[] = [];
+
+  constructor(
+    database: BatchTarget,
+    table: string,
+    target: Destination | undefined,
+    inspection: Inspection,
+    options: ImportOptions,
+  ) {
+    this.#database = database;
+    this.#table = target?.name ?? table;
+    this.#target = target;
+    this.#inspection = inspection;
+    this.#options = options;
+    this.#columns = inspection.columns;
+    const staging = newStagingName(this.#table);
+    this.#staging = quoteName(staging);
+    this.#firstName = quoteName(`${staging}_`);
+    // Rows for an existing table end with their line number, for errors.
+    const line = target === undefined ? [] : [`value->>${this.#columns.length}`];
+    const values = [...this.#columns.map(columnValue), ...line].join(", ");
+    this.#insert = `INSERT INTO ${this.#staging} SELECT ${values} FROM jsonb_each(?1)`;
+  }
+
+  async run(source: FileSource): Promise<Written> {
+    const { signal, onProgress } = this.#options;
+    // For an existing table, the columns have no type, so that only that table converts values. Their names cannot hide rowid.
+    const definitions = this.#target === undefined
+      ? this.#columns.map(({ name, type }) => columnDefinition(name, type))
+      : [...this.#columns.map((_, i) => `c${i}`), "line"];
+    // SQLite renames no table beside a view that does not work: better to hear of it now than after all rows.
+    this.#statements.push(
+      { sql: `CREATE TABLE ${this.#firstName} (${definitions.join(", ")})` },
+      { sql: `ALTER TABLE ${this.#firstName} RENAME TO ${this.#staging}` },
+    );
+    const encoder = new RowEncoder(this.#columns, this.#inspection);
+    const width = this.#inspection.layout.names.length;
+    const skipsUneven = this.#inspection.layout.format === "csv" && this.#inspection.uneven === "skip";
+    let [rows, characters, parts] = [0, 0, [] as string[]];
+    for await (const piece of readRows(source, this.#inspection.layout)) {
+      signal?.throwIfAborted();
+      for (let i = 0; i < piece.cells.length; i++) {
+        const cells = piece.cells[i] as (string | null)[];
+        if (skipsUneven && isUneven(cells, width)) continue;
+        const line = piece.lines[i] as number;
+        const values = encoder.encode(cells, line);
+        const text = this.#target === undefined ? values : `${values.slice(0, -1)},${line}]`;
+        parts.push(text);
+        rows++;
+        characters += text.length;
+        if (characters < STATEMENT_CHARACTERS) continue;
+        await this.#add(parts, rows);
+        [characters, parts] = [0, []];
+      }
+      onProgress?.({ rows, bytes: piece.bytes });
+    }
+    await this.#add(parts, rows);
+    this.#rowCount = rows;
+    return { rows, ...await this.#finish(rows) };
+  }
+
+  /** While a request is under way, the rows of the next one are prepared. */
+  async #add(rows: readonly string[], rowCount: number): Promise<void> {
+    if (++this.#insertCount % SLICE_STATEMENTS === 0) this.#sliceEnds.push(rowCount);
+    if (rows.length > 0) this.#statements.push({ sql: this.#insert, params: [`[${rows.join(",")}]`] });
+    if (this.#statements.length <= STATEMENTS_PER_REQUEST) return;
+    await this.#sent;
+    this.#sent = this.#send();
+    // Whoever waits for it hears of its failure.
+    this.#sent.catch(() => {});
+  }
+
+  #send(): Promise<BatchOutcome> {
+    const statements = this.#statements;
+    this.#statements = [];
+    this.#hasSent = true;
+    const { signal, timeoutMs } = this.#options;
+    return this.#database.batch(statements, {
+      ...(signal === undefined ? {} : { signal }),
+      ...(timeoutMs === undefined ? {} : { timeoutMs }),
+    });
+  }
+
+  async #finish(rowCount: number): Promise<Omit<Written, "rows">> {
+    await this.#sent;
+    await this.#options.beforeEnd?.();
+    this.isCommitting = true;
+    if (this.#target === undefined) {
+      this.#statements.push({ sql: `ALTER TABLE ${this.#staging} RENAME TO ${quoteName(this.#table)}` });
+      return { index: (await this.#send()).index, ignored: 0 };
+    }
+    try {
+      if (this.#hasSent) return await this.#copy(this.#target.database, rowCount);
+      // All of it in one request.
+      this.#rolledBack = this.#statements;
+      this.#statements = [
+        ...this.#statements,
+        ...this.#preparing(),
+        this.#copying(0, rowCount),
+        this.#dropping(),
+      ];
+      const { index, results } = await this.#send();
+      return { index, ignored: Math.max(0, rowCount - (results?.at(-2)?.changes ?? rowCount)) };
+    } catch (error) {
+      throw isTooLarge(error) ? this.#tooLarge(error) : error;
+    }
+  }
+
+  #preparing(defersForeignKeys = true): SqlStatement[] {
+    return [
+      // A row may refer to a later one.
+      ...(defersForeignKeys ? [{ sql: "PRAGMA defer_foreign_keys = ON" }] : []),
+      ...(this.#options.replace === true ? [{ sql: `DELETE FROM ${quoteName(this.#table)}` }] : []),
+    ];
+  }
+
+  /** Copies the staged rows after `from`, up to and including `to`, into the table. */
+  #copying(from: number, to: number): SqlStatement {
+    const names = this.#columns.map(({ name }) => quoteName(name)).join(", ");
+    const values = this.#columns.map(({ target }, i) =>
+      target?.fallback === undefined ? `c${i}` : `coalesce(c${i}, ${target.fallback})`
+    );
+    const select = `SELECT ${
+      values.join(", ")
+    } FROM ${this.#staging} WHERE rowid > ? AND rowid <= ? ORDER BY rowid`;
+    return { sql: `INSERT INTO ${quoteName(this.#table)} (${names}) ${select}`, params: [from, to] };
+  }
+
+  #dropping(): SqlStatement {
+    return { sql: `DROP TABLE ${this.#staging}` };
+  }
+
+  /** One transaction of several requests: each may take as long as nodes let a statement run. */
+  async #copy(database: ImportDatabase, rowCount: number): Promise<Omit<Written, "rows">> {
+    if (this.#statements.length > 0) await this.#send();
+    const ends = [...this.#sliceEnds, rowCount];
+    const copied = await database.transaction(async (tx) => {
+      const run = ({ sql, params }: SqlStatement) => tx.run(sql, params);
+      let changes = 0;
+      for (const statement of this.#preparing()) await run(statement);
+      for (const [i, end] of ends.entries()) {
+        changes += (await run(this.#copying(ends[i - 1] ?? 0, end))).changes;
+      }
+      await run(this.#dropping());
+      return changes;
+    }, this.#transactionOptions());
+    return { index: database.lastIndex, ignored: Math.max(0, rowCount - copied) };
+  }
+
+  #transactionOptions(): { readonly timeoutMs: number; readonly signal?: AbortSignal } {
+    const { signal, timeoutMs = COPY_MS_MAX } = this.#options;
+    return { timeoutMs, ...(signal === undefined ? {} : { signal }) };
+  }
+
+  /** The line of the row that caused `error`; undefined if it cannot be determined. */
+  async findLine(error: Error): Promise<number | undefined> {
+    if (this.#target === undefined) return undefined;
+    return await findRejectedLine(this.#target.database, error, {
+      table: this.#table,
+      staging: this.#staging,
+      prepare: (defersForeignKeys) => [...this.#rolledBack, ...this.#preparing(defersForeignKeys)],
+      copy: (from, to) => this.#copying(from, to),
+      ends: [...this.#sliceEnds, this.#rowCount],
+    }, this.#transactionOptions());
+  }
+
+  #tooLarge(cause: unknown): TabularError {
+    return new TabularError(
+      `the rows are more than one transaction may add to ${this.#table} (256 MiB): import them in several files, or into ` +
+        "a new table, which has no such limit",
+      { cause },
+    );
+  }
+
+  /** Best effort: what stays is named by the next import, and removed a day later. */
+  async cleanUp(): Promise<void> {
+    if (!this.#hasSent) return;
+    await this.#sent.catch(() => {});
+    await this.#database.batch([{ sql: `DROP TABLE IF EXISTS ${this.#staging}` }], { timeoutMs: 10_000 })
+      .catch(
+        () => {},
+      );
+  }
+}

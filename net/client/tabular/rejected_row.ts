@@ -1,0 +1,85 @@
+/** Finds the line of the file whose row the table rejected. SQLite's error names only the constraint. */
+import { type CallOptions, type Database, isWalraftError, type SqlStatement, WalraftError } from "../mod.ts";
+
+/** The steps that copy staged rows into the table. */
+export interface CopySteps {
+  readonly table: string;
+  /** The quoted name of the staging table, which has a `line` column. */
+  readonly staging: string;
+  prepare(defersForeignKeys: boolean): readonly SqlStatement[];
+  /** Copies the rows after `from`, up to and including `to`. */
+  copy(from: number, to: number): SqlStatement;
+  /** The last row of each slice that one statement can copy. */
+  readonly ends: readonly number[];
+}
+
+const PREFIX = /^(?:Statement \d+ of \d+: )?(?:Cannot (?:run the statement|commit[^:]*): )?/;
+
+const problemOf = (error: Error): string => error.message.replace(PREFIX, "");
+
+export const isRejectedRow = (error: unknown): error is WalraftError =>
+  isWalraftError(error) && (error.code === "constraint_failed" || /datatype mismatch/.test(error.message));
+
+/** The same error with a different message. */
+export function withMessage(error: WalraftError, message: string): WalraftError {
+  const { code, retry, mayHaveCommitted, status, details } = error;
+  return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });
+}
+
+/** Replaces the position of the statement with the line of the file. */
+export function rejectedRowError(error: WalraftError, file: string, line: number | undefined): WalraftError {
+  const place = line === undefined ? "" : `line ${line}: `;
+  return withMessage(error, `Cannot import ${file}: ${place}${problemOf(error)}; nothing was imported`);
+}
+
+/**
+ * Repeats the copy in a transaction that is always rolled back, and bisects the slice that fails. A failed statement
+ * changes nothing, so the search copies each row about twice at most.
+ *
+ * @returns undefined if the failure does not recur in the same way
+ */
+export async function findRejectedLine(
+  database: Pick<Database, "transaction">,
+  error: Error,
+  steps: CopySteps,
+  options: Pick<CallOptions, "signal" | "timeoutMs">,
+): Promise<number | undefined> {
+  const isForeignKey = /FOREIGN KEY/.test(error.message);
+  let line: number | undefined;
+  await database.transaction(async (tx) => {
+    if (isForeignKey) {
+      // Without deferral, a reference to a later row of the same file would be blamed.
+      const selfReference = `SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE`;
+      if ((await tx.query(selfReference, [steps.table])).rows.length > 0) throw error;
+    }
+    for (const { sql, params } of steps.prepare(!isForeignKey)) await tx.run(sql, params);
+    const fails = async (from: number, to: number): Promise<boolean> => {
+      const { sql, params } = steps.copy(from, to);
+      return await tx.run(sql, params).then(() => false, (thrown: unknown) => {
+        const isSame = isRejectedRow(thrown) &&
+          (isForeignKey ? /FOREIGN KEY/.test(thrown.message) : problemOf(thrown) === problemOf(error));
+        if (isSame) return true;
+        throw thrown;
+      });
+    };
+    let copied = 0;
+    for (let end of steps.ends) {
+      if (!await fails(copied, end)) {
+        copied = end;
+        continue;
+      }
+      while (end - copied > 1) {
+        const middle = Math.floor((copied + end) / 2);
+        if (await fails(copied, middle)) end = middle;
+        else copied = middle;
+      }
+      const found = await tx.query<{ line: number }>(`SELECT line FROM ${steps.staging} WHERE rowid = ?`, [
+        end,
+      ]);
+      line = found.rows[0]?.line;
+      break;
+    }
+    throw error;
+  }, options).catch(() => {});
+  return line;
+}

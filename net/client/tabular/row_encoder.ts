@@ -1,0 +1,140 @@
+/** Rows of a file as JSON arrays, which SQLite takes apart. Pure. */
+import { NUMBERS, shapeOf, toIsoDate, toNumberLiteral } from "./cell_shape.ts";
+import type { Cell, Row } from "./csv_scanner.ts";
+import { blobDigits, booleanOf, classifyCell } from "./target_cells.ts";
+import { convertsNothing } from "./target_table.ts";
+import { quoteName } from "../../common/value_text.ts";
+import { type ColumnPlan, type ColumnType, type Inspection, TabularError } from "./tabular_types.ts";
+
+const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
+  text: "TEXT",
+  integer: "INTEGER",
+  real: "REAL",
+  date: "TEXT",
+  blob: "BLOB",
+  any: "",
+};
+
+/** `"name" TEXT`. */
+export const columnDefinition = (name: string, type: ColumnType): string =>
+  `${quoteName(name)} ${SQL_TYPES[type]}`.trimEnd();
+
+/** The SQL that extracts one column from `value`, the array of a row. In a column of mixed types, a blob is `["00ff"]`. */
+export function columnValue({ type }: ColumnPlan, position: number): string {
+  const plain = `value->>${position}`;
+  if (type === "any") return `coalesce(unhex(value->>'$[${position}][0]'), ${plain})`;
+  return type === "blob" ? `unhex(${plain})` : plain;
+}
+
+const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n } as const;
+
+/** An integer that SQLite could only keep as a REAL. */
+export const isTooLong = (literal: string): boolean =>
+  literal.length > 18 && /^-?\d+$/.test(literal) &&
+  (BigInt(literal) > INT64.max || BigInt(literal) < INT64.min);
+
+export class RowEncoder {
+  readonly #columns: readonly ColumnPlan[];
+  readonly #isJson: boolean;
+  readonly #empty: string;
+  readonly #nullText: string | undefined;
+
+  constructor(columns: readonly ColumnPlan[], { layout, empty, nullText }: Inspection) {
+    this.#columns = columns;
+    this.#isJson = layout.format !== "csv";
+    this.#empty = empty === "text" ? '""' : "null";
+    this.#nullText = nullText;
+  }
+
+  /** Throws TabularError, which names line and value, when a value does not fit its column. */
+  encode(row: Readonly<Row>, line: number): string {
+    let text = "[";
+    for (let i = 0; i < this.#columns.length; i++) {
+      const column = this.#columns[i] as ColumnPlan;
+      const cell = row[column.position] ?? null;
+      const literal = this.#isJson
+        ? this.#ofJson(cell, column, line)
+        : this.#ofCell(cell, column, line, row.quoted?.has(column.position) === true);
+      text += i === 0 ? literal : `,${literal}`;
+    }
+    return `${text}]`;
+  }
+
+  #ofCell(cell: Cell, column: ColumnPlan, line: number, isQuoted: boolean): string {
+    const { type, mixed } = column;
+    if (cell === null) return type === "text" || (type === "any" && !mixed?.numbers) ? this.#empty : "null";
+    if (cell === this.#nullText) return "null";
+    return mixed === undefined ? toLiteral(cell, column, line) : toMixedLiteral(cell, column, line, isQuoted);
+  }
+
+  #ofJson(literal: string | null, column: ColumnPlan, line: number): string {
+    if (literal === null) return "null";
+    const { type } = column;
+    const isText = literal.startsWith('"');
+    if (literal.startsWith("x")) {
+      if (type === "blob") return `"${literal.slice(1)}"`;
+      if (type === "any") return `["${literal.slice(1)}"]`;
+      throw misfit(line, "a blob", column, "is among values of other kinds");
+    }
+    if (type === "text") return isText ? literal : `"${literal}"`;
+    const value = literal === "true" ? "1" : literal === "false" ? "0" : literal;
+    if (type === "any" || (!isText && (type === "integer" || type === "real"))) return value;
+    return toLiteral(isText ? JSON.parse(literal) as string : value, column, line);
+  }
+}
+
+/** For an existing column in which each cell has its own storage class. */
+function toMixedLiteral(cell: string, column: ColumnPlan, line: number, isQuoted: boolean): string {
+  const kind = column.target?.kind ?? "untyped";
+  const found = classifyCell(cell, kind, isQuoted);
+  if (found === "blob") return `["${blobDigits(cell)}"]`;
+  if (found === "boolean") return String(booleanOf(cell));
+  if (found === "text" || !column.mixed?.numbers) return JSON.stringify(cell);
+  if (cell.trim() === "") return convertsNothing(kind) ? JSON.stringify(cell) : "null";
+  return shapeOf(cell.trim()) & NUMBERS
+    ? toLiteral(cell, { ...column, type: "real" }, line)
+    : JSON.stringify(cell);
+}
+
+function toLiteral(cell: string, column: ColumnPlan, line: number): string {
+  const { type, decimal, dates } = column;
+  if (type === "text" || type === "any") return JSON.stringify(cell);
+  if (cell.trim() === "") return "null";
+  if (type === "date") {
+    const date = toIsoDate(cell, dates);
+    if (date === undefined) throw misfit(line, JSON.stringify(cell), column, "is no date");
+    return `"${date}"`;
+  }
+  if (type === "blob") {
+    const hex = blobDigits(cell.trim()) ?? cell.trim();
+    if (hex.length % 2 !== 0 || /[^0-9a-f]/i.test(hex)) {
+      throw misfit(line, JSON.stringify(cell), column, "is no blob such as x'00ff'");
+    }
+    return `"${hex}"`;
+  }
+  const literal = toNumberLiteral(cell, decimal);
+  if (literal === undefined || isTooLong(literal)) {
+    throw misfit(
+      line,
+      JSON.stringify(cell),
+      column,
+      literal === undefined ? "is no number" : "has more than 64 bits",
+    );
+  }
+  return literal;
+}
+
+/** An example as the table will have it, for people: `2024-02-01` for 01/02/2024. */
+export function storedForm(column: ColumnPlan, example: string): string {
+  const { type, decimal, dates } = column;
+  if (type === "date") return toIsoDate(example, dates) ?? example;
+  return type === "integer" || type === "real" ? toNumberLiteral(example, decimal) ?? example : example;
+}
+
+function misfit(line: number, value: string, { name, type }: ColumnPlan, problem: string): TabularError {
+  return new TabularError(
+    `line ${line}: ${value} ${problem}, and column ${
+      JSON.stringify(name)
+    } is to have the type ${type}; text takes everything`,
+  );
+}

@@ -1,0 +1,86 @@
+/** How a column of an existing table reads a CSV cell. Pure. */
+import { DATES, INTEGERS, NUMBERS, SHAPE, shapeOf, SQLITE_NUMBER } from "./cell_shape.ts";
+import { type ColumnProfile, cut } from "./column_types.ts";
+import type { Place, TargetKind } from "./tabular_types.ts";
+import { convertsNothing } from "./target_table.ts";
+import { formatReal } from "../../common/value_text.ts";
+
+/** The spellings that PostgreSQL accepts. */
+const BOOLEANS: ReadonlyMap<string, 0 | 1> = new Map([
+  ...["true", "t", "yes", "y", "on"].map((word) => [word, 1] as const),
+  ...["false", "f", "no", "n", "off"].map((word) => [word, 0] as const),
+]);
+
+export const booleanOf = (cell: string): 0 | 1 | undefined => BOOLEANS.get(cell.trim().toLowerCase());
+
+/** The hex digits of `x'00ff'`, or of PostgreSQL's `\x00ff`; undefined for other text. */
+export function blobDigits(cell: string): string | undefined {
+  const [, sqlite, postgres] = /^(?:x'([0-9a-f]*)'|\\x([0-9a-f]*))$/i.exec(cell) ?? [];
+  const digits = sqlite ?? postgres;
+  return digits !== undefined && digits.length % 2 === 0 ? digits : undefined;
+}
+
+/** The class of a cell, or `other` if it depends on the rest of the column. */
+export function classifyCell(
+  cell: string,
+  kind: TargetKind,
+  isQuoted: boolean,
+): "text" | "blob" | "boolean" | "other" {
+  if (kind === "text" || (isQuoted && convertsNothing(kind))) return "text";
+  if (blobDigits(cell) !== undefined && (kind === "blob" || !cell.startsWith("\\"))) return "blob";
+  return kind === "boolean" && booleanOf(cell) !== undefined ? "boolean" : "other";
+}
+
+/** Whether text could be mistaken for a number or a blob in a column of this kind, unless it is quoted. */
+export function looksTyped(text: string, kind: TargetKind): boolean {
+  const trimmed = text.trim();
+  return trimmed === "" || classifyCell(text, kind, false) !== "other" ||
+    (shapeOf(trimmed) & NUMBERS) !== 0 ||
+    SQLITE_NUMBER.test(trimmed);
+}
+
+const isPlainReal = (text: string): boolean =>
+  text === formatReal(Number(text)) || text === String(Number(text));
+
+/** Sorts the cells for one existing column. Only possible numbers and dates reach the column's profile. */
+export class TargetCells {
+  /**
+   * The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number. `respelled`
+   * is a number, such as `1.10`, that would be printed differently, in a column that is not meant for numbers.
+   */
+  readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced" | "respelled", Place>> = {};
+  /** The number of cells that are not stored as NULL. */
+  count = 0;
+  readonly #kind: TargetKind;
+  readonly #profile: ColumnProfile;
+
+  constructor(kind: TargetKind, profile: ColumnProfile) {
+    this.#kind = kind;
+    this.#profile = profile;
+  }
+
+  add(cell: string, line: number, isQuoted: boolean): void {
+    const kind = this.#kind;
+    const found = classifyCell(cell, kind, isQuoted);
+    const text = cell.trim();
+    if (found === "other" && text === "") return;
+    this.count++;
+    if (kind === "text") return this.#profile.add(cell, line);
+    if (found !== "other") return this.#remember(found, cell, line);
+    const shape = kind === "date" ? shapeOf(text) & ~SHAPE.version : shapeOf(text);
+    const isCoerced = !(shape & (INTEGERS | SHAPE.point | SHAPE.pointOrGroup)) && SQLITE_NUMBER.test(text);
+    if (isCoerced) this.#remember("coerced", cell, line);
+    const mayBeRespelled = (kind === "numeric" || convertsNothing(kind)) && shape & NUMBERS &&
+      !/^-?\d+$/.test(text);
+    if (mayBeRespelled && shape !== SHAPE.infinity && !isPlainReal(text)) {
+      this.#remember("respelled", cell, line);
+    }
+    if (isCoerced || shape & NUMBERS || (kind === "date" && shape & DATES)) {
+      this.#profile.add(cell, line, shape);
+    } else this.#remember("text", cell, line);
+  }
+
+  #remember(found: keyof TargetCells["first"], cell: string, line: number): void {
+    this.first[found] ??= { line, value: cut(cell) };
+  }
+}

@@ -1,0 +1,226 @@
+/** Requests of the HTTP client as calls of `call.ts`, and the answers to them as those of HTTP: `wire_database.ts`. */
+import { callText } from "../../../core/base/call_statement.ts";
+import { isCalendarDay } from "../../../core/base/time_text.ts";
+import { decodeValue, encodeParameter } from "../values/json_values.ts";
+import type { SqlValue } from "../values/row_types.ts";
+import { invalidArgument, WalraftError, type WalraftErrorFields } from "../walraft_error.ts";
+import type {
+  CallLevel,
+  CallRequest,
+  CallStatement,
+  ErrorResponse,
+  HeadResponse,
+  Outcome,
+} from "../../protocols/dqlite/call.ts";
+import type { Failure } from "../../protocols/dqlite/failure.ts";
+import { FailureCode, isRepeatedByClients } from "../../protocols/dqlite/failure_codes.ts";
+import { type Parameter, tupleOf } from "../../protocols/dqlite/parameters.ts";
+import type { Response as Message } from "../../protocols/dqlite/response.ts";
+
+/** What the HTTP client sends; see `net/server/api/schemas.ts`. */
+interface Body {
+  readonly sql: string;
+  readonly params?: readonly unknown[] | { readonly [name: string]: unknown };
+  readonly statements?: readonly Body[];
+  readonly timeout_ms: number;
+  readonly level?: string;
+  readonly index?: number;
+  readonly max_age_ms?: number;
+  readonly as_of?: number | string;
+}
+
+/** @throws WalraftError for what can go over HTTP only */
+export function toCallRequest(url: URL, { body, headers }: RequestInit): CallRequest {
+  const { pathname: path } = url;
+  if (PROCEDURE.test(path)) {
+    return toCallRequest(...asStatement(url, { body: body ?? null, headers: headers ?? {} }));
+  }
+  const [, name, call] = /^\/v1\/databases\/([^/]+)\/(query|execute|batch)$/.exec(path) ?? [];
+  if (name === undefined || typeof body !== "string") {
+    const message = `Cannot call ${path} over the protocol of dqlite: use the client of HTTP`;
+    throw new WalraftError({ code: "not_found", message, retry: "never", mayHaveCommitted: false });
+  }
+  const fields: Body = JSON.parse(body);
+  mustFit(fields, call === "query");
+  const shared = { database: decodeURIComponent(name), timeoutMs: fields.timeout_ms };
+  if (call === "query") {
+    return { kind: "read", ...shared, ...levelOf(fields), statement: toStatement(fields) };
+  }
+  return {
+    kind: "write",
+    ...shared,
+    isBatch: call === "batch",
+    idempotencyKey: new Headers(headers).get("idempotency-key") ?? "",
+    statements: fields.statements?.map((each, index) => toStatement(each, `statements[${index}].params`)) ??
+      [toStatement(fields)],
+  };
+}
+
+const PROCEDURE = /^(\/v1\/databases\/[^/]+)\/call\/([^/]+)\/([^/]+)$/;
+
+/** The call of a procedure as the statement that does the same. */
+function asStatement({ href, pathname, searchParams }: URL, init: RequestInit): [URL, RequestInit] {
+  const [, database, module = "", procedure = ""] = PROCEDURE.exec(pathname) ?? [];
+  const options = Object.fromEntries(
+    [...searchParams].map(([name, text]) => [name, /^\d+$/.test(text) ? Number(text) : text]),
+  );
+  const { as_of, level = as_of === undefined ? undefined : "as_of" } = options;
+  const body = JSON.stringify({ ...options, level, sql: callText(module, procedure), params: [init.body] });
+  return [new URL(`${database}/${level === undefined ? "execute" : "query"}`, href), { ...init, body }];
+}
+
+/** The answer to that statement as the one to the call. */
+export async function asAnswerToCall({ pathname }: URL, answer: Response): Promise<Response> {
+  if (!answer.ok || !PROCEDURE.test(pathname)) return answer;
+  const { rows: [[result, printed]], columns: _, types: __, ...facts } = await answer.json();
+  return Response.json({ ...facts, result: JSON.parse(result), printed });
+}
+
+const SHARED = ["sql", "params", "rows", "timeout_ms"];
+const FIELDS = {
+  read: [...SHARED, "level", "index", "max_age_ms", "as_of"],
+  write: [...SHARED, "statements"],
+};
+
+/** A call without its option could do what nobody wants: a dry run would write. @throws WalraftError */
+function mustFit(fields: Body, isQuery: boolean): void {
+  const known = FIELDS[isQuery ? "read" : "write"];
+  const unknown = Object.keys(fields).find((name) => !known.includes(name));
+  if (unknown === undefined) return;
+  throw invalidArgument(`Cannot send ${unknown} over the protocol of dqlite: use the client of HTTP`);
+}
+
+function toStatement({ sql, params = [] }: Body, path = "params"): CallStatement {
+  const parameters = tupleOf(
+    Object.entries(params).map(([name, value]) => toParameter(value, `${path}[${name}]`)),
+  );
+  return Array.isArray(params) ? { sql, parameters } : { sql, parameters, names: Object.keys(params) };
+}
+
+function toParameter(value: unknown, path: string): Parameter {
+  if (typeof value === "string" && value.includes("\0")) {
+    throw invalidArgument(
+      `Cannot bind ${path}: a text with a NUL cannot go over the protocol of dqlite; send a Uint8Array`,
+    );
+  }
+  if (typeof value === "boolean") return value;
+  const real = typeof value === "object" && value !== null && "real" in value;
+  return real ? { real: Number(value.real) } : decodeValue(value);
+}
+
+function levelOf(
+  { level = "linearizable", index, max_age_ms, as_of }: Body,
+): { level: CallLevel; at: number } {
+  const given = { index, stale: max_age_ms, as_of };
+  for (const [needed, value] of Object.entries(given)) {
+    if (value === undefined || level === needed) continue;
+    throw invalidArgument(`Cannot query at level ${level} with a value that belongs to level ${needed}`);
+  }
+  if (typeof as_of === "number") return { level: "as_of_index", at: as_of };
+  if (as_of !== undefined) return { level: "as_of_time", at: parseTime(as_of) };
+  if (level === "index") return { level, at: index ?? 0 };
+  if (level !== "stale") return { level: "linearizable", at: 0 };
+  return max_age_ms === undefined ? { level, at: 0 } : { level: "stale_within", at: max_age_ms };
+}
+
+function parseTime(text: string): number {
+  const timeMs = Date.parse(text);
+  const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? [];
+  if (!Number.isNaN(timeMs) && (day === undefined || isCalendarDay(day))) return timeMs;
+  throw invalidArgument(
+    `Cannot read as of "${text}": asOf must be a valid time, such as 2026-11-21T10:00:00Z`,
+  );
+}
+
+/** Takes the messages of one answer. */
+export class CallAnswer {
+  readonly #level: CallLevel | undefined;
+  readonly #isBatch: boolean;
+  #head: HeadResponse | undefined;
+  readonly #results: { [field: string]: unknown }[] = [];
+  /** The rows of the last result are still arriving. */
+  #rows: unknown[] | undefined;
+
+  constructor(request: CallRequest) {
+    this.#level = request.kind === "read" ? request.level : undefined;
+    this.#isBatch = request.kind === "write" && request.isBatch;
+  }
+
+  /** @returns the whole answer as that of HTTP; undefined: more messages follow */
+  add(message: Message): Response | undefined {
+    switch (message.kind) {
+      case "head":
+        this.#head = message;
+        break;
+      case "outcome":
+        for (const outcome of message.outcomes) this.#begin(outcome);
+        break;
+      case "rows":
+        Object.assign(this.#results.at(-1) ?? {}, { columns: message.columns });
+        for (const { values } of message.rows) this.#rows?.push(values.map(toJson));
+        if (message.isLast) this.#rows = undefined;
+        break;
+      case "error":
+        return errorOf(message);
+      case "failure":
+        return refusalOf(message);
+    }
+    if (this.#rows !== undefined || this.#results.length < (this.#head?.outcomes ?? Infinity)) {
+      return undefined;
+    }
+    return this.#whole(this.#head as HeadResponse);
+  }
+
+  #begin({ changes, lastInsertRowid, types }: Outcome): void {
+    const result = { changes: Number(changes), last_insert_rowid: toJson(lastInsertRowid) };
+    if (types.length === 0) return void this.#results.push(result);
+    this.#rows = [];
+    this.#results.push({
+      ...result,
+      types: types.map((type) => type === "" ? null : type),
+      rows: this.#rows,
+    });
+  }
+
+  #whole({ index, ageMs, isReplayed }: HeadResponse): Response {
+    const level = this.#level?.replace(/_(within|index|time)$/, "");
+    const facts = { index, age_ms: ageMs, replayed: isReplayed, ...(level === undefined ? {} : { level }) };
+    return Response.json({ ...(this.#isBatch ? { results: this.#results } : this.#results[0]), ...facts });
+  }
+}
+
+/** Integers come as integers, reals as reals: JSON has the same numbers for both. */
+const toJson = (value: SqlValue | boolean): unknown => encodeParameter(value, "a value");
+
+function errorOf({ error: { code, message, details }, retry, mayHaveCommitted }: ErrorResponse): Response {
+  return errorAnswer({ code, message, details: { ...details }, retry, mayHaveCommitted });
+}
+
+/** An error as the answer of a node: the client then takes it as it is. */
+export function errorAnswer(
+  { code, message, details, retry, mayHaveCommitted }: WalraftErrorFields,
+): Response {
+  const error = { ...details, code, message, retry, may_have_committed: mayHaveCommitted };
+  return Response.json({ error }, { status: 400 });
+}
+
+/** A Failure as the error that the HTTP client would give, as far as its code tells: of a node too busy for a call, say. */
+function refusalOf({ code, message }: Failure): Response {
+  return errorAnswer({ message, ...meaningOf(code), details: { sqlite_code: code } });
+}
+
+function meaningOf(code: number): Pick<WalraftErrorFields, "code" | "retry" | "mayHaveCommitted"> {
+  if (code === FailureCode.commitUnknown) {
+    return { code: "commit_unknown", retry: "with_key", mayHaveCommitted: true };
+  }
+  // A walraft node sends these only when nothing was written.
+  if (isRepeatedByClients(code)) return { code: "not_leader", retry: "safe", mayHaveCommitted: false };
+  switch (code & 0xff) {
+    case FailureCode.busy:
+      return { code: "queue_full", retry: "safe", mayHaveCommitted: false };
+    case FailureCode.tooBig:
+      return { code: "body_too_large", retry: "never", mayHaveCommitted: false };
+    default:
+      return { code: "invalid_answer", retry: "never", mayHaveCommitted: false };
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * `walraft/wire`: the client of version 0.1 that speaks dqlite's protocol with walraft's own calls. It is the client of HTTP
+ * (`net/client`) with another way to send: what is repeated, and what errors mean, is the same. New programs use `walraft`.
+ *
+ * @module
+ */
+import { clientDeps, type SqlClientOptions } from "../client.ts";
+import { Database, type SqlDatabase } from "../database.ts";
+import type { Fetch } from "../calls/runtime.ts";
+import { invalidArgument, isWalraftError } from "../walraft_error.ts";
+import { asAnswerToCall, CallAnswer, errorAnswer, toCallRequest } from "./call_of_http.ts";
+import { type WireDial, type WireSocket, WireSockets } from "./wire_sockets.ts";
+
+export type { SqlDatabase, WireDial, WireSocket };
+
+export interface WireOptions extends SqlClientOptions {
+  readonly database: string;
+  /** Calls at once; further ones wait. Default 32. */
+  readonly connectionsMax?: number;
+  /** Opens a socket. Default: `Deno.connect`. */
+  readonly dial?: WireDial;
+}
+
+const MIB = 1024 * 1024;
+const CONNECTIONS_MAX = 32;
+/** Above what a node sends: eight bytes a value. */
+const ANSWER_BYTES_MAX = 640 * MIB;
+
+/** One database of a cluster, through the addresses where its nodes speak dqlite's protocol. */
+export class WireDatabase extends Database {
+  readonly #sockets: WireSockets;
+  readonly #sawIndex: (index: number) => void;
+
+  /** @param addresses `HOST:PORT` of some nodes: a list, or one string with commas. Nothing is sent yet */
+  constructor(addresses: string | readonly string[], options: WireOptions) {
+    const { database, dial = dialDeno, connectionsMax = CONNECTIONS_MAX, ...others } = options;
+    const sockets = new WireSockets(dial, connectionsMax);
+    const list = typeof addresses === "string" ? addresses.split(",") : addresses;
+    const { runner, defaults } = clientDeps(list.map(toUrl), {
+      answerBytesMax: ANSWER_BYTES_MAX,
+      ...others,
+      fetch: fetchOver(sockets),
+    });
+    super(database, runner, defaults);
+    this.#sockets = sockets;
+    this.#sawIndex = (index) => runner.sawIndex(index);
+  }
+
+  /** Queries at level `index` will see at least this log index from now on. */
+  sawIndex(index: number): void {
+    this.#sawIndex(index);
+  }
+
+  /** Closes the sockets. Calls under way fail. */
+  override close(): void {
+    this.#sockets.close();
+  }
+}
+
+/** Answers the requests of the HTTP client by messages. */
+function fetchOver(sockets: WireSockets): Fetch {
+  return async (url, init) => {
+    const whole = new URL(url);
+    const { host, pathname } = whole;
+    const signal = init.signal ?? new AbortController().signal;
+    try {
+      if (pathname === "/livez" || pathname === "/v1/cluster") return await members(sockets, host, signal);
+      const request = toCallRequest(whole, init);
+      const answer = new CallAnswer(request);
+      return await asAnswerToCall(
+        whole,
+        await sockets.call(host, request, (message) => answer.add(message), signal),
+      );
+    } catch (error) {
+      // Those of a socket are the client's to explain.
+      if (isWalraftError(error)) return errorAnswer(error);
+      throw error;
+    }
+  };
+}
+
+/** Who leads, and who else there is, by the addresses where they speak this protocol. */
+async function members(sockets: WireSockets, host: string, signal: AbortSignal): Promise<Response> {
+  const leader = await sockets.call(
+    host,
+    { kind: "leader" },
+    (answer) => answer.kind === "node" ? answer : undefined,
+    signal,
+  );
+  const nodes = await sockets.call(
+    host,
+    { kind: "cluster", format: 1 },
+    (answer) => answer.kind === "nodes" ? answer.nodes : undefined,
+    signal,
+  );
+  return Response.json({
+    leader_id: Number(leader.nodeId) || null,
+    leader_http_address: leader.address,
+    members: nodes.map(({ nodeId, address }) => ({ id: Number(nodeId), http_address: address })),
+  });
+}
+
+async function dialDeno(hostname: string, port: number): Promise<WireSocket> {
+  const socket = await Deno.connect({ hostname, port });
+  socket.setNoDelay(true);
+  return socket;
+}
+
+function toUrl(address: string): string {
+  const trimmed = address.trim();
+  if (/^(\[[^\]]+\]|[^:/@[\]]+):\d{1,5}$/.test(trimmed)) return `http://${trimmed}`;
+  throw invalidArgument(`Cannot use "${trimmed}" as an address: it must be HOST:PORT`);
+}

@@ -1,0 +1,135 @@
+import { invalidArgument, WalraftError } from "../walraft_error.ts";
+import { FrameReader } from "../../protocols/dqlite/frame_reader.ts";
+import { encodeHandshake } from "../../protocols/dqlite/handshake.ts";
+import type { Request } from "../../protocols/dqlite/request.ts";
+import { writeRequest } from "../../protocols/dqlite/request_codec.ts";
+import type { Response as Answer } from "../../protocols/dqlite/response.ts";
+import { decodeResponse } from "../../protocols/dqlite/response_codec.ts";
+import { TupleWriter } from "../../protocols/dqlite/tuple/tuple_writer.ts";
+
+/** What a connection needs of a socket: `Deno.Conn` has it. */
+export interface WireSocket {
+  read(into: Uint8Array): Promise<number | null>;
+  write(bytes: Uint8Array): Promise<number>;
+  close(): void;
+}
+
+/** Opens a socket. */
+export type WireDial = (hostname: string, port: number) => Promise<WireSocket>;
+
+interface Connection {
+  readonly socket: WireSocket;
+  readonly frames: FrameReader;
+}
+
+const CHUNK_BYTES = 64 * 1024;
+
+/** Connections to the nodes, used one call at a time and kept for the next one. */
+export class WireSockets {
+  readonly #dial: WireDial;
+  readonly #countMax: number;
+  readonly #idle = new Map<string, Connection[]>();
+  readonly #open = new Set<Connection>();
+  /** Calls that wait for one under way to end; each call has a time limit. */
+  readonly #waiting: (() => void)[] = [];
+  #busyCount = 0;
+  #isClosed = false;
+
+  /** @param countMax calls at once */
+  constructor(dial: WireDial, countMax: number) {
+    this.#dial = dial;
+    this.#countMax = countMax;
+  }
+
+  /**
+   * Sends a request and gives the answer that `complete` makes of its messages.
+   *
+   * @param complete undefined: more messages follow
+   * @param signal closes the connection, which tells the node that nobody waits any more
+   */
+  async call<T>(
+    address: string,
+    request: Request,
+    complete: (answer: Answer) => T | undefined,
+    signal: AbortSignal,
+  ): Promise<T> {
+    if (this.#isClosed) throw invalidArgument("Cannot call: the client is closed");
+    while (this.#busyCount >= this.#countMax) {
+      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    }
+    this.#busyCount++;
+    let connection: Connection | undefined;
+    const close = () => connection !== undefined && this.#close(connection);
+    signal.addEventListener("abort", close);
+    try {
+      signal.throwIfAborted();
+      connection = this.#idle.get(address)?.pop() ?? await this.#connect(address);
+      signal.throwIfAborted();
+      await send(connection, request);
+      for (;;) {
+        const answer = complete(await receive(connection));
+        if (answer === undefined) continue;
+        if (this.#isClosed) close();
+        else this.#idle.set(address, [...this.#idle.get(address) ?? [], connection]);
+        return answer;
+      }
+    } catch (error) {
+      close();
+      throw error;
+    } finally {
+      signal.removeEventListener("abort", close);
+      this.#busyCount--;
+      this.#waiting.shift()?.();
+    }
+  }
+
+  /** Calls under way fail. */
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#open) this.#close(connection);
+    this.#idle.clear();
+  }
+
+  async #connect(address: string): Promise<Connection> {
+    const { hostname, port } = new URL(`http://${address}`);
+    const socket = await this.#dial(hostname.replace(/^\[|\]$/g, ""), Number(port || 80));
+    const connection = { socket, frames: new FrameReader() };
+    this.#open.add(connection);
+    await writeAll(socket, encodeHandshake("one"));
+    await send(connection, { kind: "hello", version: 1 });
+    const { kind } = await receive(connection);
+    if (kind === "greeting") return connection;
+    this.#close(connection);
+    throw new WalraftError({
+      code: "invalid_answer",
+      message: `${address} does not know walraft's calls: is it dqlite, or a walraft without them?`,
+      retry: "never",
+      mayHaveCommitted: false,
+    });
+  }
+
+  #close(connection: Connection): void {
+    if (this.#open.delete(connection)) connection.socket.close();
+  }
+}
+
+async function send({ socket }: Connection, request: Request): Promise<void> {
+  const writer = new TupleWriter();
+  writeRequest(writer, request);
+  await writeAll(socket, writer.take());
+}
+
+async function writeAll(socket: WireSocket, bytes: Uint8Array): Promise<void> {
+  for (let rest = bytes; rest.length > 0;) rest = rest.subarray(await socket.write(rest));
+}
+
+async function receive({ socket, frames }: Connection): Promise<Answer> {
+  for (;;) {
+    const frame = frames.next();
+    if (frame !== undefined) return decodeResponse(frame);
+    const chunk = new Uint8Array(CHUNK_BYTES);
+    const count = await socket.read(chunk);
+    if (count === null) throw new Error("The node closed the connection");
+    frames.push(chunk, count);
+  }
+}

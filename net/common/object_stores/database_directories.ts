@@ -1,0 +1,72 @@
+import { withCaseSuffix } from "../../../core/base/case_suffix.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
+import type { Clock } from "../../../core/base/ports.ts";
+
+/** Another leader may remove a directory and create one with a different spelling. Rereading for every request would be too slow. */
+const LISTING_MS_MAX = 5_000;
+
+/**
+ * Maps database names to the top-level directories of an archive. A directory has the plain name, unless the file system is
+ * case-insensitive and another spelling had the directory first.
+ */
+export class DatabaseDirectories {
+  readonly #root: string;
+  readonly #clock: Pick<Clock, "wallMs">;
+  #listing: { readonly names: Set<string>; readonly readMs: Milliseconds } | undefined;
+
+  constructor(root: string, clock: Pick<Clock, "wallMs">) {
+    this.#root = root;
+    this.#clock = clock;
+  }
+
+  /** Returns the directory that has the database's files. If there are none, it may not exist. */
+  async find(name: string): Promise<string> {
+    const isPlain = !DATABASE_NAME_PATTERN.test(name) || await this.#hasExactly(name);
+    return isPlain ? name : withCaseSuffix(name);
+  }
+
+  /** Returns the directory to write to. Of two spellings that are written concurrently, `mkdir` gives the plain name to one. */
+  async claim(name: string): Promise<string> {
+    const found = await this.find(name);
+    if (found === name || await this.#exists(found)) return found;
+    try {
+      await Deno.mkdir(`${this.#root}/${name}`, { mode: 0o700 });
+    } catch (error) {
+      if (!(error instanceof Deno.errors.AlreadyExists)) throw error;
+      return await this.find(name);
+    }
+    this.#listing?.names.add(name);
+    return name;
+  }
+
+  /** Call this after removing a top-level directory. */
+  removed(directory: string): void {
+    this.#listing?.names.delete(directory);
+  }
+
+  async #hasExactly(name: string): Promise<boolean> {
+    if (!await this.#exists(name)) return false;
+    const other = name === name.toLowerCase() ? name.toUpperCase() : name.toLowerCase();
+    // On a case-sensitive file system, this avoids reading a directory with 100,000 entries.
+    if (other === name || !await this.#exists(other)) return true;
+    const readMs = this.#clock.wallMs();
+    const known = this.#listing;
+    if (known?.names.has(name) && Math.abs(readMs - known.readMs) < LISTING_MS_MAX) return true;
+    // The suffix is only used while the plain directory belongs to another spelling.
+    if (await this.#exists(withCaseSuffix(name))) return false;
+    const names = new Set(await Array.fromAsync(Deno.readDir(this.#root), (entry) => entry.name));
+    this.#listing = { names, readMs };
+    return names.has(name);
+  }
+
+  async #exists(entry: string): Promise<boolean> {
+    try {
+      await Deno.lstat(`${this.#root}/${entry}`);
+      return true;
+    } catch (error) {
+      if (error instanceof Deno.errors.NotFound) return false;
+      throw error;
+    }
+  }
+}

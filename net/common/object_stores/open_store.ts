@@ -1,0 +1,28 @@
+import { readFileSync } from "node:fs";
+import type { ObjectStore } from "../../../core/archive/object_store.ts";
+import { archivePlace } from "./archive_place.ts";
+import { FolderStore } from "./folder_store.ts";
+import { type AwsSources, readAwsSettings } from "./s3/aws_settings.ts";
+import { S3Store } from "./s3/s3_store.ts";
+import type { StoreDeps } from "./store_deps.ts";
+
+/**
+ * The store at a URL: `s3://BUCKET/PREFIX`, `file:///DIR` or a folder. Throws Error for what is neither, and where there are no
+ * keys; nothing is asked over the network.
+ */
+export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM): ObjectStore {
+  const place = archivePlace(url);
+  if ("folder" in place) return new FolderStore(place.folder, deps.clock);
+  try {
+    return new S3Store(place.bucket, place.prefix, () => readAwsSettings(sources), deps);
+  } catch (cause) {
+    throw new Error(`Cannot use ${url} as an archive: ${cause instanceof Error ? cause.message : cause}`, {
+      cause,
+    });
+  }
+}
+
+const SYSTEM: AwsSources = {
+  variable: (name) => Deno.env.get(name),
+  readFile: (path) => readFileSync(path, "utf8"),
+};

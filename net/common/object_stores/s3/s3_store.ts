@@ -1,0 +1,205 @@
+import { createHash } from "node:crypto";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { parseFileName } from "../../../../core/archive/names.ts";
+import type {
+  ObjectInfo,
+  ObjectPieces,
+  ObjectRange,
+  ObjectStore,
+} from "../../../../core/archive/object_store.ts";
+import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "../store_deps.ts";
+import type { AwsSettings } from "./aws_settings.ts";
+import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_answers.ts";
+import { partsOf } from "./parts.ts";
+import { type S3Answer, type S3Request, S3Requests } from "./s3_requests.ts";
+
+const NEW_ONLY = { "if-none-match": "*" };
+/** As many as S3 removes with one request. */
+const REMOVED_AT_ONCE = 1_000;
+/** How often parts are looked for that a killed process has left. */
+const SWEEP_MS = 86_400_000;
+
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+
+/** A bucket of S3, or of a store that speaks as S3 does, or the part of it below a prefix. */
+export class S3Store implements ObjectStore {
+  readonly name: string;
+  /** Empty, or with a `/` at its end. */
+  readonly #root: string;
+  readonly #requests: S3Requests;
+  readonly #deps: StoreDeps;
+  #sweptMs: Milliseconds = -Infinity;
+
+  /** @param prefix without `/` at its ends */
+  constructor(bucket: string, prefix: string, readSettings: () => AwsSettings, deps: StoreDeps) {
+    this.name = `s3://${bucket}${prefix === "" ? "" : `/${prefix}`}`;
+    this.#root = prefix === "" ? "" : `${prefix}/`;
+    this.#requests = new S3Requests(bucket, readSettings, deps);
+    this.#deps = deps;
+  }
+
+  async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
+    // A process that was suspended meanwhile knows an old state of the archive: the store refuses what is signed so long ago.
+    const signedMs = this.#deps.clock.wallMs();
+    const headers = { "x-amz-meta-litestream-timestamp": new Date(timeMs).toISOString() };
+    const parts = partsOf(pieces);
+    const { value: first = new Uint8Array() } = await parts.next();
+    const second = await parts.next();
+    if (!second.done) return await this.#upload(name, [first, second.value], parts, { headers, signedMs });
+    const request = { headers: { ...NEW_ONLY, ...headers }, body: first, signedMs, accepts: [412] };
+    return (await this.#send("write", name, { method: "PUT", ...request })).status !== 412;
+  }
+
+  async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {
+    const headers = range === undefined ? {} : { range: `bytes=${rangeText(range)}` };
+    const { status, body } = await this.#send("read", name, { method: "GET", headers, accepts: [404, 416] });
+    if (status === 404) return undefined;
+    if (status === 416) return new Uint8Array();
+    if (status === 206 || range === undefined) return body;
+    // A proxy may ignore the range.
+    return "last" in range
+      ? body.subarray(-range.last)
+      : body.subarray(range.from, range.from + range.length);
+  }
+
+  async *list(prefix: string, after?: string): AsyncGenerator<ObjectInfo> {
+    const start = after === undefined ? {} : { "start-after": this.#root + after };
+    for await (const { objects } of this.#pages(prefix, start)) {
+      for (const each of objects) yield { ...each, name: each.name.slice(this.#root.length) };
+    }
+  }
+
+  async *listFolders(prefix: string): AsyncGenerator<string> {
+    const start = this.#root.length + prefix.length;
+    for await (const { folders } of this.#pages(prefix, { delimiter: "/" })) {
+      for (const each of folders) yield each.slice(start, -1);
+    }
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    for (let at = 0; at < names.length; at += REMOVED_AT_ONCE) {
+      const some = names.slice(at, at + REMOVED_AT_ONCE);
+      const objects = some.map((name) => `<Object><Key>${escapeXml(this.#root + name)}</Key></Object>`);
+      const body = encoder.encode(`<Delete><Quiet>true</Quiet>${objects.join("")}</Delete>`);
+      const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
+      await this.#requests.send(`remove objects of ${this.name}`, {
+        method: "POST",
+        query: { delete: "" },
+        headers,
+        body,
+      });
+    }
+  }
+
+  /**
+   * In parts, which become an object with the last request. That may take hours, so each request is signed with the time at which the one
+   * before began: wherever the process is suspended, the next request is too old.
+   */
+  async #upload(
+    name: string,
+    first: readonly Uint8Array<ArrayBuffer>[],
+    further: AsyncIterable<Uint8Array<ArrayBuffer>>,
+    { headers, signedMs }: Required<Pick<S3Request, "headers" | "signedMs">>,
+  ): Promise<boolean> {
+    const send = (request: Omit<S3Request, "key">): Promise<S3Answer> => {
+      const signed = { ...request, signedMs };
+      signedMs = this.#deps.clock.wallMs();
+      return this.#send("write", name, signed);
+    };
+    await this.#sweep();
+    const begun = await send({ method: "POST", query: { uploads: "" }, headers });
+    const uploadId = textOf(decoder.decode(begun.body), "UploadId");
+    if (uploadId === undefined) {
+      throw archiveFailed(`write ${name} to ${this.name}`, "the store gives no UploadId");
+    }
+    const tags: string[] = [];
+    const sendPart = async (body: Uint8Array<ArrayBuffer>) => {
+      const query = { partNumber: String(tags.length + 1), uploadId };
+      const sent = await send({ method: "PUT", query, body });
+      tags.push(sent.headers.get("etag") ?? "");
+    };
+    let isDone = false;
+    try {
+      for (const part of first) await sendPart(part);
+      for await (const part of further) await sendPart(part);
+      const parts = tags.map((tag, at) =>
+        `<Part><PartNumber>${at + 1}</PartNumber><ETag>${escapeXml(tag)}</ETag></Part>`
+      );
+      const body = encoder.encode(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
+      const query = { uploadId };
+      const ended = await send({
+        method: "POST",
+        query,
+        headers: NEW_ONLY,
+        body,
+        accepts: [404, 412],
+      });
+      // 404: an attempt before this one has ended the upload, and its answer was lost.
+      isDone = ended.status !== 412;
+      if (ended.status !== 404) return isDone;
+      if (await this.get(name, { last: 1 }) !== undefined) return false;
+      throw archiveFailed(`write ${name} to ${this.name}`, "the store has forgotten the parts of the upload");
+    } finally {
+      // Parts that are left cost money, and no list shows them.
+      if (!isDone) await this.#abandon(name, uploadId);
+    }
+  }
+
+  async #abandon(name: string, uploadId: string): Promise<void> {
+    const request = { method: "DELETE", query: { uploadId }, accepts: [404] } as const;
+    // What made the upload fail is told already.
+    await this.#send("write", name, request).catch(() => {});
+  }
+
+  /** Removes the parts of files whose process was killed. Keys without the right to that are no reason to stop. */
+  async #sweep(): Promise<void> {
+    const nowMs = this.#deps.clock.wallMs();
+    if (nowMs - this.#sweptMs < SWEEP_MS) return;
+    this.#sweptMs = nowMs;
+    const request = { method: "GET", query: { uploads: "", prefix: this.#root } } as const;
+    const answer = await this.#requests.send(`list uploads in ${this.name}`, request).catch(() => {});
+    for (const { key, uploadId, begunMs } of readUploads(decoder.decode(answer?.body))) {
+      const isOwn = key.startsWith(this.#root) && parseFileName(key.slice(this.#root.length)) !== undefined;
+      if (isOwn && nowMs - begunMs > UNFINISHED_MS_MAX) {
+        await this.#abandon(key.slice(this.#root.length), uploadId);
+      }
+    }
+  }
+
+  async *#pages(prefix: string, query: Readonly<Record<string, string>>): AsyncGenerator<ListPage> {
+    const what = `list ${this.name}/${prefix}`;
+    for (let token: string | undefined, isFirst = true; isFirst || token !== undefined; isFirst = false) {
+      const { body } = await this.#requests.send(what, {
+        method: "GET",
+        query: {
+          "list-type": "2",
+          "encoding-type": "url",
+          prefix: this.#root + prefix,
+          ...query,
+          ...(token === undefined ? {} : { "continuation-token": token }),
+        },
+      });
+      let page: ListPage;
+      try {
+        page = readList(decoder.decode(body));
+      } catch (cause) {
+        throw archiveFailed(
+          what,
+          "the answer is no list of objects; is this the address of an S3 store?",
+          cause,
+        );
+      }
+      yield page;
+      token = page.token;
+    }
+  }
+
+  #send(verb: "read" | "write", name: string, request: Omit<S3Request, "key">): Promise<S3Answer> {
+    const way = verb === "read" ? "from" : "to";
+    return this.#requests.send(`${verb} ${name} ${way} ${this.name}`, { ...request, key: this.#root + name });
+  }
+}
+
+function rangeText(range: ObjectRange): string {
+  return "last" in range ? `-${range.last}` : `${range.from}-${range.from + range.length - 1}`;
+}

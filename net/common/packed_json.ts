@@ -1,0 +1,175 @@
+/**
+ * Converts values to and from tagged JSON (`core/base/json_tags.ts`), which procedures, jobs and the cache use.
+ *
+ * These functions also run inside modules, so they use only the language itself.
+ */
+import { type JsonFields, tagName, validTag } from "../../core/base/json_tags.ts";
+
+const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+/** Built-in classes whose contents are not in enumerable properties, with what to pass instead. */
+const OPAQUE: readonly (readonly [type: abstract new (...args: never) => object, advice: string])[] = [
+  [Set, "use an array: [...set]"],
+  [Map, "use Object.fromEntries(map) or [...map]"],
+  [Error, "use its fields: { name, message }"],
+  [ArrayBuffer, "use new Uint8Array(buffer)"],
+  [RegExp, "use its source string"],
+  [Promise, "use the value that it resolves to"],
+  [String, "use the primitive value"],
+  [Number, "use the primitive value"],
+  [Boolean, "use the primitive value"],
+];
+
+/** Where `pack` is in a value. */
+interface Position {
+  readonly root: string;
+  readonly keys: (string | number)[];
+  readonly ancestors: object[];
+}
+
+/**
+ * Returns what to pass to `JSON.stringify` so that `unpack` restores the value. As in JSON, `toJSON` is called and properties that are
+ * undefined are omitted.
+ *
+ * @param root names the value in errors
+ * @throws TypeError that names the path of a value that JSON cannot represent
+ */
+export function pack(value: unknown, root = "value"): unknown {
+  return packAt(value, { root, keys: [], ancestors: [] });
+}
+
+function packAt(value: unknown, at: Position): unknown {
+  switch (typeof value) {
+    case "bigint":
+      return { int64: String(value) };
+    case "number":
+      return Number.isFinite(value) && !Object.is(value, -0)
+        ? value
+        : { real: Object.is(value, -0) ? "-0.0" : String(value) };
+    case "object": {
+      if (value === null) return null;
+      if (at.ancestors.includes(value)) throw unsupported(at, "a circular reference", "use an id instead");
+      at.ancestors.push(value);
+      const packed = packObject(value, at);
+      at.ancestors.pop();
+      return packed;
+    }
+    case "function":
+    case "symbol":
+      throw unsupported(at, `a ${typeof value}`, "remove it");
+    default:
+      return value;
+  }
+}
+
+function packObject(value: object, at: Position): unknown {
+  if (Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (let i = 0; i < value.length; i++) {
+      at.keys.push(i);
+      items.push(packAt(value[i], at) ?? null);
+      at.keys.pop();
+    }
+    return items;
+  }
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  const isInstance = prototype !== Object.prototype && prototype !== null;
+  const kind = isInstance ? kindOf(value) : "Object";
+  if (kind === "Uint8Array") return { base64: encodeBytes(value as Uint8Array) };
+  if (kind === "Date" && Number.isNaN(Number(value))) {
+    throw unsupported(at, "an invalid Date", "use a valid date or null");
+  }
+  const { toJSON } = value as { toJSON?: unknown };
+  if (typeof toJSON === "function") return packAt(toJSON.call(value), at);
+  const advice = isInstance ? adviceFor(value, kind, prototype) : undefined;
+  if (advice !== undefined) {
+    throw unsupported(at, `an instance of ${value.constructor?.name || kind}`, advice);
+  }
+  // A plain object would lose a property called "__proto__".
+  const packed = Object.create(null) as JsonFields;
+  for (const name of Object.keys(value)) {
+    at.keys.push(name);
+    const field = packAt((value as JsonFields)[name], at);
+    at.keys.pop();
+    if (field !== undefined) packed[name] = field;
+  }
+  return tagName(packed) === undefined ? packed : { object: packed };
+}
+
+/** Unlike `instanceof`, this also recognizes built-in objects from another realm. */
+function kindOf(value: object): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+/** @returns undefined for an instance whose own properties are its contents */
+function adviceFor(value: object, kind: string, prototype: object): string | undefined {
+  if (ArrayBuffer.isView(value)) return "use a Uint8Array or an array";
+  const known = OPAQUE.find(([type]) => value instanceof type || kind === type.name);
+  if (known !== undefined) return known[1];
+  if (Object.keys(value).length > 0) return undefined;
+  const hasGetters = Object.entries(Object.getOwnPropertyDescriptors(prototype))
+    .some(([name, { get }]) => get !== undefined && name !== "__proto__");
+  const hasHiddenContents = kind !== "Object" || Symbol.iterator in value || hasGetters;
+  return hasHiddenContents ? "copy its contents to a plain object or an array" : undefined;
+}
+
+function unsupported({ root, keys }: Position, what: string, advice: string): TypeError {
+  const steps = keys.map((key) =>
+    typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`
+  );
+  const path = (root + steps.join("")).replace(/^\./, "");
+  return new TypeError(`${path} is ${what}, which JSON cannot represent; ${advice}`);
+}
+
+/**
+ * Restores a packed value. A malformed tag is an ordinary object, and nesting needs no stack, so no data can make this fail.
+ *
+ * @param json the result of `JSON.parse`; it is changed in place
+ */
+export function unpack(json: unknown): unknown {
+  if (typeof json !== "object" || json === null) return json;
+  const root: JsonFields = { json };
+  const pending = [root];
+  for (let fields = pending.pop(); fields !== undefined; fields = pending.pop()) {
+    for (const name of Object.keys(fields)) {
+      const value = fields[name];
+      if (typeof value !== "object" || value === null) continue;
+      const tag = validTag(value);
+      const content = tag === undefined ? value : (value as JsonFields)[tag];
+      if (tag === undefined || tag === "object") pending.push(content as JsonFields);
+      if (tag !== undefined) Object.defineProperty(fields, name, { value: fromTag(tag, content) });
+    }
+  }
+  return root.json;
+}
+
+function fromTag(tag: string, content: unknown): unknown {
+  if (tag === "int64") return BigInt(content as string);
+  if (tag === "real") return Number(content);
+  return tag === "base64" ? decodeBytes(content as string) : content;
+}
+
+export function encodeBytes(bytes: Uint8Array): string {
+  let text = "";
+  for (let i = 0; i < bytes.length; i += 3) {
+    const group = (bytes[i]! << 16) | ((bytes[i + 1] ?? 0) << 8) | (bytes[i + 2] ?? 0);
+    const digits = [group >> 18, (group >> 12) & 63, (group >> 6) & 63, group & 63].map((digit) =>
+      ALPHABET[digit]
+    );
+    text += digits.slice(0, Math.min(4, bytes.length - i + 1)).join("").padEnd(4, "=");
+  }
+  return text;
+}
+
+export function decodeBytes(text: string): Uint8Array {
+  const digits = text.replace(/={1,2}$/, "");
+  if (text.length % 4 !== 0 || /[^A-Za-z0-9+/]/.test(digits)) throw new SyntaxError("This is no base64");
+  const bytes = new Uint8Array(Math.floor(digits.length * 3 / 4));
+  let bits = 0;
+  let at = 0;
+  for (let i = 0; i < digits.length; i++) {
+    bits = (bits << 6) | ALPHABET.indexOf(digits[i]!);
+    if (i % 4 > 0) bytes[at++] = (bits >> (6 - 2 * (i % 4))) & 255;
+  }
+  return bytes;
+}

@@ -1,0 +1,56 @@
+import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { ByteStream } from "./byte_stream.ts";
+import { type MessageReader, MessageStream, STREAM_LIMITS } from "./message_stream.ts";
+
+/** Messages are as long as they are said to be, and a client sends them without a pause. */
+class Lengths implements MessageReader<number> {
+  readonly #lengths: number[];
+  #bytes = 0;
+
+  constructor(...lengths: number[]) {
+    this.#lengths = lengths;
+  }
+
+  get isMidMessage(): boolean {
+    return this.#bytes > 0;
+  }
+
+  push(_chunk: Uint8Array, end: number): void {
+    this.#bytes += end;
+  }
+
+  next(): number | undefined {
+    const [length = Infinity] = this.#lengths;
+    if (this.#bytes < length) return undefined;
+    this.#bytes -= length;
+    return this.#lengths.shift();
+  }
+}
+
+const client: ByteStream = {
+  read: (into) => Promise.resolve(Math.min(1_000, into.length)),
+  write: (bytes) => Promise.resolve(bytes.length),
+  closeWrite: () => Promise.resolve(),
+  close() {},
+};
+
+Deno.test("MessageStream: only a message that needs more than its connection has is refused for those of others", async () => {
+  const budget = { bytes: 100_000, bytesMax: 100_000 };
+  const stream = new MessageStream(
+    client,
+    STREAM_LIMITS,
+    budget,
+    new Lengths(1_000, 9_000, 2 * LIMITS.connectionBufferBytes),
+  );
+  const served: (number | undefined)[] = [];
+  for (let i = 0; i < 3; i++) {
+    const length = await stream.next();
+    served.push(length);
+    stream.release(length ?? 0);
+  }
+  deepStrictEqual(served, [1_000, 9_000, undefined]);
+  match(String(stream.refusal), /those of all clients together are too large now/);
+  stream.close();
+  equal(budget.bytes, 100_000);
+});

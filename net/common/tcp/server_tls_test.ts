@@ -1,0 +1,225 @@
+/** The server's side of TLS over loopback, with the clients of Deno and a clock that only tests move. */
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
+import { type CertificateFiles, TestAuthority } from "../../../tests/support/certificates.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { BegunStream, type ByteStream, writeAll } from "./byte_stream.ts";
+import { listen } from "./listen.ts";
+import { type MessageReader, MessageStream } from "./message_stream.ts";
+import { ServerTls } from "./server_tls.ts";
+
+interface Event {
+  readonly name: string;
+  readonly error?: unknown;
+}
+
+class TlsFixture implements Disposable {
+  readonly clock = new ManualClock();
+  readonly events: Event[] = [];
+  readonly tls: ServerTls;
+  readonly #listener = listen("127.0.0.1", 0, "--http");
+
+  constructor(files: CertificateFiles, authority?: string) {
+    const { clock, events } = this;
+    const event = (name: string, fields: Readonly<Record<string, unknown>>) =>
+      events.push({ name, ...fields });
+    this.tls = new ServerTls({ files: { ...files, authority }, clock, events: { event } });
+  }
+
+  accept(): Promise<Deno.TcpConn> {
+    return this.#listener.accept();
+  }
+
+  connect(options: Partial<Deno.ConnectTlsOptions> = {}): Promise<Deno.TlsConn> {
+    return Deno.connectTls({ hostname: "127.0.0.1", port: this.#listener.addr.port, ...options });
+  }
+
+  connectInClear(): Promise<Deno.TcpConn> {
+    return Deno.connect({ hostname: "127.0.0.1", port: this.#listener.addr.port });
+  }
+
+  /** Both ends of a connection, after the handshake. */
+  async pair(
+    options: Partial<Deno.ConnectTlsOptions>,
+    asksClient = false,
+  ): Promise<[ByteStream, Deno.TlsConn]> {
+    const client = await this.connect(options);
+    const accepted = this.accept().then((socket) => this.tls.accept(socket, { asksClient }));
+    const [server] = await Promise.all([accepted, client.handshake()]);
+    return [server, client];
+  }
+
+  [Symbol.dispose](): void {
+    this.#listener.close();
+  }
+}
+
+async function readAll(from: Pick<ByteStream, "read">, count: number): Promise<Uint8Array> {
+  const bytes = new Uint8Array(count);
+  for (let at = 0; at < count;) {
+    const more = await from.read(bytes.subarray(at));
+    if (more === null) return bytes.subarray(0, at);
+    at += more;
+  }
+  return bytes;
+}
+
+const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
+const bytesOf = (words: string) => new TextEncoder().encode(words);
+
+Deno.test("ServerTls carries megabytes both ways at once, and both ends hear of the end", async () => {
+  using authority = await TestAuthority.create();
+  using fixture = new TlsFixture(await authority.sign("node-1"));
+  const [server, client] = await fixture.pair({ caCerts: [authority.text] });
+  const big = new Uint8Array(3_000_001).map((_, at) => at * 31 >> 3);
+  const [up, down] = await Promise.all([
+    readAll(server, big.length),
+    readAll(client, big.length),
+    writeAll(server, big),
+    writeAll(client, big),
+  ]);
+  deepEqual(up, big);
+  deepEqual(down, big);
+  server.close();
+  equal(await client.read(new Uint8Array(1)), null);
+  client.close();
+  equal(await server.read(new Uint8Array(1)), null);
+});
+
+Deno.test("ServerTls makes a writer wait for a client that does not read", async () => {
+  using authority = await TestAuthority.create();
+  using fixture = new TlsFixture(await authority.sign("node-1"));
+  const [server, client] = await fixture.pair({ caCerts: [authority.text] });
+  const piece = new Uint8Array(64 * 1024);
+  let written = 0;
+  const writing = (async () => {
+    // More than systems keep for a connection on loopback.
+    while (written < 64 * 1024 * 1024) written += await server.write(piece);
+  })();
+  let before = -1;
+  while (before !== written) {
+    before = written;
+    await new Promise((resolve) => setTimeout(resolve, 200));
+  }
+  ok(written < 64 * 1024 * 1024, "it waits");
+  server.close();
+  await rejects(writing);
+  client.close();
+});
+
+/** Messages of four letters. */
+class WordReader implements MessageReader<string> {
+  rest = new Uint8Array();
+
+  push(chunk: Uint8Array, end: number): void {
+    this.rest = Uint8Array.of(...this.rest, ...chunk.subarray(0, end));
+  }
+
+  next(): string | undefined {
+    if (this.rest.length < 4) return undefined;
+    const word = text(this.rest.subarray(0, 4));
+    this.rest = this.rest.slice(4);
+    return word;
+  }
+
+  get isMidMessage(): boolean {
+    return this.rest.length > 0;
+  }
+}
+
+Deno.test("a MessageStream that begins in clear goes on over TLS", async () => {
+  using authority = await TestAuthority.create();
+  using fixture = new TlsFixture(await authority.sign("node-1"));
+  const inClear = await fixture.connectInClear();
+  await writeAll(inClear, bytesOf("tls?"));
+  const client = await Deno.startTls(inClear, { hostname: "127.0.0.1", caCerts: [authority.text] });
+  const handshake = client.handshake();
+  // The client does not wait for an answer, so the beginning of the handshake arrives with its last word in clear.
+  const socket = await fixture.accept();
+  const begun = new BegunStream(await readAll(socket, 11), socket);
+  const reader = new WordReader();
+  const limits = { readMsMax: 1_000, writeMsMax: 1_000 };
+  const stream = new MessageStream(begun, limits, { bytes: 0, bytesMax: 100_000 }, reader);
+  equal(await stream.next(), "tls?");
+  equal(reader.rest.length, 7);
+  await Promise.all([stream.startTls(fixture.tls, reader.rest), handshake]);
+  reader.rest = new Uint8Array();
+  await writeAll(client, bytesOf("safe"));
+  equal(await stream.next(), "safe");
+  client.close();
+  stream.close();
+});
+
+Deno.test("ServerTls uses new files for new connections, and keeps the old ones while they cannot be used", async () => {
+  using authority = await TestAuthority.create();
+  using other = await TestAuthority.create();
+  const files = await authority.sign("node-1");
+  using fixture = new TlsFixture(files);
+  const [oldServer, oldClient] = await fixture.pair({ caCerts: [authority.text] });
+
+  const next = await other.sign("node-1");
+  Deno.copyFileSync(next.certificate, files.certificate);
+  fixture.clock.advance(1_000);
+  const [kept, keptClient] = await fixture.pair({ caCerts: [authority.text] });
+  match(`${fixture.events[0]?.error}`, /Cannot use .*-key\.pem for --tls-key: it is not the key of/);
+
+  Deno.copyFileSync(next.key, files.key);
+  fixture.clock.advance(1_000);
+  const [server, client] = await fixture.pair({ caCerts: [other.text] });
+  deepEqual(fixture.events.map(({ name }) => name), ["certificate_unusable", "certificate_changed"]);
+
+  await writeAll(oldClient, bytesOf("still here"));
+  equal(text(await readAll(oldServer, 10)), "still here");
+  for (const end of [oldServer, kept, server, oldClient, keptClient, client]) end.close();
+});
+
+Deno.test("ServerTls lets in whom its authority knows, where clients are asked", async () => {
+  using authority = await TestAuthority.create();
+  using other = await TestAuthority.create();
+  using fixture = new TlsFixture(await authority.sign("node-1"), authority.file);
+  const shows = async ({ certificate, key }: CertificateFiles) => ({
+    caCerts: [authority.text],
+    cert: await Deno.readTextFile(certificate),
+    key: await Deno.readTextFile(key),
+  });
+  const [server, client] = await fixture.pair(await shows(await authority.sign("alice", "client")), true);
+  await writeAll(client, bytesOf("alice"));
+  equal(text(await readAll(server, 5)), "alice");
+  server.close();
+  client.close();
+  for (const refused of [{ caCerts: [authority.text] }, await shows(await other.sign("mallory", "client"))]) {
+    const stranger = await fixture.connect(refused);
+    const accepted = fixture.accept().then((socket) => fixture.tls.accept(socket, { asksClient: true }));
+    await Promise.all([rejects(accepted), stranger.handshake().catch(() => {})]);
+    // With TLS 1.3 a client hears of it after its own part of the handshake.
+    await rejects(async () => ok(await stranger.read(new Uint8Array(1)) !== null));
+    stranger.close();
+  }
+});
+
+Deno.test("nobody takes the certificate of a client for that of a node", async () => {
+  using authority = await TestAuthority.create();
+  using fixture = new TlsFixture(await authority.sign("mallory", "client"));
+  await rejects(fixture.pair({ caCerts: [authority.text] }), /certificate/);
+});
+
+Deno.test("ServerTls says at the start which file it cannot use, and warns once a day before a certificate expires", async () => {
+  using authority = await TestAuthority.create();
+  const files = await authority.sign("node-1");
+  throws(
+    () => new TlsFixture({ ...files, certificate: "none.pem" }),
+    /Cannot use none\.pem for --tls-cert: .*`walraft certs` makes/,
+  );
+  throws(() => new TlsFixture({ ...files, key: files.certificate }), /for --tls-key: /);
+  using fixture = new TlsFixture(files);
+  const { clock, events } = fixture;
+  clock.advance(Date.now() - clock.wallMs() + 61 * 86_400_000);
+  const [server, client] = await fixture.pair({ caCerts: [authority.text] });
+  deepEqual(events.map(({ name }) => name), ["certificate_expires"]);
+  for (const ms of [3_600_000, 86_400_000]) {
+    clock.advance(ms);
+    fixture.tls.leftMs();
+  }
+  deepEqual(events.map(({ name }) => name), ["certificate_expires", "certificate_expires"]);
+  server.close();
+  client.close();
+});

@@ -1,0 +1,78 @@
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { AcceptorOptions, ServedConnection } from "./acceptor.ts";
+import { BegunStream, type ByteStream, closeSocket } from "./byte_stream.ts";
+import { Deadline } from "./deadline.ts";
+import type { ServerTls } from "./server_tls.ts";
+
+/** How a port speaks TLS. */
+export interface PortTls {
+  readonly server: ServerTls;
+  /** Clients may speak in clear as well. */
+  readonly allowsClear: boolean;
+}
+
+const HANDSHAKE_MS_MAX = 10_000;
+const BEGIN_BYTES = 4 * 1024;
+/** The first byte of every TLS connection, and of none in the protocols here. */
+const HANDSHAKE_RECORD = 22;
+
+/** A socket until it is known what the client speaks, and its handshake has ended; then the connection of the protocol. */
+export class TlsConnection implements ServedConnection {
+  readonly #socket: ByteStream;
+  readonly #from: string;
+  readonly #tls: PortTls;
+  readonly #protocol: AcceptorOptions;
+  readonly #deadline = new Deadline();
+  #opened: ServedConnection | undefined;
+  #isClosed = false;
+
+  constructor(socket: ByteStream, from: string, tls: PortTls, protocol: AcceptorOptions) {
+    this.#socket = socket;
+    this.#from = from;
+    this.#tls = tls;
+    this.#protocol = protocol;
+    this.#deadline.set(HANDSHAKE_MS_MAX);
+  }
+
+  async run(): Promise<void> {
+    try {
+      this.#opened = await this.#open();
+    } catch {
+      // The client has left, or is not let in.
+    }
+    if (this.#opened === undefined || this.#isClosed) closeSocket(this.#socket);
+    await this.#opened?.run();
+  }
+
+  get givesWay(): boolean {
+    return this.#opened?.givesWay ?? true;
+  }
+
+  drain(): void {
+    if (this.#opened === undefined) this.close();
+    else this.#opened.drain();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    if (this.#opened === undefined) closeSocket(this.#socket);
+    else this.#opened.close();
+  }
+
+  expire(nowMs: Milliseconds): void {
+    if (this.#opened !== undefined) this.#opened.expire(nowMs);
+    else if (this.#deadline.hasPassed(nowMs)) this.close();
+  }
+
+  async #open(): Promise<ServedConnection | undefined> {
+    const { open, refuseInClear } = this.#protocol;
+    const bytes = new Uint8Array(BEGIN_BYTES);
+    const count = await this.#socket.read(bytes);
+    if (count === null) return undefined;
+    const begun = new BegunStream(bytes.subarray(0, count), this.#socket);
+    if (bytes[0] === HANDSHAKE_RECORD) {
+      return open(await this.#tls.server.accept(begun, this.#protocol), this.#from);
+    }
+    return this.#tls.allowsClear ? open(begun, this.#from) : refuseInClear?.(begun);
+  }
+}

@@ -1,0 +1,116 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { TestAuthority } from "../../../tests/support/certificates.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { Acceptor, type ServedConnection } from "./acceptor.ts";
+import type { ByteStream } from "./byte_stream.ts";
+import { listen } from "./listen.ts";
+import { ServerTls } from "./server_tls.ts";
+
+/** Says one word and closes. */
+function saying(word: string, stream: ByteStream): ServedConnection {
+  const run = async (): Promise<void> => {
+    await stream.read(new Uint8Array(1));
+    await stream.write(new TextEncoder().encode(word));
+    stream.close();
+  };
+  const ignore = (): void => {};
+  return { run, drain: ignore, close: ignore, expire: ignore, givesWay: true };
+}
+
+async function withPort(
+  allowsClear: boolean,
+  run: (port: number, authority: string, clock: ManualClock) => Promise<void>,
+): Promise<void> {
+  using authority = await TestAuthority.create();
+  const clock = new ManualClock();
+  const files = await authority.sign("node-1");
+  const listener = listen("127.0.0.1", 0, "--http");
+  const acceptor = new Acceptor({
+    listener,
+    clock,
+    connectionCountMax: 10,
+    tls: { server: new ServerTls({ files, clock, events: { event: () => {} } }), allowsClear },
+    alpn: "h2",
+    open: (stream) => saying("served", stream),
+    refuseInClear: (stream) => saying("refused", stream),
+    onAcceptFailed: () => {},
+  });
+  try {
+    await run(listener.addr.port, authority.text, clock);
+  } finally {
+    await acceptor.stop(0);
+  }
+}
+
+async function ask(client: Deno.Conn): Promise<string> {
+  await client.write(new TextEncoder().encode("?"));
+  const bytes = new Uint8Array(100);
+  const count = await client.read(bytes) ?? 0;
+  client.close();
+  return new TextDecoder().decode(bytes.subarray(0, count));
+}
+
+for (const [allowsClear, inClear] of [[false, "refused"], [true, "served"]] as const) {
+  Deno.test(`a port with TLS: who speaks in clear is ${inClear} when allowsClear is ${allowsClear}`, () =>
+    withPort(allowsClear, async (port, authority) => {
+      const hostname = "127.0.0.1";
+      const answers = [
+        await ask(await Deno.connectTls({ hostname, port, caCerts: [authority] })),
+        await ask(await Deno.connect({ hostname, port })),
+      ];
+      deepEqual(answers, ["served", inClear]);
+    }));
+}
+
+Deno.test("a port with TLS closes a client that does not go on with its handshake", () =>
+  withPort(false, async (port, _, clock) => {
+    const client = await Deno.connect({ hostname: "127.0.0.1", port });
+    // The beginning of a handshake.
+    await client.write(Uint8Array.of(22, 3, 1));
+    const end = client.read(new Uint8Array(1)).catch(() => null);
+    let hasEnded = false;
+    void end.then(() => hasEnded = true);
+    while (!hasEnded) {
+      clock.advance(5_000);
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+    equal(await end, null);
+    client.close();
+  }));
+
+Deno.test("a port with TLS names its protocol to clients that ask", () =>
+  withPort(false, async (port, authority) => {
+    const options = { hostname: "127.0.0.1", port, caCerts: [authority] };
+    const client = await Deno.connectTls({ ...options, alpnProtocols: ["h2"] });
+    equal((await client.handshake()).alpnProtocol, "h2");
+    equal(await ask(client), "served");
+  }));
+
+/** What clients begin with. */
+async function clientHello(): Promise<Uint8Array> {
+  using listener = listen("127.0.0.1", 0, "--http");
+  const client = await Deno.connectTls({ hostname: "127.0.0.1", port: listener.addr.port });
+  const refused = client.handshake().catch(() => {});
+  const socket = await listener.accept();
+  const bytes = new Uint8Array(4_096);
+  const count = await socket.read(bytes) ?? 0;
+  socket.close();
+  await refused;
+  client.close();
+  return bytes.slice(0, count);
+}
+
+Deno.test("a port with TLS serves on after clients that leave in the middle of a handshake, or break it", () =>
+  withPort(false, async (port, authority) => {
+    const hello = await clientHello();
+    for (
+      const [length, tail] of [[1, 0], [100, 0], [100, 500], [hello.length, 0], [hello.length, 500]] as const
+    ) {
+      const client = await Deno.connect({ hostname: "127.0.0.1", port });
+      await client.write(Uint8Array.of(...hello.subarray(0, length), ...new Uint8Array(tail).fill(7)));
+      // With a broken handshake the server says why; who closes without reading resets the connection.
+      if (tail > 0) await client.read(new Uint8Array(1)).catch(() => {});
+      client.close();
+    }
+    equal(await ask(await Deno.connectTls({ hostname: "127.0.0.1", port, caCerts: [authority] })), "served");
+  }));

@@ -1,0 +1,70 @@
+/** Values as text: for people, in SQL and in JSON. Pure. A number is a REAL, a bigint an INTEGER. */
+import type { SqlValue } from "../../core/sql/values.ts";
+
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
+export function toHex(bytes: Uint8Array): string {
+  const native = (bytes as { toHex?: () => string }).toHex;
+  if (native !== undefined) return native.call(bytes);
+  let text = "";
+  for (const byte of bytes) text += HEX[byte];
+  return text;
+}
+
+/** A REAL in the layout of SQLite, with as many digits as tell it from all others. */
+export function formatReal(value: number): string {
+  if (!Number.isFinite(value)) return value > 0 ? "Inf" : "-Inf";
+  const [digits = "", exponent = ""] = value.toExponential().split("e");
+  const size = Number(exponent);
+  const withPoint = (text: string) => text.includes(".") ? text : `${text}.0`;
+  if (size >= -4 && size < 15) return withPoint(Object.is(value, -0) ? "-0" : String(value));
+  return `${withPoint(digits)}e${size < 0 ? "-" : "+"}${String(Math.abs(size)).padStart(2, "0")}`;
+}
+
+/** As SQL would write it, but for the quotes of text. */
+export function formatValue(value: SqlValue): string {
+  if (value === null) return "NULL";
+  if (typeof value === "number") return formatReal(value);
+  if (value instanceof Uint8Array) return `x'${toHex(value)}'`;
+  return String(value);
+}
+
+export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+
+/** A text as a cell, in quotes where it needs them; an empty one has them, since NULL has none. */
+export function csvField(text: string, delimiter = ","): string {
+  const isPlain = text !== "" && !/["\r\n]|^\s|\s$/.test(text) && !text.includes(delimiter);
+  return isPlain ? text : `"${text.replaceAll('"', '""')}"`;
+}
+
+/** Neither can stand in a script: SQLite ends a statement at NUL, and its shell drops CR before a line feed. */
+const UNSAFE = /[\0\r]/;
+
+/** What SQLite reads as exactly this value. */
+export function sqlLiteral(value: SqlValue): string {
+  if (typeof value === "string") {
+    if (!UNSAFE.test(value)) return `'${value.replaceAll("'", "''")}'`;
+    return `CAST(x'${toHex(new TextEncoder().encode(value))}' AS TEXT)`;
+  }
+  if (typeof value === "number" && !Number.isFinite(value)) return value > 0 ? "1e999" : "-1e999";
+  return formatValue(value);
+}
+
+/** Integers have all their digits; a blob is `{"base64":"…"}`, as in the HTTP API. */
+export function jsonLiteral(value: SqlValue): string {
+  if (typeof value === "string") return JSON.stringify(value);
+  if (value === null) return "null";
+  if (typeof value === "bigint") return String(value);
+  if (typeof value === "number") {
+    return Number.isFinite(value) ? formatReal(value) : `{"real":"${value}"}`;
+  }
+  return `{"base64":"${toBase64(value)}"}`;
+}
+
+function toBase64(bytes: Uint8Array): string {
+  const native = (bytes as { toBase64?: () => string }).toBase64;
+  if (native !== undefined) return native.call(bytes);
+  let text = "";
+  for (const byte of bytes) text += String.fromCharCode(byte);
+  return btoa(text);
+}

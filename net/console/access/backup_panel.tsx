@@ -1,0 +1,98 @@
+import { useState } from "preact/hooks";
+import type { Client } from "../../client/mod.ts";
+import type { ClusterWatch } from "../cluster/cluster_watch.ts";
+import { useWatch } from "../cluster/use_watched.ts";
+import { wordMoment } from "../frame/moment.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { tell, tellError } from "../parts/messages.ts";
+import { go } from "../place.ts";
+import { hasRight, type ViewProps } from "../session.ts";
+import { UploadDialog } from "./upload_dialog.tsx";
+
+/** One database as a file: out, in, and away. */
+export function BackupPanel(props: ViewProps) {
+  const { client, database, moment, me, onDatabasesChanged } = props;
+  const [open, setOpen] = useState<"upload" | "drop">();
+  const watch = useWatch();
+  const close = () => setOpen(undefined);
+  const mayChange = moment === undefined;
+  const mayUpload = mayChange && (me.role === "admin" || me.grants.some(({ right }) => right === "schema"));
+  const download = async (name: string) => {
+    try {
+      await downloadBackup(client, watch, name, moment);
+    } catch (error) {
+      tellError(`Cannot download ${name}`, error);
+    }
+  };
+  return (
+    <section>
+      <header class="panel-head">
+        <h2>{database ?? "Databases"}</h2>
+      </header>
+      <p class="quiet">
+        A backup is a plain SQLite file of one moment. Nobody waits while it is made.
+        {moment === undefined ? "" : ` This one is as of ${wordMoment(moment, new Date())}.`}
+      </p>
+      <div class="row">
+        {database === undefined || !hasRight(me, "read", database)
+          ? null
+          : (
+            <button type="button" class="primary" onClick={() => download(database)}>
+              Download {database}.db
+            </button>
+          )}
+        {mayUpload
+          ? <button type="button" onClick={() => setOpen("upload")}>Upload a SQLite file…</button>
+          : null}
+        {database === undefined || !mayChange || !hasRight(me, "schema", database)
+          ? null
+          : <button type="button" onClick={() => setOpen("drop")}>Drop {database}…</button>}
+      </div>
+      {open === "upload" ? <UploadDialog {...props} onClose={close} /> : null}
+      {open === "drop" && database !== undefined
+        ? <DropDialog client={client} database={database} onDropped={onDatabasesChanged} onClose={close} />
+        : null}
+    </section>
+  );
+}
+
+async function downloadBackup(
+  client: Client,
+  watch: ClusterWatch,
+  name: string,
+  asOf: ViewProps["moment"],
+): Promise<void> {
+  const { path } = await client.database(name).backupLink(asOf === undefined ? {} : { asOf });
+  const link = document.createElement("a");
+  link.href = watch.detour(location.origin + path);
+  link.download = `${name}.db`;
+  link.click();
+}
+
+interface DropDialogProps {
+  readonly client: Client;
+  readonly database: string;
+  readonly onDropped: () => void;
+  readonly onClose: () => void;
+}
+
+function DropDialog({ client, database, onDropped, onClose }: DropDialogProps) {
+  const drop = async () => {
+    await client.dropDatabase(database);
+    tell(`Dropped database ${database}`);
+    onDropped();
+    go({ view: "access", database: undefined, rest: [] });
+  };
+  return (
+    <ConfirmDialog
+      title={`Drop ${database}`}
+      action="Drop database"
+      isDangerous
+      nameToType={database}
+      onConfirm={drop}
+      onClose={onClose}
+    >
+      <p>Its tables and rows are deleted on all nodes. Only a backup or the archive brings them back.</p>
+    </ConfirmDialog>
+  );
+}

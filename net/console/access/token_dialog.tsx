@@ -1,0 +1,108 @@
+import { useId, useState } from "preact/hooks";
+import type { Client, Grant } from "../../client/mod.ts";
+import { CopyButton } from "../parts/copy_button.tsx";
+import { ConfirmDialog, Dialog } from "../parts/dialog.tsx";
+import { TextField } from "../parts/text_field.tsx";
+import { type TokenForm, toWish } from "./token_wish.ts";
+
+interface TokenDialogProps {
+  readonly client: Client;
+  /** Proposed. */
+  readonly database: string | undefined;
+  readonly onCreated: () => void;
+  readonly onClose: () => void;
+}
+
+/** Asks what a new token may do, then shows it. */
+export function TokenDialog({ client, database = "", onCreated, onClose }: TokenDialogProps) {
+  const [form, setForm] = useState<TokenForm>({
+    role: "client",
+    databases: database,
+    right: "write",
+    days: "",
+    note: "",
+  });
+  const [token, setToken] = useState<string>();
+  if (token !== undefined) return <SecretDialog token={token} onClose={onClose} />;
+  const create = async () => {
+    const created = await client.createToken(toWish(form));
+    setToken(created.token);
+    onCreated();
+  };
+  const set = (change: Partial<TokenForm>) => setForm({ ...form, ...change });
+  return (
+    <ConfirmDialog title="New token" action="Create token" staysOpen onConfirm={create} onClose={onClose}>
+      <TextField
+        label="Who gets it"
+        value={form.note}
+        placeholder="Anna, the shop's server, …"
+        onChange={(note) =>
+          set({ note })}
+      />
+      <label class="field">
+        <span>It may</span>
+        <select
+          value={form.role === "client" ? form.right : form.role}
+          onChange={({ currentTarget: { value } }) =>
+            set(
+              value === "admin" || value === "monitor"
+                ? { role: value }
+                : { role: "client", right: value as Grant["right"] },
+            )}
+        >
+          <option value="call">call procedures of databases, nothing else</option>
+          <option value="read">read databases</option>
+          <option value="write">read and write databases</option>
+          <option value="schema">also create and drop tables and databases</option>
+          <option value="monitor">watch the cluster, and see no data</option>
+          <option value="admin">do everything</option>
+        </select>
+      </label>
+      {form.role !== "client" ? null : (
+        <TextField
+          label="Databases, such as shop or customer-*"
+          value={form.databases}
+          required
+          spellcheck={false}
+          onChange={(databases) => set({ databases })}
+        />
+      )}
+      <label class="field">
+        <span>It expires</span>
+        <select
+          value={form.days}
+          onChange={({ currentTarget }) =>
+            set({ days: currentTarget.value })}
+        >
+          <option value="">never</option>
+          <option value="1">in a day</option>
+          <option value="30">in 30 days</option>
+          <option value="365">in a year</option>
+        </select>
+      </label>
+    </ConfirmDialog>
+  );
+}
+
+function SecretDialog({ token, onClose }: { readonly token: string; readonly onClose: () => void }) {
+  const fieldId = useId();
+  return (
+    <Dialog title="The new token" onClose={onClose}>
+      <p>Copy it now: the cluster keeps only its hash, and cannot show it again.</p>
+      <div class="secret">
+        <input
+          id={fieldId}
+          class="mono"
+          readonly
+          aria-label="Token"
+          value={token}
+          onFocus={({ currentTarget }) => currentTarget.select()}
+        />
+        <CopyButton text={token} fieldId={fieldId} />
+      </div>
+      <div class="buttons">
+        <button type="button" class="primary" onClick={onClose}>Done</button>
+      </div>
+    </Dialog>
+  );
+}

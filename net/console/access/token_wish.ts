@@ -1,0 +1,42 @@
+/** What the form for a new token says, as the request. Pure. */
+import type { Grant, NewToken, TokenInfo } from "../../client/mod.ts";
+
+export interface TokenForm {
+  readonly role: "client" | "monitor" | "admin";
+  /** Names and patterns, with commas or spaces between them. */
+  readonly databases: string;
+  readonly right: Grant["right"];
+  /** Empty: for good. */
+  readonly days: string;
+  readonly note: string;
+}
+
+const DAY_MS = 86_400_000;
+
+export function toWish({ role, databases, right, days, note }: TokenForm): NewToken {
+  const names = databases.split(/[\s,]+/).filter((name) => name !== "");
+  return {
+    role,
+    note: note.trim(),
+    lifetimeMs: days === "" ? undefined : Number(days) * DAY_MS,
+    ...(role === "client" ? { grants: names.map((database) => ({ database, right })) } : {}),
+  };
+}
+
+const RIGHTS: Readonly<Record<Grant["right"], string>> = {
+  call: "call procedures of",
+  read: "read",
+  write: "read and write",
+  schema: "do everything in",
+};
+
+/** `may read and write shop, eu-*` */
+export function wordRights({ role, grants }: Pick<TokenInfo, "role" | "grants">): string {
+  if (role === "admin") return "everything";
+  if (role === "monitor") return "watch the cluster, no data";
+  const byRight = Map.groupBy(grants, ({ right }) => right);
+  return [...byRight].map(([right, own]) =>
+    `${RIGHTS[right]} ${own.map(({ database }) => database).join(", ")}`
+  )
+    .join("; ");
+}

@@ -1,0 +1,142 @@
+import { useState } from "preact/hooks";
+import type { Client, Me, TokenInfo } from "../../client/mod.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { formatDay, formatTime } from "../parts/format.ts";
+import { messageOf, tell } from "../parts/messages.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
+import { TokenDialog } from "./token_dialog.tsx";
+import { wordRights } from "./token_wish.ts";
+
+interface TokensPanelProps {
+  readonly client: Client;
+  readonly me: Me;
+  readonly database: string | undefined;
+}
+
+export function TokensPanel({ client, me, database }: TokensPanelProps) {
+  const { value: tokens, error, reload } = useLoaded((signal) => client.tokens({ signal }), [client]);
+  const [isCreating, setIsCreating] = useState(false);
+  const [revoked, setRevoked] = useState<TokenInfo>();
+  return (
+    <section>
+      <header class="panel-head">
+        <h2>Tokens</h2>
+        <button type="button" onClick={() => setIsCreating(true)}>New token</button>
+      </header>
+      {me.needsToken ? null : (
+        <p class="quiet">
+          Nobody needs a token on this cluster yet: whoever reaches it may do everything. Start the nodes with
+          {" "}
+          <code>--token-file</code> to change that.
+        </p>
+      )}
+      {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
+      {tokens === undefined
+        ? null
+        : tokens.length === 0
+        ? <p class="quiet">There is none. A token opens some databases, or all, to those who have it.</p>
+        : (
+          <table>
+            <thead>
+              <tr>
+                <th scope="col">For</th>
+                <th scope="col">May</th>
+                <th scope="col">Expires</th>
+                <th scope="col">
+                  <span class="unseen">Revoke</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {tokens.map((token) => (
+                <TokenRow
+                  key={token.id}
+                  token={token}
+                  isOwn={token.id === me.tokenId}
+                  onRevoke={() => setRevoked(token)}
+                />
+              ))}
+            </tbody>
+          </table>
+        )}
+      {isCreating
+        ? (
+          <TokenDialog
+            client={client}
+            database={database}
+            onCreated={reload}
+            onClose={() => setIsCreating(false)}
+          />
+        )
+        : null}
+      {revoked === undefined ? null : (
+        <RevokeDialog
+          client={client}
+          token={revoked}
+          onRevoked={reload}
+          onClose={() => setRevoked(undefined)}
+        />
+      )}
+    </section>
+  );
+}
+
+interface TokenRowProps {
+  readonly token: TokenInfo;
+  /** This page uses it. */
+  readonly isOwn: boolean;
+  readonly onRevoke: () => void;
+}
+
+function TokenRow({ token, isOwn, onRevoke }: TokenRowProps) {
+  const { id, note, created, expires } = token;
+  return (
+    <tr>
+      <th scope="row">
+        {note === "" ? "–" : note}
+        <small title={`Created ${formatTime(created)}`}>{id}</small>
+      </th>
+      <td>{wordRights(token)}</td>
+      <td class="when">{wordExpiry(expires)}</td>
+      <td class="end">
+        {isOwn
+          ? <span class="quiet">in use here</span>
+          : <button type="button" aria-label={`Revoke ${note || id}`} onClick={onRevoke}>Revoke</button>}
+      </td>
+    </tr>
+  );
+}
+
+function wordExpiry(expires: Date | undefined): string {
+  if (expires === undefined) return "never";
+  return expires < new Date() ? "expired" : formatDay(expires);
+}
+
+interface RevokeDialogProps {
+  readonly client: Client;
+  readonly token: TokenInfo;
+  readonly onRevoked: () => void;
+  readonly onClose: () => void;
+}
+
+function RevokeDialog({ client, token: { id, note }, onRevoked, onClose }: RevokeDialogProps) {
+  const revoke = async () => {
+    await client.revokeToken(id);
+    tell(`Revoked token ${id}`);
+    onRevoked();
+  };
+  return (
+    <ConfirmDialog
+      title="Revoke token"
+      action="Revoke token"
+      isDangerous
+      onConfirm={revoke}
+      onClose={onClose}
+    >
+      <p>
+        {note === "" ? `Token ${id}` : `The token for ${note} (${id})`}{" "}
+        ends at once, on all nodes and for connections that are open. It cannot be brought back.
+      </p>
+    </ConfirmDialog>
+  );
+}

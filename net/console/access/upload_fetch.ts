@@ -1,0 +1,48 @@
+import type { Fetch } from "../../client/calls/runtime.ts";
+
+/** @param share of what was sent, from 0 to 1 */
+export type OnProgress = (share: number) => void;
+
+/** Only `XMLHttpRequest` tells how much of a body was sent. Requests without a file go by `fetch`. */
+export function uploadFetch(onProgress: OnProgress): Fetch {
+  return (url, init) => init.body instanceof Blob ? send(url, init, init.body, onProgress) : fetch(url, init);
+}
+
+function send(
+  url: string,
+  { method = "PUT", headers, signal }: RequestInit,
+  body: Blob,
+  onProgress: OnProgress,
+) {
+  return new Promise<Response>((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    const abort = () => request.abort();
+    const end = () => signal?.removeEventListener("abort", abort);
+    request.open(method, url);
+    for (const [name, value] of new Headers(headers)) request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded, total }) => onProgress(total === 0 ? 1 : loaded / total);
+    request.onload = () => {
+      end();
+      resolve(new Response(request.responseText, { status: request.status, headers: headersOf(request) }));
+    };
+    request.onerror = () => {
+      end();
+      reject(new TypeError("the connection broke off"));
+    };
+    request.onabort = () => {
+      end();
+      reject(signal?.reason ?? new TypeError("the upload was ended"));
+    };
+    signal?.throwIfAborted();
+    signal?.addEventListener("abort", abort);
+    request.send(body);
+  });
+}
+
+function headersOf(request: XMLHttpRequest): Headers {
+  const lines = request.getAllResponseHeaders().trim().split(/\r?\n/).filter((line) => line !== "");
+  return new Headers(lines.map((line): [string, string] => {
+    const at = line.indexOf(":");
+    return [line.slice(0, at), line.slice(at + 1).trim()];
+  }));
+}

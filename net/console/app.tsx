@@ -1,0 +1,178 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { Client, Me } from "../client/mod.ts";
+import { AccessView } from "./access/access_view.tsx";
+import { ClusterView } from "./cluster/cluster_view.tsx";
+import { useWatched, useWatchedBy, WatchContext } from "./cluster/use_watched.ts";
+import { CodeView } from "./code/code_view.tsx";
+import { DataView } from "./data/data_view.tsx";
+import { EnterForm } from "./enter_form.tsx";
+import { ConnectionNote } from "./frame/connection_note.tsx";
+import { CreateDialog } from "./frame/create_dialog.tsx";
+import { DatabasePicker } from "./frame/database_picker.tsx";
+import { wordMoment } from "./frame/moment.ts";
+import { MomentField } from "./frame/moment_field.tsx";
+import { TopBar } from "./frame/top_bar.tsx";
+import { useDatabases } from "./frame/use_databases.ts";
+import { MessageList } from "./parts/message_list.tsx";
+import { tellError } from "./parts/messages.ts";
+import { go, usePlace, type ViewName, VIEWS } from "./place.ts";
+import { clientFor, keepToken, keptToken, type ViewProps, watchFor } from "./session.ts";
+import { SqlView } from "./sql/sql_view.tsx";
+import { TimelineView } from "./timeline/timeline_view.tsx";
+import "./frame/frame.css";
+
+const COMPONENTS = {
+  data: DataView,
+  sql: SqlView,
+  code: CodeView,
+  timeline: TimelineView,
+  cluster: ClusterView,
+  access: AccessView,
+};
+
+/** What a token sees: one that only watches has no use for tables, and a client's can give nobody else access. */
+function viewsFor(role: Me["role"]): readonly ViewName[] {
+  return role === "monitor" ? ["cluster"] : VIEWS;
+}
+
+function titlesFor(role: Me["role"]): Readonly<Record<ViewName, string>> {
+  const access = role === "admin" ? "Access and backups" : "Backups";
+  return {
+    data: "Data",
+    sql: "SQL",
+    code: "Code and jobs",
+    timeline: "Timeline",
+    cluster: "Cluster",
+    access,
+  };
+}
+
+/** Asks for a token where the nodes want one. */
+export function App() {
+  const [token, setToken] = useState(keptToken);
+  const watch = useMemo(() => watchFor(token), [token]);
+  const client = useMemo(() => clientFor(token, watch), [token, watch]);
+  useEffect(() => watch.start(), [watch]);
+  const refusal = useWatchedBy(watch, (watched) => watched.refusal);
+  const enter = (next: string | undefined) => {
+    keepToken(next);
+    setToken(next);
+  };
+  if (refusal !== undefined) {
+    return <EnterForm key={token} refusal={token === undefined ? "" : refusal.message} onEnter={enter} />;
+  }
+  return (
+    <WatchContext.Provider value={watch}>
+      <Console key={token} client={client} onLeave={() => enter(undefined)} />
+      <MessageList />
+    </WatchContext.Provider>
+  );
+}
+
+/** Asked again until a node answers. */
+function useMe(client: ViewProps["client"], isConnected: boolean): Me | undefined {
+  const [me, setMe] = useState<Me>();
+  useEffect(() => {
+    if (!isConnected) return;
+    client.me().then(setMe, (error) => tellError("Cannot ask what this token may do", error));
+  }, [client, isConnected]);
+  return me;
+}
+
+function useConnected(): boolean {
+  return useWatched((watched) => watched.connection === "connected");
+}
+
+function useTitle(database: string | undefined, view: string | undefined): void {
+  useEffect(() => {
+    document.title = [database, view, "walraft"].filter((part) => part).join(" · ");
+  }, [database, view]);
+}
+
+interface ConsoleProps {
+  readonly client: Client;
+  readonly onLeave: () => void;
+}
+
+function Console({ client, onLeave }: ConsoleProps) {
+  const isConnected = useConnected();
+  const me = useMe(client, isConnected);
+  const [databases, reload] = useDatabases(client, isConnected);
+  const [chosenMoment, setMoment] = useState<ViewProps["moment"]>();
+  const [isCreating, setIsCreating] = useState(false);
+  const place = usePlace();
+  useTitle(place.database, me && titlesFor(me.role)[place.view]);
+  if (me === undefined || databases === undefined) {
+    return (
+      <>
+        <ConnectionNote />
+        <p class="connecting">Connecting…</p>
+      </>
+    );
+  }
+  const views = viewsFor(me.role);
+  const view = views.includes(place.view) ? place.view : "cluster";
+  const database = place.database ?? databases[0]?.name;
+  // The timeline has all moments.
+  const moment = view === "timeline" ? undefined : chosenMoment;
+  const choose = (name: string | undefined) => go({ view, database: name, rest: [] });
+  const created = (name: string) => {
+    reload();
+    choose(name);
+  };
+  const View = COMPONENTS[view];
+  return (
+    <div class={moment === undefined ? "console" : "console past"}>
+      <TopBar
+        views={views}
+        titles={titlesFor(me.role)}
+        place={{ ...place, view }}
+        database={database}
+        onLeave={me.needsToken ? onLeave : undefined}
+      >
+        {me.role === "monitor" ? null : (
+          <>
+            <DatabasePicker
+              databases={databases}
+              chosen={database}
+              onOpen={reload}
+              onChoose={choose}
+              onCreate={mayCreate(me) ? () => setIsCreating(true) : undefined}
+            />
+            {database === undefined || view === "timeline"
+              ? null
+              : <MomentField client={client} database={database} moment={moment} onChange={setMoment} />}
+          </>
+        )}
+      </TopBar>
+      <ConnectionNote />
+      {moment === undefined ? null : <PastNote moment={moment} onBack={() => setMoment(undefined)} />}
+      <main>
+        {/* The views write to main when there is no database yet: what they show stays when it appears. */}
+        <View
+          key={database ?? "main"}
+          {...{ client, database, moment, me }}
+          onDatabasesChanged={reload}
+          onMomentChanged={setMoment}
+        />
+      </main>
+      {isCreating
+        ? <CreateDialog client={client} onCreated={created} onClose={() => setIsCreating(false)} />
+        : null}
+    </div>
+  );
+}
+
+function mayCreate({ role, grants }: Me): boolean {
+  return role === "admin" ||
+    grants.some(({ right, database }) => right === "schema" && database.includes("*"));
+}
+
+function PastNote({ moment, onBack }: { readonly moment: string | number; readonly onBack: () => void }) {
+  return (
+    <div class="note" role="status">
+      Databases are shown as they were at {wordMoment(moment, new Date())}. Nothing can be changed there.{" "}
+      <button type="button" class="link" onClick={onBack}>Back to now</button>
+    </div>
+  );
+}

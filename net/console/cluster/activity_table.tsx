@@ -1,0 +1,120 @@
+import { useState } from "preact/hooks";
+import type { ActivityEntry, CancelOutcome } from "../../client/mod.ts";
+import { formatDuration } from "../parts/format.ts";
+import { tell, tellError } from "../parts/messages.ts";
+import { type Running, SHOWN_FROM_MS, useRunning } from "./use_running.ts";
+import { hasRight, type ViewProps } from "../session.ts";
+
+const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
+  cancelled: "was ended",
+  stopping: "is ending",
+  logged: "is in the log already and goes on",
+};
+
+const KINDS: Readonly<Record<ActivityEntry["kind"], string>> = {
+  query: "read",
+  write: "write",
+  transaction: "transaction",
+};
+
+interface ActivityTableProps extends ViewProps {
+  /** Those in use now, the busiest first. */
+  readonly busy: readonly string[];
+}
+
+/** What runs and waits, on all nodes. */
+export function ActivityTable({ client, database, me, busy }: ActivityTableProps) {
+  const [isWide, setIsWide] = useState(false);
+  const asked = [...new Set([...(database === undefined ? [] : [database]), ...(isWide ? busy : [])])];
+  const { running, silentMembers, problem } = useRunning(client, asked);
+  if (database === undefined) return null;
+  const end = async ({ database, entry: { id } }: Running) => {
+    try {
+      tell(`${id} ${OUTCOMES[await client.database(database).cancel(id)]}`);
+    } catch (error) {
+      tellError(`Cannot end ${id}`, error);
+    }
+  };
+  return (
+    <section class="activity">
+      <header>
+        <h2>Running and waiting</h2>
+        <select
+          aria-label="Where"
+          value={isWide ? "busy" : "one"}
+          onChange={({ currentTarget }) => setIsWide(currentTarget.value === "busy")}
+        >
+          <option value="one">in {database}</option>
+          <option value="busy">in all databases that are used now</option>
+        </select>
+      </header>
+      {problem === undefined ? null : <p role="alert">{problem}</p>}
+      {silentMembers.map((id) => (
+        <p key={id} class="quiet">Node {id} does not answer: what runs there is missing.</p>
+      ))}
+      {running === undefined
+        ? null
+        : running.length === 0
+        ? <p class="quiet">Nothing that takes longer than {formatDuration(SHOWN_FROM_MS)}.</p>
+        : (
+          <table>
+            <thead>
+              <tr>
+                <th scope="col" class="number">For</th>
+                <th scope="col">What</th>
+                <th scope="col">Statement</th>
+                <th scope="col">
+                  <span class="unseen">End</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {running.map((each) => (
+                <RunningRow
+                  key={`${each.database} ${each.entry.id}`}
+                  running={each}
+                  isWide={isWide}
+                  onEnd={hasRight(me, "write", each.database) ? () => end(each) : undefined}
+                />
+              ))}
+            </tbody>
+          </table>
+        )}
+    </section>
+  );
+}
+
+interface RunningRowProps {
+  readonly running: Running;
+  /** Of several databases. */
+  readonly isWide: boolean;
+  /** Undefined: the token may not. */
+  readonly onEnd: (() => void) | undefined;
+}
+
+function RunningRow({ running: { database, entry }, isWide, onEnd }: RunningRowProps) {
+  return (
+    <tr>
+      <td class="number">{formatDuration(entry.ms)}</td>
+      <td>
+        {KINDS[entry.kind]}
+        {isWide ? ` in ${database}` : ""}
+        <small>{entry.id}, {wordState(entry)}</small>
+      </td>
+      <td class="statement">
+        <code title={entry.sql}>{entry.sql}</code>
+      </td>
+      <td class="end">
+        {onEnd === undefined
+          ? null
+          : <button type="button" aria-label={`End ${entry.id}`} onClick={onEnd}>End</button>}
+      </td>
+    </tr>
+  );
+}
+
+function wordState({ state, waitsFor, tokenId }: ActivityEntry): string {
+  const by = tokenId === undefined ? "" : `, token ${tokenId}`;
+  if (waitsFor !== undefined) return `waits for ${waitsFor}${by}`;
+  return (state === "idle" ? "keeps others from writing" : state.replaceAll("_", " ")) + by;
+}

@@ -1,0 +1,36 @@
+import type { DatabaseTraffic } from "../../client/mod.ts";
+import { formatRate } from "../parts/format.ts";
+import { toHash } from "../place.ts";
+
+const SHOWN_MAX = 8;
+
+/** Those that clients use now, the busiest first. */
+export function BusyDatabases({ databases }: { readonly databases: readonly DatabaseTraffic[] }) {
+  return (
+    <section class="busy">
+      <h2>Busiest databases</h2>
+      {databases.length === 0 ? <p class="quiet">Nobody has used one in the last minute.</p> : (
+        <table>
+          <thead>
+            <tr>
+              <th scope="col">Database</th>
+              <th scope="col" class="number">Writes/s</th>
+              <th scope="col" class="number">Reads/s</th>
+            </tr>
+          </thead>
+          <tbody>
+            {databases.slice(0, SHOWN_MAX).map(({ name, reads, writes }) => (
+              <tr key={name}>
+                <td class="name">
+                  <a href={toHash({ view: "cluster", database: name, rest: [] })}>{name}</a>
+                </td>
+                <td class="number">{formatRate(writes)}</td>
+                <td class="number">{formatRate(reads)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,209 @@
+/** Asks every node several times a second how it is, as long as the page is open. */
+import { findTrouble } from "../../client/cluster/health.ts";
+import { type ClusterInfo, isWalraftError, type Trouble, type WalraftError } from "../../client/mod.ts";
+import { answersWithin, Questions } from "./questions.ts";
+import { type ClusterPicture, type MemberPicture, type Reply, toPicture } from "./picture.ts";
+import { EMPTY_STORY, type Story, tellOn } from "./story.ts";
+
+const PAUSE_MS = 400;
+/** A healthy node answers in milliseconds. */
+const LATE_MS = 700;
+/** Of the lanes. */
+export const HISTORY_MS = 60_000;
+
+/** One member at one time. */
+export interface Sample {
+  readonly atMs: number;
+  readonly state: ClusterPicture["members"][number]["state"];
+  readonly index: number | undefined;
+}
+
+export interface Watched {
+  /** `refused`: the token does not do. `lost`: no node answers. */
+  readonly connection: "connecting" | "connected" | "refused" | "lost";
+  /** Why it was refused. */
+  readonly refusal: WalraftError | undefined;
+  /** Undefined until the first answer. */
+  readonly picture: ClusterPicture | undefined;
+  /** The node at the address of the page; undefined when it has never answered. */
+  readonly servedBy: number | undefined;
+  readonly isServedByLost: boolean;
+  /** What is wrong, each with the next step. */
+  readonly trouble: readonly Trouble[];
+  readonly story: Story;
+  readonly samples: ReadonlyMap<number, readonly Sample[]>;
+}
+
+export interface ClusterWatchOptions {
+  /** Of the page. */
+  readonly origin: string;
+  /** Asks one node, once. Rejects with `WalraftError`. */
+  readonly ask: (url: string) => Promise<ClusterInfo>;
+  /** Nothing that a node does keeps it from answering this. */
+  readonly isAlive: (url: string) => Promise<boolean>;
+  /** Wall clock. */
+  readonly nowMs: () => number;
+}
+
+export class ClusterWatch {
+  readonly #options: ClusterWatchOptions;
+  readonly #listeners = new Set<() => void>();
+  readonly #infos: Questions<ClusterInfo | WalraftError>;
+  readonly #lives: Questions<boolean>;
+  /** Of the nodes that this browser has reached. */
+  readonly #lastInfos = new Map<number, ClusterInfo>();
+  #current: Watched = {
+    connection: "connecting",
+    refusal: undefined,
+    picture: undefined,
+    servedBy: undefined,
+    isServedByLost: false,
+    trouble: [],
+    story: EMPTY_STORY,
+    samples: new Map(),
+  };
+
+  constructor(options: ClusterWatchOptions) {
+    this.#options = options;
+    this.#infos = new Questions((url) => options.ask(url).catch((error: WalraftError) => error));
+    this.#lives = new Questions((url) => options.isAlive(url).catch(() => false));
+  }
+
+  get current(): Watched {
+    return this.#current;
+  }
+
+  /** @returns ends it */
+  listen(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** The same path at a node that works and can be reached from here, if the one of this URL is silent or cannot. */
+  detour(url: string): string {
+    const { picture, servedBy } = this.#current;
+    const { origin, protocol, host } = new URL(url);
+    const own = this.#options.origin;
+    const members = picture?.members ?? [];
+    const asked = members.find(({ info }) =>
+      origin === own ? info.id === servedBy : info.httpAddress === host
+    );
+    const isReached = ({ info }: MemberPicture): boolean => this.#lastInfos.has(info.id);
+    if (asked === undefined || (asked.state !== "silent" && (origin === own || isReached(asked)))) return url;
+    const working = members.filter((member) => member.state !== "silent" && isReached(member));
+    const next = working.find(({ state }) => state === "leads") ?? working[0];
+    if (next === undefined) return url;
+    const address = next.info.id === servedBy ? own : `${protocol}//${next.info.httpAddress}`;
+    return address + url.slice(origin.length);
+  }
+
+  /** @returns ends it */
+  start(): () => void {
+    const end = new AbortController();
+    const round = async () => {
+      await this.look(end.signal);
+      if (!end.signal.aborted) setTimeout(round, PAUSE_MS);
+    };
+    round();
+    return () => end.abort();
+  }
+
+  /** Asks all nodes, and goes on without those that take long. */
+  async look(signal?: AbortSignal): Promise<void> {
+    const { origin, nowMs } = this.#options;
+    const { picture, servedBy } = this.#current;
+    const others = (picture?.info.members ?? []).filter(({ id }) => id !== servedBy);
+    const nodes = [
+      { id: servedBy, url: origin },
+      ...others.map(({ id, httpAddress }) => ({ id, url: `${new URL(origin).protocol}//${httpAddress}` })),
+    ].map((node) => ({ ...node, info: this.#infos.ask(node.url), life: this.#lives.ask(node.url) }));
+    await answersWithin(nodes.flatMap(({ info, life }) => [info, life]), LATE_MS);
+    if (signal?.aborted) return;
+    const replies = new Map<number, Reply>();
+    for (const { id: expectedId, info, life } of nodes) {
+      const id = infoOf(info.answer)?.nodeId ?? expectedId;
+      // A proxy may pass the question on to a node that is also asked at its own address.
+      if (id === undefined || typeof replies.get(id) === "object") continue;
+      replies.set(id, this.#toReply(id, info.answer, life.answer === true));
+    }
+    const own = nodes[0]?.info.answer;
+    const refusal = isRefusal(own) ? own : undefined;
+    const id = infoOf(own)?.nodeId ?? servedBy;
+    this.#current = next(this.#current, replies, { refusal, servedBy: id, atMs: nowMs(), origin });
+    for (const listener of this.#listeners) listener();
+  }
+
+  #toReply(id: number, answer: ClusterInfo | WalraftError | undefined, isAlive: boolean): Reply {
+    const before = this.#lastInfos.get(id);
+    const info = infoOf(answer);
+    if (info !== undefined) {
+      this.#lastInfos.set(id, info);
+      return info;
+    }
+    if (before === undefined) return "hidden";
+    // Followers ask the leader before they answer, and wait for one that is dead.
+    if (isAlive) return before;
+    return isWalraftError(answer, "network_error") ? "gone" : "late";
+  }
+}
+
+function infoOf(answer: ClusterInfo | WalraftError | undefined): ClusterInfo | undefined {
+  return isWalraftError(answer) ? undefined : answer;
+}
+
+function isRefusal(answer: ClusterInfo | WalraftError | undefined): answer is WalraftError {
+  return isWalraftError(answer, "unauthorized") || isWalraftError(answer, "forbidden");
+}
+
+interface Look {
+  readonly refusal: WalraftError | undefined;
+  readonly servedBy: number | undefined;
+  readonly atMs: number;
+  readonly origin: string;
+}
+
+/** Pure. */
+function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look): Watched {
+  const { refusal, servedBy, atMs, origin } = look;
+  const isServedByLost = servedBy !== undefined && typeof replies.get(servedBy) === "string";
+  const same = { ...before, servedBy, isServedByLost };
+  if (refusal !== undefined) return { ...same, refusal, connection: "refused" };
+  const known = new Map([...before.samples].flatMap(([id, own]) => own.slice(-1).map((last) => [id, last])));
+  const answered = toPicture(replies, known);
+  const picture = answered ?? allSilent(before.picture);
+  if (picture === undefined) return { ...same, connection: "lost" };
+  const samples = new Map(picture.members.map(({ info: { id }, state, index }) => [
+    id,
+    extend(before.samples.get(id), { atMs, state, index }),
+  ]));
+  const story = tellOn(before.story, before.picture, picture, new Date(atMs));
+  const connection = answered === undefined ? "lost" : "connected";
+  const trouble = answered === undefined ? [] : troubleOf(picture, replies, origin);
+  return { ...same, refusal, connection, picture, trouble, story, samples };
+}
+
+/** A node that was reached and is not any more may only restart: it is the leader that says when that takes too long. */
+function troubleOf(
+  { info, members }: ClusterPicture,
+  replies: ReadonlyMap<number, Reply>,
+  origin: string,
+): Trouble[] {
+  // Addresses that only other nodes reach are no trouble.
+  const answers = new Map(
+    [...replies].filter((entry): entry is [number, ClusterInfo] => typeof entry[1] === "object"),
+  );
+  // A new leader does not know at once how far the others are.
+  const known = members.map((member) => ({ ...member.info, lag: member.behind }));
+  return findTrouble({ ...info, members: known }, answers, origin);
+}
+
+function extend(samples: readonly Sample[] = [], sample: Sample): readonly Sample[] {
+  const oldest = samples.findIndex(({ atMs }) => atMs >= sample.atMs - HISTORY_MS - 2 * PAUSE_MS);
+  return [...(oldest < 0 ? [] : samples.slice(oldest)), sample];
+}
+
+function allSilent(picture: ClusterPicture | undefined): ClusterPicture | undefined {
+  if (picture === undefined) return undefined;
+  const members = picture.members.map((member): MemberPicture => ({ ...member, state: "silent" }));
+  return { ...picture, leaderId: undefined, unreachableLeaderId: undefined, members, votersWorking: 0 };
+}

@@ -1,0 +1,109 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { type ClusterInfo, WalraftError } from "../../client/mod.ts";
+import { ClusterWatch } from "./cluster_watch.ts";
+import { said } from "../../../tests/support/cluster_pictures.ts";
+
+const refused = (code: string) =>
+  new WalraftError({ code, message: code, retry: "safe", mayHaveCommitted: false });
+
+type Nodes = Record<number, ClusterInfo | WalraftError | "frozen" | "waits">;
+
+/** A watch on nodes that say what `nodes` has for their ports. */
+function watchOn(nodes: Nodes) {
+  const asked: string[] = [];
+  const ask = (url: string): Promise<ClusterInfo> => {
+    asked.push(url);
+    const reply = nodes[Number(new URL(url).port)] ?? refused("network_error");
+    if (reply === "frozen" || reply === "waits") return new Promise(() => {});
+    return reply instanceof Error ? Promise.reject(reply) : Promise.resolve(reply);
+  };
+  const isAlive = (url: string): Promise<boolean> => {
+    const reply = nodes[Number(new URL(url).port)];
+    return reply === "frozen" ? new Promise(() => {}) : Promise.resolve(reply !== undefined);
+  };
+  let nowMs = 0;
+  const watch = new ClusterWatch({
+    origin: "http://127.0.0.1:4001",
+    ask,
+    isAlive,
+    nowMs: () => nowMs += 400,
+  });
+  return { watch, asked, nodes };
+}
+
+Deno.test("ClusterWatch goes on at the other nodes when the one that served the page dies, and comes back", async () => {
+  const all = { 4001: said(1, { leader: 1 }), 4002: said(2, { leader: 1 }), 4003: said(3, { leader: 1 }) };
+  const nodes: Nodes = { ...all };
+  const { watch, asked } = watchOn(nodes);
+  await watch.look();
+  deepEqual(asked, ["http://127.0.0.1:4001"]);
+  await watch.look();
+  equal(asked.length, 4, "then every node is asked, each once");
+
+  delete nodes[4001];
+  nodes[4002] = said(2, { leader: 2, term: 3 });
+  await watch.look();
+  const { connection, isServedByLost, picture } = watch.current;
+  deepEqual([connection, isServedByLost, picture?.leaderId], ["connected", true, 2]);
+  equal(watch.detour("http://127.0.0.1:4001/v1/me?a=/b"), "http://127.0.0.1:4002/v1/me?a=/b");
+  equal(watch.detour("http://127.0.0.1:4003/v1/me"), "http://127.0.0.1:4003/v1/me");
+
+  delete nodes[4002];
+  delete nodes[4003];
+  await watch.look();
+  deepEqual([watch.current.connection, watch.current.picture?.leaderId], ["lost", undefined]);
+  equal(watch.current.samples.get(2)?.at(-1)?.state, "silent");
+
+  Object.assign(nodes, all);
+  await watch.look();
+  deepEqual([watch.current.connection, watch.current.isServedByLost], ["connected", false]);
+});
+
+Deno.test("ClusterWatch tells when the token does not do", async () => {
+  const { watch } = watchOn({ 4001: refused("unauthorized") });
+  let changes = 0;
+  watch.listen(() => changes++);
+  await watch.look();
+  deepEqual([watch.current.connection, watch.current.refusal?.code, changes], ["refused", "unauthorized", 1]);
+});
+
+Deno.test("ClusterWatch does not wait for a node that says nothing, and asks it once only", async () => {
+  const { watch, asked, nodes } = watchOn({
+    4001: said(1, { leader: 1 }),
+    4002: said(2, { leader: 1 }),
+    4003: said(3, { leader: 1 }),
+  });
+  await watch.look();
+  await watch.look();
+  nodes[4003] = "frozen";
+  nodes[4001] = said(1, { leader: 1, silence: { 3: 1_100 } });
+  await watch.look();
+  await watch.look();
+  equal(watch.current.picture?.members[2]?.state, "silent");
+  equal(asked.filter((url) => url.endsWith(":4003")).length, 2);
+});
+
+Deno.test("ClusterWatch finds the frozen leader for whose answer the followers wait", async () => {
+  const { watch, nodes } = watchOn({
+    4001: said(1, { leader: 1 }),
+    4002: said(2, { leader: 1 }),
+    4003: said(3, { leader: 1 }),
+  });
+  await watch.look();
+  await watch.look();
+  Object.assign(nodes, { 4001: "frozen", 4002: "waits", 4003: "waits" });
+  await watch.look();
+  const { connection, picture } = watch.current;
+  deepEqual([connection, picture?.leaderId], ["connected", undefined]);
+  deepEqual(picture?.members.map(({ state }) => state), ["silent", "follows", "follows"]);
+});
+
+Deno.test("ClusterWatch.detour() leads past addresses that only other nodes reach", async () => {
+  const { watch } = watchOn({ 4001: said(1, { leader: 2, term: 2 }) });
+  await watch.look();
+  await watch.look();
+  const { picture, trouble } = watch.current;
+  deepEqual([picture?.leaderId, picture?.votersWorking, trouble], [2, 3, []]);
+  equal(watch.detour("http://127.0.0.1:4002/v1/databases"), "http://127.0.0.1:4001/v1/databases");
+  equal(watch.detour("http://127.0.0.1:4001/v1/databases"), "http://127.0.0.1:4001/v1/databases");
+});

@@ -1,0 +1,172 @@
+import { useState } from "preact/hooks";
+import type { Client, MemberTraffic, Traffic } from "../../client/mod.ts";
+import { formatBytes, formatCount, formatDuration, formatRate } from "../parts/format.ts";
+import { HISTORY_MS } from "./cluster_watch.ts";
+import { Lane, type LaneProps } from "./lane.tsx";
+import { topRate } from "./lane_shapes.ts";
+import { MemberDialog } from "./member_dialog.tsx";
+import type { MemberPicture } from "./picture.ts";
+import { useWatched } from "./use_watched.ts";
+import "./members.css";
+
+interface MembersTableProps {
+  /** Undefined: the token may not change members. */
+  readonly client: Client | undefined;
+  readonly traffic: Traffic | undefined;
+  /** False: the token may not see how full they are. */
+  readonly hasDisks: boolean;
+}
+
+/** The nodes one below the other, on one axis of time: one sees the lead go from one to the next. */
+export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
+  const { picture, samples, story } = useWatched((watched) => watched);
+  const [managed, setManaged] = useState<number>();
+  if (picture === undefined) return null;
+  const top = topRate(samples.values());
+  const nowMs = [...samples.values()].reduce((latest, own) => Math.max(latest, own.at(-1)?.atMs ?? 0), 0);
+  const member = picture.members.find(({ info }) => info.id === managed);
+  return (
+    <section class="members">
+      <table>
+        <thead>
+          <tr>
+            <th scope="col">Node</th>
+            <th scope="col">Now</th>
+            <th scope="col" class="history">
+              <div>
+                <span>
+                  Last minute{top === 0
+                    ? ""
+                    : `: log entries written to its disk, up to ${formatRate(top)} a second`}
+                </span>
+                <span>now</span>
+              </div>
+            </th>
+            <th scope="col" class="number">Newest entry</th>
+            <th scope="col" class="number">Copy</th>
+            {!hasDisks ? null : (
+              <>
+                <th scope="col" class="number">Data</th>
+                <th scope="col" class="number">Room on disk</th>
+              </>
+            )}
+            {client === undefined ? null : (
+              <th scope="col">
+                <span class="unseen">Manage</span>
+              </th>
+            )}
+          </tr>
+        </thead>
+        <tbody>
+          {picture.members.map((member) => (
+            <MemberRow
+              key={member.info.id}
+              member={member}
+              downSince={story.downSince.get(member.info.id)}
+              traffic={traffic?.members.find(({ id }) => id === member.info.id)}
+              hasDisks={hasDisks}
+              lane={{ samples: samples.get(member.info.id) ?? [], nowMs, spanMs: HISTORY_MS, top }}
+              onManage={client === undefined ? undefined : () => setManaged(member.info.id)}
+            />
+          ))}
+        </tbody>
+      </table>
+      <p>
+        Each write is an entry of a log. The leader sends it to the other nodes, and answers when a majority
+        has it on disk.
+      </p>
+      {client === undefined || member === undefined
+        ? null
+        : <MemberDialog client={client} member={member} onClose={() => setManaged(undefined)} />}
+    </section>
+  );
+}
+
+interface MemberRowProps {
+  readonly member: MemberPicture;
+  readonly downSince: number | undefined;
+  /** Undefined while it is silent. */
+  readonly traffic: MemberTraffic | undefined;
+  readonly hasDisks: boolean;
+  readonly lane: LaneProps;
+  readonly onManage: (() => void) | undefined;
+}
+
+function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: MemberRowProps) {
+  const { info, state, index, behind } = member;
+  const [word, meaning] = wordState(member, downSince === undefined ? undefined : lane.nowMs - downSince);
+  return (
+    <tr class={state}>
+      <th scope="row">
+        <strong>Node {info.id}</strong>
+        <small title={info.httpAddress}>{info.httpAddress}</small>
+      </th>
+      <td class="state">
+        <strong>{word}</strong>
+        <small>{meaning}</small>
+      </td>
+      <td class="history">
+        <Lane {...lane} />
+      </td>
+      <Figure name="Newest entry" text={index === undefined ? undefined : formatCount(index)} />
+      <Figure name="Copy" text={behind === undefined ? undefined : wordCopy(behind)} />
+      {hasDisks ? <DiskFigures traffic={traffic} /> : null}
+      {onManage === undefined ? null : (
+        <td class="manage">
+          <button type="button" class="bare" aria-label={`Manage node ${info.id}`} onClick={onManage}>
+            Manage
+          </button>
+        </td>
+      )}
+    </tr>
+  );
+}
+
+function DiskFigures({ traffic }: { readonly traffic: MemberTraffic | undefined }) {
+  const { dataBytes, freeBytes } = traffic ?? {};
+  return (
+    <>
+      <Figure name="Data" text={dataBytes === undefined ? undefined : formatBytes(dataBytes)} />
+      <Figure name="Room on disk" text={freeBytes === undefined ? undefined : formatBytes(freeBytes)} />
+    </>
+  );
+}
+
+/** @param text undefined where nobody knows */
+function Figure({ name, text }: { readonly name: string; readonly text: string | undefined }) {
+  return <td class="number" data-name={name}>{text ?? "–"}</td>;
+}
+
+/** What is under way from the leader. */
+const BEHIND_USUALLY = 20;
+
+function wordCopy(behind: number): string {
+  return behind <= BEHIND_USUALLY ? "complete" : `${formatCount(behind)} behind`;
+}
+
+/** What it does, and what that means. */
+function wordState(
+  { state, info: { role }, isDiskFull }: MemberPicture,
+  downMs: number | undefined,
+): readonly [string, string] {
+  if (isDiskFull) return ["Disk full", "refuses writes until there is room"];
+  const since = downMs === undefined
+    ? ""
+    : `for ${formatDuration(Math.max(1_000, downMs)).replace(/\.\d/, "")}`;
+  switch (state) {
+    case "leads":
+      return ["Leads", "gives the others each write"];
+    case "stands":
+      return ["Asks for votes", "to lead"];
+    case "catches_up":
+      return ["Catches up", "gets what it missed"];
+    case "silent":
+      return ["Silent", since];
+    case "cut_off":
+      return ["Cut off", `from the leader ${since}`];
+    case "follows":
+      if (role === "stand_by") return ["Stands by", "keeps a copy, has no vote"];
+      if (role === "spare") return ["Spare", "keeps no copy, has no vote"];
+      return ["Follows", "keeps a copy"];
+  }
+}

@@ -1,0 +1,202 @@
+/** What the nodes say of themselves and of each other, as one picture. Pure. */
+import type { ClusterInfo, MemberInfo } from "../../client/mod.ts";
+
+/** What a node said when it was asked, or why it said nothing. */
+export type Reply =
+  | ClusterInfo
+  /** `gone`: it refuses connections. `late`: nothing came. `hidden`: this browser has never reached it. */
+  | "gone"
+  | "late"
+  | "hidden";
+
+/** By the ids of members. */
+export type Replies = ReadonlyMap<number, Reply>;
+
+export type MemberState =
+  | "leads"
+  | "follows"
+  /** Asks the others for their votes. */
+  | "stands"
+  /** Works, but its copy is older than it should be. */
+  | "catches_up"
+  | "silent"
+  /** It answers this page, and the leader does not hear it. */
+  | "cut_off";
+
+export interface MemberPicture {
+  readonly info: MemberInfo;
+  readonly state: MemberState;
+  /** The newest entry of the log that it has; undefined where nobody knows. */
+  readonly index: number | undefined;
+  readonly behind: number | undefined;
+  readonly isDiskFull: boolean;
+}
+
+export interface ClusterPicture {
+  /** As the node says that knows most. */
+  readonly info: ClusterInfo;
+  readonly leaderId: number | undefined;
+  /** The node that the others report as leader, if this page gets no response from it. It may still be working. */
+  readonly unreachableLeaderId: number | undefined;
+  readonly members: readonly MemberPicture[];
+  readonly voters: number;
+  readonly votersWorking: number;
+  /** Of votes. */
+  readonly majority: number;
+}
+
+/** What was known of a node a moment ago. */
+export type Known = Pick<MemberPicture, "state" | "index">;
+
+/** Heartbeats come ten times a second. */
+const SILENT_MS = 900;
+/** What is under way to a healthy node when much is written. */
+const BEHIND_MAX = 500;
+
+/**
+ * @param before how the nodes were: a new leader does not know yet who is silent, and how far the others are
+ * @returns undefined when no node has answered
+ */
+export function toPicture(
+  replies: Replies,
+  before: ReadonlyMap<number, Known>,
+): ClusterPicture | undefined {
+  const newest = newestOf(answersOf(replies));
+  if (newest === undefined) return undefined;
+  const leaderId = leaderOf(newest, replies);
+  const info = leaderId === newest.leaderId ? newest : { ...newest, leaderId };
+  const tip = answersOf(replies).reduce((highest, answer) => Math.max(highest, answer.tip), newest.tip);
+  const members = newest.members.map((member) =>
+    toMember(member, replies.get(member.id), info, { tip, before: before.get(member.id) })
+  );
+  const voters = members.filter(({ info: { role } }) => role === "leader" || role === "voter");
+  return {
+    info,
+    leaderId,
+    unreachableLeaderId: leaderId === undefined ? newest.leaderId : undefined,
+    members,
+    voters: voters.length,
+    votersWorking: voters.filter(({ state }) => state !== "silent" && state !== "cut_off").length,
+    majority: Math.floor(voters.length / 2) + 1,
+  };
+}
+
+/** Who is cut off knows no leader, or an earlier one. The leader itself knows best how far the others are. */
+function newestOf(answers: readonly ClusterInfo[]): ClusterInfo | undefined {
+  const rank = ({ leaderId, nodeId, term }: ClusterInfo): number =>
+    leaderId === undefined ? -1 : term + (leaderId === nodeId ? 0.5 : 0);
+  return answers.toSorted((a, b) => rank(b) - rank(a))[0];
+}
+
+function answersOf(replies: Replies): ClusterInfo[] {
+  return [...replies.values()].filter((reply) => typeof reply !== "string");
+}
+
+/** Others name a dead leader until they miss its heartbeats. */
+function leaderOf({ leaderId }: ClusterInfo, replies: Replies): number | undefined {
+  const reply = leaderId === undefined ? undefined : replies.get(leaderId);
+  return reply === "gone" || reply === "late" ? undefined : leaderId;
+}
+
+function toMember(
+  member: MemberInfo,
+  reply: Reply | undefined,
+  { leaderId }: ClusterInfo,
+  { tip, before }: { readonly tip: number; readonly before: Known | undefined },
+): MemberPicture {
+  const answer = typeof reply === "object" ? reply : undefined;
+  const unheardMs = leaderId === undefined ? undefined : member.lastContactMs;
+  const isUnheard = (unheardMs ?? 0) > SILENT_MS && member.id !== leaderId;
+  const index = member.role === "spare" ? undefined : answer?.tip ?? (member.matchIndex || before?.index);
+  const behind = index === undefined ? undefined : Math.max(0, tip - index);
+  const state = ((): MemberState => {
+    if (answer === undefined) {
+      const isHeard = leaderId !== undefined && !isUnheard;
+      if (reply === "gone" || !isHeard || (reply === "late" && before?.state === "silent")) return "silent";
+    } else if (isUnheard) return "cut_off";
+    if (member.id === leaderId) return "leads";
+    if (answer?.role === "candidate") return "stands";
+    return (behind ?? 0) > BEHIND_MAX || member.role === "learner" ? "catches_up" : "follows";
+  })();
+  return {
+    info: member,
+    state,
+    index,
+    behind,
+    isDiskFull: answer?.diskFull === true,
+  };
+}
+
+export interface Summary {
+  readonly mood: "good" | "warn" | "bad";
+  readonly title: string;
+  /** What that means for those who use the cluster. */
+  readonly meaning: string;
+}
+
+/** The first thing to read. */
+export function summaryOf(picture: ClusterPicture): Summary {
+  const { voters, votersWorking, majority, leaderId, unreachableLeaderId } = picture;
+  if (unreachableLeaderId !== undefined) {
+    return {
+      mood: "warn",
+      title: "No response from the leader",
+      meaning:
+        `This page got no response from node ${unreachableLeaderId}, which was last reported as the leader. ` +
+        "If it has failed, the other nodes will start an election.",
+    };
+  }
+  if (votersWorking < majority) {
+    return {
+      mood: "bad",
+      title: `${votersWorking} of ${voters} nodes ${votersWorking === 1 ? "works" : "work"}`,
+      meaning: `Writes need a majority of ${majority}, and wait until ${
+        wordMissing(picture)
+      } again. Nothing that was answered is lost.`,
+    };
+  }
+  if (leaderId === undefined) {
+    return {
+      mood: "warn",
+      title: "Choosing a new leader",
+      meaning: "The nodes that are left vote. Writes wait for a moment, and then go on.",
+    };
+  }
+  if (voters === 1) {
+    return {
+      mood: "good",
+      title: "One node works",
+      meaning: "There is no second copy: with two more nodes the cluster goes on when one of them dies.",
+    };
+  }
+  const spare = votersWorking - majority;
+  const more = spare === 0 ? "no further node may fail" : spare === 1 ? "one may fail" : `${spare} may fail`;
+  if (votersWorking === voters) {
+    return {
+      mood: "good",
+      title: `All ${voters} nodes work`,
+      meaning:
+        `Each write is answered when ${majority} nodes have it on disk, so ${more} and nothing is lost.`,
+    };
+  }
+  return {
+    mood: "warn",
+    title: `${votersWorking} of ${voters} nodes work`,
+    meaning: `Reads and writes go on. Until ${wordDown(picture)} back, ${more}.`,
+  };
+}
+
+const downIds = ({ members }: ClusterPicture): number[] =>
+  members.filter(({ state }) => state === "silent" || state === "cut_off").map(({ info }) => info.id);
+
+function wordDown(picture: ClusterPicture): string {
+  const down = downIds(picture);
+  return down.length === 1 ? `node ${down[0]} is` : "the others are";
+}
+
+/** Whom to start. */
+function wordMissing(picture: ClusterPicture): string {
+  const missing = picture.majority - picture.votersWorking;
+  const down = downIds(picture).join(", ").replace(/, (\d+)$/, " or $1");
+  return missing === 1 ? `node ${down} runs` : `${missing} of the nodes ${down} run`;
+}

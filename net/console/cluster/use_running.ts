@@ -1,0 +1,63 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { ActivityEntry, Client } from "../../client/mod.ts";
+import { messageOf } from "../parts/messages.ts";
+
+const PAUSE_MS = 1_000;
+/** What is over before anybody can read it would only flicker. */
+export const SHOWN_FROM_MS = 200;
+/** One question for each database. */
+const ASKED_MAX = 30;
+
+export interface Running {
+  readonly database: string;
+  readonly entry: ActivityEntry;
+}
+
+export interface RunningAnswer {
+  /** Undefined until the first answer. */
+  readonly running: readonly Running[] | undefined;
+  readonly silentMembers: readonly number[];
+  readonly problem: string | undefined;
+}
+
+/** What runs and waits in these databases, on all nodes; the longest first. */
+export function useRunning(client: Client, databases: readonly string[]): RunningAnswer {
+  const [answer, setAnswer] = useState<RunningAnswer>({
+    running: undefined,
+    silentMembers: [],
+    problem: undefined,
+  });
+  const latest = useRef<readonly string[]>([]);
+  latest.current = databases.slice(0, ASKED_MAX);
+  useEffect(() => {
+    const end = new AbortController();
+    const ask = async () => {
+      try {
+        const all = await askAll(client, latest.current, end.signal);
+        setAnswer({ ...all, problem: undefined });
+      } catch (error) {
+        if (!end.signal.aborted) setAnswer((before) => ({ ...before, problem: messageOf(error) }));
+      }
+      if (!end.signal.aborted) setTimeout(ask, PAUSE_MS);
+    };
+    ask();
+    return () => end.abort();
+  }, [client]);
+  return answer;
+}
+
+async function askAll(
+  client: Client,
+  databases: readonly string[],
+  signal: AbortSignal,
+): Promise<Omit<RunningAnswer, "problem">> {
+  const answers = await Promise.all(databases.map(async (database) => {
+    const { entries, silentMembers } = await client.database(database).activity({ signal });
+    const shown = entries.filter(({ ms }) => ms >= SHOWN_FROM_MS);
+    return { running: shown.map((entry) => ({ database, entry })), silentMembers };
+  }));
+  return {
+    running: answers.flatMap(({ running }) => running).toSorted((a, b) => b.entry.ms - a.entry.ms),
+    silentMembers: [...new Set(answers.flatMap(({ silentMembers }) => silentMembers))],
+  };
+}

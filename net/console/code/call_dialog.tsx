@@ -1,0 +1,111 @@
+import { useRef, useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { Dialog } from "../parts/dialog.tsx";
+import { formatDuration } from "../parts/format.ts";
+import type { ProcedureInfo } from "./module_list.ts";
+import { type CallOutcome, callProcedure } from "./procedure_call.ts";
+
+interface CallDialogProps {
+  readonly database: Database;
+  readonly moment: AsOf | undefined;
+  readonly module: string;
+  readonly procedure: ProcedureInfo;
+  readonly onClose: () => void;
+}
+
+/** What was typed last for each procedure, as long as the page lives. */
+const inputs = new Map<string, string>();
+
+/** Calls one procedure, as often as somebody likes, and shows what it returns, prints and throws. */
+export function CallDialog({ database, moment, module, procedure, onClose }: CallDialogProps) {
+  const { name, onlyReads } = procedure;
+  const place = `${database.name} ${module}.${name}`;
+  const [input, setInput] = useState(() => inputs.get(place) ?? "");
+  const [isRunning, setIsRunning] = useState(false);
+  const [outcome, setOutcome] = useState<CallOutcome>();
+  const form = useRef<HTMLFormElement>(null);
+  const call = async (isDry: boolean) => {
+    if (isRunning) return;
+    inputs.set(place, input);
+    setIsRunning(true);
+    setOutcome(undefined);
+    setOutcome(await callProcedure({ database, asOf: moment, module, procedure: name, input, isDry }));
+    setIsRunning(false);
+  };
+  return (
+    <Dialog title={`Call ${module}.${name}`} onClose={onClose}>
+      <form
+        ref={form}
+        class="call"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void call(false);
+        }}
+      >
+        <label class="field">
+          <span>Input as JSON; empty if it takes none</span>
+          <textarea
+            class="mono"
+            rows={3}
+            spellcheck={false}
+            placeholder={`{"item": 7}`}
+            value={input}
+            onInput={({ currentTarget }) => setInput(currentTarget.value)}
+            onKeyDown={(event) => {
+              if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
+              event.preventDefault();
+              form.current?.requestSubmit();
+            }}
+          />
+        </label>
+        {onlyReads
+          ? null
+          : <p class="quiet">A call may change {database.name}. A dry run shows what it would change.</p>}
+        <div class="buttons">
+          <button type="button" onClick={onClose}>Close</button>
+          {onlyReads
+            ? null
+            : <button type="button" aria-disabled={isRunning} onClick={() => call(true)}>Dry run</button>}
+          <button type="submit" class="primary" title="Ctrl+Enter" aria-disabled={isRunning}>
+            {isRunning ? "Running…" : "Call"}
+          </button>
+        </div>
+        <div class="outcome" role="status">
+          {outcome === undefined ? null : <OutcomeView {...outcome} />}
+        </div>
+        <p class="quiet">
+          In a program: <code>await db.module("{module}").{name}(input)</code>
+        </p>
+      </form>
+    </Dialog>
+  );
+}
+
+function OutcomeView({ tookMs, result, error, stack, printed, changes }: CallOutcome) {
+  return (
+    <>
+      {error === undefined ? null : <p role="alert">{error}</p>}
+      {stack === undefined ? null : <pre>{stack}</pre>}
+      {result === undefined ? null : (
+        <>
+          <h3>
+            Result <span class="quiet">after {formatDuration(tookMs)}</span>
+          </h3>
+          <pre>{result}</pre>
+        </>
+      )}
+      {changes === undefined ? null : (
+        <>
+          <h3>Rows that a call would change</h3>
+          <p>{changes}</p>
+        </>
+      )}
+      {printed === undefined ? null : (
+        <>
+          <h3>Printed</h3>
+          <pre>{printed}</pre>
+        </>
+      )}
+    </>
+  );
+}

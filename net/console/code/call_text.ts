@@ -1,0 +1,41 @@
+/** Inputs and results of procedures as people type and read them: JSON. Pure. */
+import type { TableChanges } from "../../client/mod.ts";
+import { pack, unpack } from "../../common/packed_json.ts";
+import { formatCount } from "../parts/format.ts";
+
+/** A browser gets slow with longer texts. */
+const SHOWN_LENGTH_MAX = 200_000;
+
+/** @returns undefined for an empty text @throws Error that says what is wrong in the text */
+export function readInput(text: string): unknown {
+  if (text.trim() === "") return undefined;
+  try {
+    return unpack(JSON.parse(text, keepInteger));
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new Error(`The input is no JSON, such as {"item": 7}: ${reason}`, { cause });
+  }
+}
+
+/** A number of JavaScript would round integers beyond 2^53. Older browsers do not say what the text had. */
+function keepInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
+  const isRounded = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);
+  return isRounded && /^-?\d+$/.test(context?.source ?? "") ? BigInt(context!.source!) : value;
+}
+
+/** Bytes and large integers look as `readInput` takes them. */
+export function showValue(value: unknown): string {
+  const text = JSON.stringify(pack(value), null, 2) ?? "null";
+  const others = text.length - SHOWN_LENGTH_MAX;
+  return others <= 0 ? text : `${text.slice(0, SHOWN_LENGTH_MAX)}\n… and ${others} more characters`;
+}
+
+/** `item: 2 added, 1 changed; log: 1 added` */
+export function wordChanges(changes: readonly TableChanges[]): string {
+  const words = changes.map(({ table, ...counts }) => {
+    const parts = (["added", "changed", "removed"] as const).filter((kind) => counts[kind] > 0)
+      .map((kind) => `${formatCount(counts[kind])} ${kind}`);
+    return `${table}: ${parts.join(", ")}`;
+  });
+  return words.length === 0 ? "nothing" : words.join("; ");
+}

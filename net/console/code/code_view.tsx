@@ -1,0 +1,47 @@
+import { useEffect, useMemo } from "preact/hooks";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { useLive } from "../parts/use_live.ts";
+import { hasCallRight, hasRight, type ViewProps } from "../session.ts";
+import { listReader } from "./built_in_reader.ts";
+import { JobsPanel } from "./jobs_panel.tsx";
+import { readModules } from "./module_list.ts";
+import { ModulesPanel } from "./modules_panel.tsx";
+import "./code.css";
+
+/** The code beside the data of a database: modules, their timers, and jobs. */
+export function CodeView(props: ViewProps) {
+  const { database = "main", me } = props;
+  if (database === SETTINGS_DATABASE) {
+    return (
+      <p class="quiet">{database} has the settings of the cluster: it takes neither procedures nor jobs.</p>
+    );
+  }
+  if (hasRight(me, "read", database)) return <CodePanels {...props} />;
+  return <p class="quiet">This token may not see the procedures and jobs of {database}.</p>;
+}
+
+function CodePanels({ client, database: name, moment, me, onDatabasesChanged }: ViewProps) {
+  const database = useMemo(() => client.database(name ?? "main"), [client, name]);
+  const isNow = moment === undefined;
+  const modules = useLive(
+    (signal) => readModules(listReader(database, moment, signal)),
+    [database, moment],
+    isNow,
+  );
+  const isNew = name === undefined && (modules.value?.length ?? 0) > 0;
+  useEffect(() => {
+    // `walraft deploy` has made the first database.
+    if (isNew) onDatabasesChanged();
+  }, [isNew]);
+  return (
+    <div class="code">
+      <ModulesPanel
+        {...{ database, moment, modules }}
+        mayDeploy={isNow && hasRight(me, "schema", database.name)}
+        mayCall={(module) => isNow && hasCallRight(me, module, database.name)}
+        needsToken={me.needsToken}
+      />
+      <JobsPanel {...{ database, moment }} mayChange={isNow && hasCallRight(me, "jobs", database.name)} />
+    </div>
+  );
+}

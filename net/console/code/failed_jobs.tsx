@@ -1,0 +1,133 @@
+import { useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { formatNumberOf } from "../parts/format.ts";
+import { tell, tellError } from "../parts/messages.ts";
+import { JobDialog } from "./job_dialog.tsx";
+import type { FailedJob } from "./job_list.ts";
+
+interface FailedJobsProps {
+  readonly database: Database;
+  readonly moment: AsOf | undefined;
+  readonly mayChange: boolean;
+  readonly jobs: readonly FailedJob[];
+  /** Of all that have failed. */
+  readonly total: number;
+  readonly onChanged: () => void;
+  /** Shows more of them; undefined: no more can be shown. */
+  readonly onMore: (() => void) | undefined;
+}
+
+/** Jobs that have used up their attempts: they stay until somebody decides. */
+export function FailedJobs(props: FailedJobsProps) {
+  const { database, moment, mayChange, jobs, total, onChanged, onMore } = props;
+  const [open, setOpen] = useState<FailedJob | "all">();
+  const close = () => setOpen(undefined);
+  const retry = async (which: number | { readonly names: string }) => {
+    try {
+      tell(`${formatNumberOf(await database.jobs.retry(which), "job")} will be tried again`);
+    } catch (error) {
+      tellError("Cannot try again", error);
+    }
+    onChanged();
+  };
+  const remove = async (which: number | { readonly names: string; readonly state: "failed" }) => {
+    tell(`Removed ${formatNumberOf(await database.jobs.remove(which), "job")}`);
+    onChanged();
+  };
+  return (
+    <>
+      {total === 0 ? null : (
+        <header>
+          <h3>{formatNumberOf(total, "failed job")}</h3>
+          {mayChange && total > 1
+            ? (
+              <>
+                <button type="button" onClick={() => retry({ names: "*" })}>Try all again</button>
+                <button type="button" onClick={() => setOpen("all")}>Remove all…</button>
+              </>
+            )
+            : null}
+        </header>
+      )}
+      {total === 0 ? null : (
+        <ul>
+          {jobs.map((job) => (
+            <FailedRow
+              key={job.id}
+              job={job}
+              onOpen={() => setOpen(job)}
+              onRetry={mayChange ? () => retry(job.id) : undefined}
+            />
+          ))}
+        </ul>
+      )}
+      <MoreJobs count={total - jobs.length} onMore={onMore} />
+      {open === "all"
+        ? <RemoveAll total={total} onRemove={() => remove({ names: "*", state: "failed" })} onClose={close} />
+        : null}
+      {open === undefined || open === "all" ? null : (
+        <JobDialog
+          {...{ database, moment }}
+          job={open}
+          onRemove={mayChange ? () => remove(open.id) : undefined}
+          onClose={close}
+        />
+      )}
+    </>
+  );
+}
+
+interface FailedRowProps {
+  readonly job: FailedJob;
+  readonly onOpen: () => void;
+  /** Undefined: the token may not. */
+  readonly onRetry: (() => void) | undefined;
+}
+
+function FailedRow({ job: { id, name, attempt, error }, onOpen, onRetry }: FailedRowProps) {
+  return (
+    <li>
+      <div>
+        <button type="button" class="link" onClick={onOpen}>{name}</button>{" "}
+        <span class="quiet">job {id}, after {formatNumberOf(attempt, "attempt")}</span>
+        <p class="failure">{error?.split("\n", 1)[0] || "It gave no reason"}</p>
+      </div>
+      {onRetry === undefined ? null : (
+        <div class="actions">
+          <button type="button" aria-label={`Try job ${id} again`} onClick={onRetry}>Try again</button>
+          <button type="button" aria-label={`Remove job ${id}…`} onClick={onOpen}>Remove…</button>
+        </div>
+      )}
+    </li>
+  );
+}
+
+function MoreJobs({ count, onMore }: { readonly count: number } & Pick<FailedJobsProps, "onMore">) {
+  if (count <= 0) return null;
+  const text = formatNumberOf(count, "more failed job");
+  if (onMore === undefined) return <p class="quiet">{text}</p>;
+  return <button type="button" class="link" onClick={onMore}>Show {text}</button>;
+}
+
+interface RemoveAllProps {
+  readonly total: number;
+  readonly onRemove: () => Promise<void>;
+  readonly onClose: () => void;
+}
+
+function RemoveAll({ total, onRemove, onClose }: RemoveAllProps) {
+  return (
+    <ConfirmDialog
+      title="Remove failed jobs"
+      action="Remove failed jobs"
+      isDangerous
+      onConfirm={onRemove}
+      onClose={onClose}
+    >
+      <p>
+        {formatNumberOf(total, "job")} will be deleted with their data. Jobs that wait or run stay.
+      </p>
+    </ConfirmDialog>
+  );
+}

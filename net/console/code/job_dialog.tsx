@@ -1,0 +1,53 @@
+import { useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { Dialog } from "../parts/dialog.tsx";
+import { formatTime } from "../parts/format.ts";
+import { messageOf } from "../parts/messages.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
+import { listReader } from "./built_in_reader.ts";
+import { showValue } from "./call_text.ts";
+import type { FailedJob } from "./job_list.ts";
+
+interface JobDialogProps {
+  readonly database: Database;
+  readonly moment: AsOf | undefined;
+  readonly job: FailedJob;
+  /** Undefined: the token may not. */
+  readonly onRemove: (() => Promise<void>) | undefined;
+  readonly onClose: () => void;
+}
+
+/** A failed job with its data and its whole error. */
+export function JobDialog({ database, moment, job, onRemove, onClose }: JobDialogProps) {
+  const { id, name, error, added_ms: addedMs } = job;
+  const found = useLoaded(
+    (signal) => listReader(database, moment, signal)<{ readonly data: unknown }>("jobs.list", { id }),
+    [database, moment, id],
+  );
+  const [problem, setProblem] = useState<string>();
+  const remove = () => onRemove?.().then(onClose, (error) => setProblem(messageOf(error)));
+  return (
+    <Dialog title={name} onClose={onClose}>
+      <div class="job">
+        <p class="quiet">Job {id}, added {formatTime(new Date(addedMs))}</p>
+        <h3>Error</h3>
+        <pre>{error ?? "It gave no reason"}</pre>
+        <h3>Data</h3>
+        <pre>
+          {found.value === undefined
+            ? found.error === undefined ? "One moment…" : messageOf(found.error)
+            : found.value.length === 0
+            ? "This job is not there any more."
+            : showValue(found.value[0]?.data)}
+        </pre>
+        {problem === undefined ? null : <p role="alert">{problem}</p>}
+        <div class="buttons">
+          <button type="button" onClick={onClose}>Close</button>
+          {onRemove === undefined
+            ? null
+            : <button type="button" class="dangerous" onClick={remove}>Remove job</button>}
+        </div>
+      </div>
+    </Dialog>
+  );
+}

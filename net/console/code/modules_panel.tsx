@@ -1,0 +1,151 @@
+import { useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { wordMoment } from "../frame/moment.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { formatDuration, formatTime } from "../parts/format.ts";
+import { messageOf, tell } from "../parts/messages.ts";
+import type { Loaded } from "../parts/use_loaded.ts";
+import { BeginNote } from "./begin_note.tsx";
+import { CallDialog } from "./call_dialog.tsx";
+import type { ModuleInfo, ProcedureInfo } from "./module_list.ts";
+
+interface ModulesPanelProps {
+  readonly database: Database;
+  readonly moment: AsOf | undefined;
+  /** And remove. */
+  readonly mayDeploy: boolean;
+  /** Procedures that write. Others may be called by whoever sees them. */
+  readonly mayCall: (module: string) => boolean;
+  readonly needsToken: boolean;
+  readonly modules: Loaded<readonly ModuleInfo[]>;
+}
+
+type Open =
+  | { readonly kind: "call"; readonly module: string; readonly procedure: ProcedureInfo }
+  | { readonly kind: "remove"; readonly module: string };
+
+export function ModulesPanel(props: ModulesPanelProps) {
+  const { database, moment, mayDeploy, mayCall, needsToken, modules } = props;
+  const [open, setOpen] = useState<Open>();
+  const close = () => setOpen(undefined);
+  return (
+    <section>
+      <h2>Procedures</h2>
+      {modules.error === undefined
+        ? null
+        : <p role="alert">Cannot list the procedures: {messageOf(modules.error)}</p>}
+      {modules.value?.length === 0
+        ? <BeginNote database={database.name} mayDeploy={mayDeploy} needsToken={needsToken} />
+        : null}
+      {modules.value?.map((module) => (
+        <ModuleTable
+          key={module.name}
+          module={module}
+          mayCall={mayCall(module.name)}
+          onCall={(procedure) => setOpen({ kind: "call", module: module.name, procedure })}
+          onRemove={mayDeploy ? () => setOpen({ kind: "remove", module: module.name }) : undefined}
+        />
+      ))}
+      {open?.kind === "call" ? <CallDialog {...open} {...{ database, moment }} onClose={close} /> : null}
+      {open?.kind === "remove"
+        ? <RemoveDialog {...open} database={database} onRemoved={modules.reload} onClose={close} />
+        : null}
+    </section>
+  );
+}
+
+interface ModuleTableProps {
+  readonly module: ModuleInfo;
+  readonly mayCall: boolean;
+  readonly onCall: (procedure: ProcedureInfo) => void;
+  /** Undefined: the token may not. */
+  readonly onRemove: (() => void) | undefined;
+}
+
+function ModuleTable(
+  { module: { name, deployed, procedures }, mayCall, onCall, onRemove }: ModuleTableProps,
+) {
+  return (
+    <section class="module" aria-label={name}>
+      <header>
+        <h3>
+          {name} <span class="quiet">deployed {formatTime(deployed)}</span>
+        </h3>
+        {onRemove === undefined
+          ? null
+          : <button type="button" aria-label={`Remove ${name}…`} onClick={onRemove}>Remove…</button>}
+      </header>
+      <ul>
+        {procedures.map((procedure) => (
+          <li key={procedure.name}>
+            <div>
+              <code>{procedure.name}</code>
+              {procedure.onlyReads ? <span class="tag">only reads</span> : null}
+              <TimerNote timer={procedure.timer} />
+            </div>
+            {procedure.onlyReads || mayCall
+              ? (
+                <button
+                  type="button"
+                  aria-label={`Call ${name}.${procedure.name}`}
+                  onClick={() => onCall(procedure)}
+                >
+                  Call…
+                </button>
+              )
+              : null}
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function TimerNote({ timer }: Pick<ProcedureInfo, "timer">) {
+  if (timer === undefined) return null;
+  const now = new Date();
+  const { everyMs, last, next, error } = timer;
+  const word = (time: Date) => wordMoment(time.toISOString(), now);
+  return (
+    <>
+      <p class="quiet">
+        Runs every {formatDuration(everyMs).replace(".0 ", " ")}
+        {last === undefined ? "" : `, last at ${word(last)}`}, next at {word(next)}
+      </p>
+      {error === undefined ? null : (
+        <p class="failure">
+          The last run failed: <span>{error}</span>
+        </p>
+      )}
+    </>
+  );
+}
+
+interface RemoveDialogProps {
+  readonly database: Database;
+  readonly module: string;
+  readonly onRemoved: () => void;
+  readonly onClose: () => void;
+}
+
+function RemoveDialog({ database, module, onRemoved, onClose }: RemoveDialogProps) {
+  const remove = async () => {
+    await database.execute("CALL modules.remove(?)", [JSON.stringify({ name: module })]);
+    tell(`Removed module ${module}`);
+    onRemoved();
+  };
+  return (
+    <ConfirmDialog
+      title={`Remove ${module}`}
+      action="Remove module"
+      isDangerous
+      onConfirm={remove}
+      onClose={onClose}
+    >
+      <p>
+        Programs can no longer call its procedures, and its timers end. Tables and rows stay. To bring it
+        back, deploy its file again.
+      </p>
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,128 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { Client, DatabaseTraffic } from "../../client/mod.ts";
+import { ImportDialog } from "../files/import_dialog.tsx";
+import { formatBytes, formatNumberOf, formatRate } from "../parts/format.ts";
+import { messageOf } from "../parts/messages.ts";
+import { type Loaded, useLoaded } from "../parts/use_loaded.ts";
+import { go, toHash } from "../place.ts";
+import { useTableSearch } from "./table_list.tsx";
+import type { TableName } from "./table_schema.ts";
+
+interface DatabaseOverviewProps {
+  readonly client: Client;
+  readonly database: string | undefined;
+  readonly tables: Loaded<readonly TableName[]>;
+  readonly mayCreate: boolean;
+}
+
+/** More rows would make the page slow, and nobody reads them. */
+const SHOWN_MAX = 1_000;
+
+/** What can be opened: the tables of the chosen database, and the other databases. */
+export function DatabaseOverview({ client, database, tables, mayCreate }: DatabaseOverviewProps) {
+  const target = database ?? "main";
+  const [isImporting, setIsImporting] = useState(false);
+  const databases = useLoaded((signal) => client.databases({ signal, limit: SHOWN_MAX + 1 }), [client]);
+  const traffic = useTraffic(client);
+  return (
+    <div class="overview">
+      <section>
+        <h1>{database ?? "No database yet"}</h1>
+        <TableCards database={database} tables={tables} />
+        {mayCreate
+          ? <button type="button" onClick={() => setIsImporting(true)}>New table from a file…</button>
+          : null}
+        {isImporting
+          ? (
+            <ImportDialog
+              database={client.database(target)}
+              table={undefined}
+              onDone={(table) => go({ view: "data", database: target, rest: [table] })}
+              onClose={() => setIsImporting(false)}
+            />
+          )
+          : null}
+      </section>
+      <section>
+        <h2>Databases</h2>
+        {databases.error === undefined
+          ? null
+          : <p role="alert">Cannot list the databases: {messageOf(databases.error)}</p>}
+        <table class="databases">
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th class="number">Size</th>
+              <th class="number">Reads/s</th>
+              <th class="number">Writes/s</th>
+            </tr>
+          </thead>
+          <tbody>
+            {databases.value?.slice(0, SHOWN_MAX).map(({ name, bytes }) => (
+              <tr key={name}>
+                <td>
+                  <a
+                    href={toHash({ view: "data", database: name, rest: [] })}
+                    aria-current={name === database ? "page" : undefined}
+                  >
+                    {name}
+                  </a>
+                </td>
+                <td class="number">{formatBytes(bytes)}</td>
+                {[traffic?.get(name)?.reads, traffic?.get(name)?.writes].map((rate, i) => (
+                  <td key={i} class="number">{traffic && formatRate(rate ?? 0)}</td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+        {(databases.value?.length ?? 0) > SHOWN_MAX
+          ? <p>These are the first {SHOWN_MAX}. The search for a database finds the others.</p>
+          : null}
+      </section>
+    </div>
+  );
+}
+
+const TRAFFIC_MS = 5_000;
+
+/** By the name of the database; unused ones are missing. Undefined until it is known. */
+function useTraffic(client: Client): ReadonlyMap<string, DatabaseTraffic> | undefined {
+  const { value, reload } = useLoaded((signal) => client.traffic({ signal }), [client]);
+  useEffect(() => {
+    const timer = setInterval(reload, TRAFFIC_MS);
+    return () => clearInterval(timer);
+  }, [reload]);
+  return useMemo(() => value && new Map(value.databases.map((each) => [each.name, each])), [value]);
+}
+
+function TableCards({ database, tables }: Pick<DatabaseOverviewProps, "database" | "tables">) {
+  const { found, field } = useTableSearch(tables.value ?? []);
+  if (tables.error !== undefined) {
+    return <p role="alert">Cannot list the tables: {messageOf(tables.error)}</p>;
+  }
+  if (tables.value === undefined) return <p class="quiet">One moment…</p>;
+  if (tables.value.length === 0) {
+    return (
+      <p class="quiet">
+        No tables yet. Create one in the <a href={toHash({ view: "sql", database, rest: [] })}>SQL view</a>.
+      </p>
+    );
+  }
+  return (
+    <>
+      <p class="quiet">{formatNumberOf(found.length, "table")}</p>
+      {field}
+      <ul class="cards">
+        {found.map(({ name, kind }) => (
+          <li key={name}>
+            <a href={toHash({ view: "data", database, rest: [name] })}>
+              <span>{name}</span>
+              {kind === "table" ? null : <small>{kind}</small>}
+            </a>
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}

@@ -1,0 +1,48 @@
+import type { Database } from "../../client/mod.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { formatNumberOf } from "../parts/format.ts";
+import { tell, tellError } from "../parts/messages.ts";
+import { toCellText } from "../grid/cell.ts";
+import type { Row } from "./row_edit.ts";
+import { deleteRows } from "./row_writer.ts";
+import type { Table } from "./table_schema.ts";
+
+interface DeleteRowsProps {
+  readonly database: Database;
+  readonly table: Table;
+  readonly rows: readonly Row[];
+  readonly onDone: () => void;
+  readonly onClose: () => void;
+}
+
+/** So many are named before they go. */
+const ROWS_NAMED = 5;
+
+export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRowsProps) {
+  const text = formatNumberOf(rows.length, "row");
+  const confirm = async () => {
+    const kept = await deleteRows(database, table, rows);
+    if (kept < rows.length) tell(`Deleted ${formatNumberOf(rows.length - kept, "row")} of ${table.name}`);
+    if (kept > 0) {
+      tellError(`Cannot delete ${formatNumberOf(kept, "row")}`, "somebody changed or deleted them meanwhile");
+    }
+    onDone();
+  };
+  return (
+    <ConfirmDialog
+      title={`Delete ${text} of ${table.name}?`}
+      action={`Delete ${text}`}
+      isDangerous
+      onConfirm={confirm}
+      onClose={onClose}
+    >
+      <ul class="rows-named">
+        {rows.slice(0, ROWS_NAMED).map(({ cells }, i) => (
+          <li key={i}>{cells.slice(0, 4).map((cell) => toCellText(cell).text).join(" · ")}</li>
+        ))}
+        {rows.length > ROWS_NAMED ? <li>and {rows.length - ROWS_NAMED} more</li> : null}
+      </ul>
+      <p>This cannot be undone here. Rows that refer to them may go too, as their foreign keys say.</p>
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,158 @@
+import { useState } from "preact/hooks";
+import { type Database, isWalraftError } from "../../client/mod.ts";
+import type { InputWarning } from "../grid/cell.ts";
+import { Dialog } from "../parts/dialog.tsx";
+import { messageOf, tell } from "../parts/messages.ts";
+import { useSave } from "../parts/use_save.ts";
+import { addRow } from "./row_writer.ts";
+import { rowKeyOf, type Table, type TableColumn } from "./table_schema.ts";
+import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
+
+interface NewRowProps {
+  readonly database: Database;
+  readonly table: Table;
+  readonly onDone: () => void;
+  readonly onClose: () => void;
+}
+
+/** A field for each column. Fields that nobody has touched are left to SQLite. */
+export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
+  const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table);
+  const { isSaving, error, start } = useSave(`Cannot add a row to ${table.name}`, onClose);
+  const add = () => {
+    const values = given.map(({ column, text }) =>
+      [column.name, fromTypedText(text, column, context)] as const
+    );
+    start(async () => {
+      await addRow(database, table, new Map(values));
+      tell(`Added a row to ${table.name}`);
+      onDone();
+    });
+  };
+  const submit = (event: Event) => {
+    event.preventDefault();
+    setWarnings(found);
+    const [first] = found.keys();
+    if (first === undefined) return add();
+    // In a long form, the warning may be out of view.
+    const fields = (event.currentTarget as HTMLFormElement).querySelectorAll("textarea");
+    fields[columns.findIndex(({ name }) => name === first)]?.focus();
+  };
+  // The user can only override warnings that are shown.
+  const canOverride = found.size > 0 && [...found.keys()].every((name) => warnings.get(name)?.canOverride);
+  const wrong = wrongColumns(error);
+  return (
+    <Dialog title={`New row in ${table.name}`} onClose={onClose}>
+      <form class="new-row" aria-busy={isSaving} onSubmit={submit}>
+        {columns.map((column) => (
+          <RowField
+            key={column.name}
+            column={column}
+            text={typed.get(column.name)}
+            placeholder={!typed.has(column.name)
+              ? placeholderOf(table, column)
+              : holdsText(column, context)
+              ? "empty text"
+              : "NULL"}
+            warning={warnings.get(column.name)}
+            isWrong={wrong.includes(column.name)}
+            onText={(text) => change(column, text)}
+          />
+        ))}
+        {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
+        <div class="buttons">
+          <button type="button" onClick={onClose}>Cancel</button>
+          {canOverride ? <button type="button" disabled={isSaving} onClick={add}>Add anyway</button> : null}
+          <button type="submit" class="primary" disabled={isSaving}>
+            {isSaving ? "Adding…" : "Add row"}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+/** Holds the text of each field. `found` has all current warnings, and `warnings` has the ones that are shown. */
+function useFields(table: Table) {
+  const [typed, setTyped] = useState<ReadonlyMap<string, string>>(new Map());
+  const [warnings, setWarnings] = useState<ReadonlyMap<string, InputWarning>>(new Map());
+  const columns = table.columns.filter(({ isGenerated }) => !isGenerated);
+  const context = { isStrict: table.isStrict, before: null };
+  const given = columns.flatMap((column) => {
+    const text = typed.get(column.name);
+    return text === undefined ? [] : [{ column, text }];
+  });
+  const change = (column: TableColumn, text: string | undefined) => {
+    setWarnings((before) => new Map([...before].filter(([name]) => name !== column.name)));
+    setTyped((before) => {
+      const next = new Map(before);
+      // A cleared field means NULL. If the column forbids NULL, its default applies again.
+      const isForbiddenNull = text === "" && column.isNotNull && !holdsText(column, context);
+      if (text === undefined || isForbiddenNull) next.delete(column.name);
+      else next.set(column.name, text);
+      return next;
+    });
+  };
+  const found = new Map(given.flatMap(({ column, text }) => {
+    const warning = checkTypedText(text, column, context);
+    return warning === undefined ? [] : [[column.name, warning] as const];
+  }));
+  return { columns, context, typed, given, found, warnings, setWarnings, change };
+}
+
+interface RowFieldProps {
+  readonly column: TableColumn;
+  readonly text: string | undefined;
+  readonly placeholder: string;
+  readonly warning: InputWarning | undefined;
+  readonly isWrong: boolean;
+  readonly onText: (text: string | undefined) => void;
+}
+
+function RowField({ column: { name, type }, text, placeholder, warning, isWrong, onText }: RowFieldProps) {
+  return (
+    <div class="field">
+      <span>
+        {name} <small>{type}</small>
+        {text === undefined
+          ? null
+          : (
+            <button type="button" class="bare" title={`Leave ${name} out`} onClick={() => onText(undefined)}>
+              leave out
+            </button>
+          )}
+      </span>
+      <textarea
+        rows={1}
+        aria-label={name}
+        aria-invalid={isWrong || warning !== undefined}
+        spellcheck={false}
+        placeholder={placeholder}
+        value={text ?? ""}
+        onInput={(event) => onText(event.currentTarget.value)}
+        onKeyDown={(event) => {
+          if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+          event.preventDefault();
+          event.currentTarget.form?.requestSubmit();
+        }}
+      />
+      {warning === undefined ? null : <p role="alert" class="warning">{warning.text}</p>}
+    </div>
+  );
+}
+
+/** What the column gets when its field is left alone. */
+function placeholderOf(table: Table, { type, defaultValue, isNotNull, keyPosition }: TableColumn): string {
+  const isRowid = keyPosition === 1 && table.hasRowid && /^integer$/i.test(type) &&
+    rowKeyOf(table)?.length === 1;
+  if (isRowid) return "next number";
+  if (defaultValue !== null) return defaultValue;
+  return isNotNull ? "needed" : "NULL";
+}
+
+/** `constraint` of an error names columns as `table.column`. */
+function wrongColumns(error: unknown): string[] {
+  if (!isWalraftError(error, "constraint_failed")) return [];
+  const { columns = [] } = (error.details.constraint ?? {}) as { readonly columns?: readonly string[] };
+  return columns.map((name) => name.slice(name.indexOf(".") + 1));
+}

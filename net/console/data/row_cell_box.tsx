@@ -1,0 +1,84 @@
+import { useRef } from "preact/hooks";
+import type { AsOf, Database, SqlValue } from "../../client/mod.ts";
+import { CutValue, toTypedText } from "../grid/cell.ts";
+import { CellBox, type CellInput } from "../grid/cell_box.tsx";
+import { toHash } from "../place.ts";
+import { type Row, selectValue } from "./row_edit.ts";
+import type { RowFilter } from "./row_filter.ts";
+import { saveCell } from "./row_writer.ts";
+import { fromTablePlace } from "./table_place.ts";
+import { readerOf } from "./table_reader.ts";
+import { type ForeignKey, type Table, type TableColumn } from "./table_schema.ts";
+import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
+
+interface RowCellBoxProps {
+  readonly database: Database;
+  readonly moment: AsOf | undefined;
+  readonly table: Table;
+  readonly row: Row;
+  readonly column: TableColumn;
+  readonly anchor: Element;
+  /** Undefined when rows can be changed. */
+  readonly readOnlyReason: string | undefined;
+  /** The row as it is now, changed here or by somebody else. */
+  readonly onRow: (now: Row) => void;
+  readonly onClose: () => void;
+}
+
+/** A value of a table, in full, to be read or changed. */
+export function RowCellBox(props: RowCellBoxProps) {
+  const { database, moment, table, row, column, anchor, onRow, onClose } = props;
+  const reason = props.readOnlyReason ??
+    (column.isGenerated ? "Read only: SQLite computes this column" : undefined);
+  const seen = useRef(row);
+  const load = async (): Promise<SqlValue> => {
+    const cell = row.cells[table.columns.indexOf(column)] ?? null;
+    if (!(cell instanceof CutValue)) return cell;
+    const [found] = await readerOf(database, moment)(selectValue(table, row, column.name));
+    if (found === undefined) throw new Error("somebody deleted the row meanwhile");
+    return found[0] ?? null;
+  };
+  const { isStrict } = table;
+  const save = async (input: CellInput, before: SqlValue) => {
+    const after = "typed" in input ? fromTypedText(input.typed, column, { isStrict, before }) : input.value;
+    const isOverwriting = row !== seen.current;
+    onRow(await saveCell({ database, table, row, column, before, isOverwriting, after }, onRow));
+  };
+  return (
+    <CellBox
+      anchor={anchor}
+      name={column.name}
+      type={column.type}
+      load={load}
+      onSave={reason === undefined ? save : undefined}
+      canBeNull={!column.isNotNull}
+      canBeEmpty={holdsText(column, { isStrict, before: "" })}
+      check={(text, before) => checkTypedText(text, column, { isStrict, before })}
+      isEmptyNull={(before) => !holdsText(column, { isStrict, before })}
+      readOnlyReason={reason}
+      onClose={onClose}
+    >
+      {table.foreignKeys.filter(({ columns }) => columns.includes(column.name)).map((key, i) => {
+        const filters = referredRow(table, row, key);
+        if (filters === undefined) return null;
+        const rest = fromTablePlace({ table: key.table, part: "rows", sort: undefined, filters });
+        return (
+          <p key={i}>
+            <a href={toHash({ view: "data", database: database.name, rest })}>Show the row of {key.table}</a>
+          </p>
+        );
+      })}
+    </CellBox>
+  );
+}
+
+/** Filters that leave the row that a foreign key names; undefined when it names none. */
+function referredRow(table: Table, row: Row, key: ForeignKey): RowFilter[] | undefined {
+  const values = key.columns.map((name) => row.cells[table.columns.findIndex((each) => each.name === name)]);
+  if (values.some((value) => value === null || value === undefined || value instanceof CutValue)) {
+    return undefined;
+  }
+  return key.toColumns.map((column, i) => {
+    return { column, operator: "equals", text: toTypedText(values[i] as SqlValue) };
+  });
+}

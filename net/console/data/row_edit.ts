@@ -1,0 +1,124 @@
+/** Statements that change rows. A row is changed only while it is as the person saw it. */
+import type { SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
+import { type Cell, CutValue } from "../grid/cell.ts";
+import { cutColumn } from "./cut_columns.ts";
+import type { Condition } from "./row_filter.ts";
+import { quoteName, rowKeyOf, type Table } from "./table_schema.ts";
+
+export interface Row {
+  /** Values of `rowKeyOf`. */
+  readonly key: readonly SqlValue[];
+  /** In the order of the table's columns. */
+  readonly cells: readonly Cell[];
+  /** The stored bytes of lossy text in hexadecimal, by quoted column name. */
+  readonly storedHex: ReadonlyMap<string, string>;
+}
+
+/** Invalid UTF-8 or UTF-16 is decoded to U+FFFD, so the decoded text no longer equals the stored value. */
+export function isLossyText(cell: Cell | undefined): boolean {
+  return typeof cell === "string" && cell.includes("\ufffd");
+}
+
+/** The result columns that `toRow` reads: the key, all columns, and the bytes of a key that may contain text. */
+export function rowColumns(table: Table): string[] {
+  const key = rowKeyOf(table) ?? [];
+  const keyBytes = table.hasRowid ? [] : key.map((column) => `hex(${column})`);
+  return [...key, ...table.columns.map(({ name }) => cutColumn(quoteName(name))), ...keyBytes];
+}
+
+export function toParameter(cell: Cell): SqlParameter {
+  if (typeof cell === "number") return { real: cell };
+  return cell instanceof CutValue ? cell.mark : cell;
+}
+
+export interface CellUpdate {
+  readonly column: string;
+  /** The value in full, where the row has only its beginning. */
+  readonly before: SqlValue | undefined;
+  readonly after: SqlParameter;
+}
+
+/** Gives the row as it is afterwards; no row when the old one has changed or is gone. */
+export function updateRow(table: Table, row: Row, { column, before, after }: CellUpdate): SqlStatement {
+  const same = asSeen(table, row);
+  const name = quoteName(column);
+  // Lossy text never equals the stored value, so only its size and beginning are compared.
+  const whole = before === undefined || isLossyText(before) ? [] : [toParameter(before)];
+  const isWhole = whole.length === 0 ? "" : ` AND ${name} IS ?`;
+  return {
+    sql: `UPDATE ${quoteName(table.name)} SET ${name} = ? WHERE ${same.sql}${isWhole} RETURNING ${
+      rowColumns(table).join(", ")
+    }`,
+    params: [after, ...same.params, ...whole],
+  };
+}
+
+/** Columns that are left out get their defaults. */
+export function insertRow(table: Table, values: ReadonlyMap<string, SqlParameter>): SqlStatement {
+  const marks = Array.from(values, () => "?").join(", ");
+  const what = values.size === 0
+    ? "DEFAULT VALUES"
+    : `(${[...values.keys()].map(quoteName).join(", ")}) VALUES (${marks})`;
+  return {
+    sql: `INSERT INTO ${quoteName(table.name)} ${what} RETURNING ${rowColumns(table).join(", ")}`,
+    params: [...values.values()],
+  };
+}
+
+export function deleteRow(table: Table, before: Row): SqlStatement {
+  const same = asSeen(table, before);
+  return { sql: `DELETE FROM ${quoteName(table.name)} WHERE ${same.sql}`, params: same.params };
+}
+
+/** The row as it is now. */
+export function selectRow(table: Table, row: Row): SqlStatement {
+  return selectFromRow(table, row, rowColumns(table));
+}
+
+/** One value in full. */
+export function selectValue(table: Table, row: Row, column: string): SqlStatement {
+  return selectFromRow(table, row, [quoteName(column)]);
+}
+
+export function selectFromRow(table: Table, row: Row, expressions: readonly string[]): SqlStatement {
+  const { sql, params } = joined(keyConditions(table, row));
+  return { sql: `SELECT ${expressions.join(", ")} FROM ${quoteName(table.name)} WHERE ${sql}`, params };
+}
+
+function keyConditions(table: Table, { key, storedHex }: Row): Condition[] {
+  return (rowKeyOf(table) ?? []).map((column, i) => {
+    const hex = storedHex.get(column);
+    return hex === undefined
+      ? { sql: `${column} = ?`, params: [toParameter(key[i] ?? null)] }
+      : { sql: `${column} = CAST(unhex(?) AS TEXT)`, params: [hex] };
+  });
+}
+
+function asSeen(table: Table, row: Row): Condition {
+  const cells = table.columns.map(({ name }, i): Condition => {
+    const column = quoteName(name);
+    const hex = row.storedHex.get(column);
+    return hex === undefined
+      ? { sql: `${cutColumn(column)} IS ?`, params: [toParameter(row.cells[i] ?? null)] }
+      : { sql: `hex(${column}) = ?`, params: [hex] };
+  });
+  return joined([...keyConditions(table, row), ...cells]);
+}
+
+function joined(conditions: readonly Condition[]): Condition {
+  return {
+    sql: conditions.map(({ sql }) => sql).join(" AND "),
+    params: conditions.flatMap(({ params }) => params),
+  };
+}
+
+/** Names of the columns that have other values than before. */
+export function changedColumns(table: Table, before: Row, now: Row): string[] {
+  return table.columns.filter((_, i) => !isSame(before.cells[i], now.cells[i])).map(({ name }) => name);
+}
+
+function isSame(a: Cell | undefined, b: Cell | undefined): boolean {
+  const [x, y] = [a, b].map((cell) => cell instanceof CutValue ? cell.mark : cell);
+  if (!(x instanceof Uint8Array) || !(y instanceof Uint8Array)) return Object.is(x, y);
+  return x.length === y.length && x.every((byte, i) => byte === y[i]);
+}

@@ -1,0 +1,97 @@
+import type { SqlParameter } from "../../client/mod.ts";
+import { type Affinity, affinityOf, quoteName, type Table } from "./table_schema.ts";
+import { fromHex } from "./cut_columns.ts";
+
+/** What people choose, and how the address says it. */
+export const FILTER_OPERATORS = {
+  equals: "=",
+  not: "≠",
+  contains: "contains",
+  begins: "begins with",
+  greater: ">",
+  least: "≥",
+  less: "<",
+  most: "≤",
+  null: "is NULL",
+  value: "is not NULL",
+} as const;
+
+export type FilterOperator = keyof typeof FILTER_OPERATORS;
+
+export interface RowFilter {
+  readonly column: string;
+  readonly operator: FilterOperator;
+  /** As typed; ignored by `null` and `value`. */
+  readonly text: string;
+}
+
+export interface Condition {
+  readonly sql: string;
+  readonly params: readonly SqlParameter[];
+}
+
+const COMPARISONS: Readonly<Partial<Record<FilterOperator, string>>> = {
+  greater: ">",
+  least: ">=",
+  less: "<",
+  most: "<=",
+};
+
+export function takesText(operator: FilterOperator): boolean {
+  return operator !== "null" && operator !== "value";
+}
+
+/** Conditions for WHERE; columns that the table does not have any more are left out. */
+export function filterConditions(table: Table, filters: readonly RowFilter[]): Condition[] {
+  return filters.flatMap((filter) => {
+    const column = table.columns.find(({ name }) => name === filter.column);
+    return column === undefined ? [] : [toCondition(filter, affinityOf(column.type, table.isStrict))];
+  });
+}
+
+function toCondition({ column, operator, text }: RowFilter, affinity: Affinity): Condition {
+  const name = quoteName(column);
+  const values = toOperands(text, affinity);
+  const marks = values.map(() => "?").join(", ");
+  switch (operator) {
+    case "null":
+      return { sql: `${name} IS NULL`, params: [] };
+    case "value":
+      return { sql: `${name} IS NOT NULL`, params: [] };
+    case "equals":
+      return { sql: `${name} IN (${marks})`, params: values };
+    case "not":
+      return { sql: `(${name} IS NULL OR ${name} NOT IN (${marks}))`, params: values };
+    case "contains":
+      return { sql: `${name} LIKE ? ESCAPE '\\'`, params: [`%${escapeLike(text)}%`] };
+    case "begins":
+      return { sql: `${name} LIKE ? ESCAPE '\\'`, params: [`${escapeLike(text)}%`] };
+    default:
+      return { sql: `${name} ${COMPARISONS[operator]} ?`, params: values.slice(-1) };
+  }
+}
+
+/**
+ * SQLite converts a text to what the column holds. Where the column converts nothing, `5` may mean the text or the number,
+ * which comes last.
+ */
+function toOperands(text: string, affinity: Affinity): SqlParameter[] {
+  const hex = /^x'((?:[0-9a-f]{2})*)'$/i.exec(text)?.[1];
+  if (hex !== undefined) return [text, fromHex(hex)];
+  const number = affinity === "none" ? parseNumber(text) : undefined;
+  return number === undefined ? [text] : [text, number];
+}
+
+/** An INTEGER or a REAL as SQL writes it; undefined for everything else. */
+export function parseNumber(text: string): SqlParameter | undefined {
+  const trimmed = text.trim();
+  if (/^[+-]?\d+$/.test(trimmed)) {
+    const integer = BigInt(trimmed.replace(/^\+/, ""));
+    return BigInt.asIntN(64, integer) === integer ? integer : { real: Number(trimmed) };
+  }
+  return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(trimmed) ? { real: Number(trimmed) } : undefined;
+}
+
+function escapeLike(text: string): string {
+  return text.replace(/[\\%_]/g, "\\$&");
+}

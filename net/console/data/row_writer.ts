@@ -1,0 +1,79 @@
+/** Sends changes of rows, and says what happened when a row was not as the person saw it. */
+import type { Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
+import { CutValue, toCellText } from "../grid/cell.ts";
+import { changedColumns, deleteRow, insertRow, type Row, selectRow, updateRow } from "./row_edit.ts";
+import { readerOf, toRow, withStoredBytes } from "./table_reader.ts";
+import type { Table, TableColumn } from "./table_schema.ts";
+
+const EXACT = { rows: "arrays", integers: "bigint" } as const;
+
+export interface CellChange {
+  readonly database: Database;
+  readonly table: Table;
+  readonly row: Row;
+  readonly column: TableColumn;
+  /** The whole value, as the person saw it. */
+  readonly before: SqlValue;
+  /** The row has changed since the value was read, and the person knows it. */
+  readonly isOverwriting: boolean;
+  readonly after: SqlParameter;
+}
+
+/**
+ * Gives the row as it is afterwards.
+ *
+ * @param onConflict is given the row as others have made it; the error says what they have changed
+ */
+export async function saveCell(change: CellChange, onConflict: (now: Row) => void): Promise<Row> {
+  const { database, table, row, column, before, isOverwriting, after } = change;
+  const isCut = row.cells[table.columns.indexOf(column)] instanceof CutValue;
+  const update = { column: column.name, before: isCut && !isOverwriting ? before : undefined, after };
+  const exact = await withStoredBytes(readerOf(database, undefined), table, row);
+  const [changed] = await write(database, updateRow(table, exact, update));
+  if (changed !== undefined) return toRow(table, changed);
+
+  const { sql, params } = selectRow(table, row);
+  const [found] = (await database.query(sql, params, EXACT)).rows;
+  if (found === undefined) throw new Error("Nothing was saved: somebody deleted this row meanwhile");
+  const now = toRow(table, found);
+  onConflict(now);
+  throw new Error(
+    `Nothing was saved: somebody changed this row meanwhile. ${wordChanges(table, row, now)}. ` +
+      "Save again to change it nevertheless",
+  );
+}
+
+/** So many are named. */
+const CHANGES_MAX = 5;
+
+function wordChanges(table: Table, before: Row, now: Row): string {
+  const names = changedColumns(table, before, now);
+  if (names.length === 0) return "The value is another one";
+  const changes = names.slice(0, CHANGES_MAX).map((name) => {
+    const cell = now.cells[table.columns.findIndex((each) => each.name === name)] ?? null;
+    return `${name} is ${toCellText(cell).text}`;
+  });
+  return `Now ${changes.join(", ")}${names.length > CHANGES_MAX ? " and more" : ""}`;
+}
+
+export async function addRow(
+  database: Database,
+  table: Table,
+  values: ReadonlyMap<string, SqlParameter>,
+): Promise<void> {
+  await write(database, insertRow(table, values));
+}
+
+/** Deletes the rows that are as the person saw them, and gives the number of the others. */
+export async function deleteRows(database: Database, table: Table, rows: readonly Row[]): Promise<number> {
+  const read = readerOf(database, undefined);
+  const statements: SqlStatement[] = [];
+  for (const row of rows) statements.push(deleteRow(table, await withStoredBytes(read, table, row)));
+  const { results } = await database.batch(statements);
+  return results.filter(({ changes }) => changes === 0).length;
+}
+
+async function write(database: Database, { sql, params }: SqlStatement): Promise<readonly SqlValue[][]> {
+  const { rows } = await database.execute<SqlValue[]>(sql, params, EXACT);
+  return rows;
+}

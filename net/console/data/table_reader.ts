@@ -1,0 +1,287 @@
+/** Reads tables through one function, so that it needs neither a client nor a page. */
+import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
+import { CutValue } from "../grid/cell.ts";
+import { cutColumn, fromCutColumn } from "./cut_columns.ts";
+import { isLossyText, type Row, rowColumns, selectFromRow, selectValue, toParameter } from "./row_edit.ts";
+import { type Condition, filterConditions, type RowFilter } from "./row_filter.ts";
+import { type Anchor, type PageRequest, pageStatements } from "./row_page.ts";
+import { quoteName, rowKeyOf, type Table, type TableColumn, type TableName } from "./table_schema.ts";
+
+export type ReadRows = (statement: SqlStatement) => Promise<readonly (readonly SqlValue[])[]>;
+
+/** To sort a large table takes a while; who does not want to wait leaves, which ends it. */
+const READ_MS_MAX = 120_000;
+
+/** Integers come as bigint, so that every number is a REAL. */
+export function readerOf(database: Database, asOf: AsOf | undefined, signal?: AbortSignal): ReadRows {
+  const options = {
+    rows: "arrays",
+    integers: "bigint",
+    timeoutMs: READ_MS_MAX,
+    ...(asOf === undefined ? {} : { asOf }),
+    ...(signal === undefined ? {} : { signal }),
+  } as const;
+  return async ({ sql, params }) => (await database.query(sql, params, options)).rows;
+}
+
+/** Tables of SQLite itself are left out. */
+export async function readTableNames(read: ReadRows): Promise<TableName[]> {
+  const rows = await read({
+    sql:
+      `SELECT name, type FROM pragma_table_list WHERE schema = 'main' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
+      ORDER BY name COLLATE NOCASE`,
+  });
+  return rows.map(([name, kind]) => ({ name, kind }) as TableName);
+}
+
+/** Undefined when there is no such table. */
+export async function readTable(read: ReadRows, name: string): Promise<Table | undefined> {
+  const [[found], columns, foreignKeys] = await Promise.all([
+    read({
+      sql: "SELECT name, type, wr, strict FROM pragma_table_list WHERE schema = 'main' AND name = ?",
+      params: [name],
+    }),
+    read({
+      sql: `SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)`,
+      params: [name],
+    }),
+    // Without names it refers to the primary key.
+    read({
+      sql: `SELECT f.id, f."from", f."table", f.on_delete, f.on_update, coalesce(f."to",
+          (SELECT t.name FROM pragma_table_info(f."table") t WHERE t.pk = f.seq + 1))
+        FROM pragma_foreign_key_list(?) f ORDER BY f.id, f.seq`,
+      params: [name],
+    }),
+  ]);
+  if (found === undefined) return undefined;
+  const kind = found[1] as Table["kind"];
+  return {
+    name: found[0] as string,
+    kind,
+    hasRowid: kind !== "view" && Number(found[2]) === 0,
+    isStrict: Number(found[3]) === 1,
+    // 1 is what a virtual table keeps to itself.
+    columns: columns.filter((column) => Number(column[5]) !== 1).map(toColumn),
+    foreignKeys: groupBy(foreignKeys, 0).map((rows) => ({
+      columns: rows.map((row) => String(row[1])),
+      table: String(rows[0]?.[2]),
+      toColumns: rows.map((row) => String(row[5])),
+      onDelete: String(rows[0]?.[3]),
+      onUpdate: String(rows[0]?.[4]),
+    })),
+  };
+}
+
+type Values = readonly SqlValue[];
+
+/** Rows that follow each other with the same value in a column. */
+export function groupBy(rows: readonly Values[], column: number): Values[][] {
+  const groups: Values[][] = [];
+  for (const row of rows) {
+    const group = groups.at(-1);
+    if (group !== undefined && group[0]?.[column] === row[column]) group.push(row);
+    else groups.push([row]);
+  }
+  return groups;
+}
+
+function toColumn([name, type, isNotNull, defaultValue, key, hidden]: readonly SqlValue[]): TableColumn {
+  return {
+    name: name as string,
+    type: type as string,
+    isNotNull: Number(isNotNull) === 1,
+    defaultValue: defaultValue as string | null,
+    keyPosition: Number(key),
+    isGenerated: Number(hidden) !== 0,
+  };
+}
+
+export interface RowSort {
+  readonly column: string;
+  readonly isDescending: boolean;
+}
+
+/** Which rows of a table are shown. */
+export interface RowChoice {
+  readonly sort: RowSort | undefined;
+  readonly filters: readonly RowFilter[];
+}
+
+export interface PagePosition {
+  readonly direction: PageRequest["direction"];
+  /** The page begins behind this row, or ends before it. */
+  readonly row: Row | undefined;
+  /** Rows before the page, as far as known. What has no key is paged by it. */
+  readonly offset: number | undefined;
+}
+
+export const FIRST_PAGE: PagePosition = { direction: "forward", row: undefined, offset: 0 };
+
+export interface RowPage {
+  readonly rows: readonly Row[];
+  /** In the direction in which the page was read. */
+  readonly hasMore: boolean;
+}
+
+export async function readPage(
+  read: ReadRows,
+  table: Table,
+  { sort, filters }: RowChoice,
+  position: PagePosition,
+  limit: number,
+): Promise<RowPage> {
+  const conditions = filterConditions(table, filters);
+  const column = sort && table.columns.find(({ name }) => name === sort.column);
+  const isDescending = sort?.isDescending ?? false;
+  const key = rowKeyOf(table);
+  const request = { table: quoteName(table.name), columns: rowColumns(table), conditions, limit: limit + 1 };
+  const rows: Row[] = [];
+  const add = (found: readonly (readonly SqlValue[])[]) => {
+    for (const row of found.slice(0, limit + 1 - rows.length).map((values) => toRow(table, values))) {
+      rows.push(row);
+    }
+  };
+  if (key === undefined) {
+    const sorted = column === undefined
+      ? ""
+      : ` ORDER BY ${quoteName(column.name)}${isDescending ? " DESC" : ""}`;
+    add(await read(pageByOffset(request, sorted, position.offset ?? 0)));
+  } else {
+    const order = { key, column: column && quoteName(column.name), isDescending };
+    const anchor = position.row && await toAnchor(read, table, position.row, column);
+    for (const statement of pageStatements({ ...request, order, direction: position.direction, anchor })) {
+      if (rows.length <= limit) add(await read(statement));
+    }
+  }
+  const page = rows.slice(0, limit);
+  return { rows: position.direction === "backward" ? page.reverse() : page, hasMore: rows.length > limit };
+}
+
+export function toRow(table: Table, values: readonly SqlValue[]): Row {
+  const key = rowKeyOf(table) ?? [];
+  const cellsEnd = key.length + table.columns.length;
+  const keyBytes = key.map((column, i) => [column, values[cellsEnd + i] as string] as const);
+  return {
+    key: values.slice(0, key.length),
+    cells: values.slice(key.length, cellsEnd).map(fromCutColumn),
+    storedHex: new Map(keyBytes.filter((_, i) => isLossyText(values[i]))),
+  };
+}
+
+/**
+ * Adds the stored bytes of the row's lossy text, which UPDATE and DELETE need in order to match the row. A value that has changed
+ * since it was shown is left out, so the statement detects the conflict.
+ */
+export async function withStoredBytes(read: ReadRows, table: Table, row: Row): Promise<Row> {
+  const lossy = table.columns.map(({ name }, i) => ({ column: quoteName(name), shown: row.cells[i] }))
+    .filter(({ shown }) => isLossyText(shown));
+  if (lossy.length === 0) return row;
+  const expressions = lossy.flatMap(({ column }) => [cutColumn(column), `hex(${column})`]);
+  const [found = []] = await read(selectFromRow(table, row, expressions));
+  const storedHex = new Map(row.storedHex);
+  for (const [i, { column, shown }] of lossy.entries()) {
+    if (found[2 * i] === shown) storedHex.set(column, found[2 * i + 1] as string);
+  }
+  return { ...row, storedHex };
+}
+
+async function toAnchor(
+  read: ReadRows,
+  table: Table,
+  row: Row,
+  column: TableColumn | undefined,
+): Promise<Anchor> {
+  const key = row.key.map(toParameter);
+  if (column === undefined) return { key, value: undefined };
+  const cell = row.cells[table.columns.indexOf(column)] ?? null;
+  if (!(cell instanceof CutValue)) return { key, value: toParameter(cell) };
+  const [found] = await read(selectValue(table, row, column.name));
+  return { key, value: toParameter(found?.[0] ?? null) };
+}
+
+function pageByOffset(
+  { table, columns, conditions, limit }: Omit<PageRequest, "order" | "direction" | "anchor">,
+  sorted: string,
+  offset: number,
+): SqlStatement {
+  return {
+    sql: `SELECT ${columns.join(", ")} FROM ${table}${
+      toWhere(conditions)
+    }${sorted} LIMIT ${limit} OFFSET ${offset}`,
+    params: conditions.flatMap(({ params }) => params),
+  };
+}
+
+function toWhere(conditions: readonly Condition[]): string {
+  return conditions.length === 0 ? "" : ` WHERE ${conditions.map(({ sql }) => sql).join(" AND ")}`;
+}
+
+/** All rows of the choice, with their values in full. */
+export function toStatement(table: Table, { sort, filters }: RowChoice): Required<SqlStatement> & {
+  readonly params: readonly SqlParameter[];
+} {
+  const conditions = filterConditions(table, filters);
+  const columns = table.columns.map(({ name }) => quoteName(name)).join(", ");
+  const order = sort === undefined
+    ? ""
+    : ` ORDER BY ${quoteName(sort.column)}${sort.isDescending ? " DESC" : ""}`;
+  return {
+    sql: `SELECT ${columns} FROM ${quoteName(table.name)}${toWhere(conditions)}${order}`,
+    params: conditions.flatMap(({ params }) => params),
+  };
+}
+
+export interface RowCount {
+  readonly count: number;
+  /** `least`: there are more. */
+  readonly precision: "exact" | "about" | "least";
+}
+
+/** Rows that fit a filter are counted up to here: each has to be read. */
+const FITTING_MAX = 100_000;
+/** SQLite counts all rows of a table much faster. */
+const COUNTED_MAX = 2_000_000;
+const PROBES = 1_000;
+
+export async function countRows(
+  read: ReadRows,
+  table: Table,
+  filters: readonly RowFilter[],
+): Promise<RowCount> {
+  const conditions = filterConditions(table, filters);
+  const name = quoteName(table.name);
+  const canEstimate = conditions.length === 0 && table.kind === "table" && table.hasRowid;
+  if (canEstimate) {
+    const estimate = await estimateRows(read, name, rowKeyOf(table)?.[0]);
+    if (estimate > COUNTED_MAX) return { count: estimate, precision: "about" };
+    if (estimate > 0) {
+      const [[count] = []] = await read({ sql: `SELECT count(*) FROM ${name}` });
+      return { count: Number(count), precision: "exact" };
+    }
+  }
+  const [[count] = []] = await read({
+    sql: `SELECT count(*) FROM (SELECT 1 FROM ${name}${toWhere(conditions)} LIMIT ${FITTING_MAX + 1})`,
+    params: conditions.flatMap(({ params }) => params),
+  });
+  return Number(count) > FITTING_MAX
+    ? { count: FITTING_MAX, precision: "least" }
+    : { count: Number(count), precision: "exact" };
+}
+
+/** Looks at places between the first and the last rowid, and asks how many are taken. 0 when that tells nothing. */
+async function estimateRows(read: ReadRows, name: string, rowid: string | undefined): Promise<number> {
+  if (rowid === undefined) return 0;
+  const [[first, last] = []] = await read({
+    sql: `SELECT (SELECT min(${rowid}) FROM ${name}), (SELECT max(${rowid}) FROM ${name})`,
+  });
+  if (typeof first !== "bigint" || typeof last !== "bigint") return 0;
+  const span = last - first + 1n;
+  const probes = Array.from(
+    { length: PROBES },
+    (_, i) => first + span * BigInt(2 * i + 1) / BigInt(2 * PROBES),
+  );
+  const [[taken] = []] = await read({
+    sql: `SELECT count(*) FROM ${name} WHERE ${rowid} IN (${probes.join(", ")})`,
+  });
+  return Number((Number(span) * Number(taken) / PROBES).toPrecision(2));
+}

@@ -1,0 +1,94 @@
+import { useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { ExportDialog } from "../files/export_dialog.tsx";
+import { ImportDialog } from "../files/import_dialog.tsx";
+import { RowsView } from "./rows_view.tsx";
+import { SchemaView } from "./schema_view.tsx";
+import type { TablePlace } from "./table_place.ts";
+import { toStatement } from "./table_reader.ts";
+import { readOnlyReason, type Table } from "./table_schema.ts";
+
+export interface TableViewProps {
+  readonly database: Database;
+  readonly moment: AsOf | undefined;
+  /** What the token has the right to. */
+  readonly mayWrite: boolean;
+  readonly mayCreate: boolean;
+  readonly table: Table;
+  readonly place: TablePlace;
+  readonly onPlace: (next: Partial<TablePlace>) => void;
+}
+
+export function TableView(props: TableViewProps) {
+  const { table, place, onPlace } = props;
+  const reason = reasonOf(props);
+  const [imports, setImports] = useState(0);
+  return (
+    <section class="table-view" aria-label={table.name}>
+      <header>
+        <h1 title={table.name}>{table.name}</h1>
+        <div class="parts" role="group" aria-label="Parts of the table">
+          {(["rows", "schema"] as const).map((part) => (
+            <button
+              key={part}
+              type="button"
+              aria-pressed={part === place.part}
+              onClick={() => onPlace({ part })}
+            >
+              {part === "rows" ? "Rows" : "Schema"}
+            </button>
+          ))}
+        </div>
+        {reason === undefined ? null : <span class="reason">{reason}</span>}
+        <FileButtons
+          {...props}
+          mayImport={reason === undefined && props.mayCreate}
+          onImported={() => setImports(imports + 1)}
+        />
+      </header>
+      {place.part === "schema"
+        ? <SchemaView {...props} />
+        : <RowsView key={imports} {...props} readOnlyReason={reason} />}
+    </section>
+  );
+}
+
+interface FileButtonsProps extends TableViewProps {
+  /** Rows are gathered in a table of their own first. */
+  readonly mayImport: boolean;
+  readonly onImported: () => void;
+}
+
+/** Rows of the table as a file, and of a file into the table. */
+function FileButtons(
+  { database, moment, table, place, mayImport, onImported }: FileButtonsProps,
+) {
+  const [dialog, setDialog] = useState<"export" | "import">();
+  const onClose = () => setDialog(undefined);
+  const all = { label: "The whole table", subject: { table: table.name } };
+  const fitting = { label: "Those that fit the filters", subject: toStatement(table, place) };
+  return (
+    <span class="files">
+      {mayImport ? <button type="button" onClick={() => setDialog("import")}>Import…</button> : null}
+      <button type="button" onClick={() => setDialog("export")}>Export…</button>
+      {dialog !== "export" ? null : (
+        <ExportDialog
+          database={database}
+          asOf={moment}
+          name={table.name}
+          subjects={place.filters.length === 0 ? [all] : [fitting, all]}
+          onClose={onClose}
+        />
+      )}
+      {dialog !== "import"
+        ? null
+        : <ImportDialog database={database} table={table.name} onDone={onImported} onClose={onClose} />}
+    </span>
+  );
+}
+
+/** Why rows cannot be changed; undefined when they can. */
+function reasonOf({ moment, mayWrite, table }: TableViewProps): string | undefined {
+  if (moment !== undefined) return "The past is read only";
+  return mayWrite ? readOnlyReason(table) : "Read only: this token may not write here";
+}

@@ -1,0 +1,86 @@
+/** Converts the text of a form field to the value to store. Pure. */
+import type { SqlParameter, SqlValue } from "../../client/mod.ts";
+import type { InputWarning } from "../grid/cell.ts";
+import { findMismatch } from "./column_fit.ts";
+import { fromHex } from "./cut_columns.ts";
+import { restoreLineEndings } from "./line_endings.ts";
+import { isLossyText } from "./row_edit.ts";
+import { parseNumber } from "./row_filter.ts";
+import { affinityOf, type TableColumn } from "./table_schema.ts";
+
+interface FieldContext {
+  readonly isStrict: boolean;
+  /** The value being replaced; null in a new row. */
+  readonly before: SqlValue;
+}
+
+/** Whether an empty field means the empty string rather than NULL. */
+export function holdsText({ type }: Pick<TableColumn, "type">, { isStrict, before }: FieldContext): boolean {
+  const affinity = affinityOf(type, isStrict);
+  return affinity === "text" || /^string/i.test(type) || (affinity === "none" && typeof before === "string");
+}
+
+/**
+ * Most columns convert text themselves, so they receive it unchanged. A column without affinity stores what it receives, so text
+ * that looks like a number or a blob is converted here, unless it replaces text.
+ */
+export function fromTypedText(
+  text: string,
+  column: Pick<TableColumn, "type">,
+  context: FieldContext,
+): SqlParameter {
+  const { isStrict, before } = context;
+  if (!holdsText(column, context)) {
+    if (text.trim() === "") return null;
+    // This is how the grid shows infinite numbers.
+    if (/^-?Infinity$/.test(text) && typeof before === "number") return { real: Number(text) };
+  }
+  const affinity = affinityOf(column.type, isStrict);
+  const hex = /^x'((?:[0-9a-f]{2})*)'$/i.exec(text.trim())?.[1];
+  const takesBlob = before instanceof Uint8Array || (affinity === "none" && typeof before !== "string");
+  if (hex !== undefined && takesBlob) return fromHex(hex);
+  if (typeof before === "string") return restoreLineEndings(text, before) ?? text;
+  return affinity === "none" ? parseNumber(text) ?? text : text;
+}
+
+/** Limits how much of the input a warning quotes. */
+const QUOTED_MAX = 40;
+
+/** Returns what the user must confirm before the text is stored; undefined if it can be stored as typed. */
+export function checkTypedText(
+  text: string,
+  column: Pick<TableColumn, "name" | "type">,
+  context: FieldContext,
+): InputWarning | undefined {
+  const value = fromTypedText(text, column, context);
+  const isInfinity = typeof value === "object" && /^-?Infinity$/.test(text);
+  if (value === null || value instanceof Uint8Array || isInfinity) return undefined;
+  const warnings = lossesOf(text, context.before);
+  const mismatch = findMismatch(text, column.type, context);
+  if (mismatch !== undefined) {
+    const { expected, storedAs, hint } = mismatch;
+    const quoted = text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text;
+    const problem = `“${quoted}” is not ${expected}.`;
+    const name = `${column.name}${column.type === "" ? "" : ` (${column.type})`}`;
+    // STRICT tables still round REAL values, and ANY accepts everything.
+    const isAccepted = /^any$/i.test(column.type) || (/^real$/i.test(column.type) && storedAs !== "text");
+    if (context.isStrict && !isAccepted) {
+      return { text: `${problem} A STRICT table cannot store it in ${name}. ${hint}`, canOverride: false };
+    }
+    warnings.unshift(`${problem} Column ${name} would store it as ${storedAs}. ${hint}`);
+  }
+  return warnings.length === 0 ? undefined : { text: warnings.join(" "), canOverride: true };
+}
+
+/** Describes the parts of the old value that cannot survive editing in a text field. */
+function lossesOf(text: string, before: SqlValue): string[] {
+  if (typeof before !== "string") return [];
+  const losses: string[] = [];
+  if (restoreLineEndings(text, before) === undefined) {
+    losses.push("The stored text mixes different line endings. Saving converts all of them to LF.");
+  }
+  if (isLossyText(before) && isLossyText(text)) {
+    losses.push("Each \ufffd may stand for bytes that are not valid Unicode. Saving discards those bytes.");
+  }
+  return losses;
+}

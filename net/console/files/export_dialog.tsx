@@ -1,0 +1,81 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { exportRows, type ExportSubject } from "../../client/tabular/export_rows.ts";
+import type { ExportFormat } from "../../client/tabular/row_writer.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { formatNumberOf } from "../parts/format.ts";
+import { tell } from "../parts/messages.ts";
+import { saveFile } from "./save_file.ts";
+
+interface ExportDialogProps {
+  readonly database: Database;
+  readonly asOf: AsOf | undefined;
+  /** Of the file, without its ending. */
+  readonly name: string;
+  /** The first one is proposed. */
+  readonly subjects: readonly { readonly label: string; readonly subject: ExportSubject }[];
+  readonly onClose: () => void;
+}
+
+interface FileKind {
+  readonly label: string;
+  readonly format: ExportFormat;
+  /** Puts a `'` before texts that a spreadsheet would run. */
+  readonly guardsFormulas?: boolean;
+}
+
+/** Somebody waits for it, and can cancel it. */
+const EXPORT_MS_MAX = 600_000;
+
+const KINDS: readonly FileKind[] = [
+  { label: "CSV", format: "csv" },
+  { label: "CSV for spreadsheets: no text runs as a formula", format: "csv", guardsFormulas: true },
+  { label: "JSON", format: "json" },
+  { label: "NDJSON: an object in each line", format: "ndjson" },
+  { label: "SQL: INSERT statements", format: "sql" },
+];
+
+export function ExportDialog({ database, asOf, name, subjects, onClose }: ExportDialogProps) {
+  const [kind, setKind] = useState(0);
+  const [chosen, setChosen] = useState(0);
+  const [rows, setRows] = useState<number>();
+  const end = useRef(new AbortController());
+  useEffect(() => () => end.current.abort(), []);
+  const save = async () => {
+    const subject = subjects[chosen]?.subject;
+    const { format, guardsFormulas = false } = KINDS[kind] ?? { format: "csv" };
+    if (subject === undefined) return;
+    const parts: Blob[] = [];
+    const options = {
+      signal: end.current.signal,
+      timeoutMs: EXPORT_MS_MAX,
+      onRows: setRows,
+      guardsFormulas,
+      ...(asOf === undefined ? {} : { asOf }),
+    };
+    const take = (text: string) => void parts.push(new Blob([text]));
+    const done = await exportRows(database, subject, format, take, options);
+    saveFile(`${name}.${format}`, new Blob(parts));
+    tell(`Saved ${formatNumberOf(done.rows, "row")} as ${name}.${format}`);
+    for (const note of done.notes) tell(note);
+  };
+  return (
+    <ConfirmDialog title="Export rows" action="Export" onConfirm={save} onClose={onClose}>
+      {subjects.length < 2 ? null : (
+        <label class="field">
+          <span>Rows</span>
+          <select value={chosen} onChange={(event) => setChosen(Number(event.currentTarget.value))}>
+            {subjects.map(({ label }, i) => <option key={i} value={i}>{label}</option>)}
+          </select>
+        </label>
+      )}
+      <label class="field">
+        <span>Format</span>
+        <select value={kind} onChange={(event) => setKind(Number(event.currentTarget.value))}>
+          {KINDS.map(({ label }, i) => <option key={i} value={i}>{label}</option>)}
+        </select>
+      </label>
+      {rows === undefined ? null : <p class="quiet" role="status">{formatNumberOf(rows, "row")} read</p>}
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,111 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Database } from "../../client/mod.ts";
+import { importRows } from "../../client/tabular/import_rows.ts";
+import { inspectFile } from "../../client/tabular/inspect_file.ts";
+import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
+import { readTable } from "../../client/tabular/target_table.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { formatNumberOf } from "../parts/format.ts";
+import { messageOf, tell } from "../parts/messages.ts";
+import { TextField } from "../parts/text_field.tsx";
+import { ImportPlan } from "./import_plan.tsx";
+import { tableNameOf } from "./table_name.ts";
+import { withoutFlags } from "./without_flags.ts";
+import "./files.css";
+
+interface ImportDialogProps {
+  readonly database: Database;
+  /** The rows are added to it; undefined: to a new table. */
+  readonly table: string | undefined;
+  readonly onDone: (table: string) => void;
+  readonly onClose: () => void;
+}
+
+/** Asks for a file, says what is in it, and puts its rows into a table. */
+export function ImportDialog({ database, table, onDone, onClose }: ImportDialogProps) {
+  const [file, setFile] = useState<File>();
+  const [name, setName] = useState(table ?? "");
+  const [rows, setRows] = useState<number>();
+  const { plan, error, options, setOptions, setPlan } = useInspection(file, database, table);
+  const end = useRef(new AbortController());
+  useEffect(() => () => end.current.abort(), []);
+  const run = async () => {
+    if (file === undefined) return;
+    if (error !== undefined) throw new Error(error);
+    if (plan === undefined) throw new Error("The file is still being read; wait a moment");
+    const { signal } = end.current;
+    const done = await importRows(database, name, sourceOf(file), plan, {
+      signal,
+      onProgress: (progress) => setRows(progress.rows),
+    });
+    tell(`Added ${formatNumberOf(done.rows, "row")} to ${name}`);
+    for (const note of done.notes) tell(withoutFlags(note));
+    onDone(name);
+  };
+  return (
+    <ConfirmDialog
+      title={table === undefined ? "New table from a file" : `Add rows of a file to ${table}`}
+      action={plan === undefined ? "Import" : `Import ${formatNumberOf(plan.rows, "row")}`}
+      onConfirm={run}
+      onClose={onClose}
+    >
+      <label class="field">
+        <span>File: CSV, JSON or NDJSON, also compressed with gzip</span>
+        <input
+          type="file"
+          required
+          onChange={({ currentTarget: { files } }) => {
+            setFile(files?.[0]);
+            setOptions({});
+            if (table === undefined && files?.[0] !== undefined) setName(tableNameOf(files[0].name));
+          }}
+        />
+      </label>
+      {table === undefined
+        ? <TextField label="Name of the table" value={name} required spellcheck={false} onChange={setName} />
+        : null}
+      {error === undefined ? null : <p role="alert">{error}</p>}
+      {file !== undefined && plan === undefined && error === undefined
+        ? <p class="quiet" role="status">Reading the file…</p>
+        : null}
+      {plan === undefined ? null : (
+        <ImportPlan
+          plan={plan}
+          isNew={table === undefined}
+          onAnswer={(answer) => setOptions({ ...options, ...answer })}
+          onPlan={setPlan}
+        />
+      )}
+      {rows === undefined ? null : <p class="quiet" role="status">{formatNumberOf(rows, "row")} sent</p>}
+    </ConfirmDialog>
+  );
+}
+
+function sourceOf(file: File): FileSource {
+  return { name: file.name, bytes: file.size, open: () => file.stream() };
+}
+
+/** What is in the file, read again with each answer to what it leaves open. */
+function useInspection(file: File | undefined, database: Database, table: string | undefined) {
+  const [options, setOptions] = useState<ReadOptions>({});
+  const [plan, setPlan] = useState<Inspection>();
+  const [error, setError] = useState<string>();
+  useEffect(() => {
+    const end = new AbortController();
+    const { signal } = end;
+    setError(undefined);
+    if (Object.keys(options).length === 0) setPlan(undefined);
+    if (file !== undefined) {
+      const inspect = async () => {
+        const target = table === undefined ? undefined : await readTable(database, table, { signal });
+        return await inspectFile(sourceOf(file), { ...options, target }, { signal });
+      };
+      inspect().then(
+        (found) => signal.aborted || setPlan(found),
+        (thrown) => signal.aborted || setError(withoutFlags(messageOf(thrown))),
+      );
+    }
+    return () => end.abort();
+  }, [file, options]);
+  return { plan, error, options, setOptions, setPlan };
+}

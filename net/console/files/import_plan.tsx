@@ -1,0 +1,103 @@
+import { nameColumns } from "../../client/tabular/csv_layout.ts";
+import { ENCODINGS } from "../../client/tabular/inspect_file.ts";
+import {
+  CHOSEN,
+  type ColumnPlan,
+  type ColumnType,
+  type Inspection,
+  type ReadOptions,
+  toAnswer,
+} from "../../client/tabular/tabular_types.ts";
+import { withoutFlags } from "./without_flags.ts";
+
+interface ImportPlanProps {
+  readonly plan: Inspection;
+  /** Names and types of a new table can be changed. */
+  readonly isNew: boolean;
+  readonly onAnswer: (answer: ReadOptions) => void;
+  readonly onPlan: (plan: Inspection) => void;
+}
+
+const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];
+
+/** What was found in a file, and what somebody has to decide. */
+export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
+  const change = (column: ColumnPlan, change: Partial<ColumnPlan>) =>
+    onPlan({ ...plan, columns: plan.columns.map((each) => each === column ? { ...each, ...change } : each) });
+  const chooseType = (column: ColumnPlan, type: ColumnType) => {
+    if (isNew) return change(column, { type, why: CHOSEN });
+    const name = nameColumns(plan.layout.names, plan.layout.names.length)[column.position] ?? column.name;
+    onAnswer({ types: { ...plan.options.types, [name]: type } });
+  };
+  return (
+    <>
+      {plan.questions.map(({ option, text, choices }) => (
+        <fieldset key={option}>
+          <legend>{text}</legend>
+          {choices.map(({ value, meaning }) => (
+            <button
+              key={value}
+              type="button"
+              onClick={() => onAnswer(toAnswer(option, value))}
+            >
+              {meaning}
+            </button>
+          ))}
+        </fieldset>
+      ))}
+      {plan.notes.map((note) => <p key={note} class="quiet">{withoutFlags(note)}</p>)}
+      <EncodingChoice encoding={plan.layout.encoding} onAnswer={onAnswer} />
+      <div class="import-columns">
+        <table>
+          <thead>
+            <tr>
+              <th>Column</th>
+              <th>Type</th>
+              <th>Values</th>
+            </tr>
+          </thead>
+          <tbody>
+            {plan.columns.map((column) => (
+              <tr key={column.position}>
+                <td>
+                  {isNew
+                    ? (
+                      <input
+                        aria-label={`Name of column ${column.position + 1}`}
+                        value={column.name}
+                        onChange={(event) => change(column, { name: event.currentTarget.value })}
+                      />
+                    )
+                    : column.name}
+                </td>
+                <td title={column.why}>
+                  <select
+                    aria-label={`Type of ${column.name}`}
+                    value={column.type}
+                    onChange={(event) => chooseType(column, event.currentTarget.value as ColumnType)}
+                  >
+                    {TYPES.map((type) => <option key={type} value={type}>{type}</option>)}
+                  </select>
+                </td>
+                <td class="quiet">{column.examples.join(", ")}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </>
+  );
+}
+
+/** Nothing for a file in Unicode, whose letters are sure. */
+function EncodingChoice({ encoding, onAnswer }: { encoding: string } & Pick<ImportPlanProps, "onAnswer">) {
+  if (!ENCODINGS.some(({ value }) => value === encoding)) return null;
+  return (
+    <label class="field">
+      <span>Encoding: choose another if letters are wrong</span>
+      <select value={encoding} onChange={(event) => onAnswer({ encoding: event.currentTarget.value })}>
+        {ENCODINGS.map(({ value, meaning }) => <option key={value} value={value}>{meaning}</option>)}
+      </select>
+    </label>
+  );
+}

@@ -1,0 +1,41 @@
+import { useState } from "preact/hooks";
+import type { Client } from "../../client/mod.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { tell } from "../parts/messages.ts";
+import { TextField } from "../parts/text_field.tsx";
+
+interface CreateDialogProps {
+  readonly client: Client;
+  readonly onCreated: (name: string) => void;
+  readonly onClose: () => void;
+}
+
+export function CreateDialog({ client, onCreated, onClose }: CreateDialogProps) {
+  const [name, setName] = useState("");
+  return (
+    <ConfirmDialog
+      title="New database"
+      action="Create database"
+      onClose={onClose}
+      onConfirm={async () => {
+        await client.createDatabase(name);
+        tell(`Created database ${name}`);
+        onCreated(name);
+      }}
+    >
+      <TextField
+        label="Name"
+        value={name}
+        required
+        autofocus
+        autocapitalize="off"
+        spellcheck={false}
+        onChange={setName}
+      />
+      <p class="hint">
+        It is empty, and on all nodes at once. To bring data along, upload a SQLite file under Access and
+        backups.
+      </p>
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,26 @@
+import { useCallback, useEffect, useState } from "preact/hooks";
+import type { Client, DatabaseInfo } from "../../client/mod.ts";
+import { tellError } from "../parts/messages.ts";
+
+/** @param isConnected they are asked for again when a node answers again */
+export function useDatabases(
+  client: Client,
+  isConnected: boolean,
+): readonly [databases: readonly DatabaseInfo[] | undefined, reload: () => void] {
+  const [databases, setDatabases] = useState<readonly DatabaseInfo[]>();
+  const reload = useCallback(() => {
+    client.databases({ level: "stale" }).then(
+      (found) => setDatabases(found.toSorted((a, b) => rank(a) < rank(b) ? -1 : 1)),
+      (error) => tellError("Cannot list the databases", error),
+    );
+  }, [client]);
+  useEffect(() => {
+    if (isConnected) reload();
+  }, [isConnected, reload]);
+  return [databases, reload];
+}
+
+/** The cluster's own database, which holds tokens and quotas, comes last. */
+function rank({ name }: DatabaseInfo): string {
+  return name.startsWith("_") ? `~${name}` : name;
+}

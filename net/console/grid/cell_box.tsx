@@ -1,0 +1,278 @@
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { toBase64 } from "../../client/values/json_values.ts";
+import type { SqlValue } from "../../client/mod.ts";
+import { formatBytes } from "../parts/format.ts";
+import { messageOf } from "../parts/messages.ts";
+import { useSave } from "../parts/use_save.ts";
+import { saveFile } from "../files/save_file.ts";
+import { type InputWarning, toCopyText, toTypedText } from "./cell.ts";
+import { hexDump } from "./hex_dump.ts";
+import { imageType } from "./image_type.ts";
+import "./cell_box.css";
+
+/** Text from the field, which the column interprets, or an exact value from a button or a file. */
+export type CellInput = { readonly typed: string } | { readonly value: string | Uint8Array | null };
+
+export interface CellBoxProps {
+  /** The cell that the box belongs to. */
+  readonly anchor: Element;
+  readonly name: string;
+  readonly type: string;
+  /** The whole value. */
+  readonly load: () => Promise<SqlValue>;
+  /** The box shows its error. Undefined if the value is read-only. */
+  readonly onSave: ((input: CellInput, before: SqlValue) => Promise<void>) | undefined;
+  /** Typed text with a warning is saved only after the user confirms it. */
+  readonly check?: (text: string, before: SqlValue) => InputWarning | undefined;
+  /** Whether clearing the field stores NULL. */
+  readonly isEmptyNull?: (before: SqlValue) => boolean;
+  readonly canBeNull?: boolean;
+  /** Whether an empty text is something else than NULL here. */
+  readonly canBeEmpty?: boolean;
+  /** Why it cannot be changed. */
+  readonly readOnlyReason?: string | undefined;
+  readonly onClose: () => void;
+  /** Below the value. */
+  readonly children?: ComponentChildren;
+}
+
+/** A field is slow with more; a file can have it all. */
+const FIELD_CHARACTERS_MAX = 500_000;
+const HEX_BYTES_TYPED_MAX = 256;
+
+/** Shows one value in full, and changes it. */
+export function CellBox(props: CellBoxProps) {
+  const { anchor, name, type, load, readOnlyReason, onClose } = props;
+  const [value, setValue] = useState<SqlValue>();
+  const [error, setError] = useState<string>();
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    load().then(setValue, (thrown) => setError(`Cannot read the value: ${messageOf(thrown)}`));
+  }, []);
+  useEffect(() => {
+    const leave = (event: Event) => {
+      const isUnchanged = box.current?.querySelector("[data-changed]") === null;
+      if (isUnchanged && !box.current?.contains(event.target as Node)) onClose();
+    };
+    document.addEventListener("pointerdown", leave);
+    document.addEventListener("focusin", leave);
+    return () => {
+      document.removeEventListener("pointerdown", leave);
+      document.removeEventListener("focusin", leave);
+    };
+  }, []);
+  usePosition(box, anchor);
+  return (
+    <div
+      class="cell-box"
+      ref={box}
+      popover="manual"
+      tabIndex={-1}
+      role="dialog"
+      aria-label={`Value of ${name}`}
+      onKeyDown={(event) => {
+        if (event.key !== "Escape") return;
+        event.preventDefault();
+        onClose();
+      }}
+    >
+      <header>
+        <strong>{name}</strong> <span class="quiet">{type}</span>
+        <button type="button" class="bare" aria-label="Close" onClick={onClose}>×</button>
+      </header>
+      {value === undefined
+        ? <p class="quiet">{error === undefined ? "One moment…" : ""}</p>
+        : <ValueForm {...props} value={value} />}
+      {error === undefined ? null : <p role="alert">{error}</p>}
+      {readOnlyReason === undefined ? null : <p class="quiet">{readOnlyReason}</p>}
+      {props.children}
+    </div>
+  );
+}
+
+interface ValueFormProps extends CellBoxProps {
+  readonly value: SqlValue;
+}
+
+function ValueForm(props: ValueFormProps) {
+  const { name, value, onSave, canBeNull = false, canBeEmpty = false, onClose } = props;
+  const isBlob = value instanceof Uint8Array;
+  const isLarge = isBlob
+    ? value.length > HEX_BYTES_TYPED_MAX
+    : typeof value === "string" && value.length > FIELD_CHARACTERS_MAX;
+  const initial = isLarge ? "" : toTypedText(value);
+  const [text, setText] = useState(initial);
+  const [warning, setWarning] = useState<InputWarning>();
+  const { isSaving, error, start } = useSave(`Cannot save ${name}`, onClose);
+  const save = (input: CellInput) => {
+    if (onSave === undefined) return;
+    setWarning(undefined);
+    start(() => onSave(input, value));
+  };
+  const saveText = () => {
+    if (isSaving) return;
+    if (text === initial) return onClose();
+    const found = props.check?.(text, value);
+    if (found === undefined) save({ typed: text });
+    else setWarning(found);
+  };
+  const edit = (next: string) => {
+    setText(next);
+    setWarning(undefined);
+  };
+  const placeholder = value === null || props.isEmptyNull?.(value) ? "NULL" : "empty text";
+  const isReadOnly = onSave === undefined || isSaving;
+  return (
+    <form
+      data-changed={text === initial ? undefined : ""}
+      aria-busy={isSaving}
+      onSubmit={(event) => {
+        event.preventDefault();
+        saveText();
+      }}
+    >
+      {isLarge
+        ? <Beginning value={value} name={name} />
+        : <ValueField {...{ name, placeholder, text, saveText, isReadOnly }} setText={edit} />}
+      {warning === undefined ? null : <p role="alert" class="warning">{warning.text}</p>}
+      <div class="box-actions">
+        {onSave === undefined || (isLarge && !isSaving)
+          ? null
+          : (
+            <button type="submit" class="primary" aria-disabled={isSaving || warning !== undefined}>
+              {isSaving ? "Saving…" : "Save"}
+            </button>
+          )}
+        {warning?.canOverride
+          ? <button type="button" onClick={() => save({ typed: text })}>Save anyway</button>
+          : null}
+        {isReadOnly || value === null || !canBeNull
+          ? null
+          : <button type="button" onClick={() => save({ value: null })}>Set to NULL</button>}
+        {!isReadOnly && value === null && canBeEmpty
+          ? <button type="button" onClick={() => save({ value: "" })}>Set to empty text</button>
+          : null}
+        {isReadOnly || !isBlob ? null : <FileButton onFile={(bytes) => save({ value: bytes })} />}
+        <span class="quiet">{sizeOf(value)}</span>
+        {isBlob || isLarge
+          ? <DownloadButton {...{ name, value }} />
+          : <CopyButton text={toCopyText(value)} />}
+      </div>
+      {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
+    </form>
+  );
+}
+
+function DownloadButton({ name, value }: { readonly name: string; readonly value: SqlValue }) {
+  const file = `${name}.${value instanceof Uint8Array ? "bin" : "txt"}`;
+  return (
+    <button type="button" onClick={() => saveFile(file, new Blob([value as BlobPart]))}>
+      Download
+    </button>
+  );
+}
+
+interface ValueFieldProps {
+  readonly name: string;
+  readonly placeholder: string;
+  readonly text: string;
+  readonly setText: (text: string) => void;
+  readonly saveText: () => void;
+  readonly isReadOnly: boolean;
+}
+
+function ValueField({ name, placeholder, text, setText, saveText, isReadOnly }: ValueFieldProps) {
+  const field = useRef<HTMLTextAreaElement>(null);
+  useEffect(() => {
+    field.current?.focus({ preventScroll: true });
+    field.current?.select();
+  }, []);
+  return (
+    <textarea
+      ref={field}
+      aria-label={name}
+      spellcheck={false}
+      rows={Math.min(16, Math.max(1, text.split("\n").length, Math.ceil(text.length / 48)))}
+      readOnly={isReadOnly}
+      placeholder={placeholder}
+      value={text}
+      onInput={(event) => setText(event.currentTarget.value)}
+      onKeyDown={(event) => {
+        if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+        event.preventDefault();
+        saveText();
+      }}
+    />
+  );
+}
+
+/** A larger picture would hold the page up. */
+const PICTURE_BYTES_MAX = 4 * 1024 * 1024;
+
+/** What can be seen of a value that is too large for a field. */
+function Beginning({ value, name }: { readonly value: SqlValue; readonly name: string }) {
+  if (!(value instanceof Uint8Array)) {
+    return <pre tabIndex={0}>{String(value).slice(0, FIELD_CHARACTERS_MAX)}</pre>;
+  }
+  const type = value.length > PICTURE_BYTES_MAX ? undefined : imageType(value);
+  if (type === undefined) return <pre tabIndex={0} class="hex">{hexDump(value)}</pre>;
+  return <img src={`data:${type};base64,${toBase64(value)}`} alt={name} />;
+}
+
+function FileButton({ onFile }: { readonly onFile: (bytes: Uint8Array) => void }) {
+  return (
+    <label class="button">
+      Replace by a file…
+      <input
+        type="file"
+        class="unseen"
+        onChange={async (event) => {
+          const file = event.currentTarget.files?.[0];
+          if (file !== undefined) onFile(new Uint8Array(await file.arrayBuffer()));
+        }}
+      />
+    </label>
+  );
+}
+
+function CopyButton({ text }: { readonly text: string }) {
+  const [isCopied, setIsCopied] = useState(false);
+  const copy = () => {
+    // Pages without TLS have no `navigator.clipboard`.
+    const give = (event: ClipboardEvent) => {
+      event.clipboardData?.setData("text/plain", text);
+      event.preventDefault();
+    };
+    document.addEventListener("copy", give, { once: true, capture: true });
+    setIsCopied(document.execCommand("copy"));
+    document.removeEventListener("copy", give, { capture: true });
+  };
+  return <button type="button" onClick={copy}>{isCopied ? "Copied" : "Copy"}</button>;
+}
+
+function sizeOf(value: SqlValue): string {
+  if (value instanceof Uint8Array) return formatBytes(value.length);
+  return typeof value === "string" && value.length > 60 ? `${value.length} characters` : "";
+}
+
+/** Covers the cell, and stays within the window, also when it grows. */
+function usePosition(box: { readonly current: HTMLDivElement | null }, anchor: Element): void {
+  useLayoutEffect(() => {
+    const element = box.current;
+    if (element === null) return;
+    element.showPopover();
+    // Keys belong to the box from now on; a field in it takes them.
+    element.focus({ preventScroll: true });
+    const place = () => {
+      const { left, top } = anchor.getBoundingClientRect();
+      const fit = (at: number, size: number, room: number) => Math.max(8, Math.min(at, room - size - 8));
+      element.style.left = `${fit(left - 1, element.offsetWidth, innerWidth)}px`;
+      element.style.top = `${fit(top - 1, element.offsetHeight, innerHeight)}px`;
+    };
+    place();
+    const observer = new ResizeObserver(place);
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, [anchor]);
+}

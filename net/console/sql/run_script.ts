@@ -1,0 +1,182 @@
+/** Runs the statements of a script one by one, and BEGIN … COMMIT as one batch, as `walraft shell` does. */
+import type { AsOf, Database, SqlRowArray, SqlStatement, StatementResult } from "../../client/mod.ts";
+import { isWalraftError } from "../../client/mod.ts";
+import { LastWrite } from "../../client/last_write.ts";
+import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
+import { formatNumberOf } from "../parts/format.ts";
+import { cappedQuery, RESULT_ROWS_MAX, withoutNumbers } from "./capped_query.ts";
+import { type Confirm, sendConfirmed } from "./destructive.ts";
+import type { ScriptStatement } from "./script.ts";
+
+export interface StatementOutcome {
+  readonly statement: ScriptStatement;
+  readonly columns: readonly string[];
+  readonly rows: readonly SqlRowArray[];
+  /** Rows beyond `RESULT_ROWS_MAX` were not fetched. */
+  readonly hasMore: boolean;
+  /** What happened, for a statement without rows. */
+  readonly note: string | undefined;
+  readonly timeMs: number | undefined;
+}
+
+export class ScriptError extends Error {
+  override readonly name = "ScriptError";
+  /** @param position in the whole text, where that is known */
+  constructor(message: string, readonly statement: ScriptStatement, readonly position: number | undefined) {
+    super(message);
+  }
+}
+
+export interface ScriptOptions {
+  readonly database: Database;
+  readonly asOf: AsOf | undefined;
+  readonly signal: AbortSignal;
+  /** For `last_insert_rowid()` and `changes()` in later statements, also of later runs. */
+  readonly lastWrite: LastWrite;
+  readonly confirm: Confirm;
+}
+
+/** Somebody waits for it, and can end it. */
+const TIMEOUT_MS = 600_000;
+const EXACT = { rows: "arrays", integers: "bigint", timeoutMs: TIMEOUT_MS } as const;
+
+/** Gives what became of each statement as soon as it is known. Throws ScriptError at the first one that fails. */
+export async function* runScript(
+  statements: readonly ScriptStatement[],
+  options: ScriptOptions,
+): AsyncGenerator<StatementOutcome> {
+  let transaction: ScriptStatement[] | undefined;
+  let foreignKeys: "on" | "off" = "on";
+  for (const statement of statements) {
+    const { keyword } = statement;
+    const refuse = (message: string) => new ScriptError(message, statement, statement.start);
+    if (keyword === "BEGIN") {
+      if (transaction !== undefined) {
+        throw refuse("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
+      }
+      if (options.asOf !== undefined) throw refuse("Cannot BEGIN in the past: choose the time now first");
+      transaction = [];
+    } else if (keyword === "COMMIT" || keyword === "END") {
+      if (transaction === undefined) throw refuse(`Cannot ${keyword}: no transaction was begun in what runs`);
+      yield* commit(statement, transaction, foreignKeys, options);
+      transaction = undefined;
+    } else if (statement.kind === "savepoint") {
+      throw refuse(`Cannot run ${keyword} to a savepoint: a transaction is sent as a whole at COMMIT`);
+    } else if (keyword === "ROLLBACK") {
+      if (transaction === undefined) throw refuse("Cannot ROLLBACK: no transaction was begun in what runs");
+      yield noted(statement, `${formatNumberOf(transaction.length, "statement")} dropped, nothing was sent`);
+      transaction = undefined;
+    } else if (foreignKeysSwitch(statement.text) !== undefined) {
+      foreignKeys = foreignKeysSwitch(statement.text) ?? "on";
+      yield noted(statement, `Foreign keys are ${foreignKeys} for the statements that follow in this run`);
+    } else if (transaction !== undefined) {
+      transaction.push(statement);
+    } else {
+      yield await runAlone(statement, foreignKeys, options);
+    }
+  }
+  if (transaction !== undefined) {
+    const last = statements.at(-1) as ScriptStatement;
+    const message = "Nothing was changed: BEGIN and COMMIT have to run together. Mark both, or run all";
+    throw new ScriptError(message, last, undefined);
+  }
+}
+
+function noted(statement: ScriptStatement, note: string): StatementOutcome {
+  return { statement, columns: [], rows: [], hasMore: false, note, timeMs: undefined };
+}
+
+async function runAlone(
+  statement: ScriptStatement,
+  foreignKeys: "on" | "off",
+  { database, asOf, signal, lastWrite, confirm }: ScriptOptions,
+): Promise<StatementOutcome> {
+  const options = { ...EXACT, signal, ...(asOf === undefined ? {} : { asOf }) };
+  const [{ sql: text } = { sql: statement.text }] = lastWrite.tell([{ sql: statement.text }]);
+  const capped = cappedQuery({ ...statement, text });
+  if (capped !== undefined) {
+    try {
+      const result = await database.query(capped, [], options);
+      return toOutcome(statement, { ...result, changes: 0 }, result.timeMs);
+    } catch (error) {
+      // Its own text has the error at its own place.
+      if (!isWalraftError(error, "sql_error")) throw toScriptError(error, statement);
+    }
+  }
+  try {
+    if (foreignKeys === "off" && statement.kind !== "read" && statement.keyword !== "VACUUM") {
+      // It may be a step of something larger, such as the DROP of a table that is rebuilt.
+      const batch = await sendConfirmed(
+        [statement],
+        (checks) => database.batch<SqlRowArray>([text], { ...options, ...checks, foreignKeys: "unchecked" }),
+        confirm,
+      );
+      return toOutcome(statement, batch.results[0] ?? { columns: [], rows: [], changes: 0 }, batch.timeMs);
+    }
+    const result = await sendConfirmed(
+      [statement],
+      (checks) => database.run<SqlRowArray>(text, [], { ...options, ...checks }),
+      confirm,
+    );
+    lastWrite.note([{ sql: text }], [result]);
+    return toOutcome(statement, result, result.timeMs);
+  } catch (error) {
+    throw toScriptError(error, statement);
+  }
+}
+
+async function* commit(
+  last: ScriptStatement,
+  statements: readonly ScriptStatement[],
+  foreignKeys: "on" | "off",
+  { database, signal, lastWrite, confirm }: ScriptOptions,
+): AsyncGenerator<StatementOutcome> {
+  if (statements.length === 0) {
+    yield noted(last, "Nothing to commit");
+    return;
+  }
+  const texts = lastWrite.tell(statements.map((statement): SqlStatement => ({ sql: statement.text })));
+  const batch = await sendConfirmed(
+    statements,
+    (checks) => database.batch<SqlRowArray>(texts, { ...EXACT, ...checks, signal, foreignKeys }),
+    confirm,
+  ).catch((error) => {
+    const index = isWalraftError(error) ? error.details.statement_index : undefined;
+    throw toScriptError(error, statements[index ?? 0] ?? last, "The transaction was rolled back. ");
+  });
+  lastWrite.note(texts, batch.results);
+  for (const [i, result] of batch.results.entries()) {
+    const statement = statements[i];
+    if (statement !== undefined && result.columns.length > 0) yield toOutcome(statement, result, undefined);
+  }
+  const changes = batch.results.reduce((sum, result) => sum + result.changes, 0);
+  const committed = `${formatNumberOf(statements.length, "statement")} committed`;
+  yield { ...noted(last, `${committed}, ${formatNumberOf(changes, "row")} changed`), timeMs: batch.timeMs };
+}
+
+function toOutcome(
+  statement: ScriptStatement,
+  { columns, rows, changes }: Pick<StatementResult<SqlRowArray>, "columns" | "rows" | "changes">,
+  timeMs: number | undefined,
+): StatementOutcome {
+  return {
+    statement,
+    columns: withoutNumbers(columns).map(LastWrite.columnOf),
+    rows: rows.slice(0, RESULT_ROWS_MAX),
+    hasMore: rows.length > RESULT_ROWS_MAX,
+    note: columns.length > 0 ? undefined : wordChanges(statement, changes),
+    timeMs,
+  };
+}
+
+function wordChanges({ keyword }: ScriptStatement, changes: number): string {
+  const changesRows = ["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(keyword);
+  return changesRows ? `${formatNumberOf(changes, "row")} changed` : "Done";
+}
+
+function toScriptError(error: unknown, statement: ScriptStatement, before = ""): unknown {
+  if (!isWalraftError(error)) return error;
+  const offset = typeof error.details.offset === "number" ? error.details.offset : undefined;
+  const position = offset === undefined ? undefined : statement.start + offset;
+  return new ScriptError(before + error.message, statement, position);
+}

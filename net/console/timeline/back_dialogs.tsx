@@ -1,0 +1,108 @@
+/** The two ways back to a moment. */
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import type { AsOf, Database, RollbackTarget } from "../../client/mod.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { tell, tellError } from "../parts/messages.ts";
+import { TextField } from "../parts/text_field.tsx";
+
+/** Explains a rollback or restore in terms of the selected change. */
+export interface DialogWording {
+  readonly title?: string;
+  /** The label of the confirmation button. */
+  readonly action?: string;
+  /** Describes what is undone. */
+  readonly children?: ComponentChildren;
+}
+
+interface RollbackDialogProps extends DialogWording {
+  readonly database: Database;
+  readonly target: RollbackTarget;
+  /** The target in words. */
+  readonly becomes: string;
+  readonly keepAs: string;
+  readonly onDone: (keptAs: string) => void;
+  readonly onClose: () => void;
+}
+
+export function RollbackDialog(
+  { database, target, becomes, keepAs: proposed, onDone, onClose, title, action, children }:
+    RollbackDialogProps,
+) {
+  const [keepAs, setKeepAs] = useState(proposed);
+  const rollBack = async () => {
+    const done = await database.rollback({ ...target, keepAs });
+    tellDamage(done);
+    tell(`${database.name} is ${becomes}`);
+    onDone(done.keptAs);
+  };
+  return (
+    <ConfirmDialog
+      title={title ?? `Roll back ${database.name}`}
+      action={action ?? "Roll back"}
+      onConfirm={rollBack}
+      onClose={onClose}
+    >
+      <p>
+        {database.name} becomes{" "}
+        {becomes}, for all clients at once. Nothing is lost: the database as it is now gets another name, and
+        stays until you drop it.
+      </p>
+      {children}
+      <TextField
+        label="Keep the present state as"
+        value={keepAs}
+        required
+        spellcheck={false}
+        onChange={setKeepAs}
+      />
+    </ConfirmDialog>
+  );
+}
+
+interface RestoreDialogProps extends DialogWording {
+  readonly database: Database;
+  readonly asOf: AsOf;
+  readonly when: string | undefined;
+  readonly exists: boolean;
+  readonly onDone: () => void;
+  readonly onClose: () => void;
+}
+
+export function RestoreDialog(
+  { database, asOf, when, exists, onDone, onClose, title, action, children }: RestoreDialogProps,
+) {
+  const { name } = database;
+  const restore = async () => {
+    tellDamage(await database.restoreAsOf(asOf, { replace: exists }));
+    tell(`${name} is what it was at ${when}`);
+    onDone();
+  };
+  return (
+    <ConfirmDialog
+      title={title ?? `Restore ${name}`}
+      action={action ?? "Restore database"}
+      isDangerous={exists}
+      {...(exists ? { nameToType: name } : {})}
+      onConfirm={restore}
+      onClose={onClose}
+    >
+      <p>{name} becomes what it was at {when}, for all clients at once.</p>
+      {children}
+      {!exists ? null : (
+        <p>
+          All that was written since then is replaced. A rollback would keep it in a second database, but this
+          token may create none.
+        </p>
+      )}
+    </ConfirmDialog>
+  );
+}
+
+export function tellDamage({ damagedFiles }: { readonly damagedFiles: readonly string[] }): void {
+  if (damagedFiles.length === 0) return;
+  tellError(
+    "Later changes may be missing, because files of the archive are damaged or gone",
+    damagedFiles.join(", "),
+  );
+}

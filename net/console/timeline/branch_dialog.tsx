@@ -1,0 +1,49 @@
+import { useState } from "preact/hooks";
+import type { AsOf, Database } from "../../client/mod.ts";
+import { ConfirmDialog } from "../parts/dialog.tsx";
+import { tell } from "../parts/messages.ts";
+import { TextField } from "../parts/text_field.tsx";
+import { go } from "../place.ts";
+import { tellDamage } from "./back_dialogs.tsx";
+
+interface BranchDialogProps {
+  readonly database: Database;
+  /** Both undefined: now. */
+  readonly asOf: AsOf | undefined;
+  readonly when: string | undefined;
+  readonly proposed: string;
+  readonly onMade: () => void;
+  readonly onClose: () => void;
+}
+
+export function BranchDialog({ database, asOf, when, proposed, onMade, onClose }: BranchDialogProps) {
+  const [name, setName] = useState(proposed);
+  const branch = async () => {
+    tellDamage(await database.branch(name, asOf === undefined ? {} : { asOf }));
+    tell(`Created ${name}, a branch of ${database.name}`);
+    onMade();
+    go({ view: "data", database: name, rest: [] });
+  };
+  return (
+    <ConfirmDialog
+      title={`Branch ${database.name}`}
+      action="Create branch"
+      onConfirm={branch}
+      onClose={onClose}
+    >
+      <p>
+        Makes a copy of {database.name} as it{" "}
+        {when === undefined ? "is now" : `was at ${when}`}. A write to one of the two does not reach the other
+        one.
+      </p>
+      <TextField
+        label="Name of the branch"
+        value={name}
+        required
+        autofocus
+        spellcheck={false}
+        onChange={setName}
+      />
+    </ConfirmDialog>
+  );
+}

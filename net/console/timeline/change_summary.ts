@@ -1,0 +1,114 @@
+/** Summarizes timeline entries by the rows that they changed. Pure, apart from the comparison that the caller supplies. */
+import type { AsOf, Diff, PastChange } from "../../client/mod.ts";
+import { formatCount } from "../parts/format.ts";
+import { toAsOf } from "./chosen_moment.ts";
+
+/** A comparison reads both sides in full, so larger databases are compared only on request. */
+export const AUTOMATIC_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Parts such as `task −6`. Empty if neither rows nor the schema changed, as after an idle timer run. Null if the comparison failed. */
+export type Summary = readonly string[] | null;
+
+export interface TimelineEntry {
+  readonly change: PastChange;
+  /** Undefined for the oldest entry, which cannot be compared. */
+  readonly before: PastChange | undefined;
+  /** Identifies both states, because the history merges entries as they age. */
+  readonly key: string;
+}
+
+export type Summaries = ReadonlyMap<string, Summary>;
+
+/** Returns the newest entry first. @param changes the oldest first */
+export function toEntries(changes: readonly PastChange[]): TimelineEntry[] {
+  return changes.map((change, i) => {
+    const before = changes[i - 1];
+    return { change, before, key: JSON.stringify([before && toAsOf(before), toAsOf(change)]) };
+  }).reverse();
+}
+
+const SIGNS = [["added", "+"], ["removed", "−"]] as const;
+
+/** Lists schema changes first, then the tables that lost the most rows. */
+export function summarize({ from, to, schema, tables }: Diff): Summary {
+  // A corrupt archive can make different states look equal.
+  if (from.damagedFiles.length + to.damagedFiles.length > 0) return null;
+  const objects = schema.map(({ type, name, before, after }) =>
+    `${before === null ? "created" : after === null ? "dropped" : "altered"} ${
+      type === "table" ? "" : `${type} `
+    }${name}`
+  );
+  const rows = tables.toSorted((a, b) => b.removed - a.removed).map((table) => {
+    const counts = SIGNS.filter(([kind]) => table[kind] > 0).map(([kind, sign]) =>
+      sign + formatCount(table[kind])
+    );
+    if (table.changed > 0) counts.push(`(${formatCount(table.changed)} changed)`);
+    return [table.table, ...counts].join(" ");
+  });
+  return [...objects, ...rows];
+}
+
+/** More parts than this do not fit in a tooltip or a sentence. */
+const PARTS_MAX = 8;
+
+export function formatSummary(parts: readonly string[]): string {
+  const omitted = parts.length - PARTS_MAX;
+  return parts.slice(0, PARTS_MAX).join(", ") + (omitted > 0 ? ` and ${formatCount(omitted)} more` : "");
+}
+
+export function isIdle({ key }: TimelineEntry, summaries: Summaries): boolean {
+  return summaries.get(key)?.length === 0;
+}
+
+export function isPending({ key, before }: TimelineEntry, summaries: Summaries): boolean {
+  return before !== undefined && !summaries.has(key);
+}
+
+/** The newest change worth showing. Undefined if no change can be shown, so that the view opens on the present. */
+export function openingChange(
+  entries: readonly TimelineEntry[],
+  summaries: Summaries,
+): PastChange | undefined {
+  const entry = entries.find((each) => !isIdle(each, summaries));
+  if (entry?.before === undefined) return undefined;
+  // After a run of idle entries, one without a summary is probably idle too.
+  return entry === entries[0] || Array.isArray(summaries.get(entry.key)) ? entry.change : undefined;
+}
+
+/** Limits of one pass. The history has about 100 entries for a day of constant writes. */
+const REQUESTS_MAX = 100;
+/** Bounds how much the node reads, and how much it downloads from the archive. */
+const READ_BYTES_MAX = 512 * 1024 * 1024;
+/** This many entries fill the screen. */
+const FOUND_MAX = 20;
+/** Repeated failures mean that the node or the archive is in trouble. */
+const FAILURES_MAX = 3;
+
+export interface SummaryPass {
+  readonly entries: readonly TimelineEntry[];
+  readonly known: Summaries;
+  readonly databaseBytes: number;
+  readonly compare: (sides: { readonly fromAsOf: AsOf; readonly asOf: AsOf }) => Promise<Diff>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Compares entries that have no summary yet, newest first and one at a time, until a limit is reached. Each entry is compared
+ * separately, because comparing a range would hide a row that was inserted and then deleted.
+ */
+export async function* summarizeEntries(
+  { entries, known, databaseBytes, compare, signal }: SummaryPass,
+): AsyncGenerator<readonly [key: string, summary: Summary]> {
+  const requests = Math.max(1, Math.min(REQUESTS_MAX, Math.floor(READ_BYTES_MAX / (2 * databaseBytes))));
+  let [found, failures] = [0, 0];
+  for (const { key, before, change } of entries.filter((each) => isPending(each, known)).slice(0, requests)) {
+    const sides = { fromAsOf: toAsOf(before as PastChange), asOf: toAsOf(change) };
+    // The entry keeps its size as a label, and selecting it shows the error.
+    const summary = await compare(sides).then(summarize, () => null);
+    if (signal.aborted) return;
+    yield [key, summary];
+    if (summary === null) failures++;
+    else if (summary.length > 0) found++;
+    if (found === FOUND_MAX || failures === FAILURES_MAX) return;
+  }
+}

@@ -1,0 +1,38 @@
+/** A moment of the timeline. The address has all of it, because the list takes changes together as they get older. Pure. */
+import type { AsOf, PastChange } from "../../client/mod.ts";
+
+export type Moment = Pick<PastChange, "time" | "index">;
+
+/** Several changes may have one time, but an index is one state. */
+export function toAsOf({ time, index }: Moment): AsOf {
+  return index ?? time;
+}
+
+export function isSameMoment(a: Moment | undefined, b: Moment | undefined): boolean {
+  return a?.index === b?.index && (a?.index !== undefined || a?.time.getTime() === b?.time.getTime());
+}
+
+/** @param moment undefined: now */
+export function toRest(moment: Moment | undefined): string[] {
+  if (moment === undefined) return ["now"];
+  return [moment.time.toISOString(), ...(moment.index === undefined ? [] : [String(moment.index)])];
+}
+
+/** Undefined: now. @param otherwise where the address names no moment */
+export function fromRest(
+  [text = "", index = ""]: readonly string[],
+  otherwise: Moment | undefined,
+): Moment | undefined {
+  if (text === "now") return undefined;
+  const time = new Date(text);
+  return Number.isNaN(time.getTime())
+    ? otherwise
+    : { time, index: /^\d{1,15}$/.test(index) ? Number(index) : undefined };
+}
+
+/** The last change before a moment. @param changes the oldest first */
+export function changeBefore(changes: readonly PastChange[], moment: Moment): PastChange | undefined {
+  return changes.findLast(({ time, index }) =>
+    index !== undefined && moment.index !== undefined ? index < moment.index : time < moment.time
+  );
+}

@@ -1,0 +1,124 @@
+import { useState } from "preact/hooks";
+import type { Database, DatabaseInfo, DiffOptions, PastChange } from "../../client/mod.ts";
+import { wordMoment } from "../frame/moment.ts";
+import { formatBytes } from "../parts/format.ts";
+import { TextField } from "../parts/text_field.tsx";
+import { toHash } from "../place.ts";
+import { AUTOMATIC_BYTES_MAX } from "./change_summary.ts";
+import { type Moment, toAsOf, toRest } from "./chosen_moment.ts";
+import { DiffView } from "./diff_view.tsx";
+
+const TITLES = {
+  then: "What changed then",
+  since: "What has changed since",
+  other: "Against another database",
+};
+type Way = keyof typeof TITLES;
+
+interface ComparisonProps {
+  readonly database: Database;
+  /** Undefined: it was dropped. */
+  readonly info: DatabaseInfo | undefined;
+  /** Undefined: now. */
+  readonly moment: Moment | undefined;
+  readonly before: PastChange | undefined;
+}
+
+interface Sides {
+  readonly options: DiffOptions;
+  /** From what to what. */
+  readonly words: string;
+}
+
+/** The chosen moment against the one before it, the present, or another database. */
+export function Comparison(props: ComparisonProps) {
+  const { database, info, moment, before } = props;
+  const [wish, setWish] = useState<Way>("then");
+  const [other, setOther] = useState<string>();
+  const [asked, setAsked] = useState<string>();
+  const isPossible = { then: before, since: moment && info, other: moment ?? info };
+  const ways = (Object.keys(TITLES) as Way[]).filter((way) => isPossible[way] !== undefined);
+  const way = ways.includes(wish) ? wish : ways[0];
+  const sides = sidesOf(way, props, other);
+  const key = JSON.stringify(sides?.options);
+  const mayRun = way === "other" || asked === key ||
+    (info !== undefined && info.bytes <= AUTOMATIC_BYTES_MAX);
+  return (
+    <>
+      <div class="parts" role="group" aria-label="What is compared">
+        {ways.map((each) => (
+          <button
+            key={each}
+            type="button"
+            aria-pressed={each === way}
+            onClick={() => setWish(each)}
+          >
+            {TITLES[each]}
+          </button>
+        ))}
+      </div>
+      {way === "other" ? <OtherForm onChoose={setOther} /> : null}
+      {sides === undefined ? null : (
+        <p class="quiet">
+          {sides.words}. {way === "then"
+            ? (
+              <a href={toHash({ view: "timeline", database: database.name, rest: toRest(before) })}>
+                Go to the state before
+              </a>
+            )
+            : null}
+        </p>
+      )}
+      {sides === undefined
+        ? null
+        : mayRun
+        ? <DiffView key={key} database={database} options={sides.options} />
+        : (
+          <p>
+            <button type="button" onClick={() => setAsked(key)}>Compare</button>{" "}
+            <span class="hint">
+              It reads both sides whole{info && `, about ${formatBytes(info.bytes)} each`}.
+            </span>
+          </p>
+        )}
+    </>
+  );
+}
+
+function sidesOf(
+  way: Way | undefined,
+  { database, moment, before }: ComparisonProps,
+  other: string | undefined,
+): Sides | undefined {
+  const word = (each: Moment | undefined) =>
+    each === undefined ? "now" : wordMoment(each.time.toISOString(), new Date());
+  const asOf = moment && toAsOf(moment);
+  if (way === "then") {
+    return {
+      options: { fromAsOf: before && toAsOf(before), asOf },
+      words: `From ${word(before)} to ${word(moment)}`,
+    };
+  }
+  if (way === "since") {
+    return { options: { fromAsOf: asOf }, words: `From ${word(moment)} to now: what going back would undo` };
+  }
+  if (way === undefined || other === undefined) return undefined;
+  return {
+    options: { from: other, asOf },
+    words: `From ${other} now to ${database.name} ${moment ? "at " : ""}${word(moment)}`,
+  };
+}
+
+function OtherForm({ onChoose }: { readonly onChoose: (name: string) => void }) {
+  const [name, setName] = useState("");
+  const submit = (event: Event) => {
+    event.preventDefault();
+    onChoose(name.trim());
+  };
+  return (
+    <form class="other" onSubmit={submit}>
+      <TextField label="The other database" value={name} required spellcheck={false} onChange={setName} />
+      <button type="submit">Compare</button>
+    </form>
+  );
+}

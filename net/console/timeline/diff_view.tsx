@@ -1,0 +1,68 @@
+import type { Database, DiffOptions, SchemaDiff } from "../../client/mod.ts";
+import { changedLines } from "../../client/values/changed_lines.ts";
+import { formatNumberOf } from "../parts/format.ts";
+import { messageOf } from "../parts/messages.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
+import { DiffTable } from "./diff_table.tsx";
+import "./diff.css";
+
+/** Of tables, and of entries of the schema: more would slow the page down. */
+const SHOWN_MAX = 50;
+const LINE_CLASSES = { " ": undefined, "-": "removed", "+": "added" } as const;
+
+interface DiffViewProps {
+  readonly database: Database;
+  /** They stay the same: other ones get another view. */
+  readonly options: DiffOptions;
+}
+
+export function DiffView({ database, options }: DiffViewProps) {
+  const { value: diff, error } = useLoaded((signal) => database.diff({ ...options, signal }), [database]);
+  if (error !== undefined) return <p role="alert">{messageOf(error)}</p>;
+  if (diff === undefined) return <p class="quiet" role="status">Comparing…</p>;
+  const { from, to, schema, tables } = diff;
+  const damaged = [...from.damagedFiles, ...to.damagedFiles];
+  const hidden = [schema, tables].reduce((sum, { length }) => sum + Math.max(0, length - SHOWN_MAX), 0);
+  return (
+    <div class="diff">
+      {damaged.length === 0 ? null : (
+        <p role="alert">
+          Changes may be missing, because files of the archive are damaged or gone: {damaged.join(", ")}
+        </p>
+      )}
+      {schema.length + tables.length > 0 ? null : <p>No differences in the schema or the rows.</p>}
+      {schema.slice(0, SHOWN_MAX).map((each) => <SchemaChange key={`${each.type} ${each.name}`} {...each} />)}
+      {tables.slice(0, SHOWN_MAX).map((table) => (
+        <DiffTable
+          key={table.table}
+          first={table}
+          load={async (limit) => (await database.diff({ ...options, table: table.table, limit })).tables[0]}
+        />
+      ))}
+      {hidden === 0 ? null : (
+        <p class="quiet">
+          {formatNumberOf(hidden, "further difference")}: <code>walraft diff</code> shows all.
+        </p>
+      )}
+    </div>
+  );
+}
+
+function SchemaChange({ type, name, before, after }: SchemaDiff) {
+  const change = before === null ? "added" : after === null ? "removed" : "changed";
+  return (
+    <section>
+      <header>
+        <h2>
+          <span class="quiet">{type}</span> {name}
+        </h2>
+        <span class={`count ${change}`}>{change}</span>
+      </header>
+      <pre>
+        {changedLines(before, after).map(([sign, line], at) => (
+          <div key={at} class={LINE_CLASSES[sign]}>{sign} {line}</div>
+        ))}
+      </pre>
+    </section>
+  );
+}

@@ -1,0 +1,42 @@
+import type { Database, DatabaseInfo } from "../../client/mod.ts";
+import { messageOf } from "../parts/messages.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
+import { AUTOMATIC_BYTES_MAX, formatSummary, summarize } from "./change_summary.ts";
+import { type Moment, toAsOf } from "./chosen_moment.ts";
+
+interface RollbackEffectsProps {
+  readonly database: Database;
+  readonly info: DatabaseInfo;
+  readonly moment: Moment;
+  /** True if the selected change is undone along with the later ones. */
+  readonly isUndo: boolean;
+}
+
+/** Shows the later changes that a rollback undoes. It compares with the present, because the list may be out of date. */
+export function RollbackEffects({ database, info, moment, isUndo }: RollbackEffectsProps) {
+  const { value: later, error, isLoading } = useLoaded(
+    async (signal) =>
+      info.bytes > AUTOMATIC_BYTES_MAX
+        ? null
+        : summarize(await database.diff({ fromAsOf: toAsOf(moment), limit: 0, signal })),
+    [database],
+  );
+  const undoes = `This ${isUndo ? "also " : ""}undoes all later changes`;
+  const text = isLoading
+    ? `${undoes}. Counting them…`
+    : error !== undefined
+    ? `${undoes}. They could not be counted: ${messageOf(error)}`
+    : later === null || later === undefined
+    ? `${undoes}. To see them, cancel and select “What has changed since”.`
+    : later.length === 0
+    ? "No rows have changed since then."
+    : `${undoes}: ${formatSummary(later)}.`;
+  return (
+    <>
+      <p role="status" class={later?.length === 0 ? undefined : "warning"}>{text}</p>
+      <p class="quiet">
+        Jobs, modules and the cache are stored in the database, so they are rolled back too.
+      </p>
+    </>
+  );
+}

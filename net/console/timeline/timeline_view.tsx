@@ -1,0 +1,83 @@
+import { useMemo, useState } from "preact/hooks";
+import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
+import { messageOf } from "../parts/messages.ts";
+import { useLive } from "../parts/use_live.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
+import { go, usePlace } from "../place.ts";
+import { hasRight, type ViewProps } from "../session.ts";
+import { ChangeList, UntilForm } from "./change_list.tsx";
+import { isPending, openingChange, toEntries } from "./change_summary.ts";
+import { changeBefore, fromRest, type Moment, toRest } from "./chosen_moment.ts";
+import { MomentPanel } from "./moment_panel.tsx";
+import { useSummaries } from "./use_summaries.ts";
+import "./timeline.css";
+
+/** When a database has changed, beside one moment of it. */
+export function TimelineView(props: ViewProps) {
+  const { database, me } = props;
+  if (database === undefined) return <p class="quiet">There is no database yet.</p>;
+  if (hasRight(me, "read", database)) return <Timeline {...props} name={database} />;
+  return <p class="quiet">This token may not see the past of {database}.</p>;
+}
+
+function Timeline(props: ViewProps & { readonly name: string }) {
+  const { client, name } = props;
+  const database = useMemo(() => client.database(name), [client, name]);
+  const [until, setUntil] = useState<string>();
+  // Null: it was dropped, and only the archive has it.
+  const describe = (signal: AbortSignal): Promise<DatabaseInfo | null> =>
+    client.describeDatabase(name, { signal })
+      .catch((error) => isWalraftError(error, "database_not_found") ? null : Promise.reject(error));
+  const info = useLive(describe, [database]);
+  const history = useLoaded(async (signal) => {
+    const seen = await describe(signal);
+    return { seen, changes: await database.history({ signal, ...(until === undefined ? {} : { until }) }) };
+  }, [database, until]);
+  const { changes = [], seen } = history.value ?? {};
+  const entries = useMemo(() => toEntries(changes), [history.value]);
+  const progress = useSummaries(database, entries, seen?.bytes);
+  const { rest } = usePlace();
+  // A dropped database has no present to open on.
+  const opening = openingChange(entries, progress.summaries) ?? (seen === null ? changes.at(-1) : undefined);
+  const moment = fromRest(rest, opening);
+  const isFound = entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));
+  const isSearching = rest.length === 0 && (history.isLoading || (progress.isComparing && !isFound));
+  const show = (rest: readonly string[]) => go({ view: "timeline", database: name, rest });
+  const choose = (next: Moment | undefined) => show(toRest(next));
+  const lookBefore = (time: string | undefined) => {
+    setUntil(time);
+    history.reload();
+    show([]);
+  };
+  const isOutdated = until !== undefined || seen?.index !== info.value?.index;
+  const isKnown = history.value !== undefined && info.value !== undefined;
+  return (
+    <div class="timeline">
+      <aside aria-label="Changes">
+        <UntilForm onChoose={lookBefore} />
+        {history.error === undefined ? null : <p role="alert">{messageOf(history.error)}</p>}
+        {!isKnown ? null : (
+          <ChangeList
+            {...{ entries, progress, moment, isSearching }}
+            exists={info.value !== null}
+            onChoose={choose}
+            onNewest={isOutdated && !history.isLoading ? () => lookBefore(undefined) : undefined}
+          />
+        )}
+      </aside>
+      {!isKnown ? null : (
+        <MomentPanel
+          {...props}
+          {...{ database, moment, isSearching }}
+          info={info.value ?? undefined}
+          before={moment && changeBefore(changes, moment)}
+          onReplaced={() => {
+            props.onDatabasesChanged();
+            props.onMomentChanged(undefined);
+            lookBefore(undefined);
+          }}
+        />
+      )}
+    </div>
+  );
+}

@@ -1,5 +1,0 @@
-/** The program where a node is to run: `main.ts` loads both in one step, since two take 30 ms longer from source. */
-import "./start_node.ts";
-import { runProgram } from "./cli/program.ts";
-
-export { runProgram };

@@ -1,0 +1,377 @@
+/**
+ * How a connection opens, as two state machines without a socket: frames in, frames out.
+ *
+ *     dialler                         listener
+ *     hello (key, who, to whom)  ──►
+ *                                ◄── challenge (version, key)
+ *     proof (dialler)            ──►
+ *                                ◄── accept (who, proof of the listener)
+ *
+ * The dialler proves first, so that a stranger gets nothing from a member that it could test guesses of the secret
+ * against, and learns no ids.
+ */
+import { assert } from "../../../core/base/assert.ts";
+import type { NodeId } from "../../../core/base/ids.ts";
+import {
+  type Challenge,
+  type Channel,
+  decodeAccept,
+  decodeChallenge,
+  decodeHello,
+  decodeProof,
+  decodeRefusal,
+  encodeAccept,
+  encodeChallenge,
+  encodeHello,
+  encodeProof,
+  encodeRefusal,
+  type Hello,
+  type Refusal,
+  type RefusalCode,
+} from "./hello.ts";
+import { type EncodedFrame, type Frame, FRAME_HEAD_BYTES, FRAME_REST_BYTES_MIN, FrameKind } from "./frame.ts";
+import { makeProof, proofsEqual } from "./proof.ts";
+import { deriveKeys, KeyExchange, type SessionKeys } from "./session_keys.ts";
+import { commonVersion, SEALED_SINCE, SPOKEN_VERSIONS, type VersionRange } from "./version.ts";
+import { WireError } from "./wire_error.ts";
+
+export interface Identity {
+  readonly clusterId: string;
+  readonly nodeId: NodeId;
+  /** Where other members reach it. Only diallers say so, from version 4 on. */
+  readonly raftAddress?: string;
+}
+
+/** What both sides agreed on. */
+export interface Opening {
+  readonly version: number;
+  readonly channel: Channel;
+  /** The other side; its node id is 0 when it is no member yet. */
+  readonly peer: Identity;
+  readonly certificate?: ShownCertificate;
+  /** What follows is sealed with these; undefined without a secret, and with a member of an old version. */
+  readonly keys: SessionKeys | undefined;
+}
+
+/** What the other side has shown before the opening, where members have certificates instead of a secret. */
+export interface ShownCertificate {
+  /** Why it does not let the other side in as this peer, which is 0 for a new member; left out: as anybody. */
+  problem(peer?: NodeId): string | undefined;
+}
+
+/** The opening failed for a reason worth telling. */
+export class HandshakeRefused extends Error {
+  override name = "HandshakeRefused";
+
+  constructor(
+    readonly code: RefusalCode,
+    message: string,
+    /** The other side refused and has said why; otherwise it must be told. */
+    readonly byPeer: boolean,
+  ) {
+    super(message);
+  }
+
+  /** What to send before closing. */
+  frame(): EncodedFrame {
+    return encodeRefusal({ code: this.code, text: this.message });
+  }
+}
+
+export interface HandshakeStep {
+  readonly send?: EncodedFrame;
+  /** Present when this side is done, after `send` is on its way. */
+  readonly opening?: Opening;
+}
+
+/** One side of an opening. `onFrame` throws HandshakeRefused; after that the connection is closed. */
+export interface Handshake {
+  start(): HandshakeStep;
+  onFrame(frame: Frame): HandshakeStep;
+}
+
+interface HandshakeOptions {
+  readonly identity: Identity;
+  /** Open also to members whose version does not seal what follows, although there is a secret. */
+  readonly allowOldMembers?: boolean;
+  readonly versions?: VersionRange;
+  readonly certificate?: ShownCertificate;
+}
+
+export interface ListenerOptions extends HandshakeOptions {
+  /** The dialler must know one of them. Empty: it must have none. */
+  readonly secrets: readonly string[];
+}
+
+/** Its identity is empty (`""`, 0) on channel `join`. */
+export interface DiallerOptions extends HandshakeOptions {
+  readonly secret: string | undefined;
+  /** 0 on channel `join`. */
+  readonly targetId: NodeId;
+  readonly channel: Channel;
+}
+
+/** What the listener has asked, and the answer. */
+interface Challenged {
+  readonly challenge: Challenge;
+  readonly proof: Uint8Array;
+}
+
+export class DiallerHandshake implements Handshake {
+  readonly #options: DiallerOptions;
+  readonly #versions: VersionRange;
+  readonly #exchange = new KeyExchange();
+  readonly #said: Uint8Array[] = [];
+  #challenged: Challenged | undefined;
+
+  constructor(options: DiallerOptions) {
+    this.#options = options;
+    this.#versions = versionsOf(options, options.secret !== undefined);
+  }
+
+  start(): HandshakeStep {
+    const { identity, targetId, channel, secret, certificate } = this.#options;
+    checkCertificate(certificate, targetId);
+    const send = encodeHello({
+      versions: this.#versions,
+      ...identity,
+      targetId,
+      channel,
+      hasSecret: secret !== undefined,
+      nonce: this.#exchange.publicKey,
+    });
+    this.#said.push(controlOf(send));
+    return { send };
+  }
+
+  onFrame(frame: Frame): HandshakeStep {
+    return guarded(() => {
+      if (frame.kind === FrameKind.refuse) throw this.#refused(decodeRefusal(frame));
+      return this.#challenged === undefined
+        ? this.#onChallenge(frame)
+        : this.#onAccept(frame, this.#challenged);
+    });
+  }
+
+  /** An older member cannot know why this one does not speak its version. */
+  #refused({ code, text }: Refusal): HandshakeRefused {
+    const isStrict = code === "version" && this.#versions.min > SPOKEN_VERSIONS.min;
+    const advice = isStrict
+      ? "; if that member does not encrypt yet, upgrade it, or start this one with --allow-old-members until then"
+      : "";
+    return refusedByPeer({ code, text: text + advice });
+  }
+
+  #onChallenge(frame: Frame): HandshakeStep {
+    const challenge = decodeChallenge(frame);
+    const { secret } = this.#options;
+    const { min, max } = this.#versions;
+    if (challenge.version < min || challenge.version > max) {
+      throw refusal(
+        "version",
+        `Cannot speak version ${challenge.version}: this member speaks ${min} to ${max}`,
+      );
+    }
+    checkSecretPresence(secret !== undefined, challenge.hasSecret);
+    this.#said.push(frame.control);
+    const proof = makeProof(secret, "dialler", this.#said);
+    this.#challenged = { challenge, proof };
+    return { send: encodeProof({ proof }) };
+  }
+
+  #onAccept(frame: Frame, { challenge, proof: ownProof }: Challenged): HandshakeStep {
+    const { clusterId, nodeId, proof } = decodeAccept(frame);
+    const { identity, targetId, channel, secret } = this.#options;
+    const said = [...this.#said, identityBytes({ clusterId, nodeId })];
+    if (!proofsEqual(proof, makeProof(secret, "listener", said))) throw otherSecret();
+    if (channel !== "join") {
+      checkIdentity({ clusterId, nodeId }, { clusterId: identity.clusterId, nodeId: targetId });
+    }
+    const { version, nonce } = challenge;
+    const keys = agreeOnKeys(version, secret, this.#exchange, nonce, ownProof);
+    return { opening: { version, channel, peer: { clusterId, nodeId }, keys } };
+  }
+}
+
+export class ListenerHandshake implements Handshake {
+  readonly #options: ListenerOptions;
+  readonly #exchange = new KeyExchange();
+  readonly #said: Uint8Array[] = [];
+  #hello: Hello | undefined;
+  #version = 0;
+
+  constructor(options: ListenerOptions) {
+    this.#options = options;
+  }
+
+  /** The other side speaks the protocol; who it is is not proved yet. */
+  get hasHello(): boolean {
+    return this.#hello !== undefined;
+  }
+
+  start(): HandshakeStep {
+    return {};
+  }
+
+  onFrame(frame: Frame): HandshakeStep {
+    return guarded(() => {
+      if (frame.kind === FrameKind.refuse) throw refusedByPeer(decodeRefusal(frame));
+      return this.#hello === undefined ? this.#onHello(frame) : this.#onProof(frame, this.#hello);
+    });
+  }
+
+  #onHello(frame: Frame): HandshakeStep {
+    const hello = decodeHello(frame);
+    const hasSecret = this.#options.secrets.length > 0;
+    const spoken = versionsOf(this.#options, hasSecret);
+    const version = commonVersion(spoken, hello.versions);
+    if (version === undefined) {
+      const { min, max } = hello.versions;
+      const isOldMember = commonVersion(SPOKEN_VERSIONS, hello.versions) !== undefined;
+      const advice = isOldMember
+        ? "upgrade the other one, or start this one with --allow-old-members until then"
+        : "upgrade the older one";
+      throw refusal(
+        "version",
+        `Cannot speak versions ${min} to ${max}: this member speaks ${spoken.min} to ${spoken.max}; ${advice}`,
+      );
+    }
+    // Calls are looked at one by one: a member that was removed may ask whether it was.
+    checkCertificate(this.#options.certificate, hello.channel === "raft" ? hello.nodeId : undefined);
+    checkSecretPresence(hasSecret, hello.hasSecret);
+    this.#hello = hello;
+    this.#version = version;
+    const nonce = this.#exchange.publicKey;
+    const send = encodeChallenge({ version, hasSecret, nonce });
+    this.#said.push(frame.control, controlOf(send));
+    return { send };
+  }
+
+  #onProof(frame: Frame, hello: Hello): HandshakeStep {
+    const { identity, certificate } = this.#options;
+    const { proof: shown } = decodeProof(frame);
+    const secret = this.#secretOf(shown);
+    const { clusterId, nodeId, targetId, channel, nonce, raftAddress } = hello;
+    if (channel === "join") {
+      if (clusterId !== "" || nodeId !== 0) {
+        throw refusal(
+          "protocol",
+          "Cannot join with a cluster id or node id: a member uses the other channels",
+        );
+      }
+    } else {
+      // Closes the connection without a word: the dialler comes back, and finds a member.
+      if (identity.nodeId === 0) throw new Error("Cannot open to a member: this node is none yet");
+      checkIdentity(identity, { clusterId, nodeId: targetId });
+      if (nodeId === 0 || nodeId === identity.nodeId) {
+        throw refusal("target", `Cannot accept node id ${nodeId}: it is not that of another member`);
+      }
+    }
+    const proof = makeProof(secret, "listener", [...this.#said, identityBytes(identity)]);
+    const version = this.#version;
+    const keys = agreeOnKeys(version, secret, this.#exchange, nonce, shown);
+    return {
+      send: encodeAccept({ ...identity, proof }),
+      opening: {
+        version,
+        channel,
+        peer: { clusterId, nodeId, ...(raftAddress === undefined ? {} : { raftAddress }) },
+        keys,
+        ...(certificate === undefined ? {} : { certificate }),
+      },
+    };
+  }
+
+  /** The secret that the dialler has proved to know. */
+  #secretOf(proof: Uint8Array): string | undefined {
+    const { secrets } = this.#options;
+    const candidates = secrets.length === 0 ? [undefined] : secrets;
+    const at = candidates.findIndex((secret) => proofsEqual(proof, makeProof(secret, "dialler", this.#said)));
+    if (at < 0) throw otherSecret();
+    return candidates[at];
+  }
+}
+
+/** Who has a secret speaks only versions that seal with it, unless told otherwise. */
+function versionsOf(
+  { allowOldMembers, versions = SPOKEN_VERSIONS }: HandshakeOptions,
+  hasSecret: boolean,
+): VersionRange {
+  if (!hasSecret || allowOldMembers) return versions;
+  return { min: Math.max(versions.min, SEALED_SINCE), max: versions.max };
+}
+
+function agreeOnKeys(
+  version: number,
+  secret: string | undefined,
+  exchange: KeyExchange,
+  peerKey: Uint8Array,
+  proof: Uint8Array,
+): SessionKeys | undefined {
+  if (secret === undefined || version < SEALED_SINCE) return undefined;
+  return deriveKeys(exchange.sharedWith(peerKey), secret, proof);
+}
+
+/** Bytes that are not of the protocol refuse the opening, too. */
+function guarded(step: () => HandshakeStep): HandshakeStep {
+  try {
+    return step();
+  } catch (error) {
+    if (error instanceof WireError) throw refusal("protocol", error.message);
+    throw error;
+  }
+}
+
+function refusal(code: RefusalCode, message: string): HandshakeRefused {
+  return new HandshakeRefused(code, message, false);
+}
+
+function refusedByPeer({ code, text }: Refusal): HandshakeRefused {
+  return new HandshakeRefused(code, text, true);
+}
+
+function checkSecretPresence(hasSecret: boolean, peerHasSecret: boolean): void {
+  if (hasSecret && !peerHasSecret) {
+    throw refusal(
+      "secret",
+      "Cannot open without a cluster secret: this member has one; give the other the same",
+    );
+  }
+  if (!hasSecret && peerHasSecret) {
+    throw refusal("secret", "Cannot open with a cluster secret: this member has none; give it the same");
+  }
+}
+
+function checkCertificate(certificate: ShownCertificate | undefined, peer: NodeId | undefined): void {
+  const problem = certificate?.problem(peer);
+  if (problem === undefined) return;
+  throw refusal("secret", `Cannot accept a certificate: ${problem}`);
+}
+
+function otherSecret(): HandshakeRefused {
+  return refusal("secret", "Cannot verify the proof of the other side: the cluster secrets differ");
+}
+
+/** @param meant whom the dialler wanted to reach */
+function checkIdentity(listener: Identity, meant: Identity): void {
+  if (listener.clusterId !== meant.clusterId) {
+    throw refusal(
+      "cluster",
+      `Cannot connect cluster ${meant.clusterId} to a member of cluster ${listener.clusterId}: check the addresses; ` +
+        "if that cluster was made with walraft recover, start this node with an empty data folder and --join",
+    );
+  }
+  if (listener.nodeId !== meant.nodeId) {
+    throw refusal("target", `Cannot reach member ${meant.nodeId} here: this is member ${listener.nodeId}`);
+  }
+}
+
+/** The identity of the listener as it enters its proof: the control part of an accept without a proof. */
+function identityBytes(identity: Identity): Uint8Array {
+  return controlOf(encodeAccept({ ...identity, proof: new Uint8Array(0) }));
+}
+
+function controlOf(frame: EncodedFrame): Uint8Array {
+  assert(frame.bodies.length === 0, "A frame of the opening has no body");
+  return frame.head.subarray(FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN);
+}

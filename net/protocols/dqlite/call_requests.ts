@@ -1,0 +1,160 @@
+import { ERROR_CODES, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
+import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
+import type { CancelSignal } from "../../../core/base/ports.ts";
+import type { QueryRequest, Sql } from "../../../core/service/sql.ts";
+import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import { withPlace } from "../../common/error_position.ts";
+import { type Answer, respond } from "./answer.ts";
+import {
+  CALL_VERSION,
+  type CallStatement,
+  type HeadResponse,
+  type HelloRequest,
+  type ReadRequest,
+  type WriteRequest,
+} from "./call.ts";
+import { FailureError } from "./failure.ts";
+import { FAILURE } from "./failure_codes.ts";
+import { parametersOf } from "./parameters.ts";
+import { writeResponse } from "./response_codec.ts";
+import { TupleWriter } from "./tuple/tuple_writer.ts";
+
+const ANSWER = { format: "dqlite_call", rowShape: "arrays" } as const;
+
+/**
+ * Whole calls, as over HTTP: any node takes them, and nothing of them stays on the connection. A transaction that was
+ * begun on it by other requests knows nothing of them; its writer makes a write wait.
+ */
+export class CallRequests {
+  readonly #node: Sql;
+  readonly #memory: ClientMemory;
+  #isGreeted = false;
+
+  constructor(node: Sql, memory: ClientMemory) {
+    this.#node = node;
+    this.#memory = memory;
+  }
+
+  /** What dqlite says to a request it does not know is said to a version it could not speak, too. */
+  hello({ version }: HelloRequest): Answer {
+    if (version < 1) throw new FailureError(FAILURE.requestTypeUnknown);
+    this.#isGreeted = true;
+    return respond({ kind: "greeting", version: version < CALL_VERSION ? version : CALL_VERSION });
+  }
+
+  /** @param signal stops it */
+  read(request: ReadRequest, signal: CancelSignal): Promise<Answer> {
+    return this.#answer([request.statement], async () => {
+      checkCall(request);
+      const { database, timeoutMs } = request;
+      const { sql, parameters } = toStatement(request.statement);
+      const query = { ...ANSWER, ...levelOf(request), database, sql, parameters, timeoutMs, signal };
+      const { fields, index, ageMs } = await this.#node.query(query);
+      const refusal = this.#memory.answers.refusalOfQuery(fields.bytes.length);
+      if (refusal !== undefined) throw refusal;
+      const head = { kind: "head", index, isReplayed: false, outcomes: 1 } as const;
+      return withHead({ ...head, ageMs: ageMs === Infinity ? undefined : ageMs }, fields.bytes);
+    });
+  }
+
+  /** Cannot be stopped: it may be in the log already. */
+  write(request: WriteRequest): Promise<Answer> {
+    return this.#answer(request.statements, async () => {
+      const { database, isBatch, idempotencyKey, timeoutMs, statements } = request;
+      checkCall(request);
+      checkWrite(request);
+      const { fields, index, replayed } = await this.#node.write({
+        ...ANSWER,
+        database,
+        kind: isBatch ? "batch" : "execute",
+        statements: statements.map(toStatement),
+        timeoutMs,
+        ...(idempotencyKey === "" ? {} : { idempotencyKey }),
+      });
+      const outcomes = statements.length;
+      return withHead(
+        { kind: "head", index, ageMs: undefined, isReplayed: replayed, outcomes },
+        fields.bytes,
+      );
+    });
+  }
+
+  /** Tells the whole error, where a Failure would have a code of SQLite only. */
+  async #answer(statements: readonly CallStatement[], call: () => Promise<Answer>): Promise<Answer> {
+    // A client that did not ask for calls is one of dqlite's, and hears what dqlite would say.
+    if (!this.#isGreeted) throw new FailureError(FAILURE.requestTypeUnknown);
+    try {
+      return await call();
+    } catch (thrown) {
+      const error = withPlace(thrown, statements);
+      if (!(error instanceof NodeError)) throw error;
+      // The leader's address over HTTP is of no use here, and Leader tells the other.
+      const { leader: _, ...details } = error.details;
+      const { retry, mayHaveCommitted } = ERROR_CODES[error.code];
+      return respond({ kind: "error", error: { ...toErrorRecord(error), details }, retry, mayHaveCommitted });
+    }
+  }
+}
+
+function withHead(head: HeadResponse, outcomes: Uint8Array): Answer {
+  const writer = new TupleWriter(outcomes.length + HEAD_BYTES);
+  writeResponse(writer, head);
+  writer.bytes(outcomes);
+  return { kind: "messages", bytes: writer.take() };
+}
+
+const HEAD_BYTES = 32;
+
+function toStatement({ sql, parameters, names }: CallStatement, index = 0): Statement {
+  const { statementBytesMax, parametersPerStatementMax } = LIMITS;
+  if (sql.length === 0 || sql.length > statementBytesMax) {
+    refuse(`statements[${index}].sql`, `must have 1 to ${statementBytesMax} characters`);
+  }
+  if (parameters.values.length > parametersPerStatementMax) {
+    refuse(`statements[${index}].params`, `must have at most ${parametersPerStatementMax} items`);
+  }
+  const values = parametersOf(parameters);
+  if (names === undefined) return { sql, parameters: values };
+  const named: SqlParameters = Object.fromEntries(names.map((name, at) => [name, values[at] ?? null]));
+  return { sql, parameters: named };
+}
+
+function checkCall({ database, timeoutMs }: ReadRequest | WriteRequest): void {
+  if (!DATABASE_NAME_PATTERN.test(database)) {
+    refuse("database", "must be 1 to 64 letters, digits, _ . or -, not starting with . or -");
+  }
+  if (timeoutMs < 1 || timeoutMs > LIMITS.requestMsMax) {
+    refuse("timeout_ms", `must be 1 to ${LIMITS.requestMsMax}`);
+  }
+}
+
+function checkWrite({ isBatch, statements, idempotencyKey }: WriteRequest): void {
+  const countMax = isBatch ? LIMITS.statementsPerBatchMax : 1;
+  if (statements.length < 1 || statements.length > countMax) {
+    refuse("statements", `must have ${countMax === 1 ? "one item" : `1 to ${countMax} items`}`);
+  }
+  if (idempotencyKey.length > LIMITS.idempotencyKeyLengthMax) {
+    refuse("idempotency_key", `must have at most ${LIMITS.idempotencyKeyLengthMax} characters`);
+  }
+}
+
+function levelOf({ level, at }: ReadRequest): Pick<QueryRequest, "level" | "index" | "maxAgeMs" | "asOf"> {
+  switch (level) {
+    case "linearizable":
+    case "stale":
+      return { level };
+    case "stale_within":
+      return { level: "stale", maxAgeMs: at };
+    case "index":
+      return { level, index: at };
+    case "as_of_index":
+      return { level: "as_of", asOf: { index: at } };
+    case "as_of_time":
+      return { level: "as_of", asOf: { wallMs: at } };
+  }
+}
+
+function refuse(field: string, rule: string): never {
+  throw new NodeError("bad_request", `Field "${field}" ${rule}`, { field });
+}

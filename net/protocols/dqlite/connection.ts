@@ -1,0 +1,134 @@
+import type { CancelSignal } from "../../../core/base/ports.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
+import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
+import { TupleError } from "./tuple/tuple_error.ts";
+import { TupleWriter } from "./tuple/tuple_writer.ts";
+import type { Answer } from "./answer.ts";
+import { Dispatcher, type DispatcherDeps } from "./dispatcher.ts";
+import { FailureError } from "./failure.ts";
+import { failureOf } from "./failure_codes.ts";
+import { type Frame, FRAME_HEAD_BYTES, frameBytes } from "./frame.ts";
+import type { FrameReader } from "./frame_reader.ts";
+import { decodeHandshake, type ProtocolVersion } from "./handshake.ts";
+import { RequestType } from "./request.ts";
+import { decodeRequest } from "./request_codec.ts";
+import type { Response } from "./response.ts";
+import { writeResponse } from "./response_codec.ts";
+
+export interface DqliteConnectionDeps extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases"> {
+  readonly memory: ClientMemory;
+  /**
+   * The node as a client may use it.
+   *
+   * @param clientName on its certificate
+   * @throws NodeError unauthorized
+   */
+  nodeFor(clientName: string | undefined): Promise<NodeService>;
+}
+
+/** Serves one client of dqlite's protocol: a word with the version, then requests. */
+export class DqliteConnection extends ServedMessages<Frame> {
+  readonly #frames: FrameReader;
+  readonly #deps: DqliteConnectionDeps;
+  readonly #clientName: string | undefined;
+  #version: ProtocolVersion | undefined;
+  #dispatcher: Dispatcher | undefined;
+
+  /** @param frames the reader of the stream */
+  constructor(
+    stream: MessageStream<Frame>,
+    frames: FrameReader,
+    deps: DqliteConnectionDeps,
+    clientName: string | undefined,
+  ) {
+    super(stream, deps);
+    this.#frames = frames;
+    this.#deps = deps;
+    this.#clientName = clientName;
+  }
+
+  protected override async begin(): Promise<boolean> {
+    const word = await this.stream.received(() => this.#frames.takeWord());
+    this.stream.release(FRAME_HEAD_BYTES);
+    this.#version = word === undefined ? undefined : decodeHandshake(word);
+    return this.#version !== undefined;
+  }
+
+  protected override async serve(frame: Frame, signal: CancelSignal): Promise<boolean> {
+    this.mustHaveRoom();
+    this.#dispatcher ??= await this.#open(this.#version!);
+    const found = this.#dispatcher.answer(decodeRequest(frame), signal);
+    return await this.#answer(found instanceof Promise ? await found : found, signal);
+  }
+
+  protected override async refuse(error: unknown): Promise<boolean> {
+    return await this.#write({ kind: "failure", ...failureOf(error) });
+  }
+
+  protected override sizeOf({ body }: Frame): number {
+    return FRAME_HEAD_BYTES + body.byteLength;
+  }
+
+  protected override async end(): Promise<void> {
+    await this.#dispatcher?.close();
+  }
+
+  protected override isInterrupt({ type }: Frame): boolean {
+    return type === RequestType.interrupt;
+  }
+
+  protected override isDefect(error: unknown): boolean {
+    return super.isDefect(error) && !(error instanceof FailureError || error instanceof TupleError);
+  }
+
+  async #open(version: ProtocolVersion): Promise<Dispatcher> {
+    const { createDatabases, memory } = this.#deps;
+    const node = await this.#deps.nodeFor(this.#clientName);
+    this.admit();
+    return new Dispatcher({ node, createDatabases, memory }, version);
+  }
+
+  /** @throws SendError when the client is gone; anything else is what made the rest of the answer impossible */
+  #answer(answer: Answer, signal: CancelSignal): boolean | Promise<boolean> {
+    switch (answer.kind) {
+      case "response":
+        return this.#write(answer.response);
+      case "messages":
+        return this.send(answer.bytes.length, messagesOf(answer.bytes, signal)).then(() => true);
+      case "stream":
+        return this.#sendStream(answer);
+      case "close":
+        return false;
+    }
+  }
+
+  async #sendStream({ chunks }: Extract<Answer, { kind: "stream" }>): Promise<boolean> {
+    try {
+      for await (const chunk of chunks) await this.stream.write(chunk);
+    } catch (error) {
+      this.report(error);
+      // The head of the message has promised bytes that do not exist.
+      throw new SendError("The rest of the answer is missing", { cause: error });
+    }
+    return true;
+  }
+
+  async #write(response: Response): Promise<true> {
+    const writer = new TupleWriter();
+    writeResponse(writer, response);
+    await this.stream.write(writer.take());
+    return true;
+  }
+}
+
+/** One message at a time. After an Interrupt the client drops the rest anyway; it waits for the answer to that. */
+function* messagesOf(bytes: Uint8Array, signal: CancelSignal): Generator<Uint8Array> {
+  for (let start = 0; start < bytes.length;) {
+    const end = start + frameBytes(bytes, start);
+    yield start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end);
+    start = end;
+    if (start < bytes.length && signal.aborted) return;
+  }
+}

@@ -1,0 +1,98 @@
+import { NodeError, stackOf } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { Access } from "../../server/service/access.ts";
+import { ClientMemory } from "../../server/service/client_memory.ts";
+import { ADMIN } from "../../common/principal.ts";
+import { Acceptor } from "../../common/tcp/acceptor.ts";
+import { MessageStream, type MessageStreamLimits, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { ADDRESS_NAME } from "./cluster_requests.ts";
+import { DqliteConnection, type DqliteConnectionDeps } from "./connection.ts";
+import { FrameReader } from "./frame_reader.ts";
+
+type ServerLimits = MessageStreamLimits & { readonly connectionCountMax: number };
+
+export interface DqliteServerOptions {
+  readonly listener: Deno.TcpListener;
+  readonly access: Access;
+  /** Default true. */
+  readonly createDatabases?: boolean;
+  readonly clock: Clock;
+  readonly events: EventSink;
+  readonly limits?: Partial<ServerLimits>;
+  /** Undefined: clients speak in clear. */
+  readonly tls?: PortTls | undefined;
+  readonly memory?: ClientMemory;
+}
+
+const DEFAULT_LIMITS: ServerLimits = {
+  ...STREAM_LIMITS,
+  connectionCountMax: LIMITS.dqliteConnectionCountMax,
+};
+
+/** Serves the dqlite protocol, with a bound on everything a client can make it wait for or hold. */
+export class DqliteServer implements DqliteConnectionDeps {
+  static readonly addressName = ADDRESS_NAME;
+  readonly createDatabases: boolean;
+  readonly memory: ClientMemory;
+  readonly #access: Access;
+  readonly #events: EventSink;
+  readonly #limits: ServerLimits;
+  readonly #port: number;
+  readonly #acceptor: Acceptor;
+
+  constructor(options: DqliteServerOptions) {
+    this.#access = options.access;
+    this.createDatabases = options.createDatabases ?? true;
+    this.#events = options.events;
+    this.memory = options.memory ?? new ClientMemory();
+    this.#limits = { ...DEFAULT_LIMITS, ...options.limits };
+    const { listener, tls } = options;
+    this.#port = listener.addr.port;
+    this.#acceptor = new Acceptor({
+      listener,
+      clock: options.clock,
+      connectionCountMax: this.#limits.connectionCountMax,
+      tls,
+      asksClient: true,
+      open: (socket) => {
+        const frames = new FrameReader();
+        const stream = new MessageStream(socket, this.#limits, this.memory.strangers, frames);
+        return new DqliteConnection(stream, frames, this, socket.clientName);
+      },
+      onAcceptFailed: (error) => this.#events.event("dqlite_accept_failed", { error: String(error) }),
+    });
+  }
+
+  get port(): number {
+    return this.#port;
+  }
+
+  get connectionCount(): number {
+    return this.#acceptor.connectionCount;
+  }
+
+  async nodeFor(clientName: string | undefined): Promise<NodeService> {
+    const access = this.#access;
+    // Who has shown no certificate was let in by --insecure, or is a program of this machine.
+    if (clientName === undefined || access.isOpen) return access.nodeFor(ADMIN);
+    const known = await access.passwordOf(clientName);
+    if (known !== undefined) return access.nodeFor(known.principal);
+    throw new NodeError(
+      "unauthorized",
+      `Cannot serve the client: its certificate is for ${clientName}, which is neither admin nor the id of a token`,
+    );
+  }
+
+  /** See Acceptor.stop(). */
+  async stop(drainMs: Milliseconds): Promise<void> {
+    await this.#acceptor.stop(drainMs);
+  }
+
+  onFailure(error: unknown): void {
+    this.#events.event("dqlite_request_failed", { error: stackOf(error) });
+  }
+}

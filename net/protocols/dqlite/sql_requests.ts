@@ -1,0 +1,225 @@
+import { LIMITS } from "../../../core/base/limits.ts";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { CancelSignal } from "../../../core/base/ports.ts";
+import type { Databases } from "../../../core/service/databases.ts";
+import type { Sql } from "../../../core/service/sql.ts";
+import type { EncodedFields, SqlParameter, StatementOutcome } from "../../../core/sql/values.ts";
+import type { Tuple } from "./tuple/tuple.ts";
+import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
+import { Session } from "../../server/service/session.ts";
+import { UNNAMED_COLUMN } from "./answer_writer.ts";
+import { type Answer, EMPTY, respond } from "./answer.ts";
+import { FailureError } from "./failure.ts";
+import { FAILURE, FailureCode, failureOf, isRepeatedByClients } from "./failure_codes.ts";
+import { parametersOf } from "./parameters.ts";
+import type {
+  ExecRequest,
+  ExecSqlRequest,
+  FinalizeRequest,
+  OpenRequest,
+  PrepareRequest,
+  QueryRequest,
+  QuerySqlRequest,
+  Unsigned,
+} from "./request.ts";
+import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { StatementTable } from "../../server/service/statement_table.ts";
+
+/** The protocol has one database a connection, and gives it this id. */
+const DATABASE_ID = 0;
+const UTF8 = new TextEncoder();
+
+/** Requests about SQL on one connection: at most one database, prepared statements, a transaction. */
+export class SqlRequests {
+  readonly #node: Databases & Sql;
+  readonly #createDatabases: boolean;
+  readonly #memory: ClientMemory;
+  readonly #kept: Kept;
+  readonly #statements: StatementTable<StatementText>;
+  #session: Session | undefined;
+  #isClosed = false;
+  #lastInsertRowid: number | bigint = 0;
+
+  /** @param createDatabases whether Open may create one */
+  constructor(node: Databases & Sql, createDatabases: boolean, memory: ClientMemory) {
+    this.#memory = memory;
+    this.#kept = new Kept(memory);
+    this.#statements = new StatementTable(this.#kept);
+    this.#node = node;
+    this.#createDatabases = createDatabases;
+  }
+
+  async open({ name }: OpenRequest): Promise<Answer> {
+    this.#mustLead();
+    if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
+    // To open what is there needs no right to create.
+    const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
+    if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
+    else await this.#node.describeDatabase(name);
+    const { answers, calls } = this.#memory;
+    this.#session = new Session(this.#node, name, { format: "dqlite", answers, calls });
+    return respond({ kind: "database", databaseId: DATABASE_ID });
+  }
+
+  async prepare({ schema, databaseId, sql }: PrepareRequest, signal: CancelSignal): Promise<Answer> {
+    const session = this.#sessionOf(databaseId);
+    const { statement, hasTail } = onlyStatement(sql);
+    if (hasTail && schema === 0) throw new FailureError(FAILURE.statementTail);
+    const { parameters } = await session.describe(statement, signal);
+    const answer = {
+      kind: "statement",
+      databaseId: DATABASE_ID,
+      statementId: this.#statements.add(statement),
+      parameterCount: parameters.length,
+    } as const;
+    if (schema === 0) return respond(answer);
+    return respond({ ...answer, tailOffset: UTF8.encode(sql.slice(0, statement.end)).byteLength });
+  }
+
+  finalize({ databaseId, statementId }: FinalizeRequest): Answer {
+    if (this.#session === undefined || databaseId !== DATABASE_ID) {
+      throw new FailureError(FAILURE.databaseNotOpen);
+    }
+    existing(this.#statements.remove(statementId));
+    return EMPTY;
+  }
+
+  exec(request: ExecRequest, signal: CancelSignal): Promise<Answer> {
+    const session = this.#sessionOf(request.databaseId);
+    const statement = existing(this.#statements.get(request.statementId));
+    mustTake([statement], request.parameters);
+    return this.#runForResult(session, [statement], request.parameters, signal);
+  }
+
+  execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Answer> {
+    const session = this.#sessionOf(databaseId);
+    mustTake(statementsOf(sql), parameters);
+    return this.#runForResult(session, statementsOf(sql), parameters, signal);
+  }
+
+  query(request: QueryRequest, signal: CancelSignal): Answer | Promise<Answer> {
+    const session = this.#sessionOf(request.databaseId);
+    const statement = existing(this.#statements.get(request.statementId));
+    return this.#runForRows(session, statement, request.parameters, signal);
+  }
+
+  querySql(
+    { databaseId, sql, parameters }: QuerySqlRequest,
+    signal: CancelSignal,
+  ): Answer | Promise<Answer> {
+    const session = this.#sessionOf(databaseId);
+    const { statement, hasTail } = onlyStatement(sql);
+    if (hasTail) throw new FailureError(FAILURE.statementTail);
+    return this.#runForRows(session, statement, parameters, signal);
+  }
+
+  /** The connection is gone. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#kept.clear();
+    await this.#session?.close();
+  }
+
+  /** Statements run one after the other; those before one that fails stay. Each takes its share of the parameters. */
+  async #runForResult(
+    session: Session,
+    statements: Iterable<StatementText>,
+    tuple: Tuple,
+    signal: CancelSignal,
+  ): Promise<Answer> {
+    const parameters = parametersOf(tuple);
+    let changes = 0;
+    let taken = 0;
+    let hasCommitted = false;
+    for (const statement of statements) {
+      if (this.#isClosed) break;
+      const own = parametersFor(statement, parameters.slice(taken));
+      taken += statement.parameterCount;
+      const fields = await Promise.resolve(session.run(statement, own, signal)).catch((error) => {
+        throw hasCommitted ? notRepeatable(error) : error;
+      });
+      hasCommitted ||= statement.kind === "commit" ||
+        (/^(?:write|call)$/.test(statement.kind) && session.isAutocommit);
+      const { rowCount, lastInsertRowid, ...outcome } = fields?.outcome ?? NO_OUTCOME;
+      if (statement.kind === "read" && rowCount > 0) throw new FailureError(FAILURE.rowsFromExec);
+      changes = Number(outcome.changes);
+      this.#lastInsertRowid = lastInsertRowid || this.#lastInsertRowid;
+    }
+    return respond({ kind: "result", lastInsertRowid: this.#lastInsertRowid, changes });
+  }
+
+  #runForRows(
+    session: Session,
+    statement: StatementText,
+    tuple: Tuple,
+    signal: CancelSignal,
+  ): Answer | Promise<Answer> {
+    const given = parametersOf(tuple);
+    if (given.length > statement.parameterCount) throw new FailureError(FAILURE.parametersTooMany);
+    const parameters = parametersFor(statement, given);
+    const answer = session.run(statement, parameters, signal);
+    return answer instanceof Promise ? answer.then(rowsOf) : rowsOf(answer);
+  }
+
+  /** In the order of dqlite: who does not lead says so, whatever else is wrong. An open transaction knows by itself. */
+  #sessionOf(databaseId: Unsigned): Session {
+    if (this.#session?.isAutocommit !== false) this.#mustLead();
+    if (this.#session === undefined || databaseId !== DATABASE_ID) {
+      throw new FailureError(FAILURE.databaseNotOpen);
+    }
+    return this.#session;
+  }
+
+  #mustLead(): void {
+    if (this.#node.runsHere("write")) return;
+    throw new NodeError("not_leader", "Cannot run SQL: this node does not lead");
+  }
+}
+
+const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
+
+/** Statements without columns are answered with a result, too. */
+function rowsOf(fields: EncodedFields | undefined): Answer {
+  if (fields !== undefined && fields.bytes.length > 0) return { kind: "messages", bytes: fields.bytes };
+  return respond({ kind: "rows", columns: UNNAMED_COLUMN.map(({ name }) => name), rows: [], isLast: true });
+}
+
+/** A client that sends the whole text again would run a second time what is committed. */
+function notRepeatable(error: unknown): unknown {
+  const { code, message } = failureOf(error);
+  if (!isRepeatedByClients(code)) return error;
+  return new FailureError({
+    code: FailureCode.commitUnknown,
+    message: `${message}, after earlier statements of the text were committed`,
+  });
+}
+
+function existing(statement: StatementText | undefined): StatementText {
+  if (statement === undefined) throw new FailureError(FAILURE.statementNotFound);
+  return statement;
+}
+
+function onlyStatement(sql: string): { statement: StatementText; hasTail: boolean } {
+  const statements = statementsOf(sql);
+  const first = statements.next();
+  if (first.done) throw new FailureError(FAILURE.statementEmpty);
+  return { statement: first.value, hasTail: !statements.next().done };
+}
+
+/** What is too much is an error before anything runs. */
+function mustTake(statements: Iterable<StatementText>, { values }: Tuple): void {
+  let left = values.length;
+  if (left === 0) return;
+  for (const { parameterCount } of statements) left -= parameterCount;
+  if (left > 0) throw new FailureError(FAILURE.parametersTooMany);
+}
+
+/** As many as the statement has: what is missing is NULL. */
+function parametersFor(
+  { parameterCount }: StatementText,
+  given: readonly SqlParameter[],
+): readonly SqlParameter[] {
+  if (parameterCount > LIMITS.parametersPerStatementMax) throw new FailureError(FAILURE.parametersRefused);
+  if (given.length === parameterCount) return given;
+  return Array.from({ length: parameterCount }, (_, index) => given[index] ?? null);
+}

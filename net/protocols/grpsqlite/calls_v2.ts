@@ -1,0 +1,143 @@
+import { Buffer } from "node:buffer";
+import type { LogIndex } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Access } from "../../server/service/access.ts";
+import { showCounter } from "./change_counter.ts";
+import { isChecksumOf, mustBeSound } from "./checksum.ts";
+import { Client, type ClientDeps, databaseOf } from "./client.ts";
+import { ClientTable } from "./client_table.ts";
+import type { Caller } from "./grpc_connection.ts";
+import { GrpcError, GrpcStatus } from "./grpc_status.ts";
+import type { CALLS_V2, LeaseV2, RequestV2 } from "./messages_v2.ts";
+import { HEADER_BYTES, mustBeRange, READ_BYTES_MAX } from "./open_views.ts";
+import type { FileWrite } from "./page_writers.ts";
+import type { Calls } from "./service.ts";
+
+const NOTHING = {};
+/** Where SQLite reads page after page, the VFS fetches up to so many bytes ahead. */
+const READ_AHEAD_BYTES_MAX = 1024 * 1024;
+
+/**
+ * The second version of the protocol: a session for each open database. A transaction is one Commit; journals and temporary files
+ * stay with the client. FAILED_PRECONDITION says that the client's lease is lost, and nothing else.
+ */
+export class CallsV2 implements Calls<typeof CALLS_V2> {
+  readonly clients: ClientTable<Client>;
+
+  constructor(deps: ClientDeps, access: Access) {
+    this.clients = new ClientTable(Client, deps, access);
+  }
+
+  async Open({ clientToken, database: path, readonly }: RequestV2<"Open">, caller: Caller) {
+    const session = this.clients.newSession(clientToken);
+    const client = await this.clients.find(session, caller);
+    const database = databaseOf(path);
+    try {
+      const mount = readonly ? undefined : await client.mount(database);
+      const { pageSize } = mount ?? await client.view(database, "", undefined);
+      return {
+        session,
+        lease: mount?.lease ?? "",
+        atomicCommit: true,
+        pointInTimeReads: true,
+        sectorSize: pageSize,
+        heartbeatIntervalMillis: LIMITS.pagesHoldMs / 3,
+        leaseTtlMillis: LIMITS.pagesHoldMs,
+      };
+    } catch (error) {
+      // The client never hears of the session.
+      this.clients.forget(session);
+      throw error;
+    }
+  }
+
+  async Close({ session, lease }: LeaseV2, caller: Caller) {
+    if (lease !== "") await (await this.clients.find(session, caller)).unmount(lease);
+    this.clients.forget(session);
+    return NOTHING;
+  }
+
+  async Heartbeat({ session, lease }: LeaseV2, caller: Caller) {
+    await (await this.clients.find(session, caller)).mustHaveMount(lease).renew();
+    return NOTHING;
+  }
+
+  async Read({ file, offset, length, version, checksum }: RequestV2<"Read">, caller: Caller) {
+    mustBeRange(offset, length, READ_AHEAD_BYTES_MAX);
+    const client = await this.clients.find(file.session, caller);
+    const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
+    // SQLite reads the header when it opens a file. Its first transaction begins later, and shall see what is there then.
+    const isOpening = offset === 0 && length === HEADER_BYTES;
+    const answer = { version: isOpening ? version : versionOf(index) };
+    return await isChecksumOf(checksum, data) ? { ...answer, checksumMatched: true } : { ...answer, data };
+  }
+
+  async GetFileSize({ file, version }: RequestV2<"GetFileSize">, caller: Caller) {
+    const client = await this.clients.find(file.session, caller);
+    const { size, index } = await client.view(databaseOf(file.database), file.lease, indexOf(version));
+    return { size, version: versionOf(index) };
+  }
+
+  /** The size of the file follows from page 1: what the request says of it is not read. */
+  async Commit({ file, writes }: RequestV2<"Commit">, caller: Caller) {
+    const client = await this.clients.find(file.session, caller);
+    const mount = client.mustHaveMount(file.lease);
+    await mustBeSound(writes);
+    if (mount.isNextOf(writes)) await mount.commit(mount.index, writes);
+    else await this.#mustBeThere(client, file, writes);
+    return { version: versionOf(mount.index) };
+  }
+
+  /**
+   * SQLite writes back what was there when it rolls back. Any other transaction was made on an older state: its client had given up
+   * on a commit, which then arrived.
+   */
+  async #mustBeThere(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
+    for (const { offset, data: all } of writes) {
+      for (let at = 0; at < all.length; at += READ_BYTES_MAX) {
+        const part = all.subarray(at, at + READ_BYTES_MAX);
+        const { data } = await this.#read(client, file, undefined, offset + at, part.length);
+        if (Buffer.compare(data, part) === 0) continue;
+        throw new GrpcError(
+          GrpcStatus.unavailable,
+          `Cannot commit to ${file.database}: the transaction was made on an older state; nothing was logged, try again`,
+        );
+      }
+    }
+  }
+
+  async #read(
+    client: Client,
+    { database, lease }: LeaseV2,
+    at: LogIndex | undefined,
+    offset: number,
+    length: number,
+  ): Promise<{ readonly data: Uint8Array; readonly index: LogIndex }> {
+    const view = await client.view(databaseOf(database), lease, at);
+    // Fewer bytes than asked for say that the file ends there: zeros would be kept as pages that do not exist.
+    const data = await view.read(offset, Math.max(0, Math.min(length, view.size - offset)));
+    const { index } = view;
+    if (lease !== "") showCounter(client.mustHaveMount(lease).counterAt(index), data, offset);
+    return { data, index };
+  }
+
+  /** The VFS does not send SQLite's own PRAGMAs. */
+  Pragma({ name }: RequestV2<"Pragma">): Promise<never> {
+    return Promise.reject(new GrpcError(GrpcStatus.notFound, `There is no PRAGMA ${name}`));
+  }
+}
+
+function versionOf(index: LogIndex): Uint8Array {
+  return new TextEncoder().encode(String(index));
+}
+
+/** @throws GrpcError */
+function indexOf(version: Uint8Array): LogIndex | undefined {
+  if (version.length === 0) return undefined;
+  const index = Number(new TextDecoder().decode(version));
+  if (Number.isSafeInteger(index) && index > 0) return index;
+  throw new GrpcError(
+    GrpcStatus.invalidArgument,
+    "Cannot read at that version: this server has given out no such one",
+  );
+}

@@ -1,0 +1,94 @@
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { RecentMap } from "../../../core/base/recent_map.ts";
+import type { Pages } from "../../../core/service/pages.ts";
+import type { Access } from "../../server/service/access.ts";
+import type { Principal } from "../../common/principal.ts";
+import type { Client, ClientDeps } from "./client.ts";
+import type { Caller } from "./grpc_connection.ts";
+import { GrpcError, GrpcStatus } from "./grpc_status.ts";
+
+type ClientConstructor<C> = new (
+  address: string,
+  principal: Principal,
+  node: Pages,
+  deps: ClientDeps,
+) => C;
+
+/**
+ * Clients by the session that each is given at its beginning and names with each call. The session has the client's token in it, so
+ * that a node which was restarted, or another one, knows the client again.
+ */
+export class ClientTable<C extends Client> {
+  readonly #Client: ClientConstructor<C>;
+  readonly #deps: ClientDeps;
+  readonly #access: Access;
+  readonly #clients = new RecentMap<string, C>(LIMITS.pagesClientsMax);
+  readonly #sessions = new WeakMap<C, string>();
+
+  constructor(Client: ClientConstructor<C>, deps: ClientDeps, access: Access) {
+    this.#Client = Client;
+    this.#deps = deps;
+    this.#access = access;
+  }
+
+  newSession(token: string): string {
+    return `${crypto.randomUUID()}.${token}`;
+  }
+
+  /**
+   * @throws GrpcError or NodeError when its token is missing or wrong, also when it was revoked meanwhile
+   */
+  async find(session: string, caller: Caller): Promise<C> {
+    const principal = await this.#admit(session);
+    caller.isAdmitted = true;
+    let client = this.#clients.get(session);
+    if (client === undefined) {
+      if (principal.role !== "admin") this.#limitShare(tokenOf(session));
+      client = new this.#Client(caller.address, principal, this.#access.nodeFor(principal), this.#deps);
+      this.#sessions.set(client, session);
+      this.#clients.set(session, client)?.close();
+    }
+    client.usedMs = this.#deps.clock.nowMs();
+    return client;
+  }
+
+  /** When the table is full, a token with many sessions loses its least recently used one, so that other clients keep theirs. */
+  #limitShare(token: string): void {
+    const all = this.#clients.values();
+    if (all.length < LIMITS.pagesClientsMax) return;
+    const own = all.filter((client) => tokenOf(this.#sessions.get(client)!) === token);
+    if (own.length * 2 < all.length) return;
+    this.forget(this.#sessions.get(own.reduce((a, b) => b.usedMs < a.usedMs ? b : a))!);
+  }
+
+  async #admit(session: string): Promise<Principal> {
+    const token = tokenOf(session);
+    if (token === "" && !this.#access.isOpen) {
+      throw new GrpcError(
+        GrpcStatus.unauthenticated,
+        "Cannot open databases without a token: set GRPSQLITE_CLIENT_TOKEN, with the first version of the VFS " +
+          "GRPC_VFS_CLIENT_TOKEN",
+      );
+    }
+    return await this.#access.admit(token);
+  }
+
+  forget(session: string): void {
+    this.#clients.get(session)?.close();
+    this.#clients.delete(session);
+  }
+
+  closeIdle(nowMs: Milliseconds): void {
+    for (const client of this.#clients.values()) client.closeIdle(nowMs);
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+}
+
+function tokenOf(session: string): string {
+  return session.slice(session.indexOf(".") + 1);
+}

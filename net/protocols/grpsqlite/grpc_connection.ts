@@ -1,0 +1,294 @@
+import { Buffer } from "node:buffer";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { ServedConnection } from "../../common/tcp/acceptor.ts";
+import type { ByteStream } from "../../common/tcp/byte_stream.ts";
+import { Deadline } from "../../common/tcp/deadline.ts";
+import { MessageStream, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
+import { GrpcError, GrpcStatus, toGrpcError } from "./grpc_status.ts";
+import {
+  encodeFrame,
+  encodeGoAway,
+  encodeHeaderBlock,
+  encodeHeaders,
+  encodeSettings,
+  encodeWindow,
+  Flag,
+  FrameType,
+  PAYLOAD_BYTES_MAX,
+  Setting,
+  WINDOW_BYTES_DEFAULT,
+  WINDOW_BYTES_MAX,
+} from "./http2_frame.ts";
+import { type Http2Event, Http2Reader, PREFIX_BYTES } from "./http2_reader.ts";
+
+/** Who is at the other end of a connection. */
+export interface Caller {
+  readonly address: string;
+  /** The client has shown a valid token, or the node asks for none. */
+  isAdmitted: boolean;
+}
+
+/** @throws anything: `toGrpcError` says what the client hears */
+export type AnswerCall = (path: string, message: Uint8Array, caller: Caller) => Promise<Uint8Array>;
+
+/** An answer on its way: the client says how much of its data it takes at a time. */
+interface Answer {
+  /** Frames before the data; empty when they are sent. */
+  head: Uint8Array;
+  readonly data: Uint8Array;
+  sent: number;
+  readonly end: Uint8Array;
+  /** Time limit for the client to take more of the data. */
+  readonly taking: Deadline;
+  /** Resolves when all of it is sent, or nobody wants it any more. */
+  readonly over: PromiseWithResolvers<void>;
+}
+
+/** Clients of this protocol ask for one thing after the other, and send heartbeats meanwhile. */
+const CALLS_MAX = 32;
+/** Errors may quote what was asked for. Three bytes stand for each byte of it, and all have to fit into one frame. */
+const ERROR_LENGTH_MAX = 1_000;
+const ENHANCE_YOUR_CALM = 11;
+const EVENTS_PER_TURN = 32;
+const NOTHING = new Uint8Array(0);
+const HEADERS = [[":status", "200"], ["content-type", "application/grpc"]] as const;
+const HEAD = encodeHeaderBlock(HEADERS);
+const END = encodeHeaderBlock([["grpc-status", String(GrpcStatus.ok)]]);
+
+/** A whole message may be sent at once. What all clients send together is limited by the budget of the server. */
+const OPENING = Buffer.concat([
+  encodeSettings([[Setting.streamsMax, CALLS_MAX], [Setting.windowBytes, LIMITS.requestBodyBytesMax * 2]]),
+  encodeWindow(0, WINDOW_BYTES_MAX - WINDOW_BYTES_DEFAULT),
+]);
+
+/**
+ * Answers gRPC calls with one message each way (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md) on one socket.
+ */
+export class GrpcConnection implements ServedConnection {
+  readonly #reader = new Http2Reader();
+  readonly #stream: MessageStream<Http2Event>;
+  readonly #answer: AnswerCall;
+  readonly #caller: Caller;
+  readonly #memory: ClientMemory;
+  /** Streams whose call is not answered yet. */
+  readonly #calls = new Set<number>();
+  /** Calls under way, with those that the client has reset meanwhile and those whose answer it does not take. */
+  #servedCount = 0;
+  /** Bytes of the requests of these calls. */
+  #servedBytes = 0;
+  readonly #answers = new Map<number, Answer>();
+  /** Bytes that the client takes: on all streams, on a new one, and beyond that on those that are open. */
+  #window = WINDOW_BYTES_DEFAULT;
+  #streamWindow = WINDOW_BYTES_DEFAULT;
+  readonly #streamWindows = new Map<number, number>();
+  #writing: Promise<void> = Promise.resolve();
+  /** The last call that is served; the client knows it from `drain` on. */
+  #lastStreamId = Infinity;
+
+  constructor(socket: ByteStream, address: string, answer: AnswerCall, memory: ClientMemory) {
+    this.#stream = new MessageStream(socket, STREAM_LIMITS, memory.strangers, this.#reader);
+    this.#caller = { address, isAdmitted: false };
+    this.#answer = answer;
+    this.#memory = memory;
+  }
+
+  get givesWay(): boolean {
+    return !this.#caller.isAdmitted && this.#servedCount === 0;
+  }
+
+  async run(): Promise<void> {
+    try {
+      await this.#write(OPENING);
+      for (let event, count = 1; (event = await this.#stream.next()) !== undefined; count++) {
+        await this.#take(event);
+        this.#release();
+        this.#closeIfDrained();
+        if (count % EVENTS_PER_TURN === 0) await this.#stream.endTurn();
+      }
+      if (this.#stream.refusal !== undefined) {
+        await this.#write(encodeGoAway(this.#reader.lastStreamId, ENHANCE_YOUR_CALM));
+        await this.#stream.linger();
+      }
+    } catch {
+      // The client is gone, or does not take its answers.
+    }
+    this.#stream.close();
+  }
+
+  drain(): void {
+    this.#lastStreamId = this.#reader.lastStreamId;
+    this.#write(encodeGoAway(this.#lastStreamId, 0)).catch(() => {});
+    this.#closeIfDrained();
+  }
+
+  #closeIfDrained(): void {
+    if (this.#lastStreamId === Infinity || this.#calls.size > 0 || this.#reader.isReceivingCalls) return;
+    const close = (): void => this.#stream.close();
+    this.#writing.then(close, close);
+  }
+
+  close(): void {
+    this.#stream.close();
+  }
+
+  expire(nowMs: Milliseconds): void {
+    this.#stream.expire(nowMs);
+    for (const { taking } of this.#answers.values()) if (taking.hasPassed(nowMs)) return this.#stream.close();
+  }
+
+  async #take(event: Http2Event): Promise<void> {
+    const { bodyBytes } = this.#reader;
+    if (bodyBytes > WINDOW_BYTES_MAX / 2) {
+      this.#reader.bodyBytes = 0;
+      await this.#write(encodeWindow(0, bodyBytes));
+    }
+    switch (event.kind) {
+      case "call": {
+        if (event.streamId > this.#lastStreamId) return;
+        const served = this.#serve(event);
+        // Refusals leave one by one, so that they cannot pile up for a client that does not read them.
+        return this.#servedCount > CALLS_MAX ? await served : undefined;
+      }
+      case "ping":
+        return await this.#write(encodeFrame(FrameType.ping, Flag.acknowledges, 0, event.content));
+      case "settings":
+        this.#streamWindow = event.windowBytes ?? this.#streamWindow;
+        await this.#write(encodeFrame(FrameType.settings, Flag.acknowledges, 0, NOTHING));
+        return await this.#sendAnswers();
+      case "window":
+        this.#widen(event.streamId, event.bytes);
+        return await this.#sendAnswers();
+      case "reset":
+        return this.#forget(event.streamId);
+      case "other":
+        return;
+    }
+  }
+
+  #widen(streamId: number, bytes: number): void {
+    if (streamId === 0) this.#window += bytes;
+    else if (this.#calls.has(streamId) || this.#reader.isReceiving(streamId)) {
+      this.#streamWindows.set(streamId, (this.#streamWindows.get(streamId) ?? 0) + bytes);
+    }
+  }
+
+  #forget(streamId: number): void {
+    this.#calls.delete(streamId);
+    this.#answers.get(streamId)?.over.resolve();
+    this.#answers.delete(streamId);
+    this.#streamWindows.delete(streamId);
+  }
+
+  /** Never rejects. */
+  async #serve({ streamId, path, body }: Http2Event & { readonly kind: "call" }): Promise<void> {
+    const isTooMany = this.#servedCount >= CALLS_MAX;
+    const bytes = body?.length ?? 0;
+    this.#servedCount++;
+    this.#servedBytes += bytes;
+    this.#calls.add(streamId);
+    const answer = await this.#answerTo(streamId, path, isTooMany ? undefined : body);
+    if (this.#caller.isAdmitted) this.#stream.moveTo(this.#memory.requests);
+    const { answers } = this.#memory;
+    answers.bytes += answer.data.length;
+    // The client may have given up.
+    if (this.#calls.has(streamId)) {
+      this.#answers.set(streamId, answer);
+      await this.#sendAnswers().catch(() => this.#stream.close());
+      await answer.over.promise;
+    }
+    answers.bytes -= answer.data.length;
+    this.#servedCount--;
+    this.#servedBytes -= bytes;
+    this.#release();
+    this.#closeIfDrained();
+  }
+
+  async #answerTo(streamId: number, path: string, body: Uint8Array | undefined): Promise<Answer> {
+    try {
+      if (body === undefined) throw tooMuch();
+      const refusal = this.#memory.answers.refusal();
+      if (refusal !== undefined) throw refusal;
+      const message = await this.#answer(path, messageOf(body), this.#caller);
+      const data = withPrefix(message);
+      return answerOf(encodeHeaders(streamId, HEAD, false), data, encodeHeaders(streamId, END, true));
+    } catch (error) {
+      const { status, message } = toGrpcError(error);
+      // gRPC's percent-encoding: of the percent sign, and of all but the printable characters.
+      const text = message.slice(0, ERROR_LENGTH_MAX).toWellFormed().replace(
+        /[^\x20-\x24\x26-\x7e]+/g,
+        encodeURIComponent,
+      );
+      const refusal = [...HEADERS, ["grpc-status", String(status)], ["grpc-message", text]] as const;
+      const head = encodeHeaders(streamId, encodeHeaderBlock(refusal), true);
+      // The client may still be sending.
+      const end = body === undefined ? encodeFrame(FrameType.reset, 0, streamId, new Uint8Array(4)) : NOTHING;
+      return answerOf(head, NOTHING, end);
+    }
+  }
+
+  /** Sends as much of the answers as the client takes now. */
+  async #sendAnswers(): Promise<void> {
+    const frames: Uint8Array[] = [];
+    for (const [streamId, answer] of this.#answers) {
+      frames.push(answer.head);
+      answer.head = NOTHING;
+      const { data, end } = answer;
+      while (answer.sent < data.length) {
+        const room = this.#streamWindow + (this.#streamWindows.get(streamId) ?? 0) - answer.sent;
+        const bytes = Math.min(PAYLOAD_BYTES_MAX, this.#window, room);
+        if (bytes <= 0) break;
+        const payload = data.subarray(answer.sent, answer.sent + bytes);
+        frames.push(encodeFrame(FrameType.data, 0, streamId, payload));
+        answer.sent += payload.length;
+        answer.taking.set(LIMITS.responseWriteMsMax);
+        this.#window -= payload.length;
+      }
+      if (answer.sent < data.length) continue;
+      frames.push(end);
+      this.#forget(streamId);
+    }
+    if (frames.length > 0) await this.#write(Buffer.concat(frames));
+  }
+
+  /** Writes come one after the other. */
+  #write(bytes: Uint8Array): Promise<void> {
+    return this.#writing = this.#writing.then(() => this.#stream.write(bytes));
+  }
+
+  #release(): void {
+    this.#stream.releaseAllBut(this.#reader.heldBytes + this.#servedBytes);
+  }
+}
+
+function answerOf(head: Uint8Array, data: Uint8Array, end: Uint8Array): Answer {
+  const taking = new Deadline();
+  taking.set(LIMITS.responseWriteMsMax);
+  return { head, data, sent: 0, end, taking, over: Promise.withResolvers() };
+}
+
+/** @returns the only message of a request */
+function messageOf(body: Uint8Array): Uint8Array {
+  const length = body.length < PREFIX_BYTES ? -1 : new DataView(body.buffer, body.byteOffset).getUint32(1);
+  if (length !== body.length - PREFIX_BYTES) {
+    throw new GrpcError(GrpcStatus.invalidArgument, "The request is not exactly one message");
+  }
+  if (body[0] !== 0) throw new GrpcError(GrpcStatus.unimplemented, "Compressed messages are not understood");
+  return body.subarray(PREFIX_BYTES);
+}
+
+function withPrefix(message: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(PREFIX_BYTES + message.length);
+  new DataView(bytes.buffer).setUint32(1, message.length);
+  bytes.set(message, PREFIX_BYTES);
+  return bytes;
+}
+
+function tooMuch(): GrpcError {
+  return new GrpcError(
+    GrpcStatus.resourceExhausted,
+    `The request has more than ${LIMITS.requestBodyBytesMax} bytes, or comes beside ${CALLS_MAX} others: change fewer pages ` +
+      "in one transaction",
+  );
+}

@@ -1,0 +1,49 @@
+import { ERROR_CODES, type ErrorCode, toErrorRecord } from "../../../core/base/errors.ts";
+import { ProtobufError } from "./protobuf.ts";
+
+/** Those codes of gRPC that are used here: https://grpc.io/docs/guides/status-codes */
+export const GrpcStatus = {
+  ok: 0,
+  unknown: 2,
+  invalidArgument: 3,
+  notFound: 5,
+  permissionDenied: 7,
+  resourceExhausted: 8,
+  failedPrecondition: 9,
+  outOfRange: 11,
+  unimplemented: 12,
+  internal: 13,
+  unavailable: 14,
+  unauthenticated: 16,
+} as const;
+
+/** What a call ends with when it has no answer. Clients see the message of few calls, their logs those of all. */
+export class GrpcError extends Error {
+  override name = "GrpcError";
+
+  constructor(readonly status: number, message: string) {
+    super(message);
+  }
+}
+
+const STATUS: Partial<Record<ErrorCode, number>> = {
+  unauthorized: GrpcStatus.unauthenticated,
+  forbidden: GrpcStatus.permissionDenied,
+  database_mounted: GrpcStatus.failedPrecondition,
+  view_expired: GrpcStatus.outOfRange,
+  internal: GrpcStatus.internal,
+};
+
+/** For anything thrown while a call was served. By `failedPrecondition` a client means that another one has its database. */
+export function toGrpcError(error: unknown): GrpcError {
+  if (error instanceof GrpcError) return error;
+  if (error instanceof ProtobufError) return new GrpcError(GrpcStatus.invalidArgument, error.message);
+  const { code, message } = toErrorRecord(error);
+  const { retry, mayHaveCommitted } = ERROR_CODES[code];
+  const other = mayHaveCommitted
+    ? GrpcStatus.unknown
+    : retry === "safe"
+    ? GrpcStatus.unavailable
+    : GrpcStatus.invalidArgument;
+  return new GrpcError(STATUS[code] ?? other, message);
+}

@@ -1,0 +1,161 @@
+import { MessageError } from "../../common/tcp/message_stream.ts";
+
+type Header = readonly [name: string, value: string];
+
+/** RFC 7541, appendix A. */
+const STATIC: readonly Header[] = (
+  ":authority|:method: GET|:method: POST|:path: /|:path: /index.html|:scheme: http|:scheme: https|" +
+  ":status: 200|:status: 204|:status: 206|:status: 304|:status: 400|:status: 404|:status: 500|" +
+  "accept-charset|accept-encoding: gzip, deflate|accept-language|accept-ranges|accept|" +
+  "access-control-allow-origin|age|allow|authorization|cache-control|content-disposition|" +
+  "content-encoding|content-language|content-length|content-location|content-range|content-type|" +
+  "cookie|date|etag|expect|expires|from|host|if-match|if-modified-since|if-none-match|if-range|" +
+  "if-unmodified-since|last-modified|link|location|max-forwards|proxy-authenticate|" +
+  "proxy-authorization|range|referer|refresh|retry-after|server|set-cookie|" +
+  "strict-transport-security|transfer-encoding|user-agent|vary|via|www-authenticate"
+).split("|").map((each) => {
+  const [, name = each, value = ""] = /^(.+): (.*)$/.exec(each) ?? [];
+  return [name, value];
+});
+
+/**
+ * RFC 7541, appendix B: the length of each symbol's code, as a character that lies so far behind "0". The codes follow: they count up,
+ * the shorter ones first, those of one length in the order of their symbols.
+ */
+const CODE_LENGTHS = Array.from(
+  "=GLLLLLLLHNLLNLLLLLLLLNLLLLLLLLL6::<=68;::8;8666555666666678?6<:=6777777777777777777777787" +
+    "8=C=>6?56565666577666567655677777?;>=LDFDDFFFGFGGGGGHGHHFGHGGGGEFGFGGHFEDFFGGEGFFHEFGGEEFE" +
+    "GFGGDFFFGFFGJJDCFGFIJJJKKJHICEJKKJKHEEJJLKKKDHDEFEEGFFIIHHJGJKJJKKKKKLKKKKKJN",
+  (character) => character.charCodeAt(0) - 48,
+);
+const CODE_LENGTH_MAX = 30;
+const END_OF_STRING = 256;
+
+/** For each length of codes: the first code, and the symbols. */
+const CODES = Array.from({ length: CODE_LENGTH_MAX + 1 }, (_, length) => ({
+  first: 0,
+  symbols: CODE_LENGTHS.flatMap((each, symbol) => each === length && length > 0 ? [symbol] : []),
+}));
+for (let length = 1; length <= CODE_LENGTH_MAX; length++) {
+  const before = CODES[length - 1]!;
+  CODES[length]!.first = (before.first + before.symbols.length) * 2;
+}
+
+const TABLE_BYTES_MAX = 4_096;
+/** What an entry counts beside its text. */
+const ENTRY_BYTES = 32;
+/** One character for each byte, because the table counts bytes. What is read here is ASCII. */
+const BYTES = new TextDecoder("latin1");
+
+/** The headers of one HTTP/2 connection (HPACK, RFC 7541). Each block may refer to those before it. */
+export class HeaderDecoder {
+  /** The newest first. */
+  readonly #table: Header[] = [];
+  #tableBytes = 0;
+  #tableBytesMax = TABLE_BYTES_MAX;
+  #block: Uint8Array = new Uint8Array(0);
+  #at = 0;
+
+  /** @throws MessageError */
+  decode(block: Uint8Array): ReadonlyMap<string, string> {
+    this.#block = block;
+    this.#at = 0;
+    const headers = new Map<string, string>();
+    while (this.#at < block.length) {
+      const first = this.#block[this.#at]!;
+      if (first >= 128) this.#add(headers, this.#entry(this.#integer(7)));
+      else if (first >= 64) {
+        const header = this.#literal(6);
+        this.#keep(header);
+        this.#add(headers, header);
+      } else if (first >= 32) this.#resize(this.#integer(5));
+      else this.#add(headers, this.#literal(4));
+    }
+    return headers;
+  }
+
+  #add(headers: Map<string, string>, [name, value]: Header): void {
+    headers.set(name, value);
+  }
+
+  #literal(prefixBits: number): Header {
+    const index = this.#integer(prefixBits);
+    const name = index === 0 ? this.#string() : this.#entry(index)[0];
+    return [name, this.#string()];
+  }
+
+  #entry(index: number): Header {
+    const header = index <= STATIC.length ? STATIC[index - 1] : this.#table[index - STATIC.length - 1];
+    if (header === undefined) throw broken(`there is no header ${index}`);
+    return header;
+  }
+
+  #keep(header: Header): void {
+    this.#table.unshift(header);
+    this.#tableBytes += sizeOf(header);
+    this.#evict();
+  }
+
+  #resize(bytes: number): void {
+    if (bytes > TABLE_BYTES_MAX) throw broken(`a table of ${bytes} bytes is too large`);
+    this.#tableBytesMax = bytes;
+    this.#evict();
+  }
+
+  #evict(): void {
+    while (this.#tableBytes > this.#tableBytesMax) this.#tableBytes -= sizeOf(this.#table.pop()!);
+  }
+
+  #byte(): number {
+    const byte = this.#block[this.#at++];
+    if (byte === undefined) throw broken("it ends inside a header");
+    return byte;
+  }
+
+  #integer(prefixBits: number): number {
+    const prefixMax = 2 ** prefixBits - 1;
+    let value = this.#byte() & prefixMax;
+    if (value < prefixMax) return value;
+    for (let scale = 1; scale < 2 ** 28; scale *= 128) {
+      const byte = this.#byte();
+      value += (byte & 127) * scale;
+      if (byte < 128) return value;
+    }
+    throw broken("a number in it is too large");
+  }
+
+  #string(): string {
+    const isCoded = (this.#block[this.#at] ?? 0) >= 128;
+    const length = this.#integer(7);
+    const bytes = this.#block.subarray(this.#at, this.#at + length);
+    if (bytes.length < length) throw broken("it ends inside a text");
+    this.#at += length;
+    return BYTES.decode(isCoded ? decodeText(bytes) : bytes);
+  }
+}
+
+function decodeText(bytes: Uint8Array): Uint8Array {
+  const text: number[] = [];
+  let [code, length] = [0, 0];
+  for (let bit = 0; bit < bytes.length * 8; bit++) {
+    code = code * 2 + (bytes[bit >> 3]! >> (7 - bit % 8) & 1);
+    length++;
+    const { first, symbols } = CODES[length] ?? { first: 0, symbols: [] };
+    const symbol = symbols[code - first];
+    if (symbol === undefined && length < CODE_LENGTH_MAX) continue;
+    if (symbol === undefined || symbol === END_OF_STRING) throw broken("a text in it has no such code");
+    text.push(symbol);
+    code = length = 0;
+  }
+  // The last byte is padded with ones.
+  if (length > 7 || code !== 2 ** length - 1) throw broken("a text in it ends inside a code");
+  return Uint8Array.from(text);
+}
+
+function sizeOf([name, value]: Header): number {
+  return name.length + value.length + ENTRY_BYTES;
+}
+
+function broken(reason: string): MessageError {
+  return new MessageError(`Cannot read the headers: ${reason}`);
+}

@@ -1,0 +1,58 @@
+import { deepStrictEqual, equal, rejects } from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
+import { GrpcStatus } from "./grpc_status.ts";
+import { Mount } from "./mount.ts";
+import type { WriterAnswer } from "./page_writers.ts";
+
+type Step = readonly [kind: string, answer: Partial<WriterAnswer> | Error];
+
+const REQUEST = { database: "main", holder: "a test", principal: "" };
+const WRITES = [{ offset: 0, data: new Uint8Array(4_096) }];
+const LOST = new NodeError("not_leader", "The leader is gone");
+/** The mount begins at index 5, and the first leader logs its commit as entry 7 of term 2. */
+const BEGUN: readonly Step[] = [["open", { member: 1, id: "a", index: 5, term: 1 }]];
+const LOGGED: readonly Step[] = [...BEGUN, ["commit", { index: 7, term: 2 }], ["settle", LOST]];
+
+/** Commits once over a leader that answers so, step by step. */
+async function commitOver(steps: readonly Step[]): Promise<Mount> {
+  const left = [...steps];
+  const ask = (_to: unknown, kind: string): Promise<WriterAnswer> => {
+    const [expected, answer] = left.shift()!;
+    equal(kind, expected);
+    if (answer instanceof Error) return Promise.reject(answer);
+    return Promise.resolve({ member: 1, id: "", index: 0, term: 0, pageSize: 4_096, ...answer });
+  };
+  const mount = await Mount.open(REQUEST, { ask });
+  await mount.commit(5, WRITES).finally(() => deepStrictEqual(left, []));
+  return mount;
+}
+
+Deno.test("Mount: the next leader knows whether a commit counts (promise 5)", async () => {
+  equal((await commitOver([...LOGGED, ["open", { index: 7, term: 2 }]])).index, 7);
+  // It was lost, and is made again.
+  const again = [["commit", { index: 9, term: 3 }], ["settle", {}]] as const;
+  equal((await commitOver([...LOGGED, ["open", { index: 5, term: 1 }], ...again])).index, 9);
+});
+
+Deno.test("Mount: it is lost when somebody else has written", async () => {
+  const lost = { status: GrpcStatus.failedPrecondition };
+  for (const newest of [{ index: 7, term: 3 }, { index: 8, term: 2 }]) {
+    await rejects(commitOver([...LOGGED, ["open", newest], ["close", {}]]), lost);
+  }
+  await rejects(
+    commitOver([...BEGUN, ["commit", LOST], ["open", { index: 7, term: 2 }], ["close", {}]]),
+    lost,
+  );
+});
+
+Deno.test("Mount: it does not come back when it was cancelled, or its database dropped", async () => {
+  for (const code of ["cancelled", "database_not_found"] as const) {
+    const ended = new NodeError(code, "The mount ended");
+    await rejects(commitOver([...BEGUN, ["commit", ended]]), { status: GrpcStatus.failedPrecondition });
+  }
+});
+
+Deno.test("Mount: what is refused is not tried again", async () => {
+  const refusal = new NodeError("database_full", "Too large");
+  await rejects(commitOver([...BEGUN, ["commit", refusal]]), refusal);
+});

@@ -1,0 +1,133 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Cluster } from "../../../core/service/cluster.ts";
+import type { PageWriter } from "../../../core/service/pages.ts";
+import type { Access } from "../../server/service/access.ts";
+import type { Principal } from "../../common/principal.ts";
+import { decodeMessage, encodeMessage, type MessageOf } from "./protobuf.ts";
+
+const PAGES = "pages";
+
+const REQUEST = {
+  kind: [1, "string"],
+  database: [2, "string"],
+  /** Who mounts it, for the errors of others. */
+  holder: [3, "string"],
+  /** The principal as JSON. */
+  principal: [4, "string"],
+  /** The writer that the request is about. In `open`: the one that the new one replaces. */
+  id: [5, "string"],
+  base: [6, "int"],
+  writes: [7, [{ offset: [1, "int"], data: [2, "bytes"] }]],
+} as const;
+const ANSWER = {
+  member: [1, "int"],
+  id: [2, "string"],
+  index: [3, "int"],
+  pageSize: [4, "int"],
+  term: [5, "int"],
+} as const;
+
+const EMPTY = decodeMessage(REQUEST, new Uint8Array(0));
+const NOTHING = decodeMessage(ANSWER, new Uint8Array(0));
+
+/** `commit` is answered when the leader has logged the pages, `settle` when a majority has them. */
+export type WriterCall = "open" | "commit" | "settle" | "renew" | "close";
+export type WriterRequest = MessageOf<typeof REQUEST>;
+/** Bytes of the database file, whole pages. */
+export type FileWrite = WriterRequest["writes"][number];
+/** Which member has the writer, and the entry of the newest commit, or of the one that was asked for. */
+export type WriterAnswer = MessageOf<typeof ANSWER>;
+
+/**
+ * Writers of mounted databases. A writer is at the leader and its client at any member, so members pass requests for it on, also to
+ * themselves.
+ */
+export class PageWriters {
+  readonly #node: Cluster;
+  readonly #access: Access;
+  /** By an id that nobody can guess. */
+  readonly #writers = new Map<string, { readonly writer: PageWriter; committed?: Promise<unknown> }>();
+
+  constructor(node: Cluster, access: Access) {
+    this.#node = node;
+    this.#access = access;
+    node.answerPassed(PAGES, async (body, timeoutMs) => {
+      const request = decodeMessage(REQUEST, body);
+      return encodeMessage(ANSWER, await this.#answer(request, timeoutMs));
+    });
+  }
+
+  async ask(
+    to: NodeId | "leader",
+    kind: WriterCall,
+    request: Partial<WriterRequest>,
+    timeoutMs: Milliseconds,
+  ): Promise<WriterAnswer> {
+    // To put megabytes of pages into a message and take them out again would hold up everybody here.
+    if (to === this.#node.nodeId) {
+      return { ...NOTHING, ...await this.#answer({ ...EMPTY, ...request, kind }, timeoutMs) };
+    }
+    const body = encodeMessage(REQUEST, { ...request, kind });
+    return decodeMessage(ANSWER, await this.#node.passOn(to, { protocol: PAGES, body }, timeoutMs));
+  }
+
+  async #answer(request: WriterRequest, timeoutMs: Milliseconds): Promise<Partial<WriterAnswer>> {
+    const { kind, id, base, writes } = request;
+    if (kind === "open") return await this.#open(request, timeoutMs);
+    const mount = this.#writers.get(id);
+    if (kind === "close") {
+      mount?.writer.close();
+      this.#writers.delete(id);
+      return {};
+    }
+    if (kind === "settle" && mount !== undefined) {
+      await mount.committed;
+      return {};
+    }
+    if (mount === undefined) {
+      throw new NodeError("not_found", "The database is not mounted any more; mount it again");
+    }
+    const { writer } = mount;
+    // Where the writer has ended, this throws the reason.
+    await writer.renew(LIMITS.pagesHoldMs);
+    if (kind === "renew") return {};
+    const pages = writes.flatMap((write) => pagesOf(write, writer.pageSize));
+    const { index, term, committed } = await writer.commit(base, pages, timeoutMs);
+    mount.committed = committed;
+    return { index, term };
+  }
+
+  async #open(request: WriterRequest, timeoutMs: Milliseconds): Promise<WriterAnswer> {
+    const { database, holder, principal, id } = request;
+    this.#writers.get(id)?.writer.close();
+    // Writers that have ended are kept as long as there is room: they know why, and their clients will ask.
+    if (this.#writers.size >= LIMITS.pagesClientsMax) this.#forgetEnded();
+    const node = this.#access.nodeFor(JSON.parse(principal) as Principal);
+    // To mount a database makes it, but not again when it was dropped meanwhile.
+    if (id !== "") (await node.openPages(database, undefined, timeoutMs)).close();
+    const writer = await node.openPageWriter(database, { holder, holdMs: LIMITS.pagesHoldMs, timeoutMs });
+    const newId = crypto.randomUUID();
+    this.#writers.set(newId, { writer });
+    const { index, term, pageSize } = writer;
+    return { member: this.#node.nodeId, id: newId, index, term, pageSize };
+  }
+
+  #forgetEnded(): void {
+    for (const [id, { writer }] of this.#writers) if (!writer.isOpen) this.#writers.delete(id);
+  }
+}
+
+function pagesOf({ offset, data }: FileWrite, pageSize: number): Parameters<PageWriter["commit"]>[1] {
+  if (offset < 0 || offset % pageSize !== 0 || data.length % pageSize !== 0) {
+    throw new NodeError(
+      "bad_request",
+      `Cannot write ${data.length} bytes at ${offset}: pages have ${pageSize} bytes, and only whole ones are written`,
+    );
+  }
+  return Array.from({ length: data.length / pageSize }, (_, i) => ({
+    pageNumber: offset / pageSize + i + 1,
+    bytes: data.subarray(i * pageSize, (i + 1) * pageSize),
+  }));
+}

@@ -1,0 +1,63 @@
+import { stackOf } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { Access } from "../../server/service/access.ts";
+import { ClientMemory } from "../../server/service/client_memory.ts";
+import { Acceptor } from "../../common/tcp/acceptor.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { type AnswerCall, GrpcConnection } from "./grpc_connection.ts";
+import { GrpcStatus, toGrpcError } from "./grpc_status.ts";
+import { Service } from "./service.ts";
+
+export interface PagesServerOptions {
+  readonly listener: Deno.TcpListener;
+  readonly node: NodeService;
+  readonly access: Access;
+  readonly clock: Clock;
+  readonly events: EventSink;
+  readonly limits: { readonly connectionCountMax: number };
+  /** Undefined: clients speak in clear. */
+  readonly tls?: PortTls | undefined;
+  readonly memory?: ClientMemory;
+}
+
+/** Lets the VFS of gRPSQLite mount databases, with a bound on everything that it can make the node hold. */
+export class PagesServer {
+  static readonly addressName = "pagesAddress";
+  readonly port: number;
+  readonly #service: Service;
+  readonly #acceptor: Acceptor;
+
+  constructor(
+    { listener, node, access, clock, events, limits, tls, memory = new ClientMemory() }: PagesServerOptions,
+  ) {
+    this.port = listener.addr.port;
+    const service = this.#service = new Service(node, access, clock);
+    const answer: AnswerCall = async (path, message, caller) => {
+      try {
+        return await service.answer(path, message, caller);
+      } catch (error) {
+        const isDefect = toGrpcError(error).status === GrpcStatus.internal;
+        if (isDefect) events.event("pages_request_failed", { error: stackOf(error) });
+        throw error;
+      }
+    };
+    this.#acceptor = new Acceptor({
+      listener,
+      clock,
+      connectionCountMax: limits.connectionCountMax,
+      tls,
+      alpn: "h2",
+      open: (socket, address) => new GrpcConnection(socket, address, answer, memory),
+      onAcceptFailed: (error) => events.event("pages_accept_failed", { error: String(error) }),
+      onSweep: (nowMs) => service.closeIdle(nowMs),
+    });
+  }
+
+  /** See Acceptor.stop(). */
+  async stop(drainMs: Milliseconds): Promise<void> {
+    await this.#acceptor.stop(drainMs);
+    this.#service.close();
+  }
+}

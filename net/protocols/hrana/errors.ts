@@ -1,0 +1,59 @@
+import { type ErrorRecord, fromErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
+import { type ErrorBody, toErrorBody } from "../../common/error_body.ts";
+
+/** As libSQL's clients read it: `code` is what programs compare. `error` is that of the HTTP API, for walraft's own client. */
+export interface HranaError extends ErrorBody {
+  readonly message: string;
+  readonly code: string;
+}
+
+/** SQLite's names of its primary result codes (https://sqlite.org/rescode.html), and of two that programs act on. */
+const SQLITE_NAMES: Readonly<Record<number, string>> = {
+  1: "SQLITE_ERROR",
+  2: "SQLITE_INTERNAL",
+  3: "SQLITE_PERM",
+  4: "SQLITE_ABORT",
+  5: "SQLITE_BUSY",
+  6: "SQLITE_LOCKED",
+  7: "SQLITE_NOMEM",
+  8: "SQLITE_READONLY",
+  9: "SQLITE_INTERRUPT",
+  10: "SQLITE_IOERR",
+  11: "SQLITE_CORRUPT",
+  13: "SQLITE_FULL",
+  14: "SQLITE_CANTOPEN",
+  17: "SQLITE_SCHEMA",
+  18: "SQLITE_TOOBIG",
+  19: "SQLITE_CONSTRAINT",
+  20: "SQLITE_MISMATCH",
+  21: "SQLITE_MISUSE",
+  23: "SQLITE_AUTH",
+  25: "SQLITE_RANGE",
+  26: "SQLITE_NOTADB",
+  517: "SQLITE_BUSY_SNAPSHOT",
+  2067: "SQLITE_CONSTRAINT_UNIQUE",
+};
+
+/** What walraft puts in front of SQLite's own words; libSQL's server has other words there, which programs may look for. */
+const SQL_MESSAGE_PREFIX = /^Cannot run the statement: /;
+
+export function toHranaError(error: unknown): HranaError {
+  return error instanceof HranaFailure ? error.error : hranaErrorOf(toErrorRecord(error));
+}
+
+/** An error that another member has worded already. */
+export class HranaFailure extends Error {
+  constructor(readonly error: HranaError) {
+    super(error.message);
+  }
+}
+
+/** Codes of SQLite by their names; the others are those of the HTTP API, in capitals. */
+export function hranaErrorOf(record: ErrorRecord): HranaError {
+  const { code, message, details } = record;
+  const { sqlite_code: sqliteCode = 0 } = details;
+  const name = SQLITE_NAMES[sqliteCode] ?? SQLITE_NAMES[sqliteCode & 0xff];
+  const own = toErrorBody(fromErrorRecord(record));
+  if (name === undefined) return { message, code: code.toUpperCase(), ...own };
+  return { message: message.replace(SQL_MESSAGE_PREFIX, "SQLite error: "), code: name, ...own };
+}

@@ -1,0 +1,182 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { HTTP_STATUS } from "../../common/error_body.ts";
+import { DatabasePath } from "../../server/api/schemas.ts";
+import { validate } from "../../server/api/validate.ts";
+import {
+  type AdmitClient,
+  type HttpExtension,
+  type HttpRequest,
+  type HttpResponse,
+  JSON_HEADER,
+  TEXT_HEADER,
+} from "../../server/http/http_message.ts";
+import { mediaType } from "../../server/http/answer_encoding.ts";
+import { type BodyRoom, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
+import { decodeSegment } from "../../server/http/router.ts";
+import { type HranaError, toHranaError } from "./errors.ts";
+import {
+  BatchRequest,
+  CursorRequest,
+  ExecuteRequest,
+  PipelineRequest,
+  StatementsRequest,
+} from "./messages.ts";
+import { writeCursorAnswer, writePipelineAnswer } from "./protobuf_answers.ts";
+import { readCursor, readPipeline } from "./protobuf_requests.ts";
+import { joinJson } from "./stream.ts";
+import type { Principal } from "../../common/principal.ts";
+import { ReceivedMessages } from "./received_messages.ts";
+import type { HranaMessage, HranaService } from "./service.ts";
+
+/** A client joins its paths to the URL it is given: that of a database, or the root, which is `main`. */
+const PATH =
+  /^(?:\/v1\/databases\/([^/]+))?\/(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
+/** What comes of the URL of a database without its last slash. The API's own paths of databases named `v2` are others. */
+const PATH_WITHOUT_SLASH = /^\/v1\/databases\/(?:v[23]|v3-protobuf)\/(?:pipeline|cursor)$/;
+/** The URL itself: for WebSockets, and for `POST` with statements in plain JSON. */
+const BASE_PATH = /^\/(?:v1\/databases\/([^/]+)\/?)?$/;
+const DATABASE_DEFAULT = "main";
+
+/** libSQL's protocol over HTTP, on the port of the API. */
+export class HranaHttp implements HttpExtension {
+  readonly name = "hrana";
+  readonly #service: HranaService;
+  readonly #greeting: HttpResponse;
+
+  constructor(service: HranaService, version: string) {
+    this.#service = service;
+    // DBeaver's driver wants a name, a version and more.
+    const body = [`walraft ${version} speaks libSQL's protocol\n`];
+    this.#greeting = { status: 200, headers: [TEXT_HEADER], body };
+  }
+
+  serve(request: HttpRequest, principal: Principal, room: BodyRoom): Promise<HttpResponse> | undefined {
+    const { path, method } = request;
+    const [, segment, endpoint] = PATH.exec(path) ?? [];
+    if (endpoint !== undefined) {
+      if (method === "POST" && endpoint.includes("/")) {
+        return this.#answer(request, room, principal, segment, endpoint);
+      }
+      return method === "GET" && !endpoint.includes("/") ? Promise.resolve(this.#greeting) : undefined;
+    }
+    const base = method === "POST" ? BASE_PATH.exec(path) : null;
+    if (base !== null) return this.#answer(request, room, principal, base[1], "");
+    if (!PATH_WITHOUT_SLASH.test(path)) return undefined;
+    const text =
+      "Cannot serve the request: the URL of a database ends with a slash, such as /v1/databases/main/";
+    return Promise.resolve(failure(new NodeError("not_found", text)));
+  }
+
+  /** libSQL's clients open WebSockets at the URL of the database. */
+  upgrade(request: HttpRequest, admit: AdmitClient): HttpResponse | undefined {
+    const base = BASE_PATH.exec(request.path);
+    if (base === null) return undefined;
+    const database = databaseOf(request, base[1]);
+    return {
+      status: 101,
+      headers: [],
+      body: [],
+      upgrade: async (connection) => {
+        const { acceptWebSocket } = await import("./websocket.ts");
+        const { HranaConnection } = await import("./ws_connection.ts");
+        const received = new ReceivedMessages(this.#service.memory);
+        await acceptWebSocket(
+          request,
+          connection,
+          received,
+          (socket, onKnown) =>
+            void new HranaConnection(socket, received, this.#service, database, async (token) => {
+              const principal = await admit(token);
+              received.admit();
+              onKnown();
+              return principal;
+            }),
+        );
+      },
+    };
+  }
+
+  async #answer(
+    request: HttpRequest,
+    room: BodyRoom,
+    principal: Principal,
+    segment: string | undefined,
+    endpoint: string,
+  ): Promise<HttpResponse> {
+    try {
+      const database = databaseOf(request, segment);
+      const decode = PROTOBUF_REQUESTS[endpoint];
+      const body = decode === undefined
+        ? await readValue(request, LIMITS.requestBodyBytesMax, room, VALUES)
+        : await readProtobuf(request, room, decode);
+      const answer = await this.#service.answer(
+        { database, principal, ...toMessage(endpoint, body) },
+        request.signal,
+      );
+      if (decode !== undefined) return await protobufResponse(endpoint, joinJson(answer));
+      return {
+        status: 200,
+        headers: [endpoint === "v3/cursor" ? TEXT_HEADER : JSON_HEADER],
+        body: utf8(answer),
+      };
+    } catch (error) {
+      return endpoint === "" ? failure(error, ({ message }) => ({ error: message })) : failure(error);
+    }
+  }
+}
+
+/** Of the endpoints whose bodies are in Protocol Buffers. */
+const PROTOBUF_REQUESTS: Readonly<Record<string, (bytes: Uint8Array) => unknown>> = {
+  "v3-protobuf/pipeline": readPipeline,
+  "v3-protobuf/cursor": readCursor,
+};
+const PROTOBUF = "application/x-protobuf";
+
+/** Pages can name this type only after asking, as they can that of JSON. */
+function readProtobuf(request: HttpRequest, room: BodyRoom, decode: (bytes: Uint8Array) => unknown): unknown {
+  const type = mediaType(request.headers.get("content-type"));
+  if (type === PROTOBUF) return readBody(request, LIMITS.requestBodyBytesMax, room, decode);
+  throw new NodeError(
+    "unsupported_media_type",
+    `Cannot read a body of type ${type.slice(0, 100)}: send content-type: ${PROTOBUF}`,
+  );
+}
+
+async function protobufResponse(endpoint: string, json: Uint8Array): Promise<HttpResponse> {
+  const text = new TextDecoder().decode(json);
+  const bytes = endpoint.endsWith("cursor")
+    ? await writeCursorAnswer(text.trimEnd().split("\n"))
+    : await writePipelineAnswer(text);
+  return { status: 200, headers: [`content-type: ${PROTOBUF}`], body: [bytes] };
+}
+
+function databaseOf(request: HttpRequest, segment: string | undefined): string {
+  const name = segment === undefined ? request.headers.get("x-namespace") : decodeSegment(segment);
+  return validate(DatabasePath, { database: name ?? DATABASE_DEFAULT }).database;
+}
+
+type Request = HranaMessage extends infer M
+  ? M extends HranaMessage ? Omit<M, "database" | "principal"> : never
+  : never;
+
+function toMessage(endpoint: string, body: unknown): Request {
+  if (endpoint === "") return { kind: "statements", request: validate(StatementsRequest, body) };
+  if (endpoint === "v1/execute") return { kind: "execute", request: validate(ExecuteRequest, body) };
+  if (endpoint === "v1/batch") return { kind: "batch", request: validate(BatchRequest, body) };
+  if (endpoint.endsWith("/cursor")) return { kind: "cursor", request: validate(CursorRequest, body) };
+  return { kind: "pipeline", request: validate(PipelineRequest, body) };
+}
+
+/** Clients look for `message` and `code` at the top, and take the stream for lost. */
+function failure(error: unknown, toBody: (error: HranaError) => object = (same) => same): HttpResponse {
+  const status = error instanceof NodeError ? HTTP_STATUS[error.code] : HTTP_STATUS.internal;
+  return { status, headers: [JSON_HEADER], body: utf8([JSON.stringify(toBody(toHranaError(error)))]) };
+}
+
+const UTF8 = new TextEncoder();
+
+/** Strings of a body must be ASCII; these may hold names and messages. */
+function utf8(parts: readonly (string | Uint8Array)[]): Uint8Array[] {
+  return parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
+}

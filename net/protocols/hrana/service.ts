@@ -1,0 +1,251 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { NodeId } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { CancelSignal, Clock, Random } from "../../../core/base/ports.ts";
+import type { Cluster } from "../../../core/service/cluster.ts";
+import type { Sql } from "../../../core/service/sql.ts";
+import type { Access } from "../../server/service/access.ts";
+import { ClientMemory } from "../../server/service/client_memory.ts";
+import { ADMIN, type Principal } from "../../common/principal.ts";
+import { Session } from "../../server/service/session.ts";
+import { batonOf, readBaton } from "./baton.ts";
+import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
+import { mayCommit, onlyReads } from "./may_commit.ts";
+import { joinJson, type Json, Stream } from "./stream.ts";
+import { PassedStream } from "./passed_stream.ts";
+import { StreamTable } from "./stream_table.ts";
+
+/** A request over HTTP, on one database. */
+export type HranaMessage =
+  & {
+    readonly database: string;
+    /** Members of version 0.1, which leave it out, know no other client. */
+    readonly principal?: Principal;
+  }
+  & (
+    | { readonly kind: "pipeline"; readonly request: PipelineRequest }
+    | {
+      readonly kind: "cursor";
+      readonly request: { readonly baton?: string | undefined; readonly batch: Batch };
+    }
+    | { readonly kind: "execute"; readonly request: { readonly stmt: Stmt } }
+    | { readonly kind: "batch"; readonly request: { readonly batch: Batch } }
+    | { readonly kind: "statements"; readonly request: { readonly statements: readonly Stmt[] } }
+  );
+
+/** Name of the protocol, and of its answers' format. */
+export const HRANA = "hrana";
+/** A stream as a WebSocket asks it, here or at the leader. */
+export type SocketStream = Stream | PassedStream;
+const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, removeEventListener: () => {} };
+const UTF8 = new TextEncoder();
+
+/**
+ * Answers libSQL's clients. Streams live where they begin, as long as they only read. All else has to reach the leader: there the whole
+ * request is run, because its statements and conditions would need one journey each from anywhere else, and there the stream stays.
+ * Clients may come back to any member, which passes their requests on.
+ */
+export class HranaService {
+  readonly #node: Cluster & Sql;
+  readonly #access: Access;
+  readonly #createDatabases: boolean;
+  readonly #streams: StreamTable;
+  readonly memory: ClientMemory;
+
+  /** @param createDatabases whether the first write to a name creates its database */
+  constructor(
+    node: Cluster & Sql,
+    access: Access,
+    createDatabases: boolean,
+    clock: Clock,
+    random: Random,
+    memory = new ClientMemory(),
+  ) {
+    this.memory = memory;
+    this.#node = node;
+    this.#access = access;
+    this.#createDatabases = createDatabases;
+    this.#streams = new StreamTable(node.nodeId, clock, random);
+    node.answerPassed(HRANA, async (body) => {
+      const message = JSON.parse(new TextDecoder().decode(body)) as HranaMessage;
+      const isNew = !("baton" in message.request) || message.request.baton === undefined;
+      if (isNew && !node.runsHere("write")) {
+        throw new NodeError("not_leader", "Cannot begin a stream: this node does not lead");
+      }
+      return joinJson(await this.#answer(message, NEVER));
+    });
+  }
+
+  /** @throws NodeError where the protocol has an answer other than 200 */
+  async answer(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+    const baton = "baton" in message.request ? message.request.baton : undefined;
+    const held = baton === undefined ? undefined : readBaton(baton);
+    if (held === undefined || held.member === this.#node.nodeId) {
+      if (!this.#isForLeader(message, baton)) return await this.#answer(message, signal);
+      const request = { ...message.request, baton: undefined };
+      return await this.#passOn("leader", { ...message, request } as HranaMessage, signal);
+    }
+    try {
+      return await this.#passOn(held.member, message, signal);
+    } catch (error) {
+      // The member itself says so of a baton that it does not take.
+      if (!(error instanceof NodeError) || error.code === "bad_request") throw error;
+      throw streamLost(held.member, mayCommit(requestsOf(message), held.isInTransaction), error);
+    }
+  }
+
+  /**
+   * Gives a WebSocket the stream for its next request, which it asks without a baton, and closes.
+   *
+   * @param stream the one of the request before
+   * @throws NodeError when too many streams are open
+   */
+  async streamFor(
+    request: StreamRequest,
+    database: string,
+    principal: Principal,
+    stream?: SocketStream,
+  ): Promise<SocketStream> {
+    if (stream instanceof PassedStream) return stream;
+    if (stream?.isUnused !== false && this.#needsLeader([request])) {
+      await stream?.close();
+      return new PassedStream(this, database, principal);
+    }
+    if (stream === undefined) {
+      stream = this.#open({ database, principal });
+      this.#streams.attach(stream, ownerOf({ principal }));
+    }
+    stream.beginRequest();
+    return stream;
+  }
+
+  /** What a stream that lives here does for the first time beside reading is done at the leader, in a new stream. */
+  #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
+    return this.#needsLeader(requestsOf(message)) &&
+      (baton === undefined || this.#streams.closeUnused(baton, ownerOf(message)));
+  }
+
+  #needsLeader(requests: readonly StreamRequest[]): boolean {
+    const node = this.#node;
+    return !node.runsHere("write") && !(node.runsHere("read") && onlyReads(requests));
+  }
+
+  async #passOn(to: NodeId | "leader", message: HranaMessage, signal: CancelSignal): Promise<Json> {
+    const passed = { protocol: HRANA, body: UTF8.encode(JSON.stringify(message)) };
+    const answer = await this.#node.passOn(to, passed, LIMITS.requestMsDefault);
+    if (signal.aborted) await this.#closePassed(message, answer);
+    return [answer];
+  }
+
+  /** Open transactions are rolled back. */
+  async close(): Promise<void> {
+    await this.#streams.close();
+  }
+
+  /** The member that holds the stream cannot know that the client is gone, who would come back with the baton. */
+  async #closePassed(message: HranaMessage, answer: Uint8Array): Promise<void> {
+    const baton = batonOf(answer);
+    if (baton === undefined) return;
+    await this.answer(
+      { ...message, kind: "pipeline", request: { baton, requests: [{ type: "close" }] } },
+      NEVER,
+    );
+  }
+
+  async #answer(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+    switch (message.kind) {
+      case "pipeline": {
+        const { requests, baton } = message.request;
+        if (baton === undefined && requests.at(-1)?.type !== "close") {
+          this.#streams.mustHaveRoom(ownerOf(message));
+        }
+        return await this.#onStream(message, baton, signal, async (stream, tail) => {
+          const results: (string | Uint8Array)[] = [];
+          for (const request of requests) {
+            if (results.length > 0) results.push(",");
+            for (const result of await stream.answer(request, signal)) results.push(result);
+          }
+          return ["{", ...await tail(), ',"results":[', ...results, "]}"];
+        });
+      }
+      case "cursor": {
+        const { batch, baton } = message.request;
+        if (baton === undefined) this.#streams.mustHaveRoom(ownerOf(message));
+        return await this.#onStream(message, baton, signal, async (stream, tail) => {
+          const entries = await stream.cursor(batch, signal);
+          return ["{", ...await tail(), "}\n", ...entries];
+        });
+      }
+      case "execute":
+      case "batch":
+      case "statements": {
+        const stream = this.#open(message);
+        try {
+          if (message.kind === "statements") {
+            return await stream.statements(message.request.statements, signal);
+          }
+          const result = message.kind === "execute"
+            ? await stream.execute(message.request.stmt, signal)
+            : await stream.batch(message.request.batch, signal);
+          return ['{"result":', ...result, "}"];
+        } finally {
+          await stream.close();
+        }
+      }
+    }
+  }
+
+  /** @param work gets what the answer says of the stream when all requests are done */
+  async #onStream(
+    message: HranaMessage,
+    baton: string | undefined,
+    signal: CancelSignal,
+    work: (stream: Stream, tail: () => Promise<Json>) => Promise<Json>,
+  ): Promise<Json> {
+    const owner = ownerOf(message);
+    const { stream, sequence } = baton === undefined
+      ? { stream: this.#open(message), sequence: 0 }
+      : this.#streams.take(baton, owner);
+    stream.beginRequest();
+    try {
+      return await work(stream, async () => {
+        // Nobody would come back with a baton that was never received.
+        if (signal.aborted) await stream.close();
+        const next = stream.isClosed ? null : this.#streams.keep(stream, sequence, owner);
+        const { committedIndex } = stream;
+        // For walraft's own client, which reads its own writes on any member.
+        const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
+        return [`"baton":${JSON.stringify(next)},"base_url":null${index}`];
+      });
+    } catch (error) {
+      await stream.close();
+      throw error;
+    }
+  }
+
+  #open({ database, principal = ADMIN }: Pick<HranaMessage, "database" | "principal">): Stream {
+    const node = this.#access.nodeFor(principal);
+    const { answers, calls } = this.memory;
+    const options = { format: HRANA, answers, calls, mayBeMissing: this.#createDatabases };
+    return new Stream(new Session(node, database, options), this.memory);
+  }
+}
+
+/** Whose streams those of the message are. Signed tokens have no id. */
+function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
+  return JSON.stringify([id, grants]);
+}
+
+function streamLost(member: NodeId, mayHaveCommitted: boolean, cause: NodeError): NodeError {
+  const gone = `Cannot go on with the transaction: member ${member}, which held it, does not answer`;
+  return mayHaveCommitted
+    ? new NodeError("commit_unknown", `${gone}; whether it was committed is not known`, {}, { cause })
+    : new NodeError("no_leader", `${gone}; nothing of it was committed: begin again`, {}, { cause });
+}
+
+function requestsOf({ request }: HranaMessage): readonly StreamRequest[] {
+  if ("requests" in request) return request.requests;
+  if ("batch" in request) return [{ type: "batch", batch: request.batch }];
+  const statements = "stmt" in request ? [request.stmt] : request.statements;
+  return statements.map((stmt) => ({ type: "execute", stmt }));
+}

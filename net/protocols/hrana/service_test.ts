@@ -1,0 +1,379 @@
+import { deepStrictEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
+import { mustHave } from "../../../core/base/assert.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { request } from "../../../tests/support/http_fixture.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { decodeJsonBody } from "../../server/api/json_body.ts";
+import { validate } from "../../server/api/validate.ts";
+import { ADMIN, type Principal } from "../../common/principal.ts";
+import { readBaton } from "./baton.ts";
+import { HranaHttp } from "./http.ts";
+import { PipelineRequest, StatementsRequest } from "./messages.ts";
+import { HranaService } from "./service.ts";
+import { joinJson } from "./stream.ts";
+
+Deno.test("HranaService: with too many streams open a new one is refused before it has done anything", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { node } = mustHave(cluster.leader, "leader");
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  let principal: Principal = ADMIN;
+  const ask = async (...requests: object[]): Promise<string> => {
+    const request = PipelineRequest.parse({ requests });
+    const answer = service.answer(
+      { database: "main", kind: "pipeline", request, principal },
+      new AbortController().signal,
+    );
+    return new TextDecoder().decode(joinJson(await cluster.finish(answer)));
+  };
+  const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
+  await ask(execute("CREATE TABLE t (a)"), { type: "close" });
+  for (let i = 0; i < LIMITS.hranaStreamsMax / 2; i++) await ask({ type: "get_autocommit" });
+  await rejects(ask(execute("INSERT INTO t VALUES (1)")), { code: "queue_full" });
+  // What ends with its request needs no room.
+  const counted = await ask(execute("SELECT count(*) FROM t"), { type: "close" });
+  match(counted, /"type":"integer","value":"0"/);
+  // There is room for others.
+  principal = { id: undefined, role: "client", grants: [{ database: "main", right: "write" }] };
+  match(await ask(execute("INSERT INTO t VALUES (1)")), /"affected_row_count":1/);
+  // Those of WebSockets take places as well, and give them back.
+  const open = (client = principal) => service.streamFor({ type: "get_autocommit" }, "main", client);
+  await rejects(open(ADMIN), { code: "queue_full" });
+  const streams = await Promise.all(Array.from({ length: 100 }, () => open()));
+  for (const stream of streams) await stream.close();
+  for (let i = 0; i < LIMITS.hranaStreamsMax / 4 - 2; i++) await open();
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaService: any member serves a transaction that only reads, also when nobody leads any more", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
+  const { clock } = cluster.network;
+  const node = cluster.node(2);
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  let baton: string | null = null;
+  const ask = async (...texts: string[]): Promise<string> => {
+    const steps = texts.map((sql) => ({ stmt: { sql } }));
+    const request = PipelineRequest.parse({ baton, requests: [{ type: "batch", batch: { steps } }] });
+    const message = { database: "main", kind: "pipeline", request } as const;
+    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
+    const text = new TextDecoder().decode(joinJson(answer));
+    baton = JSON.parse(text).baton;
+    return text;
+  };
+  const count = "SELECT count(*) + 40 FROM t";
+  match(await ask("BEGIN TRANSACTION READONLY", count), /"value":"40"/);
+  await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (1)"));
+  match(await ask("INSERT INTO t VALUES (2)"), /"code":"READ_ONLY"/);
+  for (const id of [1, 3]) cluster.crash(id);
+  await cluster.advance(3_000);
+  match(
+    await ask(count, "SELECT random() IS NULL + 50", "COMMIT"),
+    /"value":"40".*"step_errors":\[null,null,null\]/,
+  );
+  for (const id of [1, 3]) await cluster.boot(id);
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+/** Pipelines for a member, each with the baton of the one before. */
+class TestClient {
+  #baton: string | null = null;
+
+  constructor(readonly cluster: NodeCluster, readonly service: HranaService) {}
+
+  /** The member that has its stream. */
+  get holder(): number | undefined {
+    return readBaton(this.#baton ?? "")?.member;
+  }
+
+  async ask(requests: object[]): Promise<string> {
+    const request = PipelineRequest.parse({ baton: this.#baton, requests });
+    const message = { database: "main", kind: "pipeline", request } as const;
+    const answer = await this.cluster.finish(this.service.answer(message, new AbortController().signal));
+    const text = new TextDecoder().decode(joinJson(answer));
+    this.#baton = JSON.parse(text).baton;
+    // It begins with the baton and the log index.
+    return text.slice(text.indexOf('"results"'));
+  }
+}
+
+Deno.test("HranaService: a follower answers as the leader does, and many statements cost no more journeys to it than one", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a INTEGER PRIMARY KEY)"));
+  const { clock } = cluster.network;
+  const services = [1, 2].map((id) => {
+    const node = cluster.node(id);
+    return new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  });
+  const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
+  const batch = (texts: string[]) => {
+    const steps = texts.map((sql, i) => ({
+      stmt: { sql },
+      condition: i === 0 ? undefined : { type: "ok", step: i - 1 },
+    }));
+    return { type: "batch", batch: { steps } };
+  };
+  const many = (sql: string) => Array.from({ length: 20 }, () => sql);
+  const insert = "INSERT INTO t VALUES (NULL)";
+  const select = "SELECT count(*) > 0 FROM t";
+  const close = { type: "close" };
+  const requests: [name: string, requests: object[]][] = [
+    ["writes", [...many(insert).map(execute), close]],
+    ["a script", [{ type: "sequence", sql: many(insert).join(";") }]],
+    ["queries", [...many(select).map(execute), close]],
+    ["queries of a batch", [batch(many(select))]],
+    ["a transaction that reads", [batch(["BEGIN TRANSACTION READONLY", ...many(select), "COMMIT"])]],
+    ["a transaction", [batch(["BEGIN IMMEDIATE", ...many(insert), "COMMIT"])]],
+    ["by turns", [...many(insert).flatMap((each) => [execute(each), execute(select)]), close]],
+    ["one that fails", [
+      batch(["BEGIN", insert, "INSERT INTO t VALUES ('x')", "COMMIT"]),
+      execute("ROLLBACK"),
+    ]],
+  ];
+  const plainly = (service: HranaService, texts: string[]) => {
+    const request = StatementsRequest.parse({ statements: texts });
+    const answer = service.answer(
+      { database: "main", kind: "statements", request },
+      new AbortController().signal,
+    );
+    return cluster.finish(answer.then((parts) => new TextDecoder().decode(joinJson(parts))));
+  };
+  for (const texts of [many(select), [insert, ...many(select)]]) {
+    equal(await plainly(services[1]!, texts), await plainly(services[0]!, texts));
+  }
+  const overHttp = (service: HranaService, pipeline: object[]) =>
+    new TestClient(cluster, service).ask(pipeline);
+  const overSocket = async (service: HranaService, pipeline: object[]) => {
+    const [request] = PipelineRequest.parse({ requests: pipeline }).requests;
+    const stream = await service.streamFor(request!, "main", ADMIN);
+    const response = await cluster.finish(stream.respond(request!, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(response));
+  };
+  const delayMs = 200;
+  for (const [from, to] of [[1, 2], [2, 1]] as const) cluster.network.link(from, to).delayMs = delayMs;
+  for (const [name, pipeline] of requests) {
+    for (const ask of pipeline.length === 1 ? [overHttp, overSocket] : [overHttp]) {
+      const answers: string[] = [];
+      const spentMs: number[] = [];
+      for (const service of services) {
+        await cluster.finish(cluster.write(1, "DELETE FROM t"));
+        const sinceMs = clock.nowMs();
+        answers.push(await ask(service, pipeline));
+        spentMs.push(clock.nowMs() - sinceMs);
+      }
+      const journeys = (spentMs[1]! - spentMs[0]!) / (2 * delayMs);
+      ok(journeys < 1.5, `${name}: ${journeys} journeys to the leader`);
+      equal(answers[1], answers[0], name);
+    }
+  }
+  for (const service of services) await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaService: a stream goes to the leader with its first write, and outlives that member's leadership", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a INTEGER PRIMARY KEY)"));
+  const { clock } = cluster.network;
+  const services = cluster.members.map(({ node }) =>
+    new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1))
+  );
+  const client = new TestClient(cluster, services[1]!);
+  const ask = async (...texts: string[]): Promise<string> => {
+    const text = await client.ask(texts.map((sql) => ({ type: "execute", stmt: { sql } })));
+    ok(!text.includes('"type":"error"'), text);
+    return text;
+  };
+  await ask("SELECT count(*) FROM t");
+  equal(client.holder, 2);
+  await ask("BEGIN TRANSACTION READONLY");
+  await ask("SELECT count(*) FROM t", "COMMIT");
+  equal(client.holder, 2);
+  match(await ask("INSERT INTO t VALUES (7)", "SELECT count(*) + 40 FROM t"), /"value":"41"/);
+  equal(client.holder, 1);
+  await cluster.finish(cluster.node(1).transferLeadership(3, 5_000));
+  match(await ask("SELECT last_insert_rowid()"), /"value":"7"/);
+  await ask("BEGIN IMMEDIATE", "INSERT INTO t VALUES (8)");
+  match(await ask("SELECT count(*) + 40 FROM t", "COMMIT", "SELECT max(a) FROM t"), /"42".*"8"/);
+  equal(client.holder, 1);
+  for (const service of services) await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaService: a client that leaves before the answer leaves no transaction behind, whichever member it has asked", async () => {
+  const cluster = await NodeCluster.start(2);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
+  const { clock } = cluster.network;
+  const services = cluster.members.map(({ node }) =>
+    new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1))
+  );
+  for (const service of services) {
+    const insert = { stmt: { sql: "INSERT INTO t VALUES (1)" }, condition: { type: "ok", step: 0 } };
+    const steps = [{ stmt: { sql: "BEGIN IMMEDIATE" } }, insert];
+    const request = PipelineRequest.parse({ requests: [{ type: "batch", batch: { steps } }] });
+    const client = new AbortController();
+    const answer = service.answer({ database: "main", kind: "pipeline", request }, client.signal);
+    client.abort();
+    await cluster.finish(answer.then(() => {}, () => {}));
+    const sinceMs = clock.nowMs();
+    await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (2)"));
+    ok(clock.nowMs() - sinceMs < 500, `the next write waited ${clock.nowMs() - sinceMs} ms`);
+  }
+  deepStrictEqual(await cluster.rows(1, "SELECT a FROM t"), [[2], [2]]);
+  for (const service of services) await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaService: what one request asks for has a bound, however many statements it has", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { node } = mustHave(cluster.leader, "leader");
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const large = { sql: `SELECT hex(zeroblob(${LIMITS.resultBytesMax / 4}))` };
+  const steps = [large, large, large, { sql: "CREATE TABLE t (a)" }].map((stmt) => ({ stmt }));
+  const execute = steps.map(({ stmt }) => ({ type: "execute", stmt }));
+  const ask = async (requests: object[]): Promise<string> => {
+    const request = PipelineRequest.parse({ requests: [...requests, { type: "close" }] });
+    const message = { database: "main", kind: "pipeline", request } as const;
+    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(answer));
+  };
+  for (const requests of [execute, [{ type: "batch", batch: { steps } }]]) {
+    const text = await ask(requests);
+    equal(text.match(/"type":"text"/g)?.length, 2);
+    equal(text.match(/"code":"RESULT_TOO_LARGE"/g)?.length, 2);
+  }
+  // Where others do not take their answers, long ones are refused, but none of a statement that has written.
+  service.memory.answers.bytes = LIMITS.responsesBytesMax / 2;
+  const long = "hex(zeroblob(100000))";
+  const texts = [
+    "CREATE TABLE t (a)",
+    "SELECT 1",
+    `SELECT ${long}`,
+    `INSERT INTO t VALUES (1) RETURNING ${long}`,
+  ];
+  const answer = await ask(texts.map((sql) => ({ type: "execute", stmt: { sql } })));
+  deepStrictEqual(
+    answer.match(/"type":"(?:ok|error)"/g),
+    ["ok", "ok", "error", "ok", "ok"].map((type) => `"type":"${type}"`),
+  );
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaService: SQL that is stored behind the end of its stream is not kept", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { node } = mustHave(cluster.leader, "leader");
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const store = { type: "store_sql", sql_id: 1, sql: "SELECT 1" };
+  const request = PipelineRequest.parse({ requests: [store, { type: "close" }, store] });
+  const message = { database: "main", kind: "pipeline", request } as const;
+  const answer = await cluster.finish(service.answer(message, new AbortController().signal));
+  deepStrictEqual(new TextDecoder().decode(joinJson(answer)).match(/"type":"(?:ok|error)"/g), [
+    '"type":"ok"',
+    '"type":"ok"',
+    '"type":"error"',
+  ]);
+  equal(service.memory.kept.bytes, 0);
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaHttp: a path that cannot be decoded is the client's mistake, not a defect that is logged", () => {
+  const http = new HranaHttp({} as HranaService, "0");
+  const upgrade = request({ target: "/v1/databases/%/" });
+  throws(() => http.upgrade(upgrade, () => Promise.reject()), { code: "bad_request" });
+});
+
+Deno.test("HranaService: a baton is of no use to another client, and stays good for its own", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { node } = mustHave(cluster.leader, "leader");
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const ask = async (database: string, sql: string, baton: string | null): Promise<string> => {
+    const grants = [{ database, right: "schema" }] as const;
+    const principal = { id: undefined, role: "client", grants } as const;
+    const request = PipelineRequest.parse({ baton, requests: [{ type: "execute", stmt: { sql } }] });
+    const message = { database, principal, kind: "pipeline", request } as const;
+    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(answer));
+  };
+  const { baton } = JSON.parse(await ask("shop", "BEGIN", null));
+  await rejects(ask("blog", "SELECT 1", baton), { code: "bad_request" });
+  match(await ask("shop", "SELECT 1", baton), /"type":"ok"/);
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaService: a name that is not there stays so until something is written to it", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { node } = mustHave(cluster.leader, "leader");
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const ask = async (database: string, texts: string[], principal = ADMIN): Promise<string> => {
+    const requests = [...texts.map((sql) => ({ type: "execute", stmt: { sql } })), { type: "close" }];
+    const request = PipelineRequest.parse({ requests });
+    const message = { database, principal, kind: "pipeline", request } as const;
+    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(answer));
+  };
+  const names = async () => (await cluster.finish(node.listDatabases())).map(({ name }) => name);
+  const reader: Principal = { id: undefined, role: "client", grants: [{ database: "*", right: "read" }] };
+  for (const principal of [ADMIN, reader]) {
+    for (const name of principal === ADMIN ? ["typo"] : ["typo", "main"]) {
+      for (const texts of [["SELECT a FROM t"], ["BEGIN", "SELECT a FROM t", "COMMIT"]]) {
+        match(await ask(name, texts, principal), /"message":"There is no database/);
+      }
+      // Programs send settings, and look for tables before they make them.
+      const count = "SELECT count(*) + 40 FROM sqlite_schema";
+      for (const texts of [["PRAGMA journal_mode = WAL", count], ["BEGIN", count, "COMMIT"]]) {
+        match(await ask(name, texts, principal), /^(?!.*"type":"error").*"value":"40"/);
+      }
+      deepStrictEqual(await names(), []);
+    }
+  }
+  const create = "CREATE TABLE t (a)";
+  match(
+    await ask("new", ["BEGIN", "SELECT count(*) FROM sqlite_schema", create, "COMMIT"]),
+    /^(?!.*"error")/,
+  );
+  match(await ask("newer", ["PRAGMA user_version = 5"]), /^(?!.*"error")/);
+  deepStrictEqual(await names(), ["new", "newer"]);
+  await cluster.finish(service.close());
+  await cluster.close();
+});
+
+Deno.test("HranaHttp: a URL without its last slash is told from the API's paths of databases named v1 and v2", async () => {
+  const http = new HranaHttp({} as HranaService, "0");
+  const serve = (target: string) => http.serve(request({ method: "POST", target }), ADMIN, {} as never);
+  for (const path of ["v1/execute", "v1/batch", "v2/execute", "v3/batch"]) {
+    equal(serve(`/v1/databases/${path}`), undefined, path);
+  }
+  equal((await serve("/v1/databases/v2/pipeline"))?.status, 404);
+});
+
+Deno.test("libSQL's values: numbers are read however a program writes them", () => {
+  const read = (value: object) => {
+    const body = { requests: [{ type: "execute", stmt: { sql: "SELECT ?", args: [value] } }] };
+    const decoded = decodeJsonBody(new TextEncoder().encode(JSON.stringify(body)));
+    const [first] = validate(PipelineRequest, decoded).requests;
+    return first?.type === "execute" ? first.stmt.args?.[0] : undefined;
+  };
+  for (const value of [2 ** 53, 1e16, -1e16, 2 ** 63, 1e20, 999_999_999_999_999_900_000, 1e21, 3, 0.5]) {
+    deepStrictEqual(read({ type: "float", value }), { type: "float", value });
+  }
+  const least = { type: "integer", value: "-9223372036854775808" };
+  deepStrictEqual(read(least), least);
+  throws(() => read({ type: "integer", value: "9223372036854775808" }), /of a 64-bit integer/);
+  const plain = decodeJsonBody(
+    new TextEncoder().encode('{"statements":[{"q":"","params":[1e2,1' + "0".repeat(20) + "]}]}"),
+  );
+  deepStrictEqual(validate(StatementsRequest, plain).statements[0]?.args, [
+    { type: "float", value: 100 },
+    { type: "float", value: 1e20 },
+  ]);
+});

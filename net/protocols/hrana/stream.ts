@@ -1,0 +1,331 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { CancelSignal } from "../../../core/base/ports.ts";
+import type { EncodedFields, SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { PendingAnswers } from "../../server/service/pending_answers.ts";
+import { Session } from "../../server/service/session.ts";
+import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import { type HranaError, toHranaError } from "./errors.ts";
+import { endsTransaction, isQuery } from "./may_commit.ts";
+import { StoredTexts } from "./stored_texts.ts";
+import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
+
+/** JSON in pieces: text, and rows as they were encoded where the SQL ran. */
+export type Json = readonly (string | Uint8Array)[];
+
+/** A stream is a connection to one database: its requests run in order, one at a time. */
+export class Stream {
+  readonly #session: Session;
+  readonly #pending: PendingAnswers;
+  readonly #texts: StoredTexts;
+  /** The ids of those that end a transaction. */
+  readonly #endings = new Set<number>();
+  isClosed = false;
+  onClose: () => void = () => {};
+  /** Answers to the request under way, which lie in memory until the last of them is there. */
+  answerBytes = 0;
+
+  /** Statements of one request share its time and its answer. */
+  beginRequest(): void {
+    this.answerBytes = 0;
+    this.#session.beginRequest();
+  }
+
+  constructor(session: Session, memory: ClientMemory) {
+    this.#session = session;
+    this.#pending = memory.answers;
+    this.#texts = new StoredTexts(memory);
+  }
+
+  /** See `Session.committedIndex`. */
+  get committedIndex(): LogIndex | undefined {
+    return this.#session.committedIndex;
+  }
+
+  /** A transaction is open, and no text that is stored here can end it. */
+  get isInTransaction(): boolean {
+    return !this.#session.isAutocommit && this.#endings.size === 0;
+  }
+
+  /** It holds nothing that a new one would lack. */
+  get isUnused(): boolean {
+    return this.#session.isUnused && this.#texts.isEmpty;
+  }
+
+  /** Never rejects: a request that fails is answered so, and the next one runs. */
+  async answer(request: StreamRequest, signal: CancelSignal): Promise<Json> {
+    const before = this.answerBytes;
+    const answer = await this.respond(request, signal).then(
+      (response) => ['{"type":"ok","response":', ...response, "}"],
+      (error) => [JSON.stringify({ type: "error", error: toHranaError(error) })],
+    );
+    this.answerBytes = before + sizeOf(answer);
+    return answer;
+  }
+
+  /** @throws NodeError */
+  async respond(request: StreamRequest, signal: CancelSignal): Promise<Json> {
+    const { type } = request;
+    switch (type) {
+      case "execute":
+        return ['{"type":"execute","result":', ...await this.execute(request.stmt, signal), "}"];
+      case "batch":
+        return ['{"type":"batch","result":', ...await this.batch(request.batch, signal), "}"];
+      case "sequence":
+        for (const statement of statementsOf(this.#textOf(request))) {
+          await this.#session.run(statement, [], signal);
+        }
+        break;
+      case "describe":
+        return [JSON.stringify({ type, result: await this.#describe(this.#textOf(request), signal) })];
+      case "store_sql":
+        this.#texts.add(request.sql_id, request.sql);
+        if (endsTransaction(request.sql)) this.#endings.add(request.sql_id);
+        break;
+      case "close_sql":
+        this.#texts.remove(request.sql_id);
+        this.#endings.delete(request.sql_id);
+        break;
+      case "get_autocommit":
+        return [JSON.stringify({ type, is_autocommit: this.#session.isAutocommit })];
+      case "close":
+        await this.close();
+    }
+    return [JSON.stringify({ type })];
+  }
+
+  /** @throws NodeError */
+  async execute(stmt: Stmt, signal: CancelSignal): Promise<Json> {
+    const fields = await this.#run(stmt, signal);
+    const rows = (stmt.want_rows ?? true) && hasRows(fields) ? fields.bytes : '"cols":[],"rows":[]';
+    return ["{", rows, `,${outcomeOf(fields)}}`];
+  }
+
+  /** Runs the steps whose conditions hold. Never rejects: errors are those of their steps. */
+  async batch(batch: Batch, signal: CancelSignal): Promise<Json> {
+    const steps = await this.#steps(batch, (stmt) => this.execute(stmt, signal));
+    const list = <T>(items: readonly T[], piece: (item: T) => Json): Json =>
+      items.flatMap((item, index) => index === 0 ? piece(item) : [",", ...piece(item)]);
+    return [
+      '{"step_results":[',
+      ...list(steps, ({ result }) => result ?? ["null"]),
+      '],"step_errors":[',
+      ...list(steps, ({ error }) => [JSON.stringify(error ?? null)]),
+      "]}",
+    ];
+  }
+
+  /** The same as lines: the beginning of a step, its rows, its end. */
+  async cursor(batch: Batch, signal: CancelSignal): Promise<Json> {
+    const lines: (string | Uint8Array)[] = [];
+    this.#session.format = "hrana_cursor";
+    try {
+      const steps = await this.#steps(batch, (stmt) => this.#run(stmt, signal));
+      steps.forEach(({ result: fields, error }, step) => {
+        if (error !== undefined) lines.push(JSON.stringify({ type: "step_error", step, error }), "\n");
+        if (fields === undefined) return;
+        lines.push(`{"type":"step_begin","step":${step},`, hasRows(fields) ? fields.bytes : '"cols":[]}\n');
+        lines.push(`{"type":"step_end",${outcomeOf(fields)}}\n`);
+      });
+    } catch (error) {
+      lines.push(JSON.stringify({ type: "error", error: toHranaError(error) }), "\n");
+    } finally {
+      this.#session.format = "hrana";
+    }
+    return lines;
+  }
+
+  /** Runs what `POST /` sends, as one transaction. @throws NodeError */
+  async statements(list: readonly Stmt[], signal: CancelSignal): Promise<Json> {
+    const texts = list.map((stmt) => onlyStatement(this.#textOf(stmt)));
+    if (texts.some(({ kind }) => !/^(?:read|call|write)$/.test(kind))) {
+      throw badRequest("Its statements are one transaction, and a further one needs a client with streams");
+    }
+    this.#session.format = "hrana_plain";
+    // VACUUM and some PRAGMAs run outside of transactions only.
+    const isTransaction = list.length > 1;
+    const begin = texts.every(isQuery) ? "BEGIN TRANSACTION READONLY" : "BEGIN IMMEDIATE";
+    if (isTransaction) await this.#session.run(onlyStatement(begin), [], signal);
+    const answers: (string | Uint8Array)[] = [];
+    for (const stmt of list) {
+      const fields = await this.#run(stmt, signal);
+      answers.push(answers.length === 0 ? "[" : ",", '{"results":{');
+      answers.push(hasRows(fields) ? fields.bytes : '"columns":[],"rows":[]');
+      answers.push(`,"rows_read":0,"rows_written":${fields.outcome?.changes ?? 0},"query_duration_ms":0}}`);
+    }
+    if (isTransaction) await this.#session.run(onlyStatement("COMMIT"), [], signal);
+    return [...answers, "]"];
+  }
+
+  /** A step that was passed over has neither result nor error. */
+  async #steps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
+    const outcomes: StepOutcome<T>[] = [];
+    for (const { condition, stmt } of steps) {
+      if (condition !== undefined && !isTrue(condition, outcomes, this.#session.isAutocommit)) {
+        outcomes.push({});
+        continue;
+      }
+      const outcome = await run(stmt).then(
+        (result) => ({ result }),
+        (error) => ({ error: toHranaError(error) }),
+      );
+      if ("error" in outcome) this.answerBytes += outcome.error.message.length;
+      outcomes.push(outcome);
+    }
+    return outcomes;
+  }
+
+  async #run(stmt: Stmt, signal: CancelSignal): Promise<EncodedFields> {
+    this.#mustHaveRoom();
+    const statement = onlyStatement(this.#textOf(stmt));
+    const fields = await this.#session.run(statement, parametersOf(stmt), signal) ?? NOTHING;
+    const bytes = this.answerBytes + fields.bytes.length;
+    // What was written must not be denied.
+    const refusal = statement.kind === "read" ? this.#pending.refusalOfQuery(bytes) : undefined;
+    if (refusal !== undefined) throw refusal;
+    this.answerBytes = bytes;
+    return fields;
+  }
+
+  /** To be asked before a statement runs: what it has done could not be taken back. @throws NodeError */
+  #mustHaveRoom(): void {
+    const limit = { name: "resultBytesMax", value: LIMITS.resultBytesMax };
+    if (this.answerBytes <= limit.value) return;
+    throw new NodeError(
+      "result_too_large",
+      `Cannot run the statement: the answers to those before it have more than ${limit.value} bytes; send it in the next request`,
+      { limit },
+    );
+  }
+
+  /** What was not committed is undone. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    this.onClose();
+    this.#texts.close();
+    await this.#session.close();
+  }
+
+  async #describe(sql: string, signal: CancelSignal): Promise<object> {
+    this.#mustHaveRoom();
+    const { parameters, columns, isExplain, isReadOnly } = await this.#session.describe(
+      onlyStatement(sql),
+      signal,
+    );
+    return {
+      params: parameters.map((name) => ({ name })),
+      cols: columns.map(({ name, declaredType }) => ({ name, decltype: declaredType })),
+      is_explain: isExplain,
+      is_readonly: isReadOnly,
+    };
+  }
+
+  #textOf(
+    { sql, sql_id: id }: { readonly sql?: string | undefined; readonly sql_id?: number | undefined },
+  ): string {
+    const found = sql ?? (id === undefined ? undefined : this.#texts.get(id));
+    if (found !== undefined && (sql === undefined || id === undefined)) return found;
+    throw badRequest(
+      found === undefined && id !== undefined ? `There is no stored SQL ${id}` : "Give either sql or sql_id",
+    );
+  }
+}
+
+interface StepOutcome<T> {
+  readonly result?: T;
+  readonly error?: HranaError;
+}
+
+function isTrue(
+  condition: Condition,
+  outcomes: readonly StepOutcome<unknown>[],
+  isAutocommit: boolean,
+): boolean {
+  switch (condition.type) {
+    case "ok":
+    case "error": {
+      const outcome = outcomes[condition.step];
+      if (outcome === undefined) {
+        throw badRequest(`A condition names step ${condition.step}, which is not an earlier one`);
+      }
+      return (condition.type === "ok" ? outcome.result : outcome.error) !== undefined;
+    }
+    case "not":
+      return !isTrue(condition.cond, outcomes, isAutocommit);
+    case "and":
+      return condition.conds.every((each) => isTrue(each, outcomes, isAutocommit));
+    case "or":
+      return condition.conds.some((each) => isTrue(each, outcomes, isAutocommit));
+    case "is_autocommit":
+      return isAutocommit;
+  }
+}
+
+/** Of BEGIN and the like. */
+const NOTHING: EncodedFields = { format: "hrana", count: 0, bytes: new Uint8Array(0) };
+
+function hasRows({ bytes }: EncodedFields): boolean {
+  return bytes.length > 0;
+}
+
+function outcomeOf({ outcome }: EncodedFields): string {
+  const { changes = 0, lastInsertRowid = 0 } = outcome ?? {};
+  const rowid = lastInsertRowid === 0 ? "null" : `"${lastInsertRowid}"`;
+  return `"affected_row_count":${changes},"last_insert_rowid":${rowid}`;
+}
+
+function onlyStatement(sql: string): StatementText {
+  const statements = statementsOf(sql);
+  const first = statements.next();
+  if (first.done) throw badRequest("The SQL holds no statement");
+  if (!statements.next().done) {
+    throw badRequest("The SQL holds several statements: send each for itself, or a sequence");
+  }
+  return first.value;
+}
+
+function parametersOf({ args = [], named_args: named = [] }: Stmt): SqlParameters {
+  if (named.length === 0) return args.map(toParameter);
+  if (args.length > 0) throw badRequest("Give arguments either by position or by name");
+  return Object.fromEntries(named.map(({ name, value }) => [name, toParameter(value)]));
+}
+
+function toParameter(value: Value): SqlParameter {
+  switch (value.type) {
+    case "null":
+      return null;
+    case "integer": {
+      const number = Number(value.value);
+      return Number.isSafeInteger(number) ? number : BigInt(value.value);
+    }
+    case "float":
+      return { real: value.value };
+    case "text":
+      return value.value;
+    case "blob":
+      return Uint8Array.fromBase64(value.base64);
+  }
+}
+
+function badRequest(message: string): NodeError {
+  return new NodeError("bad_request", `Cannot run the request: ${message}`);
+}
+
+const UTF8 = new TextEncoder();
+
+export function joinJson(parts: Json): Uint8Array {
+  const pieces = parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
+  const bytes = new Uint8Array(sizeOf(pieces));
+  let at = 0;
+  for (const piece of pieces) {
+    bytes.set(piece, at);
+    at += piece.length;
+  }
+  return bytes;
+}
+
+function sizeOf(parts: Json): number {
+  return parts.reduce((sum, { length }) => sum + length, 0);
+}

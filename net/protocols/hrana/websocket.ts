@@ -1,0 +1,110 @@
+import { Buffer } from "node:buffer";
+import { Duplex } from "node:stream";
+// @ts-types="npm:@types/ws@8.18.2"
+import { type WebSocket, WebSocketServer } from "ws";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { HttpRequest, UpgradedConnection } from "../../server/http/http_message.ts";
+
+import type { CloseReason, ReceivedMessages } from "./received_messages.ts";
+
+export type { WebSocket };
+
+/** Messages in Protocol Buffers instead of JSON. */
+export const PROTOBUF_PROTOCOL = "hrana3-protobuf";
+const PROTOCOLS = [PROTOBUF_PROTOCOL, "hrana3", "hrana2", "hrana1"];
+/** Silence after which the client is asked whether it is still there, and then after which the connection ends. */
+const PING_MS = 30_000;
+
+/** The library writes the answer to the handshake and reads frames from a stream of Node's. */
+class SocketStream extends Duplex {
+  readonly #connection: UpgradedConnection;
+  readonly #received: ReceivedMessages;
+  #isRefused = false;
+  /** Says Close with the reason. */
+  onRefused: (reason: CloseReason) => void = () => {};
+
+  constructor(connection: UpgradedConnection, received: ReceivedMessages) {
+    super();
+    this.#connection = connection;
+    this.#received = received;
+  }
+
+  override _read(): void {
+    this.#connection.read().then((bytes) => {
+      const refusal = bytes === null ? undefined : this.#received.arrive(bytes.length);
+      if (refusal === undefined) this.push(bytes);
+      else this.#refuse(refusal);
+    }, (error) => this.destroy(error));
+  }
+
+  /** Nothing more is read: the rest of the message would be taken for the next one. */
+  #refuse(reason: CloseReason): void {
+    this.#isRefused = true;
+    this.onRefused(reason);
+    this.end();
+  }
+
+  override _write(bytes: Buffer, _encoding: string, done: (error?: Error) => void): void {
+    this.#connection.write(bytes).then(() => done(), done);
+  }
+
+  /** Both sides have said Close, or the handshake was refused: clients wait until the server closes (RFC 6455, 7.1.1). */
+  override _final(done: (error?: Error) => void): void {
+    if (this.#isRefused) {
+      this.#connection.linger().finally(() => this.destroy());
+      return;
+    }
+    this.#connection.close();
+    done();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#received.close();
+    this.#connection.close();
+    done(error);
+  }
+}
+
+const server = new WebSocketServer({
+  noServer: true,
+  maxPayload: LIMITS.requestBodyBytesMax,
+  perMessageDeflate: false,
+  handleProtocols: (offered) => PROTOCOLS.find((name) => offered.has(name)) ?? false,
+});
+
+/** Answers the handshake and gives the socket to `serve`, with what to call when its client is known; resolves when it is closed. */
+export function acceptWebSocket(
+  request: HttpRequest,
+  connection: UpgradedConnection,
+  received: ReceivedMessages,
+  serve: (socket: WebSocket, onKnown: () => void) => void,
+): Promise<void> {
+  const stream = new SocketStream(connection, received);
+  const closed = new Promise<void>((resolve) => stream.once("close", resolve));
+  stream.on("error", () => {});
+  const head = { method: request.method, url: request.path, headers: Object.fromEntries(request.headers) };
+  server.handleUpgrade(head as never, stream as never, Buffer.alloc(0), (socket) => {
+    stream.onRefused = ([code, reason]) => socket.close(code, reason);
+    const cancel = keepAlive(socket);
+    const helloTimer = setTimeout(() => socket.terminate(), LIMITS.hranaHelloMsMax);
+    socket.once("close", () => {
+      cancel();
+      clearTimeout(helloTimer);
+    });
+    serve(socket, () => clearTimeout(helloTimer));
+  });
+  return closed;
+}
+
+function keepAlive(socket: WebSocket): () => void {
+  let isAlive = true;
+  socket.on("pong", () => (isAlive = true));
+  const timer = setInterval(() => {
+    // Its answer would not be read.
+    if (socket.isPaused) return;
+    if (!isAlive) return socket.terminate();
+    isAlive = false;
+    socket.ping();
+  }, PING_MS);
+  return () => clearInterval(timer);
+}

@@ -1,0 +1,299 @@
+import { z } from "zod";
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { decodeJsonBody } from "../../server/api/json_body.ts";
+import { validate } from "../../server/api/validate.ts";
+import { toHranaError } from "./errors.ts";
+import { Batch, SQL_OR_ID, Stmt, StoreSql, type StreamRequest } from "./messages.ts";
+import type { HranaService, SocketStream } from "./service.ts";
+import type { AdmitClient } from "../../server/http/http_message.ts";
+import type { Principal } from "../../common/principal.ts";
+import { joinJson, type Json } from "./stream.ts";
+import { StoredTexts } from "./stored_texts.ts";
+import type { ReceivedMessages } from "./received_messages.ts";
+import { writeSocketAnswer, writeSocketResponse } from "./protobuf_answers.ts";
+import { readSocketMessage } from "./protobuf_requests.ts";
+import { PROTOBUF_PROTOCOL, type WebSocket } from "./websocket.ts";
+
+const id = z.int32();
+const onStream = { stream_id: id };
+
+/** Requests over a WebSocket name their stream; stored SQL belongs to the connection. */
+const Request = z.discriminatedUnion("type", [
+  z.object({ type: z.literal("open_stream"), ...onStream }),
+  z.object({ type: z.literal("close_stream"), ...onStream }),
+  z.object({ type: z.literal("execute"), ...onStream, stmt: Stmt }),
+  z.object({ type: z.literal("batch"), ...onStream, batch: Batch }),
+  z.object({ type: z.literal("sequence"), ...onStream, ...SQL_OR_ID }),
+  z.object({ type: z.literal("describe"), ...onStream, ...SQL_OR_ID }),
+  z.object({ type: z.literal("get_autocommit"), ...onStream }),
+  StoreSql,
+  z.object({ type: z.literal("close_sql"), sql_id: id }),
+  z.object({ type: z.literal("open_cursor"), ...onStream, cursor_id: id, batch: Batch }),
+  z.object({ type: z.literal("fetch_cursor"), cursor_id: id, max_count: z.int().min(1) }),
+  z.object({ type: z.literal("close_cursor"), cursor_id: id }),
+]);
+type Request = z.output<typeof Request>;
+
+const Message = z.discriminatedUnion("type", [
+  z.object({ type: z.literal("hello"), jwt: z.string().nullish() }),
+  z.object({ type: z.literal("request"), request_id: id, request: Request }),
+]);
+
+type Message = z.output<typeof Message>;
+
+const POLICY_VIOLATION = 1008;
+/** A client that asks for more at once gets the rest with its next request: each entry is read here when it goes out as Protocol Buffers. */
+const ENTRIES_FETCHED_MAX = 10_000;
+
+/** A stream as the client has named it. */
+class OpenStream {
+  /** Undefined before its first request. */
+  stream: SocketStream | undefined;
+  /** Requests of one stream run one after the other. */
+  last: Promise<unknown> = Promise.resolve();
+}
+
+class OpenCursor {
+  entries: string[] = [];
+  bytes = 0;
+  /** Clients ask for the first entries before they have heard that it is open. */
+  opened: Promise<void> = Promise.resolve();
+}
+
+/** One client's WebSocket. */
+export class HranaConnection {
+  readonly #socket: WebSocket;
+  readonly #isProtobuf: boolean;
+  readonly #received: ReceivedMessages;
+  readonly #service: HranaService;
+  readonly #database: string;
+  readonly #admit: AdmitClient;
+  /** From its hello on; rejects when its token is wrong or missing. */
+  #client: Promise<Principal> | undefined;
+  readonly #streams = new Map<number, OpenStream>();
+  readonly #texts: StoredTexts;
+  readonly #cursors = new Map<number, OpenCursor>();
+  readonly #gone = new AbortController();
+  #waiting = 0;
+
+  constructor(
+    socket: WebSocket,
+    received: ReceivedMessages,
+    service: HranaService,
+    database: string,
+    admit: AdmitClient,
+  ) {
+    this.#socket = socket;
+    this.#isProtobuf = socket.protocol === PROTOBUF_PROTOCOL;
+    this.#received = received;
+    this.#service = service;
+    this.#texts = new StoredTexts(service.memory);
+    this.#database = database;
+    this.#admit = admit;
+    socket.on("message", (data) => this.#onMessage(data as Uint8Array));
+    socket.on("error", () => {});
+    socket.once("close", () => this.#onClose());
+  }
+
+  #onMessage(data: Uint8Array): void {
+    try {
+      const message = validate(Message, this.#isProtobuf ? readSocketMessage(data) : decodeJsonBody(data));
+      const { length } = data;
+      this.#received.begin(length);
+      void this.#serve(message).catch(this.#refuse).finally(() => this.#received.end(length));
+    } catch (error) {
+      this.#refuse(error);
+    }
+  }
+
+  /** What breaks the protocol ends the connection: later messages would be taken for something else. */
+  readonly #refuse = (error: unknown): void => {
+    this.#socket.close(POLICY_VIOLATION, toHranaError(error).message.slice(0, 100));
+  };
+
+  async #serve(message: Message): Promise<void> {
+    if (message.type === "hello") return await this.#hello(message.jwt ?? undefined);
+    if (this.#client === undefined) {
+      throw new NodeError("unauthorized", "Cannot serve the request: hello comes first");
+    }
+    await this.#answer(message.request_id, message.request);
+  }
+
+  async #hello(token: string | undefined): Promise<void> {
+    try {
+      await (this.#client = this.#admit(token));
+      this.#socket.send(this.#encoded('{"type":"hello_ok"}'));
+    } catch (error) {
+      this.#socket.send(this.#encoded(JSON.stringify({ type: "hello_error", error: toHranaError(error) })));
+      this.#socket.close(POLICY_VIOLATION);
+    }
+  }
+
+  async #answer(requestId: number, request: Request): Promise<void> {
+    if (++this.#waiting >= LIMITS.hranaRequestsWaitingMax) this.#socket.pause();
+    const json = await this.#respond(request).then(
+      (response) => [`{"type":"response_ok","request_id":${requestId},"response":`, ...response, "}"],
+      (error) => [
+        JSON.stringify({ type: "response_error", request_id: requestId, error: toHranaError(error) }),
+      ],
+    );
+    const bytes = joinJson(json);
+    const message = this.#isProtobuf ? await writeSocketResponse(new TextDecoder().decode(bytes)) : bytes;
+    const options = { binary: this.#isProtobuf };
+    // One that the client does not read counts as waiting.
+    this.#service.memory.answers.bytes += bytes.length;
+    if (!this.#gone.signal.aborted) await new Promise((done) => this.#socket.send(message, options, done));
+    this.#service.memory.answers.bytes -= bytes.length;
+    if (--this.#waiting < LIMITS.hranaRequestsWaitingMax) this.#socket.resume();
+  }
+
+  #encoded(json: string): string | Uint8Array {
+    return this.#isProtobuf ? writeSocketAnswer(json) : json;
+  }
+
+  async #respond(request: Request): Promise<Json> {
+    await this.#client;
+    // What it opens now would never be closed.
+    if (this.#gone.signal.aborted) {
+      throw new NodeError("cancelled", "Cannot run the request: its client is gone");
+    }
+    switch (request.type) {
+      case "open_stream":
+        if (this.#streams.has(request.stream_id)) {
+          throw badRequest(`stream ${request.stream_id} is open already`);
+        }
+        mustHaveRoom(this.#streams, LIMITS.hranaStreamsMax, "streams");
+        this.#streams.set(request.stream_id, new OpenStream());
+        break;
+      case "close_stream":
+        await this.#close(request.stream_id);
+        break;
+      case "store_sql":
+        this.#texts.add(request.sql_id, request.sql);
+        break;
+      case "close_sql":
+        this.#texts.remove(request.sql_id);
+        break;
+      case "open_cursor":
+        mustHaveRoom(this.#cursors, LIMITS.hranaRequestsWaitingMax, "cursors");
+        await this.#openCursor(request.cursor_id, request.stream_id, request.batch);
+        break;
+      case "fetch_cursor":
+        return await this.#fetch(request.cursor_id, request.max_count);
+      case "close_cursor":
+        this.#closeCursor(request.cursor_id);
+        break;
+      default: {
+        const asked = this.#withTexts(request);
+        const { signal } = this.#gone;
+        return await this.#inTurn(
+          this.#stream(request.stream_id),
+          asked,
+          (stream) => stream.respond(asked, signal),
+        );
+      }
+    }
+    return [JSON.stringify({ type: request.type })];
+  }
+
+  async #openCursor(id: number, streamId: number, batch: Batch): Promise<void> {
+    const steps = batch.steps.map((step) => ({ ...step, stmt: this.#withText(step.stmt) }));
+    const stream = this.#stream(streamId);
+    this.#closeCursor(id);
+    const cursor = new OpenCursor();
+    this.#cursors.set(id, cursor);
+    const { signal } = this.#gone;
+    const asked = { type: "batch", batch: { steps } } as const;
+    cursor.opened = this.#inTurn(stream, asked, (each) => each.cursor(asked.batch, signal)).then((lines) => {
+      if (this.#cursors.get(id) !== cursor) return;
+      const text = new TextDecoder().decode(joinJson(lines));
+      cursor.entries = text === "" ? [] : text.trimEnd().split("\n");
+      this.#service.memory.answers.bytes += cursor.bytes = text.length;
+    });
+    await cursor.opened;
+  }
+
+  #closeCursor(id: number): void {
+    this.#service.memory.answers.bytes -= this.#cursors.get(id)?.bytes ?? 0;
+    this.#cursors.delete(id);
+  }
+
+  async #fetch(cursorId: number, count: number): Promise<Json> {
+    const cursor = this.#cursors.get(cursorId);
+    if (cursor === undefined) throw badRequest(`cursor ${cursorId} is not open`);
+    await cursor.opened;
+    const { entries } = cursor;
+    const fetched = entries.splice(0, Math.min(count, ENTRIES_FETCHED_MAX));
+    return [`{"type":"fetch_cursor","entries":[${fetched.join()}],"done":${entries.length === 0}}`];
+  }
+
+  async #inTurn(
+    open: OpenStream,
+    request: StreamRequest,
+    ask: (stream: SocketStream) => Promise<Json>,
+  ): Promise<Json> {
+    const work = async (): Promise<Json> => {
+      const principal = await this.#client;
+      open.stream = await this.#service.streamFor(request, this.#database, principal!, open.stream);
+      return await ask(open.stream);
+    };
+    return await (open.last = open.last.then(work, work));
+  }
+
+  /** For a request that will have an answer. */
+  #stream(id: number): OpenStream {
+    const refusal = this.#service.memory.answers.refusal();
+    if (refusal !== undefined) throw refusal;
+    const stream = this.#streams.get(id);
+    if (stream === undefined) throw badRequest(`stream ${id} is not open`);
+    return stream;
+  }
+
+  async #close(id: number): Promise<void> {
+    const open = this.#streams.get(id);
+    this.#streams.delete(id);
+    await open?.last.catch(() => {});
+    await open?.stream?.close();
+  }
+
+  #onClose(): void {
+    this.#gone.abort();
+    this.#texts.close();
+    for (const id of [...this.#cursors.keys()]) this.#closeCursor(id);
+    for (const id of [...this.#streams.keys()]) this.#close(id).catch(() => {});
+  }
+
+  #withTexts(request: StreamRequest): StreamRequest {
+    switch (request.type) {
+      case "execute":
+        return { ...request, stmt: this.#withText(request.stmt) };
+      case "batch": {
+        const steps = request.batch.steps.map((step) => ({ ...step, stmt: this.#withText(step.stmt) }));
+        return { ...request, batch: { steps } };
+      }
+      case "sequence":
+      case "describe":
+        return this.#withText(request);
+      default:
+        return request;
+    }
+  }
+
+  #withText<T extends { readonly sql?: string | undefined; readonly sql_id?: number | undefined }>(
+    holder: T,
+  ): T {
+    if (holder.sql_id === undefined) return holder;
+    const sql = this.#texts.get(holder.sql_id);
+    if (sql === undefined) throw badRequest(`there is no stored SQL ${holder.sql_id}`);
+    return { ...holder, sql, sql_id: undefined };
+  }
+}
+
+function mustHaveRoom(map: ReadonlyMap<unknown, unknown>, countMax: number, what: string): void {
+  if (map.size >= countMax) throw badRequest(`the connection has ${countMax} ${what} already; close some`);
+}
+
+function badRequest(reason: string): NodeError {
+  return new NodeError("bad_request", `Cannot run the request: ${reason}`);
+}

@@ -1,0 +1,71 @@
+import { Buffer } from "node:buffer";
+import { NodeError } from "../../../core/base/errors.ts";
+import { bearerToken } from "../../server/http/auth.ts";
+import { bodyLength } from "../../server/http/http_message.ts";
+import type { Access } from "../../server/service/access.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import { MessageError, type MessageStream } from "../../common/tcp/message_stream.ts";
+import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
+import { type Answer, answerError, answerRequest } from "./answer.ts";
+import { readRequest } from "./request.ts";
+import { RequestRefused, type RequestText } from "./request_reader.ts";
+
+export interface LineConnectionDeps extends ServedMessagesDeps {
+  readonly access: Access;
+  readonly memory: ClientMemory;
+}
+
+/** Answers up to this size leave with one write. */
+const ONE_WRITE_BYTES = 64 * 1024;
+
+/** Serves one client, which may send many requests at once, and end its side after the last. */
+export class LineConnection extends ServedMessages<RequestText> {
+  readonly #deps: LineConnectionDeps;
+
+  constructor(stream: MessageStream<RequestText>, deps: LineConnectionDeps) {
+    super(stream, deps);
+    this.#deps = deps;
+  }
+
+  protected override async serve(text: RequestText): Promise<boolean> {
+    const { access, memory } = this.#deps;
+    const principal = await access.admit(bearerToken(text));
+    this.admit();
+    this.mustHaveRoom();
+    const answer = await answerRequest(access.nodeFor(principal), readRequest(text), memory);
+    return await this.#answer(answer, asksToClose(text));
+  }
+
+  protected override async refuse(error: unknown, text?: RequestText): Promise<boolean> {
+    const format = text?.headers.get("format") === "json" ? "json" : "table";
+    return await this.#answer(
+      answerError(toNodeError(error), format),
+      text === undefined || asksToClose(text),
+    );
+  }
+
+  protected override sizeOf(text: RequestText): number {
+    return text.size;
+  }
+
+  /** @returns whether the connection goes on */
+  async #answer({ lines, body }: Answer, closes: boolean): Promise<boolean> {
+    const length = bodyLength(body);
+    const last = [...(closes ? ["Connection: close"] : []), `Content-Length: ${length}`, "", ""];
+    const head = Buffer.from([...lines, ...last].join("\r\n"));
+    const parts = [head, ...body.map((part) => typeof part === "string" ? Buffer.from(part) : part)];
+    await this.send(length, length <= ONE_WRITE_BYTES ? [Buffer.concat(parts)] : parts);
+    return !closes;
+  }
+}
+
+function asksToClose({ headers }: RequestText): boolean {
+  return headers.get("connection")?.toLowerCase() === "close";
+}
+
+function toNodeError(error: unknown): NodeError {
+  if (error instanceof NodeError) return error;
+  if (error instanceof RequestRefused) return new NodeError(error.code, error.message);
+  if (error instanceof MessageError) return new NodeError("queue_full", error.message);
+  return new NodeError("internal", "Cannot serve the request: see the log of the node");
+}

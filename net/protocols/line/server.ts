@@ -1,0 +1,64 @@
+import { stackOf } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import type { Access } from "../../server/service/access.ts";
+import { ClientMemory } from "../../server/service/client_memory.ts";
+import { Acceptor } from "../../common/tcp/acceptor.ts";
+import type { ByteStream } from "../../common/tcp/byte_stream.ts";
+import { type MessageReader, MessageStream, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { LineConnection, type LineConnectionDeps } from "./connection.ts";
+import { RequestReader, RequestRefused, type RequestText } from "./request_reader.ts";
+
+export interface LineServerOptions {
+  readonly listener: Deno.TcpListener;
+  readonly access: Access;
+  readonly clock: Clock;
+  readonly events: EventSink;
+  readonly limits: { readonly connectionCountMax: number };
+  /** Undefined: clients speak in clear. */
+  readonly tls: PortTls | undefined;
+  readonly memory?: ClientMemory;
+}
+
+/** Reader for a client that speaks in clear where it must not. */
+const NEEDS_TLS: MessageReader<RequestText> = {
+  isMidMessage: false,
+  push: () => {},
+  next: () => {
+    const advice = "this port speaks TLS; use `openssl s_client -quiet -connect HOST:PORT` instead of nc";
+    throw new RequestRefused("bad_request", advice);
+  },
+};
+
+/** Serves requests in lines, with a bound on everything a client can make it wait for or hold. */
+export class LineServer {
+  static readonly addressName = "lineAddress";
+  readonly #acceptor: Acceptor;
+
+  constructor(
+    { listener, access, clock, events, limits, tls, memory = new ClientMemory() }: LineServerOptions,
+  ) {
+    const deps: LineConnectionDeps = {
+      access,
+      memory,
+      onFailure: (error) => events.event("line_request_failed", { error: stackOf(error) }),
+    };
+    const open = (socket: ByteStream, reader: MessageReader<RequestText>): LineConnection =>
+      new LineConnection(new MessageStream(socket, STREAM_LIMITS, memory.strangers, reader), deps);
+    this.#acceptor = new Acceptor({
+      listener,
+      clock,
+      connectionCountMax: limits.connectionCountMax,
+      tls,
+      open: (socket) => open(socket, new RequestReader()),
+      refuseInClear: (socket) => open(socket, NEEDS_TLS),
+      onAcceptFailed: (error) => events.event("line_accept_failed", { error: String(error) }),
+    });
+  }
+
+  /** See Acceptor.stop(). */
+  async stop(drainMs: Milliseconds): Promise<void> {
+    await this.#acceptor.stop(drainMs);
+  }
+}

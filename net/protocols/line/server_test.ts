@@ -1,0 +1,42 @@
+import { equal, match } from "node:assert/strict";
+import { SystemClock } from "../../../core/host/system_clock.ts";
+import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import { listen } from "../../common/tcp/listen.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { LineServer } from "./server.ts";
+
+/** What the server says to a client that leaves its own side open. */
+async function answerTo(text: string, tls?: PortTls): Promise<string> {
+  const listener = listen("127.0.0.1", 0, "--listen");
+  const { port } = listener.addr;
+  const clock = new SystemClock();
+  const server = new LineServer({
+    listener,
+    access: openAccess(new FakeNodeService(), clock),
+    clock,
+    events: { event: () => {} },
+    limits: { connectionCountMax: 10 },
+    tls,
+  });
+  const socket = await Deno.connect({ port });
+  await socket.write(new TextEncoder().encode(text));
+  const answer = await new Response(socket.readable).text();
+  await server.stop(1_000);
+  return answer;
+}
+
+Deno.test("LineServer closes when a request asks for it, and serves nothing behind", async () => {
+  const answer = await answerTo("Query: SELECT 1\nFormat: json\nConnection: close\n\nQuery: SELECT 2\n\n");
+  match(answer, /^200 OK\r\ncommitCount: 12\r\nConnection: close\r\n/);
+  equal(answer.split("200 OK").length, 2);
+});
+
+Deno.test("LineServer tells a client in clear that the port speaks TLS", async () => {
+  // Nothing of it is used before a client has begun a handshake.
+  const tls = { allowsClear: false } as PortTls;
+  match(
+    await answerTo("Query: SELECT 1\n\n", tls),
+    /^400 bad_request\r\n.*speaks TLS; use `openssl s_client/s,
+  );
+});

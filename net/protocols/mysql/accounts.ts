@@ -1,0 +1,291 @@
+import type { Access } from "../../server/service/access.ts";
+import { type Grant, type Principal, rankOf, RIGHTS } from "../../common/principal.ts";
+import { digestOf, type KeptToken, principalOf } from "../../server/service/tokens.ts";
+import { MysqlFailure } from "./failure.ts";
+import { isPassword } from "./packets/handshake.ts";
+import type { AccountStatement, Privileges } from "./sql/forms/accounts.ts";
+import { quoted, quotedName } from "./sql/literals.ts";
+import type { AccountName, NamedAccount } from "./sql/grammar/account.ts";
+
+/** Nobody has a password for it. */
+const NO_PASSWORD = new Uint8Array(32);
+const LOCAL_HOST = /^(?:127\.|::1$|::ffff:127\.)/;
+const LOCAL_NAMES: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::1"]);
+const NOTE = "user of MySQL's clients";
+const PRIVILEGES: Readonly<Record<Grant["right"], readonly string[]>> = {
+  call: ["EXECUTE"],
+  read: ["SELECT", "SHOW VIEW"],
+  write: ["SELECT", "SHOW VIEW", "INSERT", "UPDATE", "DELETE"],
+  schema: [
+    ...[
+      "SELECT",
+      "SHOW VIEW",
+      "INSERT",
+      "UPDATE",
+      "DELETE",
+      "CREATE",
+      "DROP",
+      "REFERENCES",
+      "INDEX",
+      "ALTER",
+    ],
+    ...["CREATE VIEW", "TRIGGER"],
+  ],
+};
+const ADMIN_PRIVILEGES = [
+  ...PRIVILEGES.schema,
+  ...["CREATE USER", "SUPER", "RELOAD", "PROCESS", "SHOW DATABASES", "SHOW DB"],
+];
+
+/**
+ * Users with passwords, as MySQL's programs create them: tokens whose id is `NAME@HOST`. Their passwords open MySQL's protocol only, because
+ * people choose weak ones.
+ */
+export class Accounts {
+  readonly #access: Access;
+  readonly #principal: Principal;
+  readonly #user: string;
+
+  /** @param user what the client has called itself */
+  constructor(access: Access, principal: Principal, user: string) {
+    this.#access = access;
+    this.#principal = principal;
+    this.#user = user;
+  }
+
+  /** `NAME@HOST`: that of its account, or any host. */
+  get name(): string {
+    const { id } = this.#principal;
+    return id?.includes("@") ? id : `${this.#user}@%`;
+  }
+
+  /** @returns a query for what SHOW GRANTS shows; undefined for all others */
+  async run(statement: AccountStatement): Promise<string | undefined> {
+    await this.#access.confirm(this.#principal);
+    const isOwn = statement.kind === "show"
+      ? statement.name === undefined || idOf(statement.name) === this.name
+      : statement.kind === "alter" && statement.accounts.every(({ name }) => name === undefined);
+    if (!isOwn && this.#principal.role !== "admin") {
+      throw new MysqlFailure(
+        1227,
+        "42000",
+        "Access denied; you need the rights of an admin for this operation",
+      );
+    }
+    switch (statement.kind) {
+      case "show":
+        return await this.#grantsOf(statement.name);
+      case "create":
+      case "alter":
+        for (const each of statement.accounts) await this.#define(each, statement);
+        return undefined;
+      case "drop":
+        for (const name of statement.names) await this.#drop(name, statement.isConditional);
+        return undefined;
+      case "rename":
+        for (const [from, to] of statement.names) {
+          if (await this.#find(to) !== undefined) throw failed("RENAME USER", to);
+          const account = await this.#mustFind("RENAME USER", from);
+          await this.#access.tokens.keepAccount({ ...account, id: idOf(to) });
+          await this.#access.tokens.revoke(account.id);
+        }
+        return undefined;
+      case "grant":
+      case "revoke":
+        for (const each of statement.accounts) await this.#change(each, statement.privileges, statement.kind);
+    }
+    return undefined;
+  }
+
+  /** Its name and its host. */
+  get place(): readonly [user: string, host: string] {
+    return splitId(this.name);
+  }
+
+  /** Users that the client may know of, with the names of their privileges: what `mysql.user` and its like are made of. */
+  async described(): Promise<readonly unknown[]> {
+    const { role } = this.#principal;
+    const kept = role === "admin" ? await this.#access.tokens.accountsOf(undefined, "linearizable") : [];
+    const all = [{ ...this.#principal, id: this.name }, ...kept.filter(({ id }) => id !== this.name)];
+    return all.map(({ id, role, grants }) => {
+      const [user, host] = splitId(id);
+      const isAdmin = role === "admin";
+      const everywhere = isAdmin ? ADMIN_PRIVILEGES : privilegesOf(grants, "*");
+      const own = grants.filter(({ database }) => database !== "*").map(({ database }) => ({
+        database,
+        privileges: privilegesOf(grants, database),
+      }));
+      return { user, host, isAdmin, everywhere, grants: [{ database: "*", privileges: everywhere }, ...own] };
+    });
+  }
+
+  async #define(
+    { name, password }: NamedAccount,
+    { kind, isConditional }: { readonly kind: "create" | "alter"; readonly isConditional: boolean },
+  ): Promise<void> {
+    const found = await this.#find(name);
+    const digest = password === undefined ? undefined : digestOf(password);
+    if (kind === "create") {
+      if (found !== undefined && isConditional) return;
+      if (found !== undefined || name === undefined) throw failed("CREATE USER", name);
+      const account = {
+        id: idOf(name),
+        role: "client",
+        grants: [],
+        note: NOTE,
+        expiresMs: undefined,
+      } as const;
+      return await this.#access.tokens.keepAccount({ ...account, digest: digest ?? NO_PASSWORD });
+    }
+    if (found === undefined && isConditional) return;
+    if (found === undefined) throw failed("ALTER USER", name);
+    if (digest !== undefined) await this.#access.tokens.keepAccount({ ...found, digest });
+  }
+
+  async #drop(name: AccountName | undefined, isConditional: boolean): Promise<void> {
+    if (await this.#find(name) !== undefined) await this.#access.tokens.revoke(this.#idOf(name));
+    else if (!isConditional) throw failed("DROP USER", name);
+  }
+
+  async #change(
+    { name, password }: NamedAccount,
+    privileges: Privileges | undefined,
+    kind: "grant" | "revoke",
+  ): Promise<void> {
+    // `GRANT … IDENTIFIED BY` creates the user, as before MySQL 8.
+    if (password !== undefined) {
+      const action = await this.#find(name) === undefined ? "create" : "alter";
+      await this.#define({ name, password }, { kind: action, isConditional: false });
+    }
+    const account = await this.#find(name);
+    if (account === undefined) {
+      if (kind === "revoke") throw noSuchGrant(name);
+      throw new MysqlFailure(
+        1410,
+        "42000",
+        "You are not allowed to create a user with GRANT: say CREATE USER first",
+      );
+    }
+    await this.#access.tokens.keepAccount({ ...account, ...changed(account, privileges, kind) });
+  }
+
+  async #grantsOf(name: AccountName | undefined): Promise<string> {
+    const id = this.#idOf(name);
+    const found = id === this.name ? this.#principal : await this.#find(name);
+    if (found === undefined) throw noSuchGrant(name);
+    const lines = quoted(JSON.stringify(linesOf(id, found.role === "admin", found.grants)));
+    return `SELECT value AS ${quotedName(`Grants for ${id}`)} FROM json_each(${lines})`;
+  }
+
+  async #mustFind(action: string, name: AccountName | undefined): Promise<KeptToken> {
+    const account = await this.#find(name);
+    if (account === undefined) throw failed(action, name);
+    return account;
+  }
+
+  async #find(name: AccountName | undefined): Promise<KeptToken | undefined> {
+    const id = this.#idOf(name);
+    const [user] = splitId(id);
+    return (await this.#access.tokens.accountsOf(user, "linearizable")).find((each) => each.id === id);
+  }
+
+  #idOf(name: AccountName | undefined): string {
+    return name === undefined ? this.name : idOf(name);
+  }
+}
+
+/**
+ * Whose password a client has shown.
+ *
+ * @param proof see `isPassword`
+ * @param address where the client is
+ */
+export async function accountOf(
+  access: Access,
+  user: string,
+  proof: Uint8Array,
+  nonce: Uint8Array,
+  address: string,
+): Promise<Principal | undefined> {
+  // What this node knows may be older than the password.
+  for (const level of ["stale", "linearizable"] as const) {
+    const accounts = await access.tokens.accountsOf(user, level);
+    const found = accounts.find(({ id, digest }) =>
+      fits(splitId(id)[1], address) && isPassword(proof, digest, nonce)
+    );
+    if (found !== undefined) return principalOf(found);
+  }
+  return undefined;
+}
+
+/** `localhost`, an address, or a pattern such as `10.0.%`; names are not looked up. */
+function fits(host: string, address: string): boolean {
+  if (LOCAL_NAMES.has(host)) return LOCAL_HOST.test(address);
+  const [start = "", ...rest] = host.split("%");
+  if (rest.length === 0) return host === address;
+  const plain = address.replace(/^::ffff:/, "");
+  return rest.every((part) => part === "") && plain.startsWith(start);
+}
+
+function changed(
+  { role, grants }: KeptToken,
+  privileges: Privileges | undefined,
+  kind: "grant" | "revoke",
+): Pick<KeptToken, "role" | "grants"> {
+  if (privileges === undefined) return { role: "client", grants: [] };
+  const { database, right, isAdmin } = privileges;
+  const old = grants.find((grant) => grant.database === database);
+  const others = grants.filter((grant) => grant !== old);
+  const rank = old === undefined ? -1 : rankOf(old);
+  const wanted = right === undefined ? rank : RIGHTS.indexOf(right);
+  const next = RIGHTS[kind === "grant" ? Math.max(rank, wanted) : Math.min(rank, wanted - 1)];
+  const own = kind === "revoke" && right === undefined ? old?.right : next;
+  return {
+    role: kind === "grant" ? (isAdmin ? "admin" : role) : database === "*" ? "client" : role,
+    grants: own === undefined ? others : [...others, { database, right: own }],
+  };
+}
+
+function privilegesOf(grants: readonly Grant[], database: string): readonly string[] {
+  const grant = grants.find((each) => each.database === database);
+  return grant === undefined ? ["USAGE"] : PRIVILEGES[grant.right];
+}
+
+function namesOf(right: Grant["right"]): string {
+  return right === "schema" ? "ALL PRIVILEGES" : PRIVILEGES[right].join(", ");
+}
+
+function linesOf(id: string, isAdmin: boolean, grants: readonly Grant[]): readonly string[] {
+  const [user, host] = splitId(id).map((part) => `\`${part.replaceAll("`", "``")}\``);
+  const to = `TO ${user}@${host}`;
+  if (isAdmin) return [`GRANT ALL PRIVILEGES ON *.* ${to} WITH GRANT OPTION`];
+  const onAll = grants.find(({ database }) => database === "*");
+  return [
+    `GRANT ${onAll === undefined ? "USAGE" : namesOf(onAll.right)} ON *.* ${to}`,
+    ...grants.filter((grant) => grant !== onAll).map(({ database, right }) =>
+      `GRANT ${namesOf(right)} ON \`${database.replaceAll("_", "\\_").replaceAll("*", "%")}\`.* ${to}`
+    ),
+  ];
+}
+
+function idOf({ user, host }: AccountName): string {
+  return `${user}@${host.toLowerCase()}`;
+}
+
+/** A name may have the sign, a host never has. */
+function splitId(id: string): [user: string, host: string] {
+  const at = id.lastIndexOf("@");
+  return [id.slice(0, at), id.slice(at + 1)];
+}
+
+function quotedId(name: AccountName | undefined): string {
+  return name === undefined ? "the client" : `'${name.user}'@'${name.host}'`;
+}
+
+function failed(action: string, name: AccountName | undefined): MysqlFailure {
+  return new MysqlFailure(1396, "HY000", `Operation ${action} failed for ${quotedId(name)}`);
+}
+
+function noSuchGrant(name: AccountName | undefined): MysqlFailure {
+  return new MysqlFailure(1141, "42000", `There is no such grant defined for ${quotedId(name)}`);
+}

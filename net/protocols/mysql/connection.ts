@@ -1,0 +1,225 @@
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
+import type { Access } from "../../server/service/access.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import { ADMIN, type Principal } from "../../common/principal.ts";
+import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
+import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { accountOf, Accounts } from "./accounts.ts";
+import { Commands } from "./commands.ts";
+import type { ConnectionTable } from "./connection_table.ts";
+import { MysqlFailure } from "./failure.ts";
+import { failureOf } from "./failure_codes.ts";
+import {
+  asksForTls,
+  greeting,
+  isPassword,
+  type Login,
+  PLUGIN,
+  pluginSwitch,
+  readChangeUser,
+  readLogin,
+} from "./packets/handshake.ts";
+import type { NamedLocks } from "./session/named_locks.ts";
+import type { Packet, PacketReader } from "./packets/packet_reader.ts";
+import { HEAD_BYTES } from "./packets/packet_writer.ts";
+import { Capability, Command, Status } from "./packets/protocol.ts";
+import { Reply } from "./packets/reply.ts";
+
+export interface MysqlConnectionDeps extends ServedMessagesDeps {
+  readonly connectionId: number;
+  readonly access: Access;
+  readonly createDatabases: boolean;
+  readonly tls: PortTls | undefined;
+  /** What the client mixes into the proof that it knows its password. */
+  readonly nonce: Uint8Array;
+  readonly connections: ConnectionTable;
+  /** The server has too many connections: this client is told so, and not served. */
+  readonly isRefused: boolean;
+  readonly memory: ClientMemory;
+  readonly locks: NamedLocks;
+  readonly clock: Clock;
+  /** Where the client is. */
+  readonly address: string;
+}
+
+const BEFORE_GREETING = -1;
+/** What some clients without a password send in the place of a token; others send nothing. */
+const NO_PASSWORD = 0;
+/**
+ * MariaDB's client library sends this name when it could not load the authentication plugin, which happens when its threads connect
+ * concurrently. It then expects a plugin switch and answers it, even if the server requires no password.
+ */
+const PLUGIN_NOT_LOADED = "dummy_fallback_auth";
+
+/** Serves one client of MySQL's protocol: a greeting and a login, then commands. */
+export class MysqlConnection extends ServedMessages<Packet> {
+  readonly #packets: PacketReader;
+  readonly #deps: MysqlConnectionDeps;
+  #commands: Commands | undefined;
+  #principal: Principal | undefined;
+  /** To the command under way: an error behind the first packets of an answer is numbered after them. */
+  #reply: Reply | undefined;
+
+  /** @param packets the reader of the stream */
+  constructor(stream: MessageStream<Packet>, packets: PacketReader, deps: MysqlConnectionDeps) {
+    super(stream, deps);
+    this.#packets = packets;
+    this.#deps = deps;
+  }
+
+  /** The client, once it has shown its password. */
+  get principal(): Principal | undefined {
+    return this.#principal;
+  }
+
+  override interrupt(): void {
+    super.interrupt();
+    this.#commands?.cancelWrite().catch((error) => this.report(error));
+  }
+
+  protected override async begin(): Promise<boolean> {
+    const { stream } = this;
+    const { connectionId, isRefused, nonce, tls } = this.#deps;
+    if (isRefused) {
+      await this.#replyTo(BEFORE_GREETING).failure(new MysqlFailure(1040, "08004", "Too many connections"));
+      await stream.linger();
+      return false;
+    }
+    await stream.write(greeting(connectionId, nonce, tls !== undefined));
+    const first = await this.#secured(await stream.next());
+    if (first === undefined || !await this.#enter(readLogin, first)) return false;
+    this.#packets.allow(LIMITS.mysqlPayloadBytesMax);
+    return true;
+  }
+
+  protected override async serve(packet: Packet, signal: CancelSignal): Promise<boolean> {
+    const { number, payload } = packet;
+    if (payload[0] === Command.changeUser) return await this.#enter(readChangeUser, packet);
+    this.#reply = this.#replyTo(number);
+    this.mustHaveRoom();
+    return await this.#commands!.answer(payload, this.#reply, signal);
+  }
+
+  protected override async refuse(error: unknown, packet?: Packet): Promise<boolean> {
+    const reply = packet === undefined ? this.#replyTo(0) : this.#reply!;
+    await reply.failure(failureOf(error));
+    return true;
+  }
+
+  protected override sizeOf({ payload }: Packet): number {
+    return HEAD_BYTES + payload.byteLength;
+  }
+
+  protected override async end(): Promise<void> {
+    try {
+      await this.#commands?.close();
+    } finally {
+      this.#deps.connections.remove(this.#deps.connectionId);
+    }
+  }
+
+  protected override isDefect(error: unknown): boolean {
+    return super.isDefect(error) && !(error instanceof MysqlFailure);
+  }
+
+  /** @returns the login, once the client speaks as it must */
+  async #secured(first: Packet | undefined): Promise<Packet | undefined> {
+    const { tls } = this.#deps;
+    if (first === undefined || tls === undefined) return first;
+    if (asksForTls(first.payload)) {
+      try {
+        await this.stream.startTls(tls.server, this.#packets.takeRest());
+      } catch {
+        // The client has left, or does not trust the certificate.
+        return undefined;
+      }
+      return await this.stream.next();
+    }
+    if (tls.allowsClear) return first;
+    const advice = "This port speaks TLS: tell the client to use it, such as mysql --ssl";
+    await this.#replyTo(first.number).failure(new MysqlFailure(3159, "HY000", advice));
+    return undefined;
+  }
+
+  /**
+   * Begins anew as the user that the client names.
+   *
+   * @returns false when the client may not enter; it has been told
+   */
+  async #enter(read: (payload: Uint8Array) => Login, packet: Packet): Promise<boolean> {
+    let { number } = packet;
+    try {
+      await this.#commands?.close();
+      this.#commands = undefined;
+      const login = read(packet.payload);
+      let { token } = login;
+      const { access, clock, connectionId, connections, createDatabases, locks, memory } = this.#deps;
+      const keepsOtherPlugin = access.isOpen && login.plugin !== PLUGIN && login.plugin !== PLUGIN_NOT_LOADED;
+      if (login.plugin !== PLUGIN && !keepsOtherPlugin) {
+        // The token was made for another plugin.
+        await this.stream.write(pluginSwitch(this.#deps.nonce, number + 1));
+        const answer = await this.stream.next();
+        if (answer === undefined) return false;
+        ({ number, payload: token } = answer);
+      }
+      if (token.length === 1 && token[0] === NO_PASSWORD) token = token.subarray(1);
+      const principal = this.#principal = await this.#admit(login.user, token);
+      const node = access.nodeFor(principal);
+      const kill = async (id: number, ends: boolean): Promise<boolean> => {
+        await access.confirm(principal);
+        return await connections.kill(id, ends, principal);
+      };
+      const commands = new Commands({
+        node,
+        accounts: new Accounts(access, principal, login.user),
+        clock,
+        connectionId,
+        countsFound: (login.capabilities & Capability.foundRows) !== 0,
+        createDatabases,
+        kill,
+        login,
+        locks,
+        memory,
+        principal,
+      });
+      this.admit();
+      await commands.begin();
+      this.#commands = commands;
+      const reply = this.#replyTo(number);
+      // The password itself need not be sent: the token was enough.
+      if (token.length > 0 && !keepsOtherPlugin) {
+        await reply.packet((writer) => writer.append(FAST_PATH));
+      }
+      await reply.done(Status.autocommit);
+      return true;
+    } catch (error) {
+      if (error instanceof SendError) throw error;
+      this.report(error);
+      await this.#replyTo(number).failure(failureOf(error));
+      return false;
+    }
+  }
+
+  async #admit(user: string, proof: Uint8Array): Promise<Principal> {
+    const { access, address, nonce } = this.#deps;
+    if (access.isOpen) return ADMIN;
+    const password = await access.passwordOf(user);
+    if (password !== undefined && isPassword(proof, password.digest, nonce)) return password.principal;
+    const account = await accountOf(access, user, proof, nonce, address);
+    if (account !== undefined) return account;
+    const used = proof.length > 0 ? "YES" : "NO";
+    throw new MysqlFailure(
+      1045,
+      "28000",
+      `Access denied for user '${user}'@'${address}' (using password: ${used}): the user is one of CREATE USER, or the id of a token, or admin; the token is their password`,
+    );
+  }
+
+  #replyTo(number: number): Reply {
+    return new Reply((bytes) => this.send(bytes.length, [bytes]), number);
+  }
+}
+
+const FAST_PATH = new Uint8Array([1, 3]);

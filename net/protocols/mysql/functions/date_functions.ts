@@ -1,0 +1,268 @@
+import type { SqlValue } from "../../../../core/sql/values.ts";
+import { type Functions, type Given, lenient, numberOf, strict, textOf, wholeOf } from "./arguments.ts";
+import { DAYS, formatted, MONTHS, parsed } from "./moment_formats.ts";
+import {
+  dateOfDay,
+  dateText,
+  DAY_SECONDS,
+  dayNumber,
+  daysIn,
+  lengthText,
+  MICROS,
+  type Moment,
+  momentAt,
+  momentOf,
+  momentText,
+  realMoment,
+  secondsOf,
+  timeOf,
+  weekdayOf,
+  weekOf,
+} from "./moments.ts";
+
+/** Days from the year 0 to 1970, as MySQL counts. */
+const DAYS_TO_1970 = 719_528;
+const OFFSET = /^([+-])(\d{1,2}):(\d\d)$/;
+
+/** Units of a length of time: in microseconds, or in months. */
+const UNITS: Readonly<Record<string, { readonly micros: number } | { readonly months: number }>> = {
+  MICROSECOND: { micros: 1 },
+  SECOND: { micros: MICROS },
+  MINUTE: { micros: 60 * MICROS },
+  HOUR: { micros: 3_600 * MICROS },
+  DAY: { micros: DAY_SECONDS * MICROS },
+  WEEK: { micros: 7 * DAY_SECONDS * MICROS },
+  MONTH: { months: 1 },
+  QUARTER: { months: 3 },
+  YEAR: { months: 12 },
+};
+const PARTS = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND", "MICROSECOND"];
+
+/** The first day that has no date in MySQL. */
+const BEYOND = dayNumber({ year: 10_000, month: 1, day: 1 });
+
+function dayText(day: number): string | undefined {
+  return day < BEYOND ? dateText(dateOfDay(day)) : undefined;
+}
+
+export const DATE_FUNCTIONS: Functions = {
+  addtime: strict(2, ([start, length]) => timeAdded(start!, length!, 1)),
+  subtime: strict(2, ([start, length]) => timeAdded(start!, length!, -1)),
+  convert_tz: strict(3, ([value, from, to]) => inOtherZone(realMoment(value), textOf(from), textOf(to))),
+  date_add: strict(3, ([value, amount, unit]) => added(value!, amount!, textOf(unit).toUpperCase(), 1)),
+  date_sub: strict(3, ([value, amount, unit]) => added(value!, amount!, textOf(unit).toUpperCase(), -1)),
+  date_format: strict([2, 3], ([value, format]) => {
+    const moment = momentOf(value);
+    return moment === undefined ? null : formatted(moment, textOf(format));
+  }),
+  time_format: strict(2, ([value, format]) => timeFormatted(timeOf(value), textOf(format))),
+  str_to_date: strict(2, ([text, format]) => parsed(textOf(text), textOf(format))),
+  dayname: named((moment) => DAYS[weekdayOf(moment)]!),
+  monthname: named(({ month }) => MONTHS[month - 1]!),
+  week: strict([1, 2], ([value, mode = 0]) => {
+    const moment = realMoment(value);
+    return moment === undefined ? null : weekOf(moment, wholeOf(mode)).week;
+  }),
+  yearweek: strict([1, 2], ([value, mode = 0]) => {
+    const moment = realMoment(value);
+    if (moment === undefined) return null;
+    const { year, week } = weekOf(moment, wholeOf(mode) | 2);
+    return year * 100 + week;
+  }),
+  timestampdiff: strict(3, ([unit, from, to]) => {
+    const [start, end] = [realMoment(from), realMoment(to)];
+    return start === undefined || end === undefined
+      ? null
+      : difference(textOf(unit).toUpperCase(), start, end);
+  }),
+  timediff: strict(2, ([a, b]) => {
+    const [end, start] = [instantOf(a), instantOf(b)];
+    return end === undefined || start === undefined ? null : lengthText(end - start);
+  }),
+  timestamp: strict([1, 2], ([value, length]) => {
+    const moment = realMoment(value);
+    if (moment === undefined) return null;
+    const whole = momentText({ ...moment, hasTime: true })!;
+    return length === undefined ? whole : timeAdded(whole, length, 1);
+  }),
+  to_days: strict(1, ([value]) => {
+    const moment = realMoment(value);
+    return moment === undefined ? null : dayNumber(moment) + DAYS_TO_1970;
+  }),
+  to_seconds: strict(1, ([value]) => {
+    const moment = realMoment(value);
+    return moment === undefined ? null : secondsOf(moment) + DAYS_TO_1970 * DAY_SECONDS;
+  }),
+  from_days: strict(1, ([days]) => dayText(wholeOf(days) - DAYS_TO_1970) ?? "0000-00-00"),
+  makedate: strict(2, ([year, day]) => {
+    if (wholeOf(day) < 1) return null;
+    const years = wholeOf(year) + (wholeOf(year) < 70 ? 2000 : wholeOf(year) < 100 ? 1900 : 0);
+    return dayText(dayNumber({ year: years, month: 1, day: 1 }) + wholeOf(day) - 1) ?? null;
+  }),
+  maketime: strict(3, ([hour, minute, second]) => {
+    const [minutes, seconds] = [wholeOf(minute), numberOf(second)];
+    if (minutes < 0 || minutes > 59 || seconds < 0 || seconds >= 60) return null;
+    const length = (Math.abs(wholeOf(hour)) * 3_600 + minutes * 60 + seconds) * MICROS;
+    return lengthText(wholeOf(hour) < 0 ? -length : length);
+  }),
+  sec_to_time: strict(1, ([seconds]) => lengthText(Math.round(numberOf(seconds) * MICROS))),
+  time_to_sec: strict(1, ([value]) => {
+    const time = timeOf(value);
+    return time === undefined ? null : Math.trunc(time / MICROS);
+  }),
+  microsecond: strict(1, ([value]) => {
+    const time = timeOf(value);
+    return time === undefined ? null : Math.abs(time % MICROS);
+  }),
+  period_add: strict(2, ([period, months]) => periodAt(monthsOf(wholeOf(period)) + wholeOf(months))),
+  period_diff: strict(2, ([a, b]) => monthsOf(wholeOf(a)) - monthsOf(wholeOf(b))),
+  extract: lenient(2, ([unit, value]) => extracted(textOf(unit).toUpperCase(), value!)),
+};
+
+function named(write: (moment: Moment) => string): Functions[string] {
+  return strict(1, ([value]) => {
+    const moment = realMoment(value);
+    return moment === undefined ? null : write(moment);
+  });
+}
+
+/** Microseconds: of a moment since 1970, of a time its length. */
+function instantOf(value: SqlValue | undefined): number | undefined {
+  const moment = /^\d+-\d+-\d/.test(textOf(value)) ? realMoment(value) : undefined;
+  return moment === undefined ? timeOf(value) : secondsOf(moment) * MICROS + moment.micros;
+}
+
+function timeAdded(start: Given, length: Given, direction: 1 | -1): string | null {
+  const [moment, time] = [/^\d+-\d+-\d/.test(textOf(start)) ? realMoment(start) : undefined, timeOf(length)];
+  if (time === undefined) return null;
+  if (moment !== undefined) return momentText(moved({ ...moment, hasTime: true }, time * direction));
+  const own = timeOf(start);
+  return own === undefined ? null : lengthText(own + time * direction);
+}
+
+function moved(moment: Moment, micros: number): Moment {
+  const all = moment.micros + micros;
+  const seconds = Math.floor(all / MICROS);
+  return momentAt(secondsOf(moment) + seconds, all - seconds * MICROS, moment.hasTime);
+}
+
+function movedMonths(moment: Moment, months: number): Moment | undefined {
+  const all = moment.year * 12 + moment.month - 1 + months;
+  const [year, month] = [Math.floor(all / 12), ((all % 12) + 12) % 12 + 1];
+  if (year < 0 || year > 9999) return undefined;
+  return { ...moment, year, month, day: Math.min(moment.day, daysIn(year, month)) };
+}
+
+/** `DAY_HOUR` and such: numbers with anything between them, the last one of the smaller unit. */
+function added(value: Given, amount: Given, unit: string, direction: 1 | -1): string | null {
+  const start = realMoment(value);
+  if (start === undefined) return null;
+  const [first = "", last] = unit.split("_");
+  const names = last === undefined ? [first] : PARTS.slice(PARTS.indexOf(first), PARTS.indexOf(last) + 1);
+  const text = textOf(amount);
+  const numbers = last === undefined
+    ? [numberOf(amount)]
+    : (text.match(/\d+/g) ?? []).map(Number).slice(-names.length);
+  const sign = (last !== undefined && text.trim().startsWith("-") ? -1 : 1) * direction;
+  const hasTime = start.hasTime || names.some((name) => /HOUR|MINUTE|SECOND/.test(name));
+  let moment: Moment | undefined = { ...start, hasTime };
+  for (const [at, number] of numbers.entries()) {
+    const known = UNITS[names[names.length - numbers.length + at]!];
+    if (known === undefined) throw new Error(`The interval ${unit} is unknown`);
+    if (moment === undefined) return null;
+    // Only seconds have a fraction.
+    const whole = unit === "SECOND" ? number : Math.sign(number) * Math.round(Math.abs(number));
+    moment = "months" in known
+      ? movedMonths(moment, sign * whole * known.months)
+      : moved(moment, Math.round(sign * whole * known.micros));
+  }
+  return momentText(moment);
+}
+
+function difference(unit: string, start: Moment, end: Moment): number {
+  const micros = (secondsOf(end) - secondsOf(start)) * MICROS + end.micros - start.micros;
+  const known = UNITS[unit.replace("SQL_TSI_", "")];
+  if (known === undefined) throw new Error(`The unit ${unit} is unknown`);
+  if ("micros" in known) return Math.trunc(micros / known.micros) + 0;
+  const [from, to] = micros < 0 ? [end, start] : [start, end];
+  const rest = ({ day, hour, minute, second, micros }: Moment): number =>
+    (((day * 24 + hour) * 60 + minute) * 60 + second) * MICROS + micros;
+  const months = (to.year - from.year) * 12 + to.month - from.month - (rest(to) < rest(from) ? 1 : 0);
+  return Math.floor(months / known.months) * (micros < 0 ? -1 : 1) + 0;
+}
+
+function timeFormatted(micros: number | undefined, format: string): string | null {
+  if (micros === undefined) return null;
+  const [length, sign] = [Math.abs(micros), micros < 0 ? "-" : ""];
+  const hours = Math.floor(length / MICROS / 3_600);
+  const moment = { ...momentAt(Math.floor(length / MICROS), length % MICROS), hour: hours };
+  return sign + formatted({ ...moment, year: 0, month: 0, day: 0 }, format);
+}
+
+function monthsOf(period: number): number {
+  const year = Math.floor(period / 100);
+  return (year + (year < 70 ? 2000 : year < 100 ? 1900 : 0)) * 12 + period % 100 - 1;
+}
+
+function periodAt(months: number): number {
+  return Math.floor(months / 12) * 100 + months % 12 + 1;
+}
+
+/** `DAY_MINUTE` is a number of the digits of all parts from day to minute. */
+function extracted(unit: string, value: SqlValue): number | null {
+  const moment = /^\s*-?\d+:/.test(textOf(value)) ? undefined : momentOf(value);
+  const time = moment === undefined ? timeOf(value) : undefined;
+  if (moment === undefined && time === undefined) return null;
+  const { year, month, day, hour, minute, second, micros } = moment ??
+    { ...momentAt(0), ...{ year: 0, month: 0, day: 0 }, ...partsOfTime(time!) };
+  if (unit === "QUARTER") return Math.ceil(month / 3);
+  if (unit === "WEEK") return moment === undefined ? null : weekOf(moment, 0).week;
+  const values = [year, month, day, hour, minute, second, micros];
+  const [first = "", last = first] = unit.split("_");
+  const [from, to] = [PARTS.indexOf(first), PARTS.indexOf(last)];
+  if (from < 0 || to < from) throw new Error(`The unit ${unit} is unknown`);
+  return values.slice(from, to + 1).reduce((all, part, at) =>
+    all * (PARTS[from + at] === "MICROSECOND" ? MICROS : 100) + part
+  );
+}
+
+function partsOfTime(time: number): Pick<Moment, "hour" | "minute" | "second" | "micros"> {
+  const seconds = Math.floor(Math.abs(time) / MICROS);
+  const [hour, minute] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
+  return { hour, minute, second: seconds % 60, micros: Math.abs(time) % MICROS };
+}
+
+function inOtherZone(moment: Moment | undefined, from: string, to: string): string | null {
+  if (moment === undefined) return null;
+  const local = secondsOf(moment);
+  const before = offsetOf(from, local);
+  if (before === undefined) return null;
+  // The offset of that moment, and not of the same digits on a clock of UTC.
+  const instant = local - (offsetOf(from, local - before) ?? before);
+  const after = offsetOf(to, instant);
+  return after === undefined ? null : momentText(momentAt(instant + after, moment.micros));
+}
+
+const zones = new Map<string, Intl.DateTimeFormat>();
+/** Names of time zones in the world: about 600. */
+const ZONES_MAX = 1_000;
+
+/** @returns seconds to be added to UTC at that instant; undefined where there is no such zone */
+export function offsetOf(zone: string, instant: number): number | undefined {
+  if (/^(?:SYSTEM|UTC|GMT)$/i.test(zone)) return 0;
+  const [, sign, hours, minutes] = OFFSET.exec(zone) ?? [];
+  if (hours !== undefined) return (sign === "-" ? -1 : 1) * (Number(hours) * 3_600 + Number(minutes) * 60);
+  try {
+    let format = zones.get(zone);
+    if (format === undefined) {
+      format = new Intl.DateTimeFormat("en-US", { timeZone: zone, timeZoneName: "longOffset" });
+      if (zones.size >= ZONES_MAX) zones.clear();
+      zones.set(zone, format);
+    }
+    const name = format.formatToParts(instant * 1_000).find(({ type }) => type === "timeZoneName")?.value ??
+      "";
+    return name === "GMT" ? 0 : offsetOf(name.replace("GMT", ""), instant);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,62 @@
+/** MySQL's functions that SQLite cannot express. */
+import type { AddedFunctions } from "../../../../core/sql/engine.ts";
+import { type Functions, lenient, numberOf } from "./arguments.ts";
+import { DATE_FUNCTIONS } from "./date_functions.ts";
+import { GROUP_FUNCTIONS, JSON_FUNCTIONS } from "./json_functions.ts";
+import { NUMBER_FUNCTIONS } from "./number_functions.ts";
+import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
+import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
+import { TEXT_FUNCTIONS } from "./text_functions.ts";
+
+/** In front of their names: whatever a schema or another protocol calls its own, it is not this. */
+export const PREFIX = "walraft_mysql_";
+/** Between two questions whether to go on. */
+const SLEEP_STEP_MS = 10;
+
+let totalSleptMs = 0;
+
+/** Total time that this process has spent in SLEEP(). */
+export function sleptMs(): number {
+  return totalSleptMs;
+}
+
+const SERVER_FUNCTIONS: Functions = {
+  // Whoever cancels the statement, or its time limit, ends it.
+  sleep: {
+    ...lenient(1, ([seconds], shouldStop) => {
+      const cell = new Int32Array(new SharedArrayBuffer(4));
+      const endMs = performance.now() + numberOf(seconds) * 1_000;
+      for (let leftMs = endMs - performance.now(); leftMs > 0; leftMs = endMs - performance.now()) {
+        if (shouldStop()) throw new Error("Query execution was interrupted");
+        const stepMs = Math.min(leftMs, SLEEP_STEP_MS);
+        Atomics.wait(cell, 0, 0, stepMs);
+        totalSleptMs += stepMs;
+      }
+      return 0;
+    }),
+    isDeterministic: false,
+  },
+};
+
+const ALL: Functions = {
+  ...TEXT_FUNCTIONS,
+  ...NUMBER_FUNCTIONS,
+  ...DATE_FUNCTIONS,
+  ...JSON_FUNCTIONS,
+  ...GROUP_FUNCTIONS,
+  ...PATTERN_FUNCTIONS,
+  ...SCHEMA_FUNCTIONS,
+  ...SERVER_FUNCTIONS,
+};
+
+const MATCHES = PATTERN_FUNCTIONS["regexp_like"]!;
+
+export const MYSQL_FUNCTIONS: AddedFunctions = new Map(
+  Object.entries(ALL).map(([name, added]) => [PREFIX + name, added] as const).concat([
+    // What SQLite calls for `text REGEXP pattern`.
+    ["regexp", {
+      ...MATCHES,
+      run: ([pattern = null, text = null], shouldStop) => MATCHES.run([text, pattern], shouldStop),
+    }],
+  ]),
+);

@@ -1,0 +1,133 @@
+import type { SqlValue } from "../../../../core/sql/values.ts";
+import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";
+import { type Match, RegularExpression } from "./regular_expression.ts";
+
+type ShouldStop = () => boolean;
+
+/** Compiled patterns: a query has one for all its rows. */
+const KEPT_MAX = 50;
+const kept = new Map<string, RegularExpression>();
+
+/** `+must`, `-never`, `"some words"`, `begin*`; the other signs only weigh. */
+const WORD = /([-+]?)[<>~(]*(?:"([^"]*)"|([^\s"()*]+))\*?\)*/g;
+
+interface Sought {
+  readonly sign: string;
+  readonly word: string;
+}
+
+/** Those of the last call: a query has the same for all its rows. */
+let sought: { readonly text: string; readonly words: readonly Sought[] } = { text: "", words: [] };
+
+function wordsOf(text: string): readonly Sought[] {
+  if (text !== sought.text) {
+    const words = Array.from(
+      text.toLowerCase().matchAll(WORD),
+      ([, sign = "", phrase, single = ""]) => ({ sign, word: phrase ?? single }),
+    );
+    sought = { text, words };
+  }
+  return sought.words;
+}
+
+export const PATTERN_FUNCTIONS: Functions = {
+  // `MATCH … AGAINST`: how many of the words are there.
+  match_against: strict(3, ([text, words, isBoolean], stop) => {
+    const whole = textOf(text).toLowerCase();
+    let count = 0;
+    for (const { sign, word } of wordsOf(textOf(words))) {
+      if (stop()) throw new Error("Query execution was interrupted");
+      const isThere = whole.includes(word);
+      if (isBoolean === 1 && sign === (isThere ? "-" : "+")) return 0;
+      if (isThere) count += 1;
+    }
+    return count;
+  }),
+  regexp_like: strict([2, 3], ([text, pattern, type], stop) => {
+    return flag(expression(pattern!, text!, type).find(textOf(text), 0, stop) !== undefined);
+  }),
+  regexp_instr: strict([2, 6], ([text, pattern, position = 1, occurrence = 1, isEnd = 0, type], stop) => {
+    const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
+    if (match === undefined) return 0;
+    return [...textOf(text).slice(0, match[wholeOf(isEnd) === 0 ? 0 : 1])].length + 1;
+  }),
+  regexp_substr: strict([2, 5], ([text, pattern, position = 1, occurrence = 1, type], stop) => {
+    const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
+    return match === undefined ? null : textOf(text).slice(match[0], match[1]);
+  }),
+  regexp_replace: strict([3, 6], ([text, pattern, by, position = 1, occurrence = 0, type], stop) => {
+    const whole = textOf(text);
+    let [written, last, count] = ["", 0, 0];
+    for (const match of matches(text!, pattern!, wholeOf(position), type, stop)) {
+      count += 1;
+      if (wholeOf(occurrence) !== 0 && count !== wholeOf(occurrence)) continue;
+      written += whole.slice(last, match[0]) + replacement(textOf(by), whole, match);
+      last = match[1]!;
+    }
+    return written + whole.slice(last);
+  }),
+};
+
+/** Without a letter that says so, texts are compared without their case, and bytes with it. */
+function expression(pattern: Given, text: Given, type: SqlValue | undefined): RegularExpression {
+  const letters = textOf(type);
+  const isBinary = pattern instanceof Uint8Array || text instanceof Uint8Array;
+  const ignoresCase = letters.lastIndexOf("i") > letters.lastIndexOf("c") ||
+    (!isBinary && !letters.includes("c"));
+  const key = `${ignoresCase}${letters}/${textOf(pattern)}`;
+  const known = kept.get(key);
+  if (known !== undefined) return known;
+  const made = new RegularExpression(textOf(pattern), {
+    ignoresCase,
+    isMultiline: letters.includes("m"),
+    dotMatchesNewline: letters.includes("n"),
+  });
+  if (kept.size >= KEPT_MAX) kept.clear();
+  kept.set(key, made);
+  return made;
+}
+
+function* matches(
+  text: Given,
+  pattern: Given,
+  position: number,
+  type: SqlValue | undefined,
+  stop: ShouldStop,
+): Generator<Match> {
+  const whole = textOf(text);
+  const own = expression(pattern, text, type);
+  let from = [...whole].slice(0, Math.max(position - 1, 0)).join("").length;
+  while (from <= whole.length) {
+    const match = own.find(whole, from, stop);
+    if (match === undefined) return;
+    yield match;
+    // Behind an empty one it goes on with the next character.
+    from = match[1]! > match[0]!
+      ? match[1]!
+      : match[1]! + ((whole.codePointAt(match[1]!) ?? 0) > 0xffff ? 2 : 1);
+  }
+}
+
+function matchAt(
+  text: Given,
+  pattern: Given,
+  position: number,
+  occurrence: number,
+  type: SqlValue | undefined,
+  stop: ShouldStop,
+): Match | undefined {
+  let count = 0;
+  for (const match of matches(text, pattern, position, type, stop)) {
+    if (++count >= occurrence) return match;
+  }
+  return undefined;
+}
+
+/** Groups are `$1` in MySQL and `\1` in MariaDB. */
+function replacement(by: string, text: string, match: Match): string {
+  return by.replace(/[\\$](\d)|\\(.)/gs, (_, group?: string, letter?: string) => {
+    if (group === undefined) return letter!;
+    const [start = -1, end = -1] = match.slice(Number(group) * 2, Number(group) * 2 + 2);
+    return start < 0 ? "" : text.slice(start, end);
+  });
+}

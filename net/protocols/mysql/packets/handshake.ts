@@ -1,0 +1,132 @@
+import { isSame, sha256 } from "../../../server/service/tokens.ts";
+import { CAPABILITIES, Capability, Status, TEXT_CHARSET, VERSION } from "./protocol.ts";
+import { MysqlFailure } from "../failure.ts";
+import { PacketWriter } from "./packet_writer.ts";
+import { PayloadReader } from "./payload_reader.ts";
+
+export const PLUGIN = "caching_sha2_password";
+export const NONCE_BYTES = 20;
+/** Connector/J takes no other bytes; others take all but 0. */
+const NONCE_BYTE_MAX = 127;
+const TLS_REQUEST_BYTES = 32;
+
+const UTF8 = new TextDecoder();
+
+/** @param random as many random bytes as the nonce has */
+export function nonceOf(random: Uint8Array): Uint8Array {
+  return random.map((byte) => 1 + byte % NONCE_BYTE_MAX);
+}
+
+export function greeting(connectionId: number, nonce: Uint8Array, speaksTls: boolean): Uint8Array {
+  const capabilities = CAPABILITIES | (speaksTls ? Capability.tls : 0);
+  const writer = new PacketWriter();
+  const start = writer.begin();
+  writer.byte(10);
+  writer.plain(`${VERSION}\0`);
+  writer.u32(connectionId);
+  writer.append(nonce.subarray(0, 8));
+  writer.byte(0);
+  writer.u16(capabilities & 0xffff);
+  writer.byte(TEXT_CHARSET);
+  writer.u16(Status.autocommit);
+  writer.u16(capabilities >>> 16);
+  writer.byte(NONCE_BYTES + 1);
+  writer.append(new Uint8Array(10));
+  writer.append(nonce.subarray(8));
+  writer.plain(`\0${PLUGIN}\0`);
+  writer.end(start, 0);
+  return writer.take();
+}
+
+/** Whether the client asks for TLS: it sends the beginning of its login, and the whole when the connection is encrypted. */
+export function asksForTls(payload: Uint8Array): boolean {
+  return payload.length === TLS_REQUEST_BYTES && (new PayloadReader(payload).u32() & Capability.tls) !== 0;
+}
+
+export interface Login {
+  readonly capabilities: number;
+  readonly user: string;
+  /** What the client makes of its password; empty without one. */
+  readonly token: Uint8Array;
+  /** Empty: none is named. */
+  readonly database: string;
+  readonly plugin: string;
+}
+
+/** @throws MysqlFailure */
+export function readLogin(payload: Uint8Array): Login {
+  const reader = new PayloadReader(payload);
+  const capabilities = (reader.u32() & CAPABILITIES) >>> 0;
+  if ((capabilities & Capability.protocol41) === 0) {
+    throw new MysqlFailure(1043, "08S01", "The client is too old: it must speak the protocol of MySQL 4.1");
+  }
+  // The longest packet; behind the character set, zeros.
+  reader.bytes(4);
+  mustBeSafe(reader.u8());
+  reader.bytes(23);
+  return { capabilities, ...readUser(reader, capabilities) };
+}
+
+/**
+ * COM_CHANGE_USER, which says the same in another order. What the client can do stays as it was; only one of these counts here, and
+ * clients can ask for that again.
+ */
+export function readChangeUser(payload: Uint8Array): Login {
+  const reader = new PayloadReader(payload.subarray(1));
+  const user = reader.text();
+  const token = reader.bytes(reader.u8());
+  const database = reader.text();
+  if (reader.left > 0) mustBeSafe(reader.u16());
+  const plugin = reader.left > 0 ? textAtEnd(reader) : "";
+  return { capabilities: CAPABILITIES, user, token, database, plugin };
+}
+
+/** In Big5, Shift-JIS, GBK and GB 18030 a backslash can be half a character: whoever writes so would end strings elsewhere. */
+const UNSAFE_CHARSETS: ReadonlySet<number> = new Set([1, 13, 28, 84, 87, 88, 95, 96, 248, 249, 250]);
+
+function mustBeSafe(charset: number): void {
+  if (UNSAFE_CHARSETS.has(charset)) {
+    throw new MysqlFailure(1115, "42000", `Unknown character set ${charset}: connect with utf8mb4`);
+  }
+}
+
+function readUser(reader: PayloadReader, capabilities: number): Omit<Login, "capabilities"> {
+  const has = (flag: number): boolean => (capabilities & flag) !== 0;
+  const user = reader.text();
+  const token = reader.bytes(has(Capability.countedToken) ? reader.count() : reader.u8());
+  // Some clients say that they name a database, and end the packet.
+  const database = has(Capability.connectWithDatabase) && reader.left > 0 ? textAtEnd(reader) : "";
+  const plugin = has(Capability.pluginAuth) && reader.left > 0 ? textAtEnd(reader) : "";
+  return { user, token, database, plugin };
+}
+
+/** Some clients leave out the last zero. */
+function textAtEnd(reader: PayloadReader): string {
+  const bytes = reader.rest();
+  const end = bytes.indexOf(0);
+  reader.back(end < 0 ? 0 : bytes.length - end - 1);
+  return UTF8.decode(end < 0 ? bytes : bytes.subarray(0, end));
+}
+
+/** Asks for the answer of the one plugin that this server has. */
+export function pluginSwitch(nonce: Uint8Array, number: number): Uint8Array {
+  const writer = new PacketWriter();
+  const start = writer.begin();
+  writer.byte(0xfe);
+  writer.plain(`${PLUGIN}\0`);
+  writer.append(nonce);
+  writer.byte(0);
+  writer.end(start, number);
+  return writer.take();
+}
+
+/**
+ * Whether the client knows the password: it sends SHA256(password) XOR SHA256(digest + nonce).
+ *
+ * @param digest SHA256(SHA256(password))
+ */
+export function isPassword(token: Uint8Array, digest: Uint8Array, nonce: Uint8Array): boolean {
+  if (token.length !== digest.length) return false;
+  const mask = sha256(digest, nonce);
+  return isSame(sha256(token.map((byte, at) => byte ^ mask[at]!)), digest);
+}

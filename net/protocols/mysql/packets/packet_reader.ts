@@ -1,0 +1,97 @@
+import { MessageError, type MessageReader } from "../../../common/tcp/message_stream.ts";
+import { HEAD_BYTES, PACKET_BYTES_MAX } from "./packet_writer.ts";
+
+export interface Packet {
+  /** The answer goes on from here. */
+  readonly number: number;
+  readonly payload: Uint8Array;
+}
+
+const NOTHING = new Uint8Array(0);
+/** Room that a packet may take before its bytes are there: an announced length alone costs no more. */
+const UNSENT_BYTES_MAX = 64 * 1024;
+
+/** A stream of bytes, in any chunking, to payloads; those that were cut are whole again. */
+export class PacketReader implements MessageReader<Packet> {
+  #payloadBytesMax: number;
+  #chunk: Uint8Array = NOTHING;
+  readonly #head = new Uint8Array(HEAD_BYTES);
+  #headFilled = 0;
+  #isInPacket = false;
+  /** The payload goes on in the next packet. */
+  #goesOn = false;
+  #payload: Uint8Array = NOTHING;
+  #filled = 0;
+  /** Length of the payload with the packet under way. */
+  #announced = 0;
+
+  constructor(payloadBytesMax: number) {
+    this.#payloadBytesMax = payloadBytesMax;
+  }
+
+  get isMidMessage(): boolean {
+    return this.#headFilled > 0 || this.#isInPacket || this.#goesOn;
+  }
+
+  /** Takes longer payloads from now on: the client has shown who it is. */
+  allow(payloadBytesMax: number): void {
+    this.#payloadBytesMax = payloadBytesMax;
+  }
+
+  push(chunk: Uint8Array, end: number): void {
+    this.#chunk = chunk.subarray(0, end);
+  }
+
+  /** @throws MessageError */
+  next(): Packet | undefined {
+    for (;;) {
+      if (!this.#isInPacket && !this.#beginPacket()) return undefined;
+      while (this.#filled < this.#announced && this.#chunk.length > 0) {
+        if (this.#filled === this.#payload.length) this.#grow();
+        this.#filled += this.#move(this.#payload, this.#filled);
+      }
+      if (this.#filled < this.#announced) return undefined;
+      this.#isInPacket = false;
+      if (!this.#goesOn) break;
+    }
+    const payload = this.#payload.subarray(0, this.#filled);
+    this.#payload = NOTHING;
+    this.#filled = this.#announced = 0;
+    return { number: this.#head[3]!, payload };
+  }
+
+  /** What has arrived behind the last payload, for whoever reads on in its place. */
+  takeRest(): Uint8Array {
+    const rest = this.#chunk.slice();
+    this.#chunk = NOTHING;
+    return rest;
+  }
+
+  /** @returns false while the head is not there */
+  #beginPacket(): boolean {
+    this.#headFilled += this.#move(this.#head, this.#headFilled);
+    if (this.#headFilled < HEAD_BYTES) return false;
+    this.#headFilled = 0;
+    this.#isInPacket = true;
+    const bytes = this.#head[0]! | (this.#head[1]! << 8) | (this.#head[2]! << 16);
+    this.#goesOn = bytes === PACKET_BYTES_MAX;
+    this.#announced += bytes;
+    if (this.#announced <= this.#payloadBytesMax) return true;
+    throw new MessageError(`Got a packet bigger than ${this.#payloadBytesMax} bytes`);
+  }
+
+  #grow(): void {
+    const grown = new Uint8Array(
+      Math.min(this.#announced, Math.max(this.#payload.length * 2, UNSENT_BYTES_MAX)),
+    );
+    grown.set(this.#payload);
+    this.#payload = grown;
+  }
+
+  #move(target: Uint8Array, offset: number): number {
+    const count = Math.min(target.length - offset, this.#chunk.length);
+    target.set(this.#chunk.subarray(0, count), offset);
+    this.#chunk = this.#chunk.subarray(count);
+    return count;
+  }
+}

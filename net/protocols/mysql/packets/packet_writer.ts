@@ -1,0 +1,97 @@
+import { OutputBuffer } from "../../../../core/sql/answers/output_buffer.ts";
+
+/** `u24 length of the payload | u8 number in the exchange`. */
+export const HEAD_BYTES = 4;
+/** A payload of this length or more goes on in the next packet, which may be empty. */
+export const PACKET_BYTES_MAX = 0xff_ffff;
+
+const UTF8 = new TextEncoder();
+
+/** Packets under construction, one behind the other, and the numbers and texts in them. */
+export class PacketWriter extends OutputBuffer {
+  /** @returns where the packet begins, for `end` */
+  begin(): number {
+    this.reserve(HEAD_BYTES);
+    this.length += HEAD_BYTES;
+    return this.length - HEAD_BYTES;
+  }
+
+  /**
+   * Fills in the head of the packet that begins at `start`; cuts it where it is too long for one.
+   *
+   * @returns the number of the next packet
+   */
+  end(start: number, number: number): number {
+    const payloadBytes = this.length - start - HEAD_BYTES;
+    const further = Math.floor(payloadBytes / PACKET_BYTES_MAX);
+    this.reserve(further * HEAD_BYTES);
+    this.length += further * HEAD_BYTES;
+    // From the last to the first, so that nothing is written over before it has moved.
+    for (let part = further; part >= 0; part -= 1) {
+      const bytes = Math.min(PACKET_BYTES_MAX, payloadBytes - part * PACKET_BYTES_MAX);
+      const from = start + HEAD_BYTES + part * PACKET_BYTES_MAX;
+      const head = start + part * (PACKET_BYTES_MAX + HEAD_BYTES);
+      if (part > 0) this.bytes.copyWithin(head + HEAD_BYTES, from, from + bytes);
+      this.bytes[head] = bytes;
+      this.bytes[head + 1] = bytes >> 8;
+      this.bytes[head + 2] = bytes >> 16;
+      this.bytes[head + 3] = number + part;
+    }
+    return number + further + 1;
+  }
+
+  u16(value: number): void {
+    this.#littleEndian(value, 2);
+  }
+
+  u32(value: number): void {
+    this.#littleEndian(value, 4);
+  }
+
+  i64(value: bigint): void {
+    this.#littleEndian(Number(BigInt.asUintN(32, value)), 4);
+    this.#littleEndian(Number(BigInt.asUintN(32, value >> 32n)), 4);
+  }
+
+  f64(value: number): void {
+    this.reserve(8);
+    new DataView(this.bytes.buffer).setFloat64(this.length, value, true);
+    this.length += 8;
+  }
+
+  /** MySQL's "length-encoded integer": one byte for a small number, up to nine for others. */
+  count(value: number | bigint): void {
+    if (value < 0xfb) return this.byte(Number(value));
+    if (value <= 0xffff) {
+      this.byte(0xfc);
+      return this.u16(Number(value));
+    }
+    if (value <= 0xff_ffff) {
+      this.byte(0xfd);
+      return this.#littleEndian(Number(value), 3);
+    }
+    this.byte(0xfe);
+    this.i64(BigInt(value));
+  }
+
+  /** MySQL's "length-encoded string": its length as a `count`, then the bytes. */
+  counted(bytes: Uint8Array): void {
+    this.count(bytes.length);
+    this.append(bytes);
+  }
+
+  text(text: string): void {
+    this.counted(UTF8.encode(text));
+  }
+
+  /** Up to the end of the packet, or to a zero that the caller adds. */
+  plain(text: string): void {
+    this.append(UTF8.encode(text));
+  }
+
+  #littleEndian(value: number, bytes: number): void {
+    this.reserve(bytes);
+    for (let at = 0; at < bytes; at += 1) this.bytes[this.length + at] = value / 2 ** (8 * at);
+    this.length += bytes;
+  }
+}

@@ -1,0 +1,113 @@
+import { Buffer } from "node:buffer";
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { MysqlFailure } from "../failure.ts";
+import type { PayloadReader } from "./payload_reader.ts";
+
+/** What a client says of a parameter: a type, and whether it has no sign. */
+export type ParameterType = number;
+
+const UNSIGNED = 0x8000;
+const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/**
+ * The parameters of an execution.
+ *
+ * @param types those of the last execution; a client need not repeat them
+ * @param sent values that were sent before, in pieces
+ * @returns the values, and the types for the next execution
+ */
+export function readParameters(
+  reader: PayloadReader,
+  count: number,
+  types: readonly ParameterType[],
+  sent: ReadonlyMap<number, readonly Uint8Array[]>,
+): { readonly values: readonly SqlParameter[]; readonly types: readonly ParameterType[] } {
+  if (count === 0) return { values: [], types };
+  const nulls = reader.bytes((count + 7) >> 3);
+  const isBound = reader.u8() === 1;
+  const own = isBound ? Array.from({ length: count }, () => reader.u16()) : types;
+  if (own.length !== count) {
+    throw new MysqlFailure(1210, "HY000", "The types of the parameters were never sent");
+  }
+  const values = own.map((type, at) => {
+    const pieces = sent.get(at);
+    if (pieces !== undefined) return textOrBlob(Buffer.concat(pieces), type & 0xff);
+    return (nulls[at >> 3]! & (1 << (at & 7))) === 0 ? readValue(reader, type) : null;
+  });
+  return { values, types: own };
+}
+
+function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
+  const isSigned = (type & UNSIGNED) === 0;
+  const code = type & 0xff;
+  switch (code) {
+    case 1:
+      return isSigned ? reader.view(1).getInt8(0) : reader.u8();
+    case 2:
+    case 13:
+      return isSigned ? reader.view(2).getInt16(0, true) : reader.u16();
+    case 3:
+    case 9:
+      return isSigned ? reader.view(4).getInt32(0, true) : reader.u32();
+    case 8: {
+      const view = reader.view(8);
+      const value = isSigned ? view.getBigInt64(0, true) : view.getBigUint64(0, true);
+      if (value >= 2n ** 63n) {
+        throw new MysqlFailure(1264, "22003", `${value} is out of range: integers have 64 bits`);
+      }
+      const number = Number(value);
+      return Number.isSafeInteger(number) ? number : value;
+    }
+    // A whole number is an integer: clients in JavaScript send all numbers so.
+    case 4:
+      return reader.view(4).getFloat32(0, true);
+    case 5:
+      return reader.view(8).getFloat64(0, true);
+    case 6:
+      return null;
+    case 7:
+    case 10:
+    case 12:
+      return readMoment(reader, code === 10);
+    case 11:
+      return readTime(reader);
+    default:
+      return textOrBlob(reader.counted(), code);
+  }
+}
+
+/** Clients send both as strings: bytes that are no text are a blob, and so is what the client calls one. */
+function textOrBlob(bytes: Uint8Array, code: number): string | Uint8Array {
+  const isBlob = code >= 249 && code <= 252;
+  try {
+    return isBlob ? Uint8Array.from(bytes) : STRICT_UTF8.decode(bytes);
+  } catch {
+    return Uint8Array.from(bytes);
+  }
+}
+
+const two = (value: number): string => String(value).padStart(2, "0");
+
+function readMoment(reader: PayloadReader, isDate: boolean): string {
+  const length = reader.u8();
+  const date = length >= 4
+    ? `${String(reader.u16()).padStart(4, "0")}-${two(reader.u8())}-${two(reader.u8())}`
+    : "0000-00-00";
+  if (length < 7) return isDate ? date : `${date} 00:00:00`;
+  const time = `${two(reader.u8())}:${two(reader.u8())}:${two(reader.u8())}`;
+  return `${date} ${time}${length >= 11 ? fraction(reader.u32()) : ""}`;
+}
+
+function readTime(reader: PayloadReader): string {
+  const length = reader.u8();
+  if (length < 8) return "00:00:00";
+  const sign = reader.u8() === 1 ? "-" : "";
+  const hours = reader.u32() * 24 + reader.u8();
+  const time = `${sign}${two(hours)}:${two(reader.u8())}:${two(reader.u8())}`;
+  return `${time}${length >= 12 ? fraction(reader.u32()) : ""}`;
+}
+
+/** A time as clients write it into a text, so that both are equal: milliseconds where there is no more. */
+function fraction(microseconds: number): string {
+  return microseconds === 0 ? "" : `.${String(microseconds).padStart(6, "0").replace(/000$/, "")}`;
+}

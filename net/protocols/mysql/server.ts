@@ -1,0 +1,78 @@
+import { stackOf } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { Access } from "../../server/service/access.ts";
+import { ClientMemory } from "../../server/service/client_memory.ts";
+import { Acceptor } from "../../common/tcp/acceptor.ts";
+import type { ByteStream } from "../../common/tcp/byte_stream.ts";
+import { MessageStream, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
+import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { MysqlConnection } from "./connection.ts";
+import { ConnectionTable } from "./connection_table.ts";
+import { NONCE_BYTES, nonceOf } from "./packets/handshake.ts";
+import { NamedLocks } from "./session/named_locks.ts";
+import { PacketReader } from "./packets/packet_reader.ts";
+
+export interface MysqlServerOptions {
+  readonly listener: Deno.TcpListener;
+  readonly node: NodeService;
+  readonly access: Access;
+  /** Default true. */
+  readonly createDatabases?: boolean;
+  /** Undefined: clients speak in clear. */
+  readonly tls?: PortTls | undefined;
+  readonly memory?: ClientMemory;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly events: EventSink;
+  readonly limits: { readonly connectionCountMax: number };
+}
+
+/** Serves MySQL's clients, with a bound on everything they can make it wait for or hold. */
+export class MysqlServer {
+  static readonly addressName = "mysqlAddress";
+  readonly port: number;
+  readonly #acceptor: Acceptor;
+
+  constructor(options: MysqlServerOptions) {
+    const { listener, node, access, createDatabases = true, tls, clock, random, events, limits } = options;
+    const { memory = new ClientMemory() } = options;
+    this.port = listener.addr.port;
+    const connections = new ConnectionTable(node);
+    const shared = {
+      access,
+      createDatabases,
+      tls,
+      connections,
+      memory,
+      locks: new NamedLocks(clock),
+      clock,
+      onFailure: (error: unknown) => events.event("mysql_command_failed", { error: stackOf(error) }),
+    };
+    const open = (socket: ByteStream, address: string, isRefused: boolean): MysqlConnection => {
+      const connectionId = connections.next();
+      const nonce = nonceOf(random.bytes(NONCE_BYTES));
+      const packets = new PacketReader(LIMITS.mysqlLoginBytesMax);
+      const stream = new MessageStream(socket, STREAM_LIMITS, memory.strangers, packets);
+      const deps = { ...shared, connectionId, nonce, address, isRefused };
+      const connection = new MysqlConnection(stream, packets, deps);
+      connections.add(connectionId, connection);
+      return connection;
+    };
+    this.#acceptor = new Acceptor({
+      listener,
+      clock,
+      connectionCountMax: limits.connectionCountMax,
+      open: (socket, address) => open(socket, address, false),
+      refuse: (socket) => open(socket, "", true),
+      onAcceptFailed: (error) => events.event("mysql_accept_failed", { error: String(error) }),
+    });
+  }
+
+  /** See Acceptor.stop(). */
+  async stop(drainMs: Milliseconds): Promise<void> {
+    await this.#acceptor.stop(drainMs);
+  }
+}

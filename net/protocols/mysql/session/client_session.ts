@@ -1,0 +1,500 @@
+import { meansEveryRow } from "../../../common/change_guard.ts";
+import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
+import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
+import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
+import type { Session } from "../../../server/service/session.ts";
+import type { Accounts } from "../accounts.ts";
+import { alterTables } from "../tables/alter_tables.ts";
+import {
+  BEGIN,
+  type ClientStatement,
+  COMMIT,
+  only,
+  RELEASE,
+  ROLLBACK,
+  SAVEPOINT,
+  toStatement,
+  UNDO,
+  withTypes,
+} from "../sql/client_statement.ts";
+import { type DescribedColumn, KnownAnswers } from "./known_answers.ts";
+import { KnownTables } from "../tables/known_tables.ts";
+import { MysqlFailure, unsupported } from "../failure.ts";
+import { VERSION } from "../packets/protocol.ts";
+import type { NamedLocks } from "./named_locks.ts";
+import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
+import { SessionLocks } from "./session_locks.ts";
+import { RowWrites, type Written } from "../tables/row_writes.ts";
+import { SchemaBrowser } from "./schema_browser.ts";
+import { planText } from "./explained_plan.ts";
+import { changeDatabases, killOther } from "./server_statements.ts";
+import { withinWait, type WriterWait } from "./writer_wait.ts";
+import type { Done, Rows } from "../packets/reply.ts";
+import { type JsonValue, OwnVariables } from "./own_variables.ts";
+import type { MomentColumns } from "../sql/compared_moments.ts";
+import { quotedName } from "../sql/literals.ts";
+import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
+import { type Warning, warningsText } from "../sql/fitted_values.ts";
+import { settingsOf } from "../sql/settings.ts";
+import { isSystemSchema } from "../sql/server_tables.ts";
+import { FOUND_ROWS } from "../sql/sql_writer.ts";
+import { hasCounters, hasTable, mustNotBeReferred } from "../tables/table_columns.ts";
+import { positionOf } from "../sql/top_level.ts";
+import { preparedScript } from "../sql/script.ts";
+import { type ServerFacts, type SqliteStatement, type TableFacts } from "../sql/translate.ts";
+
+/** Rows, or what was done without any. */
+export type Result = Rows | Written;
+
+export interface ClientSessionDeps extends ClientTransactionsDeps {
+  /** See `Capability.foundRows`. */
+  readonly countsFound: boolean;
+  /** The named locks of the node. */
+  readonly locks: NamedLocks;
+  readonly accounts: Accounts;
+  readonly clock: Clock;
+  /** Stops what another connection runs, and ends it if that is asked. @returns false when there is none of that id */
+  readonly kill: (connectionId: number, ends: boolean) => Promise<boolean>;
+}
+
+const DONE: Done = { changes: 0, insertId: 0 };
+/** They change nothing but what the connection keeps. */
+const ONLY_SETS = /^(?:SET|PREPARE|DEALLOCATE)$/;
+/** MySQL commits an open transaction before these statements, and programs count on it. */
+const CHANGES_SCHEMA = /^(?:CREATE|DROP|ALTER|TRUNCATE|RENAME)$/;
+
+/** Runs the statements of one client, and keeps what MySQL would: the last id, warnings, variables. */
+export class ClientSession implements ServerFacts {
+  readonly #deps: ClientSessionDeps;
+  readonly transactions: ClientTransactions;
+  readonly #browser: SchemaBrowser;
+  readonly #writes: RowWrites;
+  readonly #answers = new KnownAnswers();
+  readonly #locks: SessionLocks;
+  /** Warnings of the last statement that wrote something. */
+  #warnings: readonly Warning[] = [];
+  /** Runs a write outside of a transaction now: `cancelWrite` stops it. */
+  #writing: Session | undefined;
+  /** Rows that the last statement has written. */
+  #changes: Done["changes"] = 0;
+  /** Id of the last row that was given one. */
+  #insertId: Done["insertId"] = 0;
+  readonly #own: OwnVariables;
+  readonly knownTables: KnownTables;
+
+  constructor(deps: ClientSessionDeps) {
+    this.#deps = deps;
+    this.transactions = new ClientTransactions(deps);
+    const nowMs = (): number => deps.clock.nowMs();
+    this.#browser = new SchemaBrowser({ ...deps, variables: this.transactions.variables, nowMs });
+    this.#writes = new RowWrites(deps.node);
+    this.#locks = new SessionLocks(deps.locks, deps.connectionId);
+    this.knownTables = new KnownTables(deps.node);
+    this.#own = new OwnVariables(deps.memory);
+  }
+
+  get database(): string {
+    return this.transactions.database;
+  }
+
+  variable(name: string): string | number | undefined {
+    return name === "warning_count" ? this.#warnings.length : this.transactions.variables.get(name);
+  }
+
+  fact(name: string): string | number | bigint | undefined {
+    switch (name) {
+      case "VERSION":
+        return VERSION;
+      case "USER":
+      case "CURRENT_USER":
+      case "SESSION_USER":
+      case "SYSTEM_USER":
+        return this.#deps.accounts.name;
+      case "CONNECTION_ID":
+        return this.#deps.connectionId;
+      case "LAST_INSERT_ID":
+        return this.#insertId;
+      case "ROW_COUNT":
+        return this.#changes;
+      case FOUND_ROWS:
+        return this.#own.foundRows;
+    }
+    return undefined;
+  }
+
+  lock(call: LockCall): SqlParameter {
+    return this.#locks.answerOf(call);
+  }
+
+  own(name: string): SqlParameter {
+    return this.#own.get(name);
+  }
+
+  table(database: string, name: string): TableFacts | undefined {
+    return this.knownTables.get(database, name);
+  }
+
+  moments(database: string, name: string): MomentColumns | undefined {
+    return this.knownTables.moments(database, name);
+  }
+
+  /** Names of a table's columns. */
+  async columnsOf(table: string): Promise<readonly string[]> {
+    const statement = only(`SELECT * FROM ${quotedName(table)}`);
+    return (await this.transactions.session.describe(statement)).columns.map(({ name }) => name);
+  }
+
+  /** The columns that a query will answer with; none where only its run can tell. */
+  async answerOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
+    const { database = this.database } = statement;
+    return await this.#answers.columnsOf(statement, database, async () => {
+      const session = this.transactions.sessionFor(statement.database);
+      return (await session.describe({ ...statement, text: withTypes(statement) })).columns;
+    });
+  }
+
+  /** The client is gone, or begins anew: what was not committed is undone. */
+  async close(): Promise<void> {
+    this.#locks.close();
+    this.#own.clear();
+    await this.transactions.session.close();
+  }
+
+  /**
+   * @param values of the client's parameters
+   * @throws NodeError or MysqlFailure
+   */
+  async run(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const { account, command, kind, text } = statement;
+    if (account !== undefined) {
+      const shown = await this.#deps.accounts.run(account);
+      return shown === undefined
+        ? DONE
+        : await this.#runIn({ ...statement, ...only(shown) }, [], format, signal);
+    }
+    if (ONLY_SETS.test(command)) return await this.#setAll(statement, values, signal);
+    if (statement.sources.length > 0) {
+      await this.#locks.answer(statement.sources, values, this.database, signal);
+    }
+    const parameters = valuesOf(statement.sources, values, this);
+    switch (command) {
+      case "USE":
+        await this.transactions.use(text.replace(/^use\s+/i, "").replace(/^[`']|[`']$/g, ""));
+        return DONE;
+      case "EXECUTE":
+        return await this.#execute(text, parameters, format, signal);
+      case "KILL":
+        await killOther(
+          this.#deps.node,
+          this.database,
+          withValues(text, parameters),
+          this.#deps.kill,
+        );
+        return DONE;
+      case "SAVEPOINT":
+        if (this.transactions.isEachAlone) return DONE;
+        break;
+      // One client's locks would hold up all others; a transaction needs none.
+      case "LOCK":
+      case "UNLOCK":
+      case "FLUSH":
+      case "RESET":
+        return DONE;
+      case "SHOW":
+      case "DESCRIBE":
+      case "DESC":
+      case "EXPLAIN":
+      case "SELECT":
+      // `(SELECT …) UNION (SELECT …)`
+      case "":
+      case "WITH": {
+        if (statement.into !== undefined || (command === "WITH" && kind === "write")) break;
+        const shown = await this.#shown(statement, parameters, signal);
+        if (shown !== undefined) return await this.#runIn(shown, shown.parameters, format, signal);
+      }
+    }
+    if (await changeDatabases(this.#deps.node, text)) return DONE;
+    const transacted = this.transactions.run(statement);
+    if (transacted !== undefined) return await transacted.then(() => DONE);
+    if (kind === "write") {
+      this.transactions.mustMayWrite();
+      if (command !== "TRUNCATE") this.#mustBeSafe(text);
+    }
+    if (CHANGES_SCHEMA.test(command)) await this.#beginSchemaChange();
+    else if (this.transactions.mustBegin) await this.transactions.begin();
+    return await this.#runInSqlite(statement, values, format, signal);
+  }
+
+  /** What `--safe-updates` of MySQL's clients asks for. A LIMIT is a WHERE by now. */
+  #mustBeSafe(text: string): void {
+    if (this.transactions.variables.get("sql_safe_updates") !== 1 || !meansEveryRow(text)) return;
+    throw new MysqlFailure(
+      1175,
+      "HY000",
+      "You are using safe update mode and you tried to update a table without a WHERE; write WHERE true if every row is meant",
+    );
+  }
+
+  async #beginSchemaChange(): Promise<void> {
+    await this.transactions.end(COMMIT);
+    this.#writes.forgetTables();
+    this.knownTables.forget();
+  }
+
+  /** What asks for more than the tables of one database, as a query that SQLite answers; undefined for others. */
+  async #shown(
+    statement: ClientStatement,
+    parameters: readonly SqlParameter[],
+    signal: CancelSignal,
+  ): Promise<ClientStatement & { readonly parameters: readonly SqlParameter[] } | undefined> {
+    const { text } = statement;
+    if (/^SHOW\s+WARNINGS\b/i.test(text)) {
+      return { ...statement, ...only(warningsText(this.#warnings)), parameters: [] };
+    }
+    if (/^SHOW\s+COUNT\s*\(\*\)\s+WARNINGS$/i.test(text)) {
+      const count = `SELECT ${this.#warnings.length} AS "@@session.warning_count"`;
+      return { ...statement, ...only(count), parameters: [] };
+    }
+    if (/^EXPLAIN QUERY PLAN\b/.test(text)) {
+      const steps = await this.#rowsOf(statement, parameters, signal);
+      return { ...statement, ...only(planText(steps.map((step) => String(step[3])))), parameters: [] };
+    }
+    const query = await this.#browser.query(statement, parameters, this.database);
+    return query && { ...statement, ...only(query.text), ...query };
+  }
+
+  /** `EXECUTE s USING @a` */
+  async #execute(
+    text: string,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const [, name = ""] = /^EXECUTE\s+(`[^`]+`|[^\s;]+)/i.exec(text) ?? [];
+    const translated = await this.knownTables.nextOf(preparedScript(name, this));
+    if (translated!.parameterCount !== values.length) {
+      throw new MysqlFailure(1210, "HY000", "Incorrect arguments to EXECUTE");
+    }
+    return await this.run(toStatement(translated!), values, format, signal);
+  }
+
+  /** Settings and variables, one after the other: the next may use what was set before. */
+  async #setAll(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    signal: CancelSignal,
+  ): Promise<Done> {
+    for (const each of [statement, ...statement.more]) {
+      await this.#locks.answer(each.sources, values, this.database, signal);
+      const parameters = valuesOf(each.sources, values, this);
+      if (each.into !== undefined) await this.#keep(statement, each, parameters, signal);
+      else {for (const setting of settingsOf(withValues(each.text, parameters))) {
+          await this.transactions.set(setting);
+        }}
+    }
+    return DONE;
+  }
+
+  /** Runs a query whose only row is for the client's variables, or for FOUND_ROWS(). */
+  async #keep(
+    statement: ClientStatement,
+    { text, into }: SqliteStatement,
+    parameters: readonly SqlParameter[],
+    signal: CancelSignal,
+  ): Promise<Done> {
+    const asked = { ...statement, ...only(text) };
+    const query = await this.#shown(asked, parameters, signal) ?? { ...asked, parameters };
+    const rows = await this.#rowsOf(query, query.parameters, signal);
+    return { changes: this.#own.keep(rows, into!), insertId: 0 };
+  }
+
+  async #rowsOf(
+    query: ClientStatement,
+    parameters: readonly SqlParameter[],
+    signal: CancelSignal,
+  ): Promise<readonly (readonly JsonValue[])[]> {
+    const session = this.transactions.sessionFor(query.database);
+    const { format } = session;
+    session.format = AS_ROWS.format;
+    const fields = await Promise.resolve(session.run(query, parameters, signal))
+      .finally(() => session.format = format);
+    return toRows(fields!.bytes);
+  }
+
+  async #runInSqlite(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const { text, into, database = this.database, alterations, unless, emptied, command } = statement;
+    const isChecked = this.transactions.variables.get("foreign_key_checks") !== 0;
+    if (alterations.length > 0) {
+      await alterTables(
+        this.transactions.sessionFor(statement.database),
+        alterations,
+        database,
+        signal,
+        isChecked,
+      );
+      return DONE;
+    }
+    if (text === "") return DONE;
+    const { node } = this.#deps;
+    if (unless !== undefined && await hasTable(node, database, unless)) return DONE;
+    if (isChecked && emptied.length > 0) {
+      await mustNotBeReferred(node, database, emptied, command === "TRUNCATE");
+    }
+    const parameters = valuesOf(statement.sources, values, this);
+    if (into !== undefined) return await this.#keep(statement, statement, parameters, signal);
+    const more = await this.#following(statement);
+    const [count] = more;
+    if (count !== undefined && count.into === undefined) {
+      return await this.#runTogether({ ...statement, more }, values, format, signal);
+    }
+    const result = await this.#runIn(this.#limited(statement), parameters, format, signal);
+    if (count !== undefined) {
+      await this.#keep(statement, count, valuesOf(count.sources, values, this), signal);
+    }
+    return result;
+  }
+
+  /** The statements that run behind the first. */
+  async #following(statement: ClientStatement): Promise<readonly SqliteStatement[]> {
+    const { command, more, database = this.database } = statement;
+    return command !== "TRUNCATE" || await hasCounters(this.#deps.node, database) ? more : [];
+  }
+
+  /** Runs several statements as one. */
+  async #runTogether(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Done> {
+    const session = this.transactions.sessionFor(statement.database);
+    const isInside = session.hasTransaction;
+    await session.run(isInside ? SAVEPOINT : BEGIN, []);
+    let [changes, insertId]: [number | bigint, number | bigint] = [0, 0];
+    let generated: number | bigint | undefined;
+    try {
+      for (const { text, sources } of [statement, ...statement.more]) {
+        const part = { ...statement, ...only(text) };
+        const done = await this.#runIn(part, valuesOf(sources, values, this), format, signal, session);
+        if (!("changes" in done)) throw unsupported("RETURNING of several statements");
+        changes = BigInt(changes) + BigInt(done.changes);
+        generated ??= done.lastId;
+        insertId = generated ?? done.insertId;
+      }
+      await session.run(isInside ? RELEASE : COMMIT, []);
+    } catch (error) {
+      if (isInside && !session.isAutocommit) {
+        await session.run(UNDO, []);
+        await session.run(RELEASE, []);
+      } else if (!isInside && session.hasTransaction) await session.run(ROLLBACK, []);
+      throw error;
+    }
+    if (CHANGES_SCHEMA.test(statement.command)) return DONE;
+    this.#changes = changes;
+    this.#insertId = generated ?? this.#insertId;
+    return { changes, insertId };
+  }
+
+  /** Runs a statement in the database that it names. Where that is not the client's, it is outside of the client's transaction. */
+  async #runIn(
+    statement: ClientStatement,
+    parameters: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+    session = this.transactions.sessionFor(statement.database),
+  ): Promise<Result> {
+    const { kind, database } = statement;
+    if (
+      session !== this.transactions.session && kind !== "read" && this.transactions.session.hasTransaction
+    ) {
+      throw unsupported(`To change ${database} in a transaction of ${this.database}`);
+    }
+    session.format = format;
+    if (kind === "write" || kind === "call") {
+      const changed = database ?? this.database;
+      if (isSystemSchema(changed)) await this.#mustExist(changed);
+      if (session.hasTransaction) this.transactions.noteWrite();
+      else this.#writing = session;
+    }
+    const run = async (text = statement.text, values = parameters): Promise<EncodedFields | undefined> =>
+      await session.run({ ...statement, text }, values, signal);
+    try {
+      const mode = String(this.transactions.variables.get("sql_mode"));
+      const keepsZeroIds = /NO_AUTO_VALUE_ON_ZERO/i.test(mode);
+      const { countsFound } = this.#deps;
+      const place = {
+        session,
+        database: database ?? this.database,
+        keepsZeroIds,
+        countsFound,
+        mode,
+        run,
+      };
+      const result = kind === "write" || kind === "call"
+        ? await withinWait(
+          async () =>
+            kind === "call" ? (await run())!.bytes : await this.#writes.run(statement, parameters, place),
+          this.#waitIn(place.database),
+        )
+        : this.#found(await run(withTypes(statement)));
+      return this.#counted(result, place.database, statement);
+    } finally {
+      this.#writing = undefined;
+    }
+  }
+
+  /** Nothing would show such tables again; a database that has the name keeps them. */
+  async #mustExist(database: string): Promise<void> {
+    if (await this.#deps.node.changeIndex(database) > 0) return;
+    throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is the server's own`);
+  }
+
+  #waitIn(database: string): WriterWait {
+    const { node, clock } = this.#deps;
+    const timeMs = Math.max(1, Number(this.transactions.variables.get("innodb_lock_wait_timeout"))) * 1_000;
+    return { node, clock, database, activityId: this.transactions.activityId, timeMs };
+  }
+
+  #found(fields: EncodedFields | undefined): Uint8Array | Done {
+    this.#own.foundRows = fields?.outcome?.rowCount ?? 0;
+    // A SAVEPOINT answers with nothing, and a query at least with its columns.
+    return fields === undefined || fields.bytes.length === 0 ? DONE : fields.bytes;
+  }
+
+  /** Keeps what SHOW WARNINGS, ROW_COUNT() and LAST_INSERT_ID() say from now on. */
+  #counted(result: Written | Uint8Array, database: string, { tables, kind }: ClientStatement): Result {
+    if (result instanceof Uint8Array) {
+      this.#changes = -1;
+      return { bytes: result, database, tables, isOfCall: kind === "call" };
+    }
+    this.#warnings = result.warnings ?? [];
+    this.#changes = result.changes;
+    this.#insertId = result.lastId ?? this.#insertId;
+    return result;
+  }
+
+  /** Stops a write that is a transaction of its own: no signal reaches it. */
+  async cancelWrite(): Promise<void> {
+    await this.#writing?.cancelWrite();
+  }
+
+  /** Applies `sql_select_limit`: JDBC's drivers ask so for the first rows only. */
+  #limited(statement: ClientStatement): ClientStatement {
+    const { keyword, text } = statement;
+    const limit = this.transactions.variables.get("sql_select_limit");
+    if (keyword !== "SELECT" || !/^\d{1,15}$/.test(String(limit)) || positionOf("LIMIT", text) >= 0) {
+      return statement;
+    }
+    return { ...statement, text: `${text} LIMIT ${limit}` };
+  }
+}

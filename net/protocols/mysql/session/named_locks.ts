@@ -1,0 +1,95 @@
+import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
+import { MysqlFailure } from "../failure.ts";
+
+interface Lock {
+  owner: number;
+  /** A connection may take a lock that it has, and gives it back as often. */
+  count: number;
+  /** Each tries again when it is free. */
+  readonly waiting: Set<() => void>;
+}
+
+/** Locks of one connection, so that none fills the memory. */
+const LOCKS_MAX = 1_000;
+const FOREVER_MS = 2 ** 31 - 1;
+
+/**
+ * GET_LOCK and its family: by them programs agree who does something, such as a migration. A lock ends with its connection. They hold
+ * among the clients of one node.
+ */
+export class NamedLocks {
+  readonly #clock: Clock;
+  readonly #locks = new Map<string, Lock>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @returns 1, or 0 when the time is up @param seconds negative: as long as it takes */
+  async take(name: string, owner: number, seconds: number, signal: CancelSignal): Promise<number> {
+    const endMs = this.#clock.nowMs() + (seconds < 0 ? Infinity : seconds * 1_000);
+    for (;;) {
+      const lock = this.#locks.get(name);
+      if (lock === undefined) {
+        if (this.#ownedBy(owner).length >= LOCKS_MAX) {
+          throw new MysqlFailure(1206, "HY000", `A connection may have ${LOCKS_MAX} named locks`);
+        }
+        this.#locks.set(name, { owner, count: 1, waiting: new Set() });
+        return 1;
+      }
+      if (lock.owner === owner) {
+        lock.count += 1;
+        return 1;
+      }
+      const leftMs = endMs - this.#clock.nowMs();
+      if (leftMs <= 0) return 0;
+      await this.#free(lock, leftMs, signal);
+      if (signal.aborted) throw new MysqlFailure(1317, "70100", "Query execution was interrupted");
+    }
+  }
+
+  #free(lock: Lock, timeMs: number, signal: CancelSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        stop();
+        lock.waiting.delete(end);
+        signal.removeEventListener("abort", end);
+        resolve();
+      };
+      const stop = this.#clock.after(Math.min(timeMs, FOREVER_MS), end);
+      lock.waiting.add(end);
+      signal.addEventListener("abort", end);
+    });
+  }
+
+  /** @returns 0: somebody else has it; null: nobody has */
+  release(name: string, owner: number): number | null {
+    const lock = this.#locks.get(name);
+    if (lock === undefined) return null;
+    if (lock.owner !== owner) return 0;
+    lock.count -= 1;
+    if (lock.count === 0) this.#end(name, lock);
+    return 1;
+  }
+
+  /** @returns how many there were */
+  releaseAll(owner: number): number {
+    const own = this.#ownedBy(owner);
+    for (const [name, lock] of own) this.#end(name, lock);
+    return own.reduce((sum, [, { count }]) => sum + count, 0);
+  }
+
+  /** The connection that has it. */
+  ownerOf(name: string): number | null {
+    return this.#locks.get(name)?.owner ?? null;
+  }
+
+  #ownedBy(owner: number): readonly (readonly [name: string, lock: Lock])[] {
+    return [...this.#locks].filter(([, lock]) => lock.owner === owner);
+  }
+
+  #end(name: string, lock: Lock): void {
+    this.#locks.delete(name);
+    for (const tryAgain of [...lock.waiting]) tryAgain();
+  }
+}

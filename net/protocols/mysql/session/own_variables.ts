@@ -1,0 +1,72 @@
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { type ClientMemory, Kept } from "../../../server/service/client_memory.ts";
+import { MysqlFailure } from "../failure.ts";
+import { FOUND_ROWS, type SqliteStatement } from "../sql/sql_writer.ts";
+
+/** A value of an answer in JSON: see `core/sql/answers/`. */
+export type JsonValue = string | number | null | { readonly int64: string } | { readonly base64: string } | {
+  readonly real: string;
+};
+
+/** What a variable costs beside its value. */
+const VARIABLE_BYTES = 100;
+
+/** `@a`: the client's own variables, which live as long as its connection. */
+export class OwnVariables {
+  readonly #values = new Map<string, SqlParameter>();
+  readonly #kept: Kept;
+  /** Rows of the last query, without its limit if it has asked so. */
+  foundRows: number | bigint = 0;
+
+  constructor(memory: ClientMemory) {
+    this.#kept = new Kept(memory);
+  }
+
+  /** @param name without its sign, in small letters */
+  get(name: string): SqlParameter {
+    return this.#values.get(name) ?? null;
+  }
+
+  /** @throws NodeError when all connections together keep too much */
+  set(name: string, value: SqlParameter): void {
+    const before = this.#values.get(name);
+    this.#kept.take(sizeOf(value));
+    if (before !== undefined) this.#kept.give(sizeOf(before));
+    this.#values.set(name, value);
+  }
+
+  /**
+   * Keeps the only row of a query.
+   *
+   * @param names in the order of the columns; none where nothing is kept
+   * @returns how many rows there are
+   */
+  keep(rows: readonly (readonly JsonValue[])[], names: NonNullable<SqliteStatement["into"]>): number {
+    if (rows.length > 1) throw new MysqlFailure(1172, "42000", "Result consisted of more than one row");
+    const [row] = rows;
+    if (row === undefined) return 0;
+    if (names === FOUND_ROWS) {
+      this.foundRows = BigInt(valueOf(row[0]!) as number | bigint);
+    } else if (names.length > 0 && row.length !== names.length) {
+      throw new MysqlFailure(1222, "21000", "The used SELECT statements have a different number of columns");
+    } else for (const [at, name] of names.entries()) this.set(name, valueOf(row[at]!));
+    return 1;
+  }
+
+  clear(): void {
+    this.#values.clear();
+    this.#kept.clear();
+  }
+}
+
+function sizeOf(value: SqlParameter): number {
+  const isLong = typeof value === "string" || value instanceof Uint8Array;
+  return VARIABLE_BYTES + (isLong ? value.length : 0);
+}
+
+function valueOf(value: JsonValue): Exclude<SqlParameter, boolean> {
+  if (value === null || typeof value !== "object") return value;
+  if ("int64" in value) return BigInt(value.int64);
+  if ("real" in value) return { real: Number(value.real) };
+  return Uint8Array.fromBase64(value.base64);
+}

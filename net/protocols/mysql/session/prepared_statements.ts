@@ -1,0 +1,144 @@
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import type { ClientStatement } from "../sql/client_statement.ts";
+import type { Kept } from "../../../server/service/client_memory.ts";
+import { StatementTable } from "../../../server/service/statement_table.ts";
+import { writeColumn, writeEof } from "../packets/answer_writer.ts";
+import { declaredType, typeOf } from "../packets/column_types.ts";
+import type { DescribedColumn } from "./known_answers.ts";
+import { MysqlFailure } from "../failure.ts";
+import type { PacketWriter } from "../packets/packet_writer.ts";
+import { type ParameterType, readParameters } from "../packets/parameters.ts";
+import type { PayloadReader } from "../packets/payload_reader.ts";
+
+interface Prepared {
+  readonly text: string;
+  readonly statement: ClientStatement;
+  types: readonly ParameterType[];
+  /** Values that were sent before the execution, in pieces. */
+  readonly sent: Map<number, Uint8Array[]>;
+  /** Why one of them could not be kept. */
+  refusal?: unknown;
+}
+
+/** What a piece costs beside its bytes. */
+const PIECE_BYTES = 100;
+
+/** Statements of one connection, and the parameters they are executed with. */
+export class PreparedStatements {
+  readonly #table: StatementTable<Prepared>;
+  readonly #kept: Kept;
+  #sentBytes = 0;
+
+  /** @param kept that of the connection */
+  constructor(kept: Kept) {
+    this.#kept = kept;
+    this.#table = new StatementTable(kept);
+  }
+
+  /** @returns its id, from 1 */
+  add(statement: ClientStatement): number {
+    if (statement.parameterCount > LIMITS.parametersPerStatementMax) {
+      throw new MysqlFailure(1390, "HY000", "Prepared statement contains too many placeholders");
+    }
+    return this.#table.add({ text: statement.text, statement, types: [], sent: new Map() }) + 1;
+  }
+
+  /** @param reader behind the command, at the id */
+  execution(
+    reader: PayloadReader,
+  ): { readonly statement: ClientStatement; readonly values: readonly SqlParameter[] } {
+    const prepared = this.#get(reader.u32());
+    // Cursors are not among what the server can do; the number of iterations is always 1.
+    reader.bytes(1 + 4);
+    const { statement: { parameterCount }, refusal } = prepared;
+    if (refusal !== undefined) {
+      this.#drop(prepared);
+      throw refusal;
+    }
+    const { values, types } = readParameters(reader, parameterCount, prepared.types, prepared.sent);
+    prepared.types = types;
+    this.#drop(prepared);
+    return { statement: prepared.statement, values };
+  }
+
+  /** A piece of a value. It has no answer: what is wrong with it, the execution says. */
+  take(reader: PayloadReader): void {
+    const prepared = this.#table.get(reader.u32() - 1);
+    const parameter = reader.u16();
+    if (prepared === undefined || parameter >= prepared.statement.parameterCount) return;
+    if (prepared.refusal !== undefined) return;
+    const piece = reader.rest();
+    const bytes = piece.length + PIECE_BYTES;
+    try {
+      if (this.#sentBytes + bytes > LIMITS.valueBytesMax) throw tooLarge();
+      this.#kept.take(bytes);
+      this.#sentBytes += bytes;
+    } catch (error) {
+      this.#drop(prepared);
+      prepared.refusal = error;
+      return;
+    }
+    const pieces = prepared.sent.get(parameter);
+    if (pieces === undefined) prepared.sent.set(parameter, [piece]);
+    else pieces.push(piece);
+  }
+
+  reset(id: number): void {
+    this.#drop(this.#get(id));
+  }
+
+  remove(id: number): void {
+    const prepared = this.#table.remove(id - 1);
+    if (prepared !== undefined) this.#drop(prepared);
+  }
+
+  #drop(prepared: Prepared): void {
+    let bytes = 0;
+    for (const { length } of [...prepared.sent.values()].flat()) bytes += length + PIECE_BYTES;
+    this.#sentBytes -= bytes;
+    this.#kept.give(bytes);
+    prepared.sent.clear();
+    prepared.refusal = undefined;
+  }
+
+  #get(id: number): Prepared {
+    const prepared = this.#table.get(id - 1);
+    if (prepared !== undefined) return prepared;
+    throw new MysqlFailure(1243, "HY000", `Unknown prepared statement handler (${id}) given to EXECUTE`);
+  }
+}
+
+function tooLarge(): MysqlFailure {
+  const text = `Values sent ahead of their statement are larger than ${LIMITS.valueBytesMax} bytes together`;
+  return new MysqlFailure(1153, "08S01", text);
+}
+
+/**
+ * The answer to a preparation. Some clients bind their variables by its columns.
+ *
+ * @returns the number of the next packet
+ */
+export function writePrepared(
+  writer: PacketWriter,
+  id: number,
+  { parameterCount }: ClientStatement,
+  columns: readonly DescribedColumn[],
+  status: number,
+  first: number,
+): number {
+  const start = writer.begin();
+  writer.byte(0);
+  writer.u32(id);
+  writer.u16(columns.length);
+  writer.u16(parameterCount);
+  writer.byte(0);
+  writer.u16(0);
+  let number = writer.end(start, first);
+  for (let at = 0; at < parameterCount; at += 1) number = writeColumn(writer, "?", typeOf(0), number);
+  if (parameterCount > 0) number = writeEof(writer, number, status);
+  for (const { name, declaredType: type } of columns) {
+    number = writeColumn(writer, name, typeOf(0, declaredType(type ?? undefined)), number);
+  }
+  return columns.length === 0 ? number : writeEof(writer, number, status);
+}

@@ -1,0 +1,156 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
+import type { Sql } from "../../../../core/service/sql.ts";
+import type { Databases } from "../../../../core/service/databases.ts";
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import type { Accounts } from "../accounts.ts";
+import { unsupported } from "../failure.ts";
+import { asksForSchema, asMysqlReads, databaseTablesIn, withSchema } from "../sql/information_schema.ts";
+import { schemasOf } from "../sql/schema_condition.ts";
+import { isSystemSchema } from "../sql/server_tables.ts";
+import type { Variables } from "../sql/settings.ts";
+import { shown } from "../sql/show.ts";
+import { hasCounters } from "../tables/table_columns.ts";
+import type { Translated } from "../sql/translate.ts";
+
+type Query = Pick<Translated, "text" | "database"> & { readonly parameters: readonly SqlParameter[] };
+
+export interface SchemaBrowserOptions {
+  readonly node: Sql & Databases;
+  readonly accounts: Accounts;
+  readonly connectionId: number;
+  readonly variables: Variables;
+  /** When the connection began, on the clock of the process. */
+  readonly nowMs: () => number;
+}
+
+/** What tools ask of a server besides its data, as queries that SQLite answers. */
+export class SchemaBrowser {
+  readonly #options: SchemaBrowserOptions;
+
+  constructor(options: SchemaBrowserOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @param client its database
+   * @returns the query, and the database that it is about; undefined where the statement asks for something else
+   */
+  async query(
+    { text, database: ofTables, namesTables }: Pick<Translated, "text" | "database" | "namesTables">,
+    parameters: readonly SqlParameter[],
+    client: string,
+  ): Promise<Query | undefined> {
+    const current = ofTables ?? client;
+    const isOwnQuery = asksForSchema(text);
+    const show = isOwnQuery ? undefined : shown(text, current);
+    if (!isOwnQuery && show === undefined) return undefined;
+    const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
+    if (show !== undefined) {
+      return await this.#complete(show.text, parameters, show.database ?? current, client, databases);
+    }
+    const named = schemasOf(text, parameters, databases);
+    const [about = current] = named ?? [];
+    if (about !== current && namesTables) {
+      throw unsupported(`A query on tables of ${current} and on the schema of ${about}`);
+    }
+    const query = asMysqlReads(text);
+    const isAboutSeveral = !namesTables && (named ?? databases).length > 1 &&
+      databases.length <= LIMITS.mysqlSchemaDatabasesMax;
+    const tables = isAboutSeveral ? databaseTablesIn(query) : [];
+    const all = [...parameters];
+    const gathered = new Map<string, string>();
+    for (const table of tables) {
+      const rows = await this.#rowsOfAll(table, named ?? databases, databases);
+      gathered.set(table, `?${all.push(JSON.stringify(rows))}`);
+    }
+    return await this.#complete(query, all, about, client, databases, gathered);
+  }
+
+  async #complete(
+    text: string,
+    parameters: readonly SqlParameter[],
+    database: string,
+    client: string,
+    databases: readonly string[],
+    gathered?: ReadonlyMap<string, string>,
+  ): Promise<Query> {
+    const counts = !isSystemSchema(database) && gathered?.has("TABLES") !== true &&
+      /information_schema\.TABLES/i.test(text) &&
+      await hasCounters(this.#options.node, database);
+    const server = await this.#facts(text, client, databases);
+    return {
+      text: withSchema(text, { database, hasCounters: counts, server, gathered }),
+      database,
+      parameters,
+    };
+  }
+
+  /** One table of `information_schema`, as each database has it. */
+  async #rowsOfAll(
+    table: string,
+    from: readonly string[],
+    databases: readonly string[],
+  ): Promise<readonly unknown[]> {
+    const { node } = this.#options;
+    const rows: unknown[] = [];
+    for (const database of from) {
+      const { text, parameters } = await this.#complete(
+        `SELECT * FROM information_schema.${table}`,
+        [],
+        database,
+        database,
+        databases,
+      );
+      const request = { database, sql: text, parameters, level: "linearizable", ...AS_ROWS } as const;
+      try {
+        const { fields } = await node.query({ ...request, timeoutMs: LIMITS.requestMsDefault });
+        for (const row of toRows(fields.bytes)) rows.push(row);
+      } catch (error) {
+        // Dropped since it was listed.
+        if (!(error instanceof NodeError) || error.code !== "database_not_found") throw error;
+      }
+    }
+    return rows;
+  }
+
+  /** Only those that the text asks for: some are known to other members. */
+  async #facts(
+    text: string,
+    client: string,
+    databases: readonly string[],
+  ): Promise<ReadonlyMap<string, unknown>> {
+    const { accounts, nowMs, variables } = this.#options;
+    const facts = new Map<string, unknown>([["$all", databases]]);
+    if (/_VARIABLES\b/i.test(text)) facts.set("$variables", Object.fromEntries(variables.entries));
+    if (/_STATUS\b/i.test(text)) {
+      facts.set("$status", { Uptime: Math.floor(nowMs() / 1_000), Ssl_cipher: "" });
+    }
+    if (/PROCESSLIST\b/i.test(text)) facts.set("$activities", await this.#activities(client));
+    if (/_PRIVILEGES\b|MYSQL_/i.test(text)) facts.set("$accounts", await accounts.described());
+    return facts;
+  }
+
+  /** What runs on all members, whatever protocol its client speaks, and this connection. */
+  async #activities(database: string): Promise<readonly unknown[]> {
+    const { accounts, connectionId, node } = this.#options;
+    const [user, host] = accounts.place;
+    const own = {
+      id: connectionId,
+      user,
+      host,
+      database,
+      state: "executing",
+      ms: 0,
+      sql: "SHOW PROCESSLIST",
+    };
+    try {
+      const { activities } = await node.activity(database);
+      return [own, ...activities.map((each) => ({ ...each, user: each.tokenId ?? "", host: "", database }))];
+    } catch (error) {
+      if (error instanceof NodeError && error.code === "database_not_found") return [own];
+      throw error;
+    }
+  }
+}

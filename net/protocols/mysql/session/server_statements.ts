@@ -1,0 +1,67 @@
+/** Statements about the server: its databases, and what other connections run. */
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { Sql } from "../../../../core/service/sql.ts";
+import type { Databases } from "../../../../core/service/databases.ts";
+import { MysqlFailure, syntaxFailure } from "../failure.ts";
+
+const DATABASE_STATEMENT =
+  /^(CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\s+(IF\s+(?:NOT\s+)?EXISTS\s+)?(?:[`']([\w.-]+)[`']|([\w.-]+)(?:\s|$))/i;
+
+/**
+ * CREATE, ALTER and DROP DATABASE. Their options are about characters, which are UTF-8 here.
+ *
+ * @returns false for all other statements
+ */
+export async function changeDatabases(node: Databases, text: string): Promise<boolean> {
+  if (!await changeAtLeader(node, text)) return false;
+  // Lists of databases are what this node knows, and it may be a follower. The change stands, also without this.
+  await node.listDatabases("linearizable", { limit: 1 }).catch(() => {});
+  return true;
+}
+
+async function changeAtLeader(node: Databases, text: string): Promise<boolean> {
+  const [, action, condition, quoted, plain = ""] = DATABASE_STATEMENT.exec(text) ?? [];
+  const name = quoted ?? plain;
+  switch (action?.toUpperCase()) {
+    case undefined:
+      return false;
+    case "CREATE":
+      await node.createDatabase(name, condition === undefined, LIMITS.requestMsDefault);
+      return true;
+    case "ALTER":
+      await node.describeDatabase(name);
+      return true;
+  }
+  try {
+    await node.dropDatabase(name, LIMITS.requestMsDefault);
+  } catch (error) {
+    if (!(error instanceof NodeError) || error.code !== "database_not_found") throw error;
+    if (condition !== undefined) return true;
+    throw new MysqlFailure(1008, "HY000", `Can't drop database '${name}'; database doesn't exist`);
+  }
+  return true;
+}
+
+/** See `ClientSessionDeps`. */
+type Kill = (connectionId: number, ends: boolean) => Promise<boolean>;
+
+/** `KILL QUERY 5`; also the id that SHOW PROCESSLIST shows for the clients of other protocols. */
+export async function killOther(
+  node: Sql,
+  database: string,
+  text: string,
+  kill: Kill,
+): Promise<void> {
+  const [, query, id] = /^KILL\s+(?:(QUERY)\s+|CONNECTION\s+)?'?(\d{1,15}(?:-\d+)?)'?$/i.exec(text) ?? [];
+  if (id === undefined) {
+    throw syntaxFailure("KILL QUERY needs an id: that of a connection, or of SHOW PROCESSLIST");
+  }
+  if (id.includes("-")) {
+    await node.cancel(database, id);
+    return;
+  }
+  if (!await kill(Number(id), query === undefined)) {
+    throw new MysqlFailure(1094, "HY000", `Unknown thread id: ${id}`);
+  }
+}

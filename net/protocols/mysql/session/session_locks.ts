@@ -1,0 +1,75 @@
+import type { CancelSignal } from "../../../../core/base/ports.ts";
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { MysqlFailure } from "../failure.ts";
+import type { NamedLocks } from "./named_locks.ts";
+import type { LockCall, ParameterSource } from "../sql/parameter_sources.ts";
+
+/** MySQL takes no longer names. */
+const NAME_LENGTH_MAX = 64;
+
+/** The named locks of one connection: a statement that calls for them runs when it is known what they answer. */
+export class SessionLocks {
+  readonly #locks: NamedLocks;
+  readonly #owner: number;
+  #answers = new Map<LockCall, number | null>();
+
+  /** @param owner the connection's id */
+  constructor(locks: NamedLocks, owner: number) {
+    this.#locks = locks;
+    this.#owner = owner;
+  }
+
+  /** Calls what a statement calls for, in its order. @param values of the client's parameters */
+  async answer(
+    sources: readonly ParameterSource[],
+    values: readonly SqlParameter[],
+    database: string,
+    signal: CancelSignal,
+  ): Promise<void> {
+    this.#answers = new Map();
+    for (const source of sources) {
+      if (typeof source === "string" || source instanceof Uint8Array || !("lock" in source)) continue;
+      const [name, seconds] = source.values.map((value) =>
+        typeof value === "object" ? values[value.value] ?? null : value
+      );
+      this.#answers.set(source, await this.#call(source.lock, name, Number(seconds ?? 0), database, signal));
+    }
+  }
+
+  answerOf(call: LockCall): number | null {
+    return this.#answers.get(call) ?? null;
+  }
+
+  async #call(
+    word: string,
+    given: SqlParameter | undefined,
+    seconds: number,
+    database: string,
+    signal: CancelSignal,
+  ): Promise<number | null> {
+    if (word === "RELEASE_ALL_LOCKS") return this.#locks.releaseAll(this.#owner);
+    const name = String(given ?? "");
+    if (name === "" || name.length > NAME_LENGTH_MAX) {
+      throw new MysqlFailure(
+        3057,
+        "42000",
+        `Incorrect user-level lock name '${name.slice(0, NAME_LENGTH_MAX)}'.`,
+      );
+    }
+    // Clients of other databases have nothing to do with it.
+    const own = `${database}/${name.toLowerCase()}`;
+    switch (word) {
+      case "GET_LOCK":
+        return await this.#locks.take(own, this.#owner, seconds, signal);
+      case "RELEASE_LOCK":
+        return this.#locks.release(own, this.#owner);
+      case "IS_USED_LOCK":
+        return this.#locks.ownerOf(own);
+    }
+    return this.#locks.ownerOf(own) === null ? 1 : 0;
+  }
+
+  close(): void {
+    this.#locks.releaseAll(this.#owner);
+  }
+}

@@ -1,0 +1,47 @@
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { positionOf, positionOfAny, splitList } from "./top_level.ts";
+
+export interface Update {
+  readonly text: string;
+  readonly parameters: readonly SqlParameter[];
+}
+
+const BEHIND_SET = new Set(["WHERE", "RETURNING", "FROM"]);
+const STRING = /^'(?:[^']|'')*'$/;
+/** Longer texts are sent once and not twice. */
+const LITERAL_LENGTH_MAX = 64;
+
+/**
+ * An UPDATE that leaves rows alone which have its values already: MySQL does not count them.
+ *
+ * @param update as SQLite takes it
+ */
+export function changesOnly(update: Update): Update {
+  const { text } = update;
+  const start = positionOf("SET", text) + "SET".length;
+  const rest = text.slice(start);
+  const end = positionOfAny(BEHIND_SET, rest) ?? rest.length;
+  const where = rest.slice(end + "WHERE".length);
+  // The columns may be those of several tables, or a subquery would run twice.
+  const isPlain = /^(?:WHERE|$)/i.test(rest.slice(end, end + "WHERE".length)) &&
+    positionOf("RETURNING", where) < 0 && !/\bSELECT\b/i.test(rest.slice(0, end));
+  if (!isPlain) return update;
+  const parameters = [...update.parameters];
+  const differs: string[] = [];
+  const set = splitList(rest.slice(0, end)).map((part) => {
+    const sign = part.indexOf("=");
+    const column = part.slice(0, sign).trim();
+    let value = part.slice(sign + 1).trim();
+    if (value.length > LITERAL_LENGTH_MAX && STRING.test(value)) {
+      value = `?${parameters.push(value.slice(1, -1).replaceAll("''", "'"))}`;
+    }
+    // With the sign the value is compared as the column would keep it, whatever type it has itself.
+    differs.push(`${column} COLLATE BINARY IS NOT +(${value})`);
+    return `${column} = ${value}`;
+  });
+  const condition = where === "" ? "" : `(${where.trim()}) AND `;
+  return {
+    text: `${text.slice(0, start)} ${set.join(", ")} WHERE ${condition}(${differs.join(" OR ")})`,
+    parameters,
+  };
+}

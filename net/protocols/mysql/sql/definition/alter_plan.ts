@@ -1,0 +1,310 @@
+/** The statements that change a table as ALTER TABLE says. */
+import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/base/schema_statements.ts";
+import { MysqlFailure } from "../../failure.ts";
+import { quoted, quotedName } from "../literals.ts";
+import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
+import { finds, freeName, keepTime, keyNameOf, ownName } from "./names.ts";
+import type { NewColumn, NewKey, TableChange } from "./table_change.ts";
+import { cannotDrop, noKeyColumn, TableDraft } from "./table_draft.ts";
+import { type ColumnText, type ConstraintText, constraintText, tableText } from "./table_text.ts";
+
+/** What SQLite keeps of a table. */
+export interface TableState {
+  readonly name: string;
+  readonly sql: string;
+  readonly indexes: readonly IndexState[];
+  readonly triggers: readonly string[];
+}
+
+export interface IndexState {
+  readonly name: string;
+  /** Undefined for one that belongs to the definition of the table. */
+  readonly sql: string | undefined;
+  readonly isUnique: boolean;
+  /** Null for an expression. */
+  readonly columns: readonly (string | null)[];
+}
+
+export interface PlannedStatement {
+  readonly sql: string;
+  readonly parameters: readonly string[];
+}
+
+/** MySQL drops first, then changes columns, then adds keys, in whatever order the client says it. */
+const ORDER: readonly (readonly TableChange["kind"][])[] = [
+  ["drop key", "drop constraint", "drop primary key"],
+  ["drop column"],
+  ["add column", "change column"],
+  ["set default", "convert"],
+  ["rename key"],
+  ["add constraint", "add key"],
+  ["count from"],
+  ["rename table"],
+];
+
+/** @param changes names of columns are those that the table has: other names are given before */
+export function planOf(state: TableState, changes: readonly TableChange[]): readonly PlannedStatement[] {
+  const plan = new Plan(state);
+  for (const kinds of ORDER) {
+    for (const change of changes) if (kinds.includes(change.kind)) plan.apply(change);
+  }
+  return plan.finish();
+}
+
+class Plan {
+  readonly #state: TableState;
+  readonly #draft: TableDraft;
+  #indexes: readonly IndexState[];
+  /** Of columns that keep the time of a change. */
+  #keepers: readonly string[];
+  /** New ones, whose rows MySQL finds by a key. */
+  readonly #references: ConstraintText[] = [];
+  /** In front of the new definition, and behind it. */
+  readonly #before: PlannedStatement[] = [];
+  readonly #after: PlannedStatement[] = [];
+  readonly #last: PlannedStatement[] = [];
+
+  constructor(state: TableState) {
+    this.#state = state;
+    this.#draft = new TableDraft(state.name, tableText(state.sql));
+    this.#indexes = state.indexes;
+    this.#keepers = this.#draft.columns.map(({ name }) => name).filter((name) =>
+      state.triggers.some((trigger) => isSame(trigger, ownName(state.name, name)))
+    );
+  }
+
+  apply(change: TableChange): void {
+    const draft = this.#draft;
+    switch (change.kind) {
+      case "add column":
+        if (change.isConditional && draft.find(columnNameOf(change.column)) >= 0) return;
+        return this.#settle(draft.add(change.column), change.column);
+      case "change column":
+        return this.#settle(draft.change(change.name, change.column), change.column);
+      case "drop column":
+        if (!change.isConditional || draft.find(change.name) >= 0) this.#dropColumn(change.name);
+        return;
+      case "set default":
+        return draft.setDefault(change.name, change.value);
+      case "convert":
+        return draft.convert(change.ignoresCase);
+      case "add key":
+        return this.#addKey(change.key, change.isConditional);
+      case "drop key":
+        if (this.#dropKey(change.name) || change.isConditional) return;
+        if (change.name.toUpperCase() !== "PRIMARY") throw cannotDrop(change.name);
+        return draft.dropPrimary();
+      case "rename key":
+        return this.#renameKey(change.name, change.to);
+      case "add constraint":
+        return this.#constrain(change.text);
+      case "drop primary key":
+        return draft.dropPrimary();
+      case "drop constraint":
+        return this.#dropConstraint(change.type, change.name);
+      case "rename table":
+        return this.#renameTable(change.to);
+      case "count from":
+        return this.#countFrom(change.next);
+      case "rename column":
+        return;
+    }
+  }
+
+  #constrain(text: string): void {
+    const added = this.#draft.constrain(text);
+    if (added.kind === "FOREIGN") this.#references.push(constraintText(text));
+  }
+
+  finish(): readonly PlannedStatement[] {
+    for (const { name, columns } of this.#references) {
+      const keys = [this.#draft.primaryColumns, ...this.#indexes.map((index) => index.columns)];
+      if (keys.some((key) => finds(key, columns))) continue;
+      const parts = columns.map((column) => ({ column, text: quotedName(column) }));
+      const taken = this.#indexes.map((index) => keyNameOf(this.#state.name, index.name));
+      const own = name === undefined ? undefined : freeName(name, taken);
+      this.#addKey({ isUnique: false, name: own, columns: parts, condition: "" }, false);
+    }
+    const definition = this.#draft.finish();
+    const own = definition === undefined ? [] : [{ sql: REDEFINE_TABLE, parameters: definition }];
+    return [...this.#before, ...own, ...this.#after, ...this.#last];
+  }
+
+  /** A column's own key, and whether it keeps the time of changes. */
+  #settle({ name }: ColumnText, { keepsTime, isUnique }: NewColumn): void {
+    // Programs that keep a schema in step say UNIQUE whenever they start.
+    const isThere = this.#indexes.some((index) =>
+      index.isUnique && index.columns.length === 1 && isSame(index.columns[0] ?? "", name)
+    );
+    if (isUnique && !isThere) {
+      const columns = [{ column: name, text: quotedName(name) }];
+      this.#addKey({ isUnique, name: undefined, columns, condition: "" }, false);
+    }
+    const didKeep = this.#keepers.some((keeper) => isSame(keeper, name));
+    if (keepsTime === didKeep) return;
+    if (didKeep) return this.#stopKeeping(name);
+    this.#keepers = [...this.#keepers, name];
+    this.#after.push(plain(keepTime(this.#state.name, name)));
+  }
+
+  #stopKeeping(column: string): void {
+    this.#keepers = this.#keepers.filter((keeper) => !isSame(keeper, column));
+    this.#before.push(plain(`DROP TRIGGER ${quotedName(ownName(this.#state.name, column))}`));
+  }
+
+  /** Keys go on without it. */
+  #dropColumn(name: string): void {
+    this.#draft.drop(name);
+    if (this.#keepers.some((keeper) => isSame(keeper, name))) this.#stopKeeping(name);
+    for (const index of this.#indexes) {
+      if (index.sql === undefined || !index.columns.some((column) => isSame(column ?? "", name))) continue;
+      this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
+      const rest = index.columns.filter((column) => !isSame(column ?? "", name));
+      this.#indexes = this.#indexes.flatMap((each) =>
+        each !== index ? [each] : rest.length === 0 ? [] : [{ ...each, columns: rest }]
+      );
+      if (rest.length > 0) this.#after.push(plain(withoutColumn(index, name)));
+    }
+  }
+
+  #keyAt(name: string): IndexState | undefined {
+    return this.#indexes.find((index) => isSame(index.name, ownName(this.#state.name, name))) ??
+      this.#indexes.find((index) => isSame(index.name, name));
+  }
+
+  #addKey({ isUnique, name, columns, condition }: NewKey, isConditional: boolean): void {
+    const { name: table } = this.#state;
+    for (const { column } of columns) {
+      if (column !== undefined && this.#draft.find(column) < 0) throw noKeyColumn(column);
+    }
+    this.#replaceOwnKeys(columns.map(({ column }) => column));
+    const taken = this.#indexes.map((index) => keyNameOf(table, index.name));
+    const key = name ?? freeName(columns[0]?.column ?? "functional_index", taken);
+    if (taken.some((each) => isSame(each, key))) {
+      if (isConditional) return;
+      throw new MysqlFailure(1061, "42000", `Duplicate key name '${key}'`);
+    }
+    const index = ownName(table, key);
+    const list = columns.map(({ text }) => text).join(", ");
+    const sql = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quotedName(index)} ON ${
+      quotedName(table)
+    } (${list})${condition}`;
+    this.#after.push(plain(sql));
+    const names = columns.map(({ column }) => column ?? null);
+    this.#indexes = [...this.#indexes, { name: index, sql, isUnique, columns: names }];
+  }
+
+  /** A key that a foreign key has brought goes when the client makes one that does the same. */
+  #replaceOwnKeys(columns: readonly (string | undefined)[]): void {
+    for (const { kind, name, columns: own } of this.#draft.constraints) {
+      if (kind !== "FOREIGN" || name === undefined || !finds(columns, own)) continue;
+      const index = this.#keyAt(name);
+      if (index?.columns.length === own.length && finds(index.columns, own) && !index.isUnique) {
+        this.#dropKey(name);
+      }
+    }
+  }
+
+  /** @returns whether there was one */
+  #dropKey(name: string): boolean {
+    const index = this.#keyAt(name);
+    if (index === undefined || index.sql === undefined) return this.#dropUnique(name, index);
+    this.#indexes = this.#indexes.filter((each) => each !== index);
+    this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
+    return true;
+  }
+
+  /** A key that is a part of the definition is called by its constraint, by its first column, or as clients are shown it. */
+  #dropUnique(name: string, index: IndexState | undefined): boolean {
+    const draft = this.#draft;
+    if (draft.release(name, /^UNIQUE$/)) return true;
+    const shown = name.replace(/^unique_/, "sqlite_autoindex_");
+    const columns = (index ?? this.#indexes.find((each) => isSame(each.name, shown)))?.columns ?? [name];
+    const isMeant = (own: readonly string[]): boolean =>
+      own.length === columns.length && own.every((column, at) => isSame(column, columns[at] ?? ""));
+    const constraint = draft.constraints.find((each) => each.kind === "UNIQUE" && isMeant(each.columns));
+    draft.constraints = draft.constraints.filter((each) => each !== constraint);
+    const column = draft.columns.find((each) =>
+      isMeant([each.name]) && each.parts.some(({ kind }) => kind === "UNIQUE")
+    );
+    draft.columns = draft.columns.map((each) =>
+      each !== column ? each : { ...each, parts: each.parts.filter(({ kind }) => kind !== "UNIQUE") }
+    );
+    return constraint !== undefined || column !== undefined;
+  }
+
+  #renameKey(name: string, to: string): void {
+    const { name: table } = this.#state;
+    const index = this.#keyAt(name);
+    if (index?.sql === undefined) {
+      throw new MysqlFailure(1176, "42000", `Key '${name}' doesn't exist in table '${table}'`);
+    }
+    const other = this.#keyAt(to);
+    if (other !== undefined && other !== index) {
+      throw new MysqlFailure(1061, "42000", `Duplicate key name '${to}'`);
+    }
+    const renamed = ownName(table, to);
+    this.#before.push({ sql: RENAME_INDEX, parameters: [index.name, renamed] });
+    this.#indexes = this.#indexes.map((each) => each === index ? { ...each, name: renamed } : each);
+  }
+
+  #dropConstraint(type: string, name: string): void {
+    const isAny = type === "CONSTRAINT";
+    if (type !== "CHECK" && this.#draft.release(name, /^(?:FOREIGN|REFERENCES)$/)) return;
+    if (type !== "FOREIGN" && this.#draft.release(name, /^CHECK$/)) return;
+    if (isAny && name.toUpperCase() === "PRIMARY") return this.#draft.dropPrimary();
+    if (isAny && this.#dropKey(name)) return;
+    if (type === "FOREIGN") throw cannotDrop(name);
+    const what = type === "CHECK" ? "Check constraint" : "Constraint";
+    const number = type === "CHECK" ? 3821 : 3940;
+    throw new MysqlFailure(
+      number,
+      "HY000",
+      `${what} '${name}' ${isAny ? "does not exist" : "is not found in the table"}.`,
+    );
+  }
+
+  /** With what has the name of the table in its own. */
+  #renameTable(to: string): void {
+    const { name } = this.#state;
+    if (name === to) return;
+    this.#last.push(plain(`ALTER TABLE ${quotedName(name)} RENAME TO ${quotedName(to)}`));
+    const keepers = this.#draft.columns.filter((column) =>
+      this.#keepers.some((keeper) => isSame(keeper, column.name))
+    );
+    for (const column of keepers) {
+      this.#last.push(
+        plain(`DROP TRIGGER ${quotedName(ownName(name, column.name))}`),
+        plain(keepTime(to, column.name)),
+      );
+    }
+    for (const index of this.#indexes) {
+      const key = keyNameOf(name, index.name);
+      if (index.sql === undefined || key === index.name) continue;
+      this.#last.push({ sql: RENAME_INDEX, parameters: [index.name, ownName(to, key)] });
+    }
+  }
+
+  /** SQLite keeps the last number that it gave, and gives none that is there. Tables that do not count have no next one. */
+  #countFrom(next: bigint): void {
+    const { name } = this.#state;
+    if (!this.#draft.counts()) return;
+    this.#last.push(
+      plain(`DELETE FROM sqlite_sequence WHERE name = ${quoted(name)} COLLATE NOCASE`),
+      plain(`INSERT INTO sqlite_sequence (name, seq) VALUES (${quoted(name)}, ${next - 1n})`),
+    );
+  }
+}
+
+const plain = (sql: string): PlannedStatement => ({ sql, parameters: [] });
+
+function columnNameOf({ text }: NewColumn): string {
+  return tableText(`CREATE TABLE t (${text})`).columns[0]?.name ?? "";
+}
+
+function withoutColumn({ sql = "", columns }: IndexState, name: string): string {
+  const list = definitionTokens(sql).find(({ inner }) => inner !== undefined)!;
+  const rest = partsOf(list.inner!).filter((_, at) => !isSame(columns[at] ?? "", name));
+  const texts = rest.map((part) => textOf(sql, part));
+  return `${sql.slice(0, list.start)}(${texts.join(", ")})${sql.slice(list.end)}`;
+}

@@ -1,0 +1,314 @@
+/** A table while ALTER TABLE changes it: its columns and constraints. */
+import type { ColumnSource } from "../../../../../core/base/schema_statements.ts";
+import { MysqlFailure, syntaxFailure } from "../../failure.ts";
+import { quotedName } from "../literals.ts";
+import { isSame, withoutTable } from "./definition_tokens.ts";
+import { fillOf, isOfType } from "./implied_values.ts";
+import { withNames } from "./names.ts";
+import type { NewColumn } from "./table_change.ts";
+import {
+  type ColumnText,
+  columnText,
+  type ConstraintText,
+  constraintText,
+  definitionOf,
+  type Part,
+  type TableText,
+} from "./table_text.ts";
+
+const COUNTS = "PRIMARY KEY AUTOINCREMENT";
+const isCounter = ({ parts }: ColumnText): boolean =>
+  parts.some(({ kind, text }) => kind === "PRIMARY" && /AUTOINCREMENT/i.test(text));
+const isPrimary = ({ kind }: Part): boolean => kind === "PRIMARY";
+const NOT_NULL: Part = { kind: "NOT", name: undefined, text: "NOT NULL" };
+
+export class TableDraft {
+  readonly table: string;
+  columns: ColumnText[];
+  constraints: ConstraintText[];
+  readonly #options: string;
+  readonly #before: string;
+  /** By the names of columns in small letters. */
+  readonly #sources = new Map<string, ColumnSource>();
+  /** What counted before DROP PRIMARY KEY, and how. */
+  #counter: readonly [column: string, key: Part] | undefined;
+
+  constructor(table: string, text: TableText) {
+    this.table = table;
+    const named = withNames(table, text);
+    this.columns = [...named.columns];
+    this.constraints = [...named.constraints];
+    this.#options = named.options;
+    this.#before = definitionOf(named);
+    for (const { name, parts } of this.columns) {
+      const isGenerated = parts.some(({ kind }) => kind === "GENERATED");
+      if (!isGenerated) this.#sources.set(name.toLowerCase(), [name, name]);
+    }
+  }
+
+  find(name: string): number {
+    return this.columns.findIndex((column) => isSame(column.name, name));
+  }
+
+  #index(name: string): number {
+    const at = this.find(name);
+    if (at >= 0) return at;
+    throw unknownColumn(name, this.table);
+  }
+
+  add({ text, behind, isCollated }: NewColumn): ColumnText {
+    const own = columnText(text);
+    const column = isCollated ? own : collated(own, this.#ignoresCase);
+    if (this.find(column.name) >= 0) {
+      throw new MysqlFailure(1060, "42S21", `Duplicate column name '${column.name}'`);
+    }
+    if (column.parts.some(isPrimary) && this.hasPrimary) throw twoPrimaryKeys();
+    this.#place(column, behind, this.columns.length);
+    const value = fillOf(column);
+    if (value !== undefined) this.#sources.set(column.name.toLowerCase(), [column.name, null, value]);
+    return column;
+  }
+
+  /** What MySQL keeps of a column that gets a new definition: its keys, and what it refers to. */
+  change(name: string, { text, behind, isCollated }: NewColumn): ColumnText {
+    const at = this.#index(name);
+    const old = this.columns[at]!;
+    const own = columnText(text);
+    const ignoresCase = isText(old) ? hasNoCase(old) : this.#ignoresCase;
+    const column = isCollated ? own : collated(own, ignoresCase);
+    const isKey = column.parts.some(isPrimary);
+    const isSole = this.constraints.some((each) =>
+      isPrimary(each) && each.columns.length === 1 && isSame(each.columns[0]!, name)
+    );
+    if (isKey && !isCounter(column) && this.hasPrimary && !isSole && !old.parts.some(isPrimary)) {
+      throw twoPrimaryKeys();
+    }
+    const kept = old.parts.filter((part) =>
+      /^(?:PRIMARY|UNIQUE|REFERENCES|CHECK)$/.test(part.kind) && !(part.kind === "PRIMARY" && isKey) &&
+      !isOfType(old, part)
+    ).map((part) => isPrimary(part) ? { ...part, text: "PRIMARY KEY" } : part);
+    const isNeeded = this.primaryColumns.some((key) => isSame(key, name)) &&
+      !column.parts.some(({ kind }) => kind === "NOT") && !isCounter(column);
+    const next = { ...column, parts: [...column.parts, ...isNeeded ? [NOT_NULL] : [], ...kept] };
+    this.columns.splice(at, 1);
+    this.#place(next, behind, at);
+    const isGenerated = column.parts.some(({ kind }) => kind === "GENERATED");
+    if (isGenerated) this.#sources.delete(name.toLowerCase());
+    else this.#sources.set(name.toLowerCase(), [column.name, old.name]);
+    return next;
+  }
+
+  /** MySQL's tables have a collation; here it is that of their texts. */
+  get #ignoresCase(): boolean {
+    const texts = this.columns.filter(isText);
+    return texts.length === 0 || texts.some(hasNoCase);
+  }
+
+  convert(ignoresCase: boolean): void {
+    this.columns = this.columns.map((column) => collated(column, ignoresCase));
+  }
+
+  #place(column: ColumnText, behind: string | null | undefined, otherwise: number): void {
+    const at = behind === undefined ? otherwise : behind === null ? 0 : this.#index(behind) + 1;
+    this.columns.splice(at, 0, column);
+  }
+
+  drop(name: string): void {
+    const at = this.find(name);
+    if (at < 0) throw cannotDrop(name);
+    const user = this.constraints.find(({ kind, columns }) =>
+      kind === "FOREIGN" && columns.some((column) => isSame(column, name))
+    );
+    if (user !== undefined) {
+      throw new MysqlFailure(
+        1828,
+        "HY000",
+        `Cannot drop column '${name}': needed in a foreign key constraint '${user.name}'`,
+      );
+    }
+    this.columns.splice(at, 1);
+    this.#sources.delete(name.toLowerCase());
+    this.constraints = this.constraints.flatMap((each) => {
+      if (!each.columns.some((column) => isSame(column, name))) return [each];
+      const rest = each.columns.filter((column) => !isSame(column, name));
+      return rest.length === 0 ? [] : [keyOf(each, rest)];
+    });
+  }
+
+  setDefault(name: string, value: string | undefined): void {
+    const at = this.#index(name);
+    const column = this.columns[at]!;
+    const parts = column.parts.filter(({ kind }) => kind !== "DEFAULT");
+    const own: Part[] = value === undefined ? [] : [{ kind: "DEFAULT", name: undefined, text: value }];
+    this.columns[at] = { ...column, parts: [...parts, ...own] };
+  }
+
+  /**
+   * Whether it gives out numbers. A table of an older version of walraft, or of SQLite, has a key that gives numbers of deleted rows
+   * again: from now on it does not.
+   */
+  counts(): boolean {
+    if (this.columns.some(isCounter)) return true;
+    const at = this.columns.findIndex(({ type, parts }) => /^INTEGER$/i.test(type) && parts.some(isPrimary));
+    if (at < 0) return false;
+    const column = this.columns[at]!;
+    const parts = column.parts.map((part) => isPrimary(part) ? { ...part, text: COUNTS } : part);
+    this.columns[at] = { ...column, parts };
+    return true;
+  }
+
+  get hasPrimary(): boolean {
+    return this.primaryColumns.length > 0;
+  }
+
+  get primaryColumns(): readonly string[] {
+    return [
+      ...this.columns.filter(({ parts }) => parts.some(isPrimary)).map(({ name }) => name),
+      ...this.constraints.filter(isPrimary).flatMap(({ columns }) => columns),
+    ];
+  }
+
+  dropPrimary(): void {
+    if (!this.hasPrimary) throw cannotDrop("PRIMARY");
+    const counter = this.columns.find(isCounter);
+    if (counter !== undefined) this.#counter = [counter.name, counter.parts.find(isPrimary)!];
+    this.constraints = this.constraints.filter((each) => !isPrimary(each));
+    this.columns = this.columns.map((column) => ({
+      ...column,
+      parts: column.parts.filter((part) => !isPrimary(part)),
+    }));
+  }
+
+  /** @param text as in CREATE TABLE */
+  constrain(text: string): ConstraintText {
+    const added = constraintText(text);
+    for (const name of added.columns) {
+      if (this.find(name) < 0) throw noKeyColumn(name);
+    }
+    if (isPrimary(added)) {
+      if (this.hasPrimary) throw twoPrimaryKeys();
+      for (const name of added.columns) this.#fill(name);
+    }
+    const isTaken = this.#named.some(({ kind, name }) =>
+      kind === added.kind && name !== undefined && added.name !== undefined && isSame(name, added.name)
+    );
+    if (isTaken) {
+      const number = added.kind === "FOREIGN" ? 1826 : 3822;
+      throw new MysqlFailure(number, "HY000", `Duplicate constraint name '${added.name}'`);
+    }
+    const { columns } = this;
+    const named = withNames(this.table, { columns, constraints: [...this.constraints, added], options: "" });
+    this.constraints = [...named.constraints];
+    return this.constraints.at(-1)!;
+  }
+
+  /** No part of a primary key is NULL. */
+  #fill(name: string): void {
+    const at = this.#index(name);
+    const column = this.columns[at]!;
+    if (column.parts.some(({ kind }) => kind === "NOT")) return;
+    const parts = column.parts.filter(({ kind, name, text }) =>
+      (kind !== "NULL" || name !== undefined) && !/^DEFAULT\s+NULL$/i.test(text)
+    );
+    this.columns[at] = { ...column, parts: [...parts, NOT_NULL] };
+  }
+
+  get #named(): readonly Part[] {
+    return [...this.columns.flatMap(({ parts }) => parts), ...this.constraints];
+  }
+
+  /** @returns whether there was a constraint of that name and of one of these kinds */
+  release(name: string, kinds: RegExp): boolean {
+    const isMeant = (part: Part): boolean =>
+      kinds.test(part.kind) && part.name !== undefined && isSame(part.name, name);
+    if (!this.#named.some(isMeant)) return false;
+    this.constraints = this.constraints.filter((each) => !isMeant(each));
+    this.columns = this.columns.map((column) => ({
+      ...column,
+      parts: column.parts.filter((part) => !isMeant(part)),
+    }));
+    return true;
+  }
+
+  /** @returns undefined where nothing has changed; else the parameters of REDEFINE_TABLE */
+  finish(): readonly [table: string, definition: string, sources: string] | undefined {
+    if (this.columns.length === 0) {
+      throw new MysqlFailure(1090, "42000", "You can't delete all columns with ALTER TABLE; use DROP TABLE");
+    }
+    this.#settleCounter();
+    const { columns, constraints } = this;
+    const text = definitionOf(withNames(this.table, { columns, constraints, options: this.#options }));
+    if (text === this.#before) return undefined;
+    return [this.table, withoutTable(text, this.table), JSON.stringify([...this.#sources.values()])];
+  }
+
+  /** A column that counts is the key of the table for SQLite; another primary key is a unique one. */
+  #settleCounter(): void {
+    const [former, key] = this.#counter ?? [];
+    if (former !== undefined && this.find(former) >= 0 && !this.columns.some(isCounter)) {
+      if (!this.hasPrimary) {
+        throw new MysqlFailure(
+          1075,
+          "42000",
+          "Incorrect table definition; there can be only one auto column and it must be defined as a key",
+        );
+      }
+      const at = this.find(former);
+      const column = this.columns[at]!;
+      this.columns[at] = { ...column, parts: [key!, ...column.parts] };
+    }
+    const counter = this.columns.find(isCounter);
+    if (counter === undefined) return;
+    this.constraints = this.constraints.flatMap((each) => {
+      if (!isPrimary(each)) return [each];
+      if (each.columns.length === 1 && isSame(each.columns[0]!, counter.name)) return [];
+      return [keyOf({ ...each, kind: "UNIQUE" }, each.columns)];
+    });
+    this.columns = this.columns.map((column) => {
+      if (column === counter) return column;
+      const parts = column.parts.map((part) =>
+        isPrimary(part) ? { ...part, kind: "UNIQUE" as const, text: "UNIQUE" } : part
+      );
+      return { ...column, parts };
+    });
+  }
+}
+
+function isText({ type }: ColumnText): boolean {
+  return /CHAR|TEXT|CLOB/i.test(type);
+}
+
+function hasNoCase({ parts }: ColumnText): boolean {
+  return parts.some(({ kind, text }) => kind === "COLLATE" && /NOCASE/i.test(text));
+}
+
+function collated(column: ColumnText, ignoresCase: boolean): ColumnText {
+  if (!isText(column) || hasNoCase(column) === ignoresCase) return column;
+  const parts = column.parts.filter(({ kind }) => kind !== "COLLATE");
+  const own: Part[] = ignoresCase ? [{ kind: "COLLATE", name: undefined, text: "COLLATE NOCASE" }] : [];
+  return { ...column, parts: [...parts, ...own] };
+}
+
+function keyOf(constraint: ConstraintText, columns: readonly string[]): ConstraintText {
+  if (constraint.kind !== "PRIMARY" && constraint.kind !== "UNIQUE") {
+    throw syntaxFailure(`The columns of ${constraint.text} cannot change`);
+  }
+  const start = constraint.kind === "PRIMARY" ? "PRIMARY KEY" : "UNIQUE";
+  return { ...constraint, columns, text: `${start} (${columns.map(quotedName).join(", ")})` };
+}
+
+export function unknownColumn(name: string, table: string): MysqlFailure {
+  return new MysqlFailure(1054, "42S22", `Unknown column '${name}' in '${table}'`);
+}
+
+export function cannotDrop(name: string): MysqlFailure {
+  return new MysqlFailure(1091, "42000", `Can't DROP '${name}'; check that column/key exists`);
+}
+
+export function noKeyColumn(name: string): MysqlFailure {
+  return new MysqlFailure(1072, "42000", `Key column '${name}' doesn't exist in table`);
+}
+
+function twoPrimaryKeys(): MysqlFailure {
+  return new MysqlFailure(1068, "42000", "Multiple primary key defined");
+}

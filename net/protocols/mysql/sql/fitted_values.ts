@@ -1,0 +1,275 @@
+/** Values as the types of their columns have them: SQLite would store a text of any length, a word in a column of numbers, a day that no month has. */
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { MysqlFailure } from "../failure.ts";
+import { roundedDigits } from "../functions/number_functions.ts";
+import { dateText, MICROS, type Moment, momentAt, momentOf, secondsOf } from "../functions/moments.ts";
+import { quoted } from "./literals.ts";
+import { dateTimeText, inUtc } from "./stored_moments.ts";
+
+/** What a client hears where its mode is not strict, and as an error where it is. */
+export interface Warning {
+  readonly code: number;
+  readonly message: string;
+}
+
+/** The answer to SHOW WARNINGS. MySQL keeps no more either. */
+export function warningsText(warnings: readonly Warning[]): string {
+  const rows = warnings.slice(0, WARNINGS_MAX).map(({ code, message }) =>
+    `('Warning', ${code}, ${quoted(message)})`
+  );
+  const columns = "column1 AS Level, column2 AS Code, column3 AS Message";
+  return `SELECT ${columns} FROM (VALUES ${rows.join() || "(NULL, NULL, NULL)"})${
+    rows.length === 0 ? " WHERE 0" : ""
+  }`;
+}
+
+export interface FittingColumn {
+  readonly name: string;
+  /** In small letters, as it was declared. */
+  readonly type: string;
+}
+
+/** One that did not fit, and what is stored instead. */
+interface Misfit {
+  readonly code: number;
+  readonly state: string;
+  readonly reason: string;
+  readonly stored: string;
+}
+
+/** @returns undefined: it stays as it is */
+type Fit = (given: string, isText: boolean) => string | Misfit | undefined;
+
+export interface Fitter {
+  readonly column: FittingColumn;
+  readonly fit: Fit;
+  /** Texts are stored, and not numbers. */
+  readonly isText: boolean;
+}
+
+const INTEGER_BITS: Readonly<Record<string, number>> = {
+  tinyint: 8,
+  smallint: 16,
+  mediumint: 24,
+  int: 32,
+  integer: 32,
+};
+const WARNINGS_MAX = 64;
+const MICROS_DIGITS = 6;
+const LITERAL = /^(?:'(?:[^']|'')*'|-?[\d.]+)$/;
+const INVALID_JSON = 3140;
+const NUMBER = /^\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)/i;
+/** Most of those that programs write: nothing is left to say about them. */
+const USUAL_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
+const USUAL_DATE_TIME = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8]) (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d$/;
+const ZERO_DATE = /^0000-00-00/;
+const ZERO_TIME = "00:00:00";
+
+/** @param allowsZeroDates `0000-00-00` is a day, as in MySQL without the mode NO_ZERO_DATE */
+export function fitterOf(column: FittingColumn, allowsZeroDates: boolean): Fitter | undefined {
+  const [, word = "", size, scale = "0", sign] =
+    /^(\w+)(?:\s*\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?\s*(unsigned)?/.exec(column.type) ?? [];
+  const bits = INTEGER_BITS[word];
+  const isUnsigned = sign !== undefined;
+  if (bits !== undefined) {
+    const half = 2 ** (bits - 1);
+    return {
+      column,
+      fit: whole(isUnsigned ? 0 : -half, isUnsigned ? 2 * half - 1 : half - 1),
+      isText: false,
+    };
+  }
+  switch (word) {
+    case "bigint":
+      // Those that SQLite would round are refused elsewhere.
+      return { column, fit: whole(isUnsigned ? 0 : -Infinity, Infinity), isText: false };
+    case "bool":
+    case "boolean":
+      return { column, fit: whole(-128, 127), isText: false };
+    case "dec":
+    case "decimal":
+    case "numeric":
+      return size === undefined
+        ? undefined
+        : { column, fit: decimal(Number(size), Number(scale), isUnsigned), isText: false };
+    case "double":
+    case "float":
+    case "real":
+      return { column, fit: real(isUnsigned), isText: false };
+    case "char":
+    case "varchar":
+      return size === undefined ? undefined : { column, fit: short(Number(size)), isText: true };
+    case "date":
+      return { column, fit: moment(undefined, allowsZeroDates), isText: true };
+    case "datetime":
+    case "timestamp":
+      return { column, fit: moment(Number(size ?? 0), allowsZeroDates), isText: true };
+    case "json":
+      return { column, fit: json, isText: true };
+  }
+  return undefined;
+}
+
+function outOfRange(stored: number | string): Misfit {
+  return { code: 1264, state: "22003", reason: "Out of range value", stored: String(stored) };
+}
+
+/** `'12abc'` and `'abc'` are two errors in MySQL. */
+function noNumber(kind: string, given: string): Misfit | undefined {
+  const stored = NUMBER.exec(given)?.[1];
+  if (stored === undefined) {
+    return {
+      code: 1366,
+      state: "HY000",
+      reason: `Incorrect ${kind} value: '${given.slice(0, 64)}'`,
+      stored: "0",
+    };
+  }
+  if (given.trim().length === stored.length) return undefined;
+  return { code: 1265, state: "01000", reason: "Data truncated", stored };
+}
+
+const SHORT_DIGITS = /^\d{1,2}$/;
+
+function whole(min: number, max: number): Fit {
+  return (given, isText) => {
+    if (SHORT_DIGITS.test(given)) return undefined;
+    const misfit = isText ? noNumber("integer", given) : undefined;
+    if (misfit !== undefined) return { ...misfit, stored: String(Math.trunc(Number(misfit.stored))) };
+    const value = Number(given);
+    if (value < min || value > max) return outOfRange(value < min ? min : max);
+    return Number.isInteger(value) ? undefined : String(roundedDigits(value, 0, true));
+  };
+}
+
+function real(isUnsigned: boolean): Fit {
+  return (given, isText) => {
+    const misfit = isText ? noNumber("double", given) : undefined;
+    return misfit ?? (isUnsigned && Number(given) < 0 ? outOfRange(0) : undefined);
+  };
+}
+
+function decimal(precision: number, scale: number, isUnsigned: boolean): Fit {
+  const most = 10 ** (precision - scale);
+  return (given, isText) => {
+    const misfit = isText ? noNumber("decimal", given) : undefined;
+    if (misfit !== undefined) return misfit;
+    if (isUnsigned && Number(given) < 0) return outOfRange(0);
+    const [, decimals = ""] = /^[^e.]*\.(\d*)$/i.exec(given) ?? [];
+    const own = decimals.length > scale ? roundedDigits(given.trim(), scale, true) : given;
+    if (Math.abs(Number(own)) < most) return own === given ? undefined : own;
+    const nines = `${"9".repeat(precision - scale) || "0"}${scale === 0 ? "" : `.${"9".repeat(scale)}`}`;
+    return outOfRange(Number(given) < 0 ? `-${nines}` : nines);
+  };
+}
+
+/** Spaces at the end are cut without a word. */
+function short(length: number): Fit {
+  return (given) => {
+    if (given.length <= length) return undefined;
+    const letters = [...given];
+    if (letters.length <= length) return undefined;
+    const stored = letters.slice(0, length).join("");
+    if (letters.slice(length).every((letter) => letter === " ")) return stored;
+    return { code: 1406, state: "22001", reason: "Data too long", stored };
+  };
+}
+
+/** @param decimals of a second; undefined: there is only a day */
+function moment(decimals: number | undefined, allowsZeroDates: boolean): Fit {
+  const kind = decimals === undefined ? "date" : "datetime";
+  const zeros = decimals === undefined ? "0000-00-00" : `0000-00-00 ${ZERO_TIME}`;
+  const usual = decimals === undefined ? USUAL_DATE : USUAL_DATE_TIME;
+  return (given) => {
+    if (usual.test(given)) return undefined;
+    const found = momentOf(given);
+    const isReal = found !== undefined && found.month > 0 && found.day > 0;
+    if (!isReal && !(allowsZeroDates && ZERO_DATE.test(given))) {
+      return {
+        code: 1292,
+        state: "22007",
+        reason: `Incorrect ${kind} value: '${given.slice(0, 64)}'`,
+        stored: zeros,
+      };
+    }
+    const written = !isReal
+      ? zeros
+      : decimals === undefined
+      ? dateText(found)
+      : dateTimeText(rounded(inUtc(found, given), decimals));
+    return written === given ? undefined : written;
+  };
+}
+
+/** @param decimals of the column; one without any keeps all that it is given */
+function rounded(found: Moment, decimals: number): Moment {
+  const unit = 10 ** (MICROS_DIGITS - (decimals === 0 ? MICROS_DIGITS : decimals));
+  const micros = Math.round(found.micros / unit) * unit;
+  return micros < MICROS ? { ...found, micros } : momentAt(secondsOf(found) + 1, 0);
+}
+
+function json(given: string, isText: boolean): Misfit | undefined {
+  try {
+    if (isText) JSON.parse(given);
+    return undefined;
+  } catch {
+    return { code: INVALID_JSON, state: "22032", reason: "Invalid JSON text", stored: "null" };
+  }
+}
+
+/** Fits values one by one, and notes what it had to change. */
+export class ValueFitting {
+  readonly warnings: Warning[] = [];
+  readonly #isStrict: boolean;
+  readonly #given: readonly SqlParameter[];
+  /** Made with the first change: there may be many, and as many values. */
+  #changed: SqlParameter[] | undefined;
+  row = 1;
+
+  constructor(isStrict: boolean, parameters: readonly SqlParameter[]) {
+    this.#isStrict = isStrict;
+    this.#given = parameters;
+  }
+
+  /** The client's, with what was changed. */
+  get parameters(): readonly SqlParameter[] {
+    return this.#changed ?? this.#given;
+  }
+
+  /**
+   * @param value of SQLite's text; what is not a literal or a parameter stays as it is
+   * @returns undefined: it fits
+   * @throws MysqlFailure where it does not, in the strict mode
+   */
+  fitted(value: string, fitter: Fitter): string | undefined {
+    if (value.startsWith("?")) return this.#fitParameter(Number(value.slice(1)) - 1, fitter);
+    const isText = value.startsWith("'");
+    // One of several may be `'a' || 'b'`.
+    const isPlain = isText && value.indexOf("'", 1) === value.length - 1;
+    if (!isPlain && !LITERAL.test(value)) return undefined;
+    const given = isText ? value.slice(1, -1) : value;
+    const own = this.#fit(isPlain || !isText ? given : given.replaceAll("''", "'"), isText, fitter);
+    if (own === undefined) return undefined;
+    return fitter.isText ? quoted(own) : own;
+  }
+
+  #fitParameter(at: number, fitter: Fitter): undefined {
+    const value = this.parameters[at];
+    const isText = typeof value === "string";
+    if (!isText && typeof value !== "number" && typeof value !== "bigint") return;
+    const own = this.#fit(String(value), isText, fitter);
+    if (own === undefined) return;
+    this.#changed ??= [...this.#given];
+    this.#changed[at] = fitter.isText ? own : Number(own);
+  }
+
+  #fit(given: string, isText: boolean, { column, fit }: Fitter): string | undefined {
+    const own = fit(given, isText);
+    if (typeof own !== "object") return own;
+    const message = `${own.reason} for column '${column.name}' at row ${this.row}`;
+    // MySQL has no JSON that is none in any mode.
+    if (this.#isStrict || own.code === INVALID_JSON) throw new MysqlFailure(own.code, own.state, message);
+    this.warnings.push({ code: own.code, message });
+    return own.stored;
+  }
+}

@@ -1,0 +1,89 @@
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { Buffer } from "node:buffer";
+import { NO_FACTS } from "../../../../../tests/support/mysql_facts.ts";
+import { Script } from "../script.ts";
+
+/** All that SQLite is to run for one statement. */
+function inSqlite(text: string): readonly string[] {
+  const { text: first, more } = new Script(Buffer.from(text).toString("latin1"), NO_FACTS, true).next()!;
+  return [first, ...more.map((each) => each.text)];
+}
+
+Deno.test("a table as mysqldump writes it counts its rows and has its indexes", () => {
+  const text = "CREATE TABLE `author` (`id` int(10) unsigned NOT NULL AUTO_INCREMENT, " +
+    "`name` varchar(20) CHARACTER SET latin1 NOT NULL DEFAULT 'a, (b' COMMENT 'it''s, (', PRIMARY KEY (`id`), " +
+    "UNIQUE KEY `by_name` (`name`(10)), KEY `both` (`name`,`id`) USING BTREE" +
+    ") ENGINE=InnoDB AUTO_INCREMENT=3 DEFAULT CHARSET=utf8mb4 COMMENT='x'";
+  using database = new DatabaseSync(":memory:");
+  for (const each of inSqlite(text)) database.exec(each);
+  database.exec("INSERT INTO author DEFAULT VALUES");
+  deepStrictEqual({ ...database.prepare("SELECT * FROM author").get() }, { id: 3, name: "a, (b" });
+  deepStrictEqual(
+    database.prepare(`SELECT name, "unique" AS u FROM pragma_index_list('author')`).all().map((row) => ({
+      ...row,
+    })),
+    [{ name: "author.both", u: 0 }, { name: "author.by_name", u: 1 }],
+  );
+});
+
+Deno.test("types that only MySQL has", () => {
+  const text =
+    "CREATE TABLE IF NOT EXISTS `a b` (id int PRIMARY KEY, a decimal(10,2) unsigned zerofill DEFAULT '0.00', " +
+    "`it's` enum('x','it''s') NOT NULL DEFAULT 'x', c set('x','y'), " +
+    "at timestamp NULL DEFAULT NULL ON UPDATE CURRENT_TIMESTAMP, FULLTEXT KEY id (c) COMMENT 'x') ENGINE=InnoDB";
+  using database = new DatabaseSync(":memory:");
+  // Programs say so whenever they start.
+  for (const each of [...inSqlite(text), ...inSqlite(text)]) database.exec(each);
+  database.exec("INSERT INTO `a b` (id) VALUES (1); UPDATE `a b` SET c = 'x,y'");
+  const row = database.prepare("SELECT id, a, `it's`, c, at > '2020' AS changed FROM `a b`").get();
+  deepStrictEqual({ ...row }, { id: 1, a: 0, "it's": "x", c: "x,y", changed: 1 });
+  throws(() => database.exec("UPDATE `a b` SET `it's` = 'z'"), /CHECK/);
+});
+
+Deno.test("SQLite's own tables stay as they are", () => {
+  for (
+    const text of [
+      "CREATE TABLE t (a, b INT) STRICT, WITHOUT ROWID",
+      "CREATE TABLE t AS SELECT 1",
+      "SELECT (1)",
+    ]
+  ) {
+    deepStrictEqual(inSqlite(text).map((each) => each.replace(",\n", ", ")), [text]);
+  }
+  throws(() => inSqlite("CREATE TABLE t (a TEXT AUTO_INCREMENT)"), { number: 1064 });
+});
+
+Deno.test("DROP TABLE takes several", () => {
+  deepStrictEqual(inSqlite("DROP TABLE IF EXISTS `a,b`, c"), [
+    "DROP TABLE IF EXISTS `a,b`",
+    "DROP TABLE IF EXISTS c",
+  ]);
+});
+
+Deno.test("INSERT: pairs become columns and values; defaults are left out", () => {
+  const cases = {
+    "INSERT INTO t SET `a` = 'x, (', b = ?": "INSERT INTO t (`a`,b) VALUES ('x, (',?1)",
+    "INSERT INTO t (`id`,`a`) VALUES (DEFAULT,?)": "INSERT INTO t (`a`) VALUES (?1)",
+    "INSERT INTO t (id, a) VALUES (DEFAULT, 'DEFAULT'), (DEFAULT, max(1, 2))":
+      "INSERT INTO t (a) VALUES ('DEFAULT'), (max(1, 2))",
+    "INSERT INTO t (a, b) VALUES (1, default) ON CONFLICT DO UPDATE SET a = 2":
+      "INSERT INTO t (a) VALUES (1) ON CONFLICT DO UPDATE SET a = 2",
+    "INSERT INTO t (id) VALUES (DEFAULT)": "INSERT INTO t DEFAULT VALUES",
+    "INSERT INTO t (`'0'`, `it's`, b) VALUES ('x', 'y', DEFAULT)":
+      "INSERT INTO t (`'0'`, `it's`) VALUES ('x', 'y')",
+    "INSERT INTO t () VALUES ()": "INSERT INTO t DEFAULT VALUES",
+    "INSERT INTO t SELECT a FROM u ON CONFLICT DO UPDATE SET a = 1":
+      "INSERT INTO t SELECT a FROM u WHERE TRUE ON CONFLICT DO UPDATE SET a = 1",
+    "INSERT INTO t (id, a) VALUES (DEFAULT, 1), (2, 3)": "INSERT INTO t (a) VALUES (1)",
+    "INSERT INTO t VALUES ('a SET b', 1)": "INSERT INTO t VALUES ('a SET b', 1)",
+    "INSERT INTO t (a) VALUES (1) ON CONFLICT DO UPDATE SET a = excluded.a":
+      "INSERT INTO t (a) VALUES (1) ON CONFLICT DO UPDATE SET a = excluded.a",
+  };
+  for (const [text, expected] of Object.entries(cases)) {
+    strictEqual(
+      inSqlite(text)[0]!.replaceAll("( ", "(").replaceAll(", ", ","),
+      expected.replaceAll(", ", ","),
+    );
+  }
+});

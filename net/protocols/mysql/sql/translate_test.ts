@@ -1,0 +1,413 @@
+import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { DatabaseSync } from "node:sqlite";
+import fc from "fast-check";
+import { NO_FACTS } from "../../../../tests/support/mysql_facts.ts";
+import { Script } from "./script.ts";
+import { withValues } from "./parameter_sources.ts";
+import { shown } from "./show.ts";
+import type { ServerFacts } from "./translate.ts";
+
+const FACTS: ServerFacts = {
+  ...NO_FACTS,
+  database: "shop",
+  variable: (name) => ({ autocommit: 1, version_comment: "it's" })[name],
+  fact: (name) => (name === "USER" ? "ann@%" : undefined),
+};
+
+function translate(text: string, facts: ServerFacts): string {
+  const script = new Script(text, facts, true);
+  const { text: sql, database } = script.next()!;
+  strictEqual(script.hasNext, false);
+  return database === undefined ? sql : `${database}: ${sql}`;
+}
+
+const toSqlite = (text: string): string => translate(Buffer.from(text).toString("latin1"), FACTS);
+
+/** What SQLite reads in the place of a literal: its text, in which there may be a NUL, or the bytes of a blob. */
+function valueOf(literal: string): unknown {
+  using database = new DatabaseSync(":memory:");
+  const sql = `SELECT typeof(v) AS type, CAST(v AS BLOB) AS bytes FROM (SELECT ${literal} AS v)`;
+  const { type, bytes } = database.prepare(toSqlite(sql)).get() as { type: string; bytes: Uint8Array };
+  return type === "text" ? new TextDecoder().decode(bytes) : bytes;
+}
+
+Deno.test("a parameter is the same text whichever client wrote it into the statement", () => {
+  // The value x'y\z of https://… as 17 clients send it, with and without "no backslash escapes".
+  for (const literal of [String.raw`'x\'y\\z'`, String.raw`'x''y\\z'`, String.raw`"x'y\\z"`]) {
+    strictEqual(valueOf(literal), String.raw`x'y\z`);
+  }
+});
+
+Deno.test("a parameter cannot end its string", () => {
+  for (
+    const attack of [String.raw`\' OR 1=1 -- `, "' OR 1=1 -- ", '" OR 1=1 #', "\0'; DROP TABLE t; --", "\\"]
+  ) {
+    const escaped = attack.replace(
+      /[\0'"\\]/g,
+      (character) => (character === "\0" ? "\\0" : `\\${character}`),
+    );
+    strictEqual(valueOf(`'${escaped}'`), attack);
+    strictEqual(valueOf(`"${escaped}"`), attack);
+    strictEqual(valueOf(`'${attack.replaceAll("\\", "\\\\").replaceAll("'", "''")}'`), attack);
+  }
+});
+
+Deno.test("any text arrives as it was, however a client escapes it and whatever is done to the statement", () => {
+  const special: Record<string, string> = { "\0": "\\0", "\n": "\\n", "\r": "\\r", "\x1a": "\\Z" };
+  const escapes = [
+    (text: string) =>
+      [...text].map((letter) => special[letter] ?? (`'"\\`.includes(letter) ? `\\${letter}` : letter)).join(
+        "",
+      ),
+    // Connector/J.
+    (text: string) => text.replaceAll("\\", "\\\\").replaceAll("'", "''"),
+  ];
+  const statements = [
+    "INSERT INTO t (id, a) VALUES (DEFAULT, ?)",
+    "INSERT INTO t SET a = ?",
+    "INSERT INTO t (a, `it's`) VALUES (CONCAT(?, ''), IF(1, ?, 2)) # '",
+  ];
+  const piece = fc.constantFrom(
+    "'",
+    '"',
+    "\\",
+    "`",
+    "--",
+    " ",
+    "/*",
+    "*/",
+    "#",
+    ",",
+    "(",
+    ")",
+    ";",
+    "%",
+    "\0",
+    "\n",
+    "é",
+    "DEFAULT",
+    "'0'",
+    "?",
+  );
+  using database = new DatabaseSync(":memory:");
+  database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, `it's`)");
+  fc.assert(fc.property(fc.array(piece), (pieces) => {
+    const text = pieces.join("");
+    for (const escape of escapes) {
+      for (const statement of statements) {
+        const sent = statement.replaceAll("?", () => `'${escape(text)}'`);
+        const sql = toSqlite(sent);
+        database.exec(sql);
+        const { bytes } = database.prepare("SELECT CAST(a AS BLOB) AS bytes FROM t ORDER BY id DESC").get()!;
+        strictEqual(new TextDecoder().decode(bytes as Uint8Array), text, sql);
+      }
+      // Its name is said again, as that of a column; in a pattern, the backslash is for LIKE.
+      const query = `SELECT CONCAT('${escape(text)}'), COUNT(*) FROM t WHERE '${escape(text)}' LIKE ` +
+        `CONCAT('${escape(text.replace(/[%_\\]/g, "\\$&"))}', '') /*!50000 AND '${
+          escape(text)
+        }' */ IS NOT NULL`;
+      const statement = database.prepare(toSqlite(query));
+      const [[value, count]] = [Object.values(statement.get()!)] as [[string, number]];
+      strictEqual(statement.columns().length, 2);
+      if (!text.includes("\0")) deepStrictEqual([value, count > 0], [text, true]);
+    }
+  }));
+});
+
+Deno.test("strings: escapes, characters beyond ASCII, neighbours, character sets", () => {
+  strictEqual(valueOf(String.raw`'\n\t\r\b\Z\q'`), "\n\t\r\b\x1aq");
+  strictEqual(valueOf("'Åse 😀'"), "Åse 😀");
+  strictEqual(valueOf("'a' 'b'\n\"c\""), "abc");
+  strictEqual(valueOf("_utf8mb4'a'"), "a");
+  strictEqual(valueOf("N'a'"), "a");
+});
+
+Deno.test("blobs come as hexadecimal digits or as raw bytes", () => {
+  deepStrictEqual(valueOf("x'00ff'"), new Uint8Array([0, 255]));
+  deepStrictEqual(valueOf("0xfff"), new Uint8Array([15, 255]));
+  const raw = `SELECT _binary'\\0\xff\\'' AS "b"`;
+  strictEqual(translate(raw, FACTS), "SELECT x'00ff27' AS 'b'");
+  // PyMySQL before 1.2.4.
+  strictEqual(translate("SELECT '\\0\xff'", FACTS), "SELECT x'00ff'");
+});
+
+Deno.test("long literals are parameters: a statement's text has a limit", () => {
+  const long = "é".repeat(70_000);
+  const text = `SELECT LOCATE('${long}', 'a'), _binary'${long}', 'short'`;
+  const script = new Script(Buffer.from(text).toString("latin1"), FACTS);
+  const { text: sql, sources } = script.next()!;
+  strictEqual(sql, "SELECT instr(lower( 'a'), lower(?1)), ?2, 'short' AS `short`");
+  deepStrictEqual(sources, [long, Buffer.from(long)]);
+});
+
+Deno.test("comments are MySQL's: a double minus is none", () => {
+  strictEqual(toSqlite("SELECT 5--1 # x\n, 2 -- y"), "SELECT 5- -1 AS `5--1`, 2");
+  strictEqual(toSqlite("/*! SELECT '*'+2 */"), "SELECT '*'+2");
+  strictEqual(
+    toSqlite("SELECT /* ' */ /*!40001 SQL_NO_CACHE */ 1 /*!80037 ,2 ' */ FROM t /*! LIMIT 3 */").replace(
+      / +/g,
+      " ",
+    ),
+    "SELECT 1 FROM t LIMIT 3",
+  );
+});
+
+Deno.test("what SQLite would read as something else is refused", () => {
+  for (
+    const text of [
+      "SELECT [a]",
+      "SELECT :a",
+      "SELECT $$",
+      "SELECT @a := 1",
+      "SELECT (1",
+      "SELECT 1)",
+      "SELECT 'a",
+      "SELECT `a",
+      "/* a",
+      "/*! a",
+      "SELECT \xff",
+      "SELECT \0 1",
+    ]
+  ) {
+    throws(() => new Script(text, FACTS).next(), { name: "MysqlFailure" });
+  }
+  strictEqual(toSqlite("SELECT ?1"), "SELECT ?1 1 AS `?1`");
+  // Every client would see what was true for the one that made it.
+  for (const text of ["VIEW v AS SELECT USER()", "TABLE t (a TEXT DEFAULT (USER()))"]) {
+    throws(() => toSqlite(`CREATE ${text}`), { number: 1235 });
+  }
+});
+
+Deno.test("LIKE knows the backslash", () => {
+  strictEqual(toSqlite(String.raw`SELECT a LIKE 'x\_%' b`), String.raw`SELECT a LIKE 'x\_%' ESCAPE '\' b`);
+  strictEqual(
+    toSqlite("SELECT a LIKE ? ESCAPE '|' b, a LIKE ?"),
+    "SELECT a LIKE ?1 ESCAPE '|' b, a LIKE ?2 ESCAPE '\\' AS `a LIKE ?`",
+  );
+  strictEqual(
+    toSqlite("SELECT 1 FROM t WHERE a LIKE CONCAT('%', ?, '%') AND a LIKE ? || '%' OR a LIKE 'x%'"),
+    "SELECT 1 FROM t WHERE a LIKE ('%' ||  ?1 ||  '%') ESCAPE '\\' AND a LIKE ?2 || '%' ESCAPE '\\' OR a LIKE 'x%'",
+  );
+});
+
+Deno.test("what the connection knows is a parameter, under the name that the client wrote", () => {
+  const sourcesOf = (text: string) => {
+    const { text: sql, sources, parameterCount } = new Script(text, FACTS, true).next()!;
+    return [sql, sources, parameterCount];
+  };
+  deepStrictEqual(sourcesOf("SELECT @@version_comment, ?, USER(), @@version_comment limit ?"), [
+    "SELECT ?1 AS `@@version_comment`, ?2 AS `?`, ?3 AS `USER()`, ?1 AS `@@version_comment` limit ?4",
+    [{ variable: "version_comment" }, { value: 0 }, { fact: "USER" }, { value: 1 }],
+    2,
+  ]);
+  // Functions turn values around, or repeat them.
+  deepStrictEqual(
+    sourcesOf("SELECT LOCATE(?, ?) AS a, CAST(? AS CHAR(3)) AS b")[0],
+    [
+      "SELECT instr(lower( ?2), lower(?1)) AS a, substr(CAST(?3 AS TEXT), 1, 3) AS b",
+    ][0],
+  );
+  strictEqual(
+    toSqlite("SELECT DATABASE(), NOW()"),
+    "SELECT 'shop' AS `DATABASE()`, CURRENT_TIMESTAMP AS `NOW()`",
+  );
+  strictEqual(toSqlite("SET @@session.autocommit = OFF"), "SET autocommit = OFF");
+  throws(() => toSqlite("SELECT @@nonsense"), { number: 1193 });
+  const { text, into, more } = new Script("SET @old = @@nonsense, time_zone = @a", FACTS).next()!;
+  deepStrictEqual([text, into, more], ["SELECT NULL", ["old"], [
+    { text: "SET time_zone = ?1", sources: [{ own: "a" }], into: undefined },
+  ]]);
+  // For statements that SQLite never sees.
+  strictEqual(
+    withValues("SET a = ?2, '?1' = ?1, `?1` = ?3", ["it's", 5, null]),
+    "SET a = 5, '?1' = 'it''s', `?1` = NULL",
+  );
+});
+
+Deno.test("forms that clients send by themselves", () => {
+  strictEqual(
+    toSqlite("INSERT IGNORE INTO `shop`.`t` (a) VALUES (1) ON DUPLICATE KEY UPDATE a = VALUES(a)"),
+    "INSERT OR IGNORE INTO main.`t` (a) VALUES (1) ON CONFLICT DO UPDATE SET a = excluded.a",
+  );
+  strictEqual(
+    toSqlite("INSERT INTO t SELECT CONCAT(1, 2) ON DUPLICATE KEY UPDATE a = IF(1, 2, 3)"),
+    "INSERT INTO t SELECT (1 ||  2) AS `CONCAT(1, 2)` ON CONFLICT DO UPDATE SET a = iif(1, 2, 3)",
+  );
+  strictEqual(toSqlite("SELECT shop.t.a FROM shop.t FOR UPDATE"), "SELECT main.t.a FROM main.t");
+  strictEqual(
+    toSqlite(
+      "/*!50001 CREATE ALGORITHM=MERGE */ /*!50013 DEFINER=`a`@`%` SQL SECURITY INVOKER */ /*!50001 VIEW v AS SELECT 1 */",
+    )
+      .replace(/ +/g, " "),
+    "CREATE VIEW v AS SELECT 1",
+  );
+  strictEqual(toSqlite("SELECT shop.a FROM t AS shop"), "SELECT shop.a FROM t AS shop");
+});
+
+Deno.test("statements are given one by one; those inside of a trigger belong to it", () => {
+  const trigger =
+    "CREATE TRIGGER a AFTER INSERT ON t BEGIN SELECT CASE 1 WHEN 1 THEN 2 END; DELETE FROM u; END";
+  const script = new Script(`;SELECT ';';; ${trigger};/* c */ SELECT 2;`, FACTS);
+  const texts = [];
+  while (script.hasNext) texts.push(script.next()!.text.trim());
+  deepStrictEqual(texts, ["SELECT ';' AS `;`", trigger, "SELECT 2"]);
+});
+
+Deno.test("a statement runs in the database that its tables are said to be in", () => {
+  strictEqual(
+    toSqlite("SELECT a, `b` FROM other.t ORDER BY a DESC, b"),
+    "other: SELECT a, `b` FROM main.t ORDER BY a DESC, b",
+  );
+  strictEqual(
+    toSqlite("INSERT INTO other.t (a, b) VALUES (1, 2)"),
+    "other: INSERT INTO main.t (a, b) VALUES (1, 2)",
+  );
+  strictEqual(
+    toSqlite("CREATE TABLE `other`.`t` (a INT REFERENCES `other`.`u` (a) ON UPDATE CASCADE, b INT)"),
+    "other: CREATE TABLE main.`t` (a INT REFERENCES `u` (a) ON UPDATE CASCADE,\nb INT)",
+  );
+  // What WITH names is in no database.
+  strictEqual(
+    toSqlite("WITH n AS (SELECT 1 FROM other.t), `m` AS (SELECT 2) SELECT * FROM n, `m` JOIN other.u"),
+    "other: WITH n AS (SELECT 1 FROM main.t), `m` AS (SELECT 2) SELECT * FROM n, `m` JOIN main.u",
+  );
+  for (
+    const text of [
+      "FROM other.t, u",
+      "FROM u, other.t",
+      "FROM other.t JOIN u",
+      "FROM shop.u JOIN other.t",
+      "FROM a.t, b.t",
+    ]
+  ) {
+    throws(() => toSqlite(`SELECT * ${text}`), { number: 1235 });
+  }
+});
+
+Deno.test("functions that clients send", () => {
+  const cases = {
+    "CONCAT('a', IF(1, UCASE('b'), 'c'))": "aB",
+    "LEFT('abc', 2)": "ab",
+    "RIGHT('abc', 2)": "bc",
+    "1 + LOCATE(')', 'ab)')": 4,
+    "CONVERT('12', UNSIGNED INTEGER)": 12,
+    "CONVERT('é' USING utf8mb4)": "é",
+    "LEFT(CAST('2020-01-02 03:04:05' AS DATE), 20)": "2020-01-02",
+    "CAST(1.9 AS SIGNED) + CAST('1.9' AS SIGNED)": 3,
+    "CAST(12345 AS CHAR(2))": "12",
+    "CAST('1.239' AS DECIMAL(4, 1))": 1.2,
+    "CONCAT(CONVERT(9007199254740993, DECIMAL(20, 0)))": "9007199254740993",
+    "CAST('2020-01-02' AS DATETIME)": "2020-01-02 00:00:00",
+    "UNIX_TIMESTAMP('1970-01-01 00:10:01') DIV 300 * 300": 600,
+    "7.5 DIV 2 * 3 - 7 DIV 2": 6,
+    "9 - 5 / 2 * 3 / 2": 5.25,
+    "CONCAT(9007199254740993 DIV 1)": "9007199254740993",
+    "DATE_FORMAT(FROM_UNIXTIME(60), '%Y-%m %H:%i')": "1970-01 00:01",
+    "YEAR('2020-01-02')": 2020,
+    "QUARTER('2020-04-01')": 2,
+    "DATE_SUB('2020-03-01', INTERVAL 1 DAY)": "2020-02-29",
+    "DATE_ADD('2020-03-01 01:02:03', INTERVAL 1 + 1 WEEK)": "2020-03-15 01:02:03",
+    "DATE_ADD('2020-01-31', INTERVAL 1 MONTH)": "2020-02-29",
+    "DATE_ADD('2020-01-31', INTERVAL 1 HOUR)": "2020-01-31 01:00:00",
+    "TIMEDIFF('2020-01-01 01:00', '2020-01-02 03:00:01')": "-26:00:01",
+    "CONVERT_TZ('2020-03-01 01:02:03', 'UTC', '-02:30')": "2020-02-29 22:32:03",
+    "STR_TO_DATE(CONCAT(DATE_FORMAT('2020-03-05', '%Y-%m'), '-01'), '%Y-%m-%d')": "2020-03-01",
+    "TIME_FORMAT(TIMEDIFF('2020-03-01 03:00', '2020-03-01 01:30'), '%H:%i')": "01:30",
+    "GROUP_CONCAT('a' ORDER BY 1 SEPARATOR ', ')": "a",
+    "GROUP_CONCAT(DISTINCT 'a' SEPARATOR ',')": "a",
+    "'A' = 'a' COLLATE utf8mb4_0900_ai_ci": 1,
+  };
+  using database = new DatabaseSync(":memory:");
+  for (const [call, value] of Object.entries(cases)) {
+    deepStrictEqual({ ...database.prepare(toSqlite(`SELECT ${call} AS v`)).get() }, { v: value }, call);
+  }
+});
+
+Deno.test("columns of an answer are called what the client wrote", () => {
+  using database = new DatabaseSync(":memory:");
+  database.exec("CREATE TABLE t (a)");
+  const names = (sql: string) => database.prepare(toSqlite(sql)).columns().map(({ name }) => name);
+  deepStrictEqual(
+    names(
+      "SELECT YEAR(a), LENGTH( a ) , t.a, IF(a, 'it\\'s', \"`\") x, COUNT(*), YEAR(a) + 1 FROM t ORDER BY a, NOW()",
+    ),
+    ["YEAR(a)", "LENGTH( a )", "a", "x", "COUNT(*)", "YEAR(a) + 1"],
+  );
+  deepStrictEqual(names("SELECT DISTINCT CONCAT(a, '`é') FROM t UNION SELECT 1"), ["CONCAT(a, '`é')"]);
+});
+
+Deno.test("no text keeps the node busy for long, or makes one that is far longer", () => {
+  const nested = (call: string, depth: number): string =>
+    `SELECT ${`${call}(a,`.repeat(depth)}1${")".repeat(depth)}`;
+  ok(toSqlite(nested("RIGHT", 2)).startsWith("SELECT substr(a, -(substr(a, -(1), 1)), substr(a, -(1), 1))"));
+  for (const text of [nested("RIGHT", 40), nested("CONCAT", 100_000), `SELECT a${"+a".repeat(300_000)}`]) {
+    throws(() => toSqlite(text), /too long/);
+  }
+  throws(() => toSqlite(`SELECT ${"a".repeat(1_000)}`), { number: 1059 });
+  const long = `'${" x".repeat(500_000)}${" ".repeat(500_000)}'`;
+  for (
+    const call of [`GROUP_CONCAT(${long} ORDER BY 1 SEPARATOR ',')`, `DATE_ADD(a, INTERVAL ${long} DAY)`]
+  ) {
+    ok(toSqlite(`SELECT ${call}`).length > long.length);
+  }
+  ok(toSqlite(`INSERT INTO t (a, b) VALUES (${long}, DEFAULT)`).endsWith("')"));
+  ok(toSqlite(`CREATE TABLE t (a DEFAULT ${long})`).endsWith("')"));
+  const gap = " ".repeat(1_000_000);
+  strictEqual(toSqlite(`SELECT CONVERT('${gap}')`), `SELECT ('${gap}')`);
+  throws(() => shown(`SHOW TABLES '${gap}'`, "shop"), /not supported/);
+  strictEqual(toSqlite(`SELECT CONVERT(a${gap}, CHAR)`), "SELECT CAST(a AS TEXT)");
+  strictEqual(toSqlite(`SELECT CONVERT(a${gap}b)`).replaceAll(/ +/g, " "), "SELECT (a b)");
+});
+
+Deno.test("EXPLAIN describes a table, but not a query", () => {
+  strictEqual(shown("EXPLAIN SELECT 1", "shop"), undefined);
+  match(shown("EXPLAIN selected", "shop")!.text, /TABLE_NAME = 'selected'/);
+});
+
+Deno.test("DESC describes a table only where a statement begins with it", () => {
+  for (
+    const order of [
+      "`a`.`n` DESC, `a`.`id`",
+      "a.t = 'x' DESC, a.id",
+      "a.n + 1 DESC, a.id",
+      "? DESC, a.id DESC",
+    ]
+  ) {
+    const text = `SELECT a.id FROM a ORDER BY ${order}`;
+    strictEqual(toSqlite(text).replace("?1", "?"), text);
+  }
+  strictEqual(toSqlite("DESC blog.post"), "blog: DESC main.post");
+});
+
+Deno.test("a schema holds no function that only walraft has, and the error says why", () => {
+  for (const call of ["SUBSTRING_INDEX(a, '.', 1)", "a REGEXP 'b'", "DATE_FORMAT(a, '%M')"]) {
+    throws(
+      () => toSqlite(`CREATE VIEW v AS SELECT ${call} FROM t`),
+      /other programs that open the file would fail/,
+    );
+    toSqlite(`SELECT ${call} FROM t`);
+  }
+  toSqlite("CREATE VIEW v AS SELECT IF(a, 1, 2), DATEDIFF(a, b), FIELD(a, 'x'), HEX(a) FROM t");
+});
+
+Deno.test("the unit of an INTERVAL is no name of a column", () => {
+  match(toSqlite("SELECT NOW() - INTERVAL 1 HOUR"), / AS `NOW\(\) - INTERVAL 1 HOUR`$/);
+});
+
+Deno.test("operators within each other, and long definitions, take no time and memory that grow with their square", () => {
+  const texts = {
+    "!": ["!".repeat(200_000), "1"],
+    "BINARY": ["BINARY ".repeat(200_000), "1"],
+    "DIV": ["1 DIV ".repeat(20_000), "1"],
+    "XOR": ["1 XOR ".repeat(20_000), "1"],
+    "CASE": ["1 XOR CASE WHEN ".repeat(20_000), "1", " THEN 1 END".repeat(20_000)],
+  };
+  for (const [name, parts] of Object.entries(texts)) {
+    throws(() => toSqlite(`SELECT ${parts.join("")}`), /too long/, name);
+  }
+  throws(() => toSqlite(`CREATE TABLE t (a INT${", KEY (a)".repeat(9_000)})`), /Too many columns/);
+  throws(() => toSqlite(`ALTER TABLE t ADD a INT${", ADD KEY (a)".repeat(9_000)}`), /Too many columns/);
+  const words = toSqlite(`SELECT MATCH (a) AGAINST ('${"word ".repeat(10_000)}')`);
+  ok(words.length < 60_000);
+});

@@ -1,0 +1,144 @@
+/** Changes tables that are there: what SQLite runs for it depends on what it keeps of them. */
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { CancelSignal } from "../../../../core/base/ports.ts";
+import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/base/schema_statements.ts";
+import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
+import type { Session } from "../../../server/service/session.ts";
+import { statementsOf } from "../../../common/sql_text.ts";
+import { MysqlFailure } from "../failure.ts";
+import { failureOf } from "../failure_codes.ts";
+import { type PlannedStatement, planOf, type TableState } from "../sql/definition/alter_plan.ts";
+import { withColumnNames } from "../sql/definition/column_renames.ts";
+import { definitionTokens, nameOf } from "../sql/definition/definition_tokens.ts";
+import type { TableAlteration } from "../sql/definition/table_change.ts";
+
+type Value = string | number | null;
+type Run = (sql: string, parameters?: readonly string[]) => Promise<readonly Value[][]>;
+
+const STATE = `SELECT s.type, s.name, s.sql, i."unique",
+    (SELECT json_group_array(name) FROM pragma_index_info(s.name)) AS columns
+  FROM sqlite_schema s LEFT JOIN pragma_index_list(?1) i ON i.name = s.name
+  WHERE s.tbl_name = ?1 COLLATE NOCASE ORDER BY s.rowid`;
+const NULL_FOUND = 1048;
+/** What SQLite says of statements that only the writer of this version knows. */
+const UNKNOWN_TO_OLDER: Readonly<Record<string, RegExp>> = {
+  [REDEFINE_TABLE]: /near "\?1": syntax error/,
+  [RENAME_INDEX]: /near "INDEX": syntax error/,
+};
+
+/**
+ * All of it is one transaction.
+ *
+ * @param session without a transaction
+ * @param needsTables those that a new foreign key refers to must be there: a dump brings them later
+ * @throws NodeError, MysqlFailure
+ */
+export async function alterTables(
+  session: Session,
+  alterations: readonly TableAlteration[],
+  database: string,
+  signal: CancelSignal,
+  needsTables = true,
+): Promise<void> {
+  const run: Run = async (sql, parameters = []) => {
+    const { format } = session;
+    session.format = AS_ROWS.format;
+    try {
+      const fields = await session.run(statementsOf(sql).next().value!, parameters, signal);
+      return fields === undefined ? [] : toRows<Value[]>(fields.bytes);
+    } finally {
+      session.format = format;
+    }
+  };
+  await run("BEGIN IMMEDIATE");
+  try {
+    for (const alteration of alterations) await alterTable(run, alteration, database, needsTables);
+    await run("COMMIT");
+  } catch (error) {
+    if (session.hasTransaction) await run("ROLLBACK");
+    throw inParts(error, alterations.map(({ table }) => table).join(" and "));
+  }
+}
+
+async function alterTable(
+  run: Run,
+  { table, changes }: TableAlteration,
+  database: string,
+  needsTables: boolean,
+): Promise<void> {
+  const state = await stateOf(run, table, database);
+  const renamed = withColumnNames(state, changes);
+  for (const sql of renamed.statements) await run(sql);
+  const present = renamed.statements.length === 0 ? state : await stateOf(run, table, database);
+  for (const change of changes) {
+    if (change.kind === "add constraint" && needsTables) await mustRefer(run, change.text);
+  }
+  for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
+}
+
+/** SQLite would refuse every row from then on. */
+async function mustRefer(run: Run, constraint: string): Promise<void> {
+  const tokens = definitionTokens(constraint);
+  const at = tokens.findIndex(({ word }) => word === "REFERENCES");
+  if (at < 0) return;
+  const name = nameOf(tokens[at + 1]?.text ?? "");
+  const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
+  if ((await run(sql, [name])).length > 0) return;
+  throw new MysqlFailure(1824, "HY000", `Failed to open the referenced table '${name}'`);
+}
+
+async function stateOf(run: Run, table: string, database: string): Promise<TableState> {
+  const rows = await run(STATE, [table]);
+  const own = rows.find(([type]) => type === "table");
+  if (own === undefined) {
+    if (rows.some(([type]) => type === "view")) {
+      throw new MysqlFailure(1347, "HY000", `'${database}.${table}' is not BASE TABLE`);
+    }
+    throw new MysqlFailure(1146, "42S02", `Table '${database}.${table}' doesn't exist`);
+  }
+  return {
+    name: String(own[1]),
+    sql: String(own[2]),
+    indexes: rows.filter(([type]) => type === "index").map(([, name, sql, isUnique, columns]) => ({
+      name: String(name),
+      sql: sql === null ? undefined : String(sql),
+      isUnique: isUnique === 1,
+      columns: JSON.parse(String(columns)),
+    })),
+    triggers: rows.filter(([type]) => type === "trigger").map(([, name]) => String(name)),
+  };
+}
+
+async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table: string): Promise<void> {
+  try {
+    await run(sql, parameters);
+  } catch (error) {
+    if (!(error instanceof NodeError)) throw error;
+    if (UNKNOWN_TO_OLDER[sql]?.test(error.message)) {
+      throw new MysqlFailure(
+        1235,
+        "42000",
+        `Cannot change ${table}: the leader of the cluster is an older version of walraft; upgrade all nodes first`,
+      );
+    }
+    const failure = failureOf(error);
+    if (failure.number !== NULL_FOUND) throw error;
+    throw new MysqlFailure(1138, "22004", `Invalid use of NULL value: ${failure.message}`);
+  }
+}
+
+/** What to do where a table is too large to be copied at once. Pages are counted when they are written, which may be at the end. */
+function inParts(error: unknown, table: string): unknown {
+  const code = error instanceof NodeError ? error.code : undefined;
+  if (code !== "transaction_too_large" && code !== "statement_timeout") return error;
+  const [number, reason] = code === "statement_timeout"
+    ? [3024, `a statement may take ${LIMITS.statementMsMax / 1_000} s`]
+    : [1197, `a transaction may write ${LIMITS.transactionBytesMax / 1024 ** 2} MiB`];
+  return new MysqlFailure(
+    number,
+    "HY000",
+    `Cannot change ${table}: its rows have to be copied, and ${reason}. Make a new table, copy the rows in parts with ` +
+      "INSERT … SELECT … WHERE, then say RENAME TABLE",
+  );
+}

@@ -1,0 +1,203 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
+import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { MysqlFailure } from "../failure.ts";
+import { referenceName } from "../functions/schema_functions.ts";
+import type { MomentColumns } from "../sql/compared_moments.ts";
+import { inBackticks } from "../sql/literals.ts";
+import type { TableFacts } from "../sql/sql_writer.ts";
+import { momentKind } from "../sql/stored_moments.ts";
+
+export interface TableColumn {
+  /** In small letters. */
+  readonly name: string;
+  /** The declared type, in small letters. */
+  readonly type: string;
+  /** The column shows the number that SQLite gives each row, as AUTO_INCREMENT does. */
+  readonly isId: boolean;
+  /** Its table numbers the rows; those WITHOUT ROWID do not. */
+  readonly hasRowid: boolean;
+  /** The column may not be NULL, and has no default. */
+  readonly needsValue: boolean;
+}
+
+/** Generated columns are left out: nobody gives them values. */
+const COLUMNS = `SELECT x.name, x.type, x.pk = 1 AND l.wr = 0 AND upper(x.type) = 'INTEGER'
+    AND NOT EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE pk = 2), l.wr, x."notnull" = 1 AND x.dflt_value IS NULL
+  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x
+  WHERE l.schema = 'main' AND l.type <> 'view' AND x.hidden = 0 ORDER BY x.cid`;
+
+/** @param level by default the state that this node has: only what was made a moment ago may be missing there */
+export async function columnsOf(
+  node: Sql,
+  database: string,
+  table: string,
+  level: ReadLevel = "stale",
+): Promise<readonly TableColumn[]> {
+  let rows = await rowsOf(node, database, COLUMNS, [table], level);
+  if (rows.length === 0) rows = await rowsOf(node, database, COLUMNS, [table], "linearizable");
+  return rows.map(([name, type, isId, hasNone, needsValue]) => ({
+    name: String(name).toLowerCase(),
+    type: String(type).toLowerCase(),
+    isId: isId === 1,
+    hasRowid: hasNone === 0,
+    needsValue: needsValue === 1,
+  }));
+}
+
+/** Columns of days and moments, also those of a view; none where there is no such table. */
+export async function momentsOf(node: Sql, database: string, table: string): Promise<MomentColumns> {
+  const sql = "SELECT name, type FROM pragma_table_xinfo(?)";
+  let rows = await rowsOf(node, database, sql, [table], "stale");
+  if (rows.length === 0) rows = await rowsOf(node, database, sql, [table], "linearizable");
+  return new Map(
+    rows.flatMap(([name, type]) => {
+      const kind = momentKind(String(type));
+      return kind === undefined ? [] : [[String(name).toLowerCase(), kind] as const];
+    }),
+  );
+}
+
+/** @throws MysqlFailure where there is no such table */
+export async function factsOf(node: Sql, database: string, table: string): Promise<TableFacts> {
+  const columns = await columnsOf(node, database, table);
+  if (columns.length === 0) {
+    throw new MysqlFailure(1146, "42S02", `Table '${database}.${table}' doesn't exist`);
+  }
+  const sql = `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
+    ORDER BY type <> 'table', type, rowid`;
+  const rows = await rowsOf(node, database, sql, [table], "linearizable");
+  const schema = rows.map(([type, name, text]) => ({
+    type: String(type),
+    name: String(name),
+    sql: String(text),
+  }));
+  return { columns: columns.map(({ name }) => name), schema };
+}
+
+/** Whether a table of the database counts with AUTO_INCREMENT: only then SQLite has the table in which it keeps the numbers. */
+export async function hasCounters(node: Sql, database: string): Promise<boolean> {
+  const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
+  return (await rowsOf(node, database, sql, [], "linearizable")).length > 0;
+}
+
+/** The names of keys are those of `information_schema`. */
+const KEY = `SELECT replace(iif(instr(i.name, ?1 || '.') = 1, substr(i.name, length(?1) + 2), i.name),
+    'sqlite_autoindex_', 'unique_')
+  FROM pragma_index_list(?1) i WHERE i."unique" = 1
+    AND (SELECT json_group_array(name) FROM (SELECT name FROM pragma_index_info(i.name) ORDER BY seqno)) = ?2`;
+
+/** @returns the name of the UNIQUE key of these columns */
+export async function keyOf(
+  node: Sql,
+  database: string,
+  table: string,
+  columns: readonly string[],
+): Promise<string | undefined> {
+  const [found] = await rowsOf(node, database, KEY, [table, JSON.stringify(columns)], "stale");
+  return found === undefined ? undefined : String(found[0]);
+}
+
+/** A foreign key. */
+export interface Reference {
+  readonly child: string;
+  readonly from: readonly string[];
+  readonly parent: string;
+  readonly to: readonly string[];
+  /** `CONSTRAINT name`, as `information_schema` has it. */
+  readonly name: string;
+}
+
+const REFERENCES =
+  `SELECT s.name, json_group_array(f."from"), f."table", json_group_array(f."to"), s.sql, f.id
+  FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) f
+  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%'
+    AND (s.name = ?1 COLLATE NOCASE OR (f."table" = ?1 COLLATE NOCASE AND f.on_delete IN ('NO ACTION', 'RESTRICT')))
+  GROUP BY s.name, f.id ORDER BY s.rowid, f.id DESC`;
+
+/** @returns foreign keys of the table, and those that keep its rows from being deleted */
+export async function referencesOf(
+  node: Sql,
+  database: string,
+  table: string,
+): Promise<readonly Reference[]> {
+  const rows = await rowsOf(node, database, REFERENCES, [table], "stale");
+  return rows.map(([child, from, parent, to, sql, id]) => ({
+    child: String(child),
+    from: JSON.parse(String(from)),
+    parent: String(parent),
+    to: JSON.parse(String(to)),
+    name: referenceName(String(sql), String(child), Number(id)) ?? `${child}_ibfk_${id}`,
+  }));
+}
+
+export async function hasValue(
+  node: Sql,
+  database: string,
+  table: string,
+  column: string,
+  value: string,
+): Promise<boolean> {
+  const sql = `SELECT 1 FROM ${inBackticks(table)} WHERE ${inBackticks(column)} = ? LIMIT 1`;
+  return (await rowsOf(node, database, sql, [value], "stale")).length > 0;
+}
+
+/** Also one that was made a moment ago. */
+export async function hasTable(node: Sql, database: string, table: string): Promise<boolean> {
+  const sql = "SELECT 1 FROM sqlite_schema WHERE type IN ('table', 'view') AND name = ? COLLATE NOCASE";
+  return (await rowsOf(node, database, sql, [table], "linearizable")).length > 0;
+}
+
+const REFERRING = `SELECT f."table", s.name FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) f
+  WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%'
+    AND lower(f."table") IN (SELECT lower(value) FROM json_each(?1))
+    AND lower(s.name) NOT IN (SELECT lower(value) FROM json_each(?1))
+    AND EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = f."table" COLLATE NOCASE)
+  LIMIT 1`;
+
+/**
+ * SQLite deletes the rows first, and with ON DELETE CASCADE those that refer to them.
+ *
+ * @throws MysqlFailure where another table refers to one of those that are dropped or truncated
+ */
+export async function mustNotBeReferred(
+  node: Sql,
+  database: string,
+  tables: readonly string[],
+  isTruncated: boolean,
+): Promise<void> {
+  const [found] = await rowsOf(node, database, REFERRING, [JSON.stringify(tables)], "linearizable");
+  if (found === undefined) return;
+  const [table, other] = found;
+  throw isTruncated
+    ? new MysqlFailure(
+      1701,
+      "42000",
+      `Cannot truncate a table referenced in a foreign key constraint: '${other}' refers to '${table}'`,
+    )
+    : new MysqlFailure(
+      3730,
+      "HY000",
+      `Cannot drop table '${table}' referenced by a foreign key constraint on table '${other}'.`,
+    );
+}
+
+async function rowsOf(
+  node: Sql,
+  database: string,
+  sql: string,
+  parameters: readonly SqlParameter[],
+  level: ReadLevel,
+): Promise<(string | number | null)[][]> {
+  try {
+    const timeoutMs = LIMITS.requestMsDefault;
+    return toRows(
+      (await node.query({ database, sql, parameters, level, timeoutMs, ...AS_ROWS })).fields.bytes,
+    );
+  } catch (error) {
+    if (error instanceof NodeError && error.code === "database_not_found") return [];
+    throw error;
+  }
+}

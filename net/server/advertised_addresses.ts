@@ -1,0 +1,59 @@
+/** Where others reach a node, as far as its options and its machine tell. */
+import { NodeError } from "../../core/base/errors.ts";
+import { formatHostPort, type HostPort, isWildcard, parseHostPort } from "../common/host_port.ts";
+import { UsageError } from "../common/usage_error.ts";
+import type { ServeOptions } from "./serve_options.ts";
+
+/**
+ * The addresses others are told. A node that listens everywhere is the one of `--join` that is on this machine and has its
+ * port, so that the same command line does on every machine.
+ *
+ * @param isOwnHost whether a name or address is that of this machine
+ * @param lastRaftAddress what the node announced before: counts while the machine has none of the addresses, or several
+ * @throws NodeError when the machine has none of them yet; UsageError for what does not change by itself
+ */
+export function announcedAddresses(
+  { http, raft, advertiseHttp, advertiseRaft, join, bootstrap }: ServeOptions,
+  isOwnHost: (host: string) => boolean,
+  lastRaftAddress?: string,
+): { readonly httpAddress: string; readonly raftAddress: string } {
+  const raftAddress = advertiseRaft ??
+    (isWildcard(raft.host) ? ownAddress(raft, join, isOwnHost, lastRaftAddress) : formatHostPort(raft));
+  if (!bootstrap && join.length > 0 && join.every((address) => address === raftAddress)) {
+    throw new UsageError(
+      `Cannot join through ${raftAddress}: that is this node; name the others too, or found a cluster of one with --bootstrap`,
+    );
+  }
+  const host = isWildcard(http.host) ? parseHostPort(raftAddress, "--raft").host : http.host;
+  return { raftAddress, httpAddress: advertiseHttp ?? formatHostPort({ host, port: http.port }) };
+}
+
+function ownAddress(
+  { port }: HostPort,
+  join: readonly string[],
+  isOwnHost: (host: string) => boolean,
+  lastRaftAddress: string | undefined,
+): string {
+  const own = join.filter((address) => {
+    const listed = parseHostPort(address, "--join");
+    return listed.port === port && isOwnHost(listed.host);
+  });
+  if (own.length === 1) return own[0] as string;
+  if (lastRaftAddress !== undefined && join.includes(lastRaftAddress)) return lastRaftAddress;
+  const text = `Cannot tell where other nodes reach port ${port} of this machine`;
+  if (own.length > 1) {
+    throw new UsageError(`${text}: ${own.join(" and ")} are both here; say it with --advertise-raft`);
+  }
+  // The network may not be up yet: whoever starts the node may try again.
+  throw new NodeError(
+    "no_leader",
+    `${text}: none of ${
+      join.join(", ")
+    } is here. Start it again when the network is up, or say it with --advertise-raft`,
+  );
+}
+
+/** Whether a machine with these interfaces is reached at the address. All of 127.0.0.0/8 is its own, though only one is listed. */
+export function isOwnAddress(address: string, interfaces: readonly { readonly address: string }[]): boolean {
+  return address.startsWith("127.") || interfaces.some((each) => each.address === address);
+}

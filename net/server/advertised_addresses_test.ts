@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { options } from "../../tests/support/parsed_line.ts";
+import { UsageError } from "../common/usage_error.ts";
+import { announcedAddresses, isOwnAddress } from "./advertised_addresses.ts";
+import { SERVE } from "../cli/node/serve.ts";
+
+const SECRET = "s".repeat(32);
+
+Deno.test("announcedAddresses() finds a node that listens everywhere among those of --join", () => {
+  const line =
+    `serve --data d --http 0.0.0.0:4001 --insecure http --token t --cluster-secret ${SECRET} --raft 0.0.0.0:7001 --join`;
+  const announced = (rest: string, ...own: string[]) =>
+    announcedAddresses(options(SERVE, `${line} ${rest}`), (host) => own.includes(host));
+  assert.deepEqual(announced("a:7001 b:7001 c:7001", "b"), { raftAddress: "b:7001", httpAddress: "b:4001" });
+  // Another node on the same machine.
+  assert.equal(announced("b:7002 b:7001 [::2]:7001", "b").raftAddress, "b:7001");
+  assert.equal(announced("a:7001 b:7001 --advertise-raft z:1 --advertise-http y:2", "b").httpAddress, "y:2");
+  // After a power failure the network may come later than the node: the exit code must let systemd try again.
+  assert.throws(() => announced("a:7001 c:7001", "b"), (error) => {
+    assert.ok(!(error instanceof UsageError) && error instanceof Error);
+    return /none of a:7001, c:7001 is here. Start it again when the network is up/.test(error.message);
+  });
+  assert.throws(() => announced("a:7001 b:7001", "a", "b"), /a:7001 and b:7001 are both here/);
+  assert.throws(() => announced("b:7001", "b"), /Cannot join through b:7001: that is this node/);
+  const three = options(SERVE, `${line} a:7001 b:7001 c:7001`);
+  const again = (own: string[], last: string) =>
+    announcedAddresses(three, (host) => own.includes(host), last).raftAddress;
+  // What it announced before helps where the machine does not tell, and only there: machines may change places.
+  assert.deepEqual([again([], "b:7001"), again(["a", "b"], "b:7001"), again(["a"], "b:7001")], [
+    "b:7001",
+    "b:7001",
+    "a:7001",
+  ]);
+  assert.throws(() => again([], "gone:7001"), /none of/);
+});
+
+Deno.test("isOwnAddress() goes by the interfaces: a system may let a program listen on any address", () => {
+  const interfaces = [{ address: "127.0.0.1" }, { address: "10.0.0.1" }, { address: "fd00::1" }];
+  const own = ["127.0.0.1", "127.0.0.9", "10.0.0.1", "10.0.0.2", "fd00::1", "fd00::2"].filter((address) =>
+    isOwnAddress(address, interfaces)
+  );
+  assert.deepEqual(own, ["127.0.0.1", "127.0.0.9", "10.0.0.1", "fd00::1"]);
+});

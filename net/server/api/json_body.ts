@@ -1,0 +1,278 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+
+/**
+ * A number of a body that was written as a REAL although its value is integral (`3.0`, `1e3`, a msgpack float64).
+ * Only parameters care; elsewhere `plainNumbers` turns it back.
+ */
+export class RealLiteral {
+  constructor(readonly value: number) {}
+
+  toJSON(): number {
+    return this.value;
+  }
+}
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/**
+ * Parses a JSON body. Integer literals beyond 2^53 come as bigint, REAL literals with integral value as RealLiteral.
+ * Throws NodeError bad_request for broken UTF-8, broken JSON and nesting deeper than `requestDepthMax`, body_too_large
+ * for more than `requestValuesMax` values.
+ */
+export function decodeJsonBody(bytes: Uint8Array): unknown {
+  const reader = new JsonReader(decodeUtf8(bytes), new ValueBudget());
+  const value = reader.read(0);
+  reader.end();
+  return value;
+}
+
+/** Throws NodeError bad_request, for an empty body too. */
+export function decodeUtf8(bytes: Uint8Array): string {
+  if (bytes.length === 0) {
+    throw new NodeError("bad_request", "Cannot read the body: it is empty; send a JSON object");
+  }
+  try {
+    return strictUtf8.decode(bytes);
+  } catch {
+    throw new NodeError("bad_request", "Cannot read the body: it is not UTF-8");
+  }
+}
+
+/** Characters up to which `slice` copies; a longer slice keeps the whole body in memory for as long as it lives. */
+const SLICE_COPIED_MAX = 12;
+const NUMBER = /^-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?$/;
+/** More digits than any double has: beyond them a number is infinite as REAL and out of range as INTEGER. */
+const DIGITS_MAX = 400;
+const BEYOND_ANY_NUMBER = 10n ** BigInt(DIGITS_MAX);
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const BACKSLASH = 0x5c;
+const LIST = 0x5b;
+const LIST_END = 0x5d;
+const OBJECT = 0x7b;
+const OBJECT_END = 0x7d;
+
+export class JsonReader {
+  readonly #text: string;
+  readonly #budget: ValueBudget;
+  #at = 0;
+
+  constructor(text: string, budget: ValueBudget) {
+    this.#text = text;
+    this.#budget = budget;
+    // Some editors and libraries put a byte order mark first.
+    if (text.charCodeAt(0) === 0xfeff) this.#at = 1;
+  }
+
+  end(): void {
+    if (!Number.isNaN(this.#next())) throw this.#broken();
+  }
+
+  read(depth: number): unknown {
+    this.#budget.take(1);
+    const code = this.#next();
+    if (code === QUOTE) return this.#string();
+    if (code === LIST) return this.#list(depth + 1);
+    if (code === OBJECT) return this.#object(depth + 1);
+    if (code === 0x6e) return this.#word("null", null);
+    if (code === 0x74) return this.#word("true", true);
+    if (code === 0x66) return this.#word("false", false);
+    return this.#number();
+  }
+
+  /** The whole text. The items of the object's list `name` go to `take` instead of into it, each when the one before is done. */
+  async readWithList(name: string, take: (item: unknown) => Promise<void>): Promise<unknown> {
+    if (this.#next() !== OBJECT) return this.#whole(this.read(0));
+    const map: Record<string, unknown> = {};
+    this.#at++;
+    if (this.#next() === OBJECT_END) this.#at++;
+    else {
+      do {
+        const key = this.#key();
+        // The items of the first list are taken already.
+        if (key === name && Object.hasOwn(map, name)) {
+          throw new NodeError("bad_request", `Cannot read the body: it has the field "${name}" twice`);
+        }
+        if (key !== name || this.#next() !== LIST) setField(map, key, this.read(1));
+        else {
+          map[name] = [];
+          await this.#takeList(take);
+        }
+      } while (this.#goesOn(OBJECT_END));
+    }
+    return this.#whole(map);
+  }
+
+  async #takeList(take: (item: unknown) => Promise<void>): Promise<void> {
+    this.#at++;
+    if (this.#next() === LIST_END) this.#at++;
+    else do await take(this.read(2)); while (this.#goesOn(LIST_END));
+  }
+
+  #whole<T>(value: T): T {
+    this.end();
+    return value;
+  }
+
+  /** Passes white space. NaN at the end of the text. */
+  #next(): number {
+    for (;;) {
+      const code = this.#text.charCodeAt(this.#at);
+      if (code !== 0x20 && code !== 0x0a && code !== 0x0d && code !== 0x09) return code;
+      this.#at++;
+    }
+  }
+
+  #list(depth: number): unknown[] {
+    checkDepth(depth);
+    const items: unknown[] = [];
+    this.#at++;
+    if (this.#next() === LIST_END) this.#at++;
+    else do items.push(this.read(depth)); while (this.#goesOn(LIST_END));
+    return items;
+  }
+
+  /** A key that repeats: the last one counts. */
+  #object(depth: number): Record<string, unknown> {
+    checkDepth(depth);
+    const map: Record<string, unknown> = {};
+    this.#at++;
+    if (this.#next() === OBJECT_END) this.#at++;
+    else do this.#field(map, depth); while (this.#goesOn(OBJECT_END));
+    return map;
+  }
+
+  #field(map: Record<string, unknown>, depth: number): void {
+    const key = this.#key();
+    setField(map, key, this.read(depth));
+  }
+
+  #key(): string {
+    if (this.#next() !== QUOTE) throw this.#broken();
+    const key = this.#string();
+    if (this.#next() !== COLON) throw this.#broken();
+    this.#at++;
+    return key;
+  }
+
+  /** Whether a comma promises another item. */
+  #goesOn(end: number): boolean {
+    const code = this.#next();
+    if (code !== COMMA && code !== end) throw this.#broken();
+    this.#at++;
+    return code === COMMA;
+  }
+
+  #word<T>(word: string, value: T): T {
+    if (!this.#text.startsWith(word, this.#at)) throw this.#broken();
+    this.#at += word.length;
+    return value;
+  }
+
+  #string(): string {
+    const text = this.#text;
+    const start = this.#at;
+    for (let at = start + 1; at <= start + SLICE_COPIED_MAX; at++) {
+      const code = text.charCodeAt(at);
+      if (code === QUOTE) {
+        this.#at = at + 1;
+        return text.slice(start + 1, at);
+      }
+      if (code === BACKSLASH || !(code >= 0x20)) break;
+    }
+    this.#at = this.#stringEnd(start);
+    try {
+      return JSON.parse(text.slice(start, this.#at));
+    } catch {
+      this.#at = start;
+      throw this.#broken();
+    }
+  }
+
+  /** Position behind the quote that closes the string opened at `start`. */
+  #stringEnd(start: number): number {
+    const text = this.#text;
+    for (let end = start;;) {
+      end = text.indexOf('"', end + 1);
+      if (end < 0) {
+        this.#at = text.length;
+        throw this.#broken();
+      }
+      let backslashes = 0;
+      while (text.charCodeAt(end - 1 - backslashes) === BACKSLASH) backslashes++;
+      if (backslashes % 2 === 0) return end + 1;
+    }
+  }
+
+  #number(): number | bigint | RealLiteral {
+    const text = this.#text;
+    const start = this.#at;
+    let at = start;
+    while (isNumberCharacter(text.charCodeAt(at))) at++;
+    const source = text.slice(start, at);
+    if (!NUMBER.test(source)) throw this.#broken();
+    this.#at = at;
+    const value = Number(source);
+    if (/[.eE]/.test(source)) return Number.isInteger(value) ? new RealLiteral(value) : value;
+    return Number.isSafeInteger(value) ? value : exactInteger(source);
+  }
+
+  #broken(): NodeError {
+    const place = this.#at < this.#text.length
+      ? `character ${this.#at + 1} is not valid there`
+      : "it ends too early";
+    return new NodeError("bad_request", `Cannot parse the body as JSON: ${place}`);
+  }
+}
+
+/** Digits, both signs, the point, e and E. */
+function isNumberCharacter(code: number): boolean {
+  return code >= 0x30 && code <= 0x39 || code === 0x2d || code === 0x2e || code === 0x2b ||
+    (code | 0x20) === 0x65;
+}
+
+/** Turns digits into a bigint. The cost grows with their square, so an absurd number of them is not converted. */
+function exactInteger(source: string): bigint {
+  if (source.length <= DIGITS_MAX) return BigInt(source);
+  return source.startsWith("-") ? -BEYOND_ANY_NUMBER : BEYOND_ANY_NUMBER;
+}
+
+/** A plain assignment to the name `__proto__` would change the prototype. */
+export function setField(map: Record<string, unknown>, key: string, value: unknown): void {
+  if (key !== "__proto__") map[key] = value;
+  else Object.defineProperty(map, key, { value, enumerable: true, configurable: true, writable: true });
+}
+
+/** The values one body may still have: each costs far more than its bytes, on the thread that sends heartbeats. */
+export class ValueBudget {
+  readonly #valuesMax: number;
+  #left: number;
+
+  constructor(valuesMax: number = LIMITS.requestValuesMax) {
+    this.#valuesMax = this.#left = valuesMax;
+  }
+
+  /** Throws NodeError body_too_large. */
+  take(count: number): void {
+    this.#left -= count;
+    if (this.#left >= 0) return;
+    const value = this.#valuesMax;
+    throw new NodeError(
+      "body_too_large",
+      `Cannot read the body: it has more than ${value} values; send it in several requests`,
+      { limit: { name: "request_values", value } },
+    );
+  }
+}
+
+/** Throws NodeError bad_request. */
+export function checkDepth(depth: number): void {
+  const value = LIMITS.requestDepthMax;
+  if (depth <= value) return;
+  throw new NodeError("bad_request", `Cannot read the body: it nests deeper than ${value} levels`, {
+    limit: { name: "request_depth", value },
+  });
+}

@@ -1,0 +1,147 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { decodeJsonBody, RealLiteral } from "./json_body.ts";
+
+const utf8 = new TextEncoder();
+const decode = (text: string) => decodeJsonBody(utf8.encode(text));
+
+function refusal(bytes: Uint8Array): NodeError {
+  try {
+    decodeJsonBody(bytes);
+  } catch (error) {
+    assert(error instanceof NodeError && error.code === "bad_request", String(error));
+    return error;
+  }
+  throw new Error("Accepted");
+}
+
+Deno.test("plain JSON is what JSON.parse makes of it", () => {
+  fc.assert(fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
+    const text = JSON.stringify(value);
+    const decoded = JSON.stringify(
+      decode(text),
+      (_key, each) =>
+        each instanceof RealLiteral ? each.value : typeof each === "bigint" ? Number(each) : each,
+    );
+    assert.equal(decoded, JSON.stringify(JSON.parse(text)));
+  }));
+});
+
+Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
+  const pieces = [
+    ...'[]{}",:-+.eE0190\\u /\n\t\x07é\ufeff',
+    ...["null", "true", "false", '"a"', '"abcdefghijklmnop"', "\\ud800", "1.5", "-0", '{"a":', "\u00a0"],
+  ];
+  const piece = fc.constantFrom(...pieces);
+  const damaged = fc.tuple(fc.jsonValue({ maxDepth: 3 }), fc.nat(), fc.nat(2), piece).map(
+    ([value, at, removed, added]) => {
+      const text = JSON.stringify(value);
+      const place = at % (text.length + 1);
+      return text.slice(0, place) + added + text.slice(place + removed);
+    },
+  );
+  const accepts = (parse: () => unknown) => {
+    try {
+      parse();
+      return true;
+    } catch {
+      return false;
+    }
+  };
+  fc.assert(
+    fc.property(fc.oneof(damaged, fc.array(piece, { maxLength: 6 }).map((each) => each.join(""))), (text) => {
+      // As it arrives: half of a surrogate pair does not survive UTF-8.
+      const sent = new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8.encode(text));
+      assert.equal(
+        accepts(() => decode(sent)),
+        accepts(() => JSON.parse(sent.replace(/^\ufeff/, ""))),
+        JSON.stringify(sent),
+      );
+    }),
+    { numRuns: 2_000 },
+  );
+});
+
+Deno.test("more values than the limit are refused before the rest is read", () => {
+  const { requestValuesMax } = LIMITS;
+  decode(`[${"1,".repeat(requestValuesMax - 2)}1]`);
+  // What follows is not JSON: it is not looked at any more.
+  assert.throws(() => decode(`[${"1,".repeat(requestValuesMax)}nonsense`), (error) => {
+    assert(error instanceof NodeError && error.code === "body_too_large");
+    assert.deepEqual(error.details.limit, { name: "request_values", value: requestValuesMax });
+    return true;
+  });
+});
+
+Deno.test("integers beyond 2^53 are exact, REAL literals are told from integers", () => {
+  assert.deepEqual(
+    decode(
+      '[9007199254740991, 9007199254740993, -9223372036854775808, 3, 3.0, 1e2, 2.5, -0.0, 0.1e1, "1.0 1e5"]',
+    ),
+    [
+      9007199254740991,
+      9007199254740993n,
+      -9223372036854775808n,
+      3,
+      new RealLiteral(3),
+      new RealLiteral(100),
+      2.5,
+      new RealLiteral(-0),
+      new RealLiteral(1),
+      "1.0 1e5",
+    ],
+  );
+});
+
+Deno.test("an integer of a million digits costs nothing and stays out of range", () => {
+  const [positive, negative] = decode(`[${"9".repeat(1_000_000)},-${"9".repeat(1_000_000)}]`) as bigint[];
+  assert.equal(Number(positive), Infinity);
+  assert.equal(Number(negative), -Infinity);
+});
+
+Deno.test("nesting is refused beyond the limit, before anything is parsed", () => {
+  const { requestDepthMax } = LIMITS;
+  const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+  decode(nested(requestDepthMax));
+  assert.deepEqual(refusal(utf8.encode(nested(requestDepthMax + 1))).details.limit, {
+    name: "request_depth",
+    value: requestDepthMax,
+  });
+  // The text is not JSON at all: only a check that runs before parsing can complain about depth.
+  for (const text of ["[".repeat(1_000_000), '{"a":'.repeat(200_000)]) {
+    assert.equal(refusal(utf8.encode(text)).details.limit?.name, "request_depth");
+  }
+});
+
+Deno.test("brackets inside strings are not nesting", () => {
+  const text = JSON.stringify({
+    sql: "[{".repeat(50) + '\\"' + "[".repeat(50),
+    "[[[": '\\\\"[[[[[[[[[[[[[[[[[[[[',
+  });
+  assert.deepEqual(decode(text), JSON.parse(text));
+});
+
+Deno.test("what is not JSON is refused", () => {
+  for (
+    const text of [
+      "",
+      "{",
+      '{"a":1,}',
+      "nope",
+      '{"a":1}x',
+      '"open',
+      "\ufeff\ufeff{}",
+      "{}\ufeff",
+      "'a'",
+      "[1,2",
+      "01",
+      "NaN",
+    ]
+  ) {
+    refusal(utf8.encode(text));
+  }
+  refusal(Uint8Array.of(0x22, 0xff, 0x22));
+  refusal(Uint8Array.of(0x22, 0xc0, 0x80, 0x22));
+});

@@ -1,0 +1,330 @@
+/**
+ * Every request body of API version 1. One source for two uses: `validate.ts` checks bodies with these schemas, and
+ * `openapi.ts` prints them. The output types are what the handlers get: parameters as SqlParameter, defaults filled.
+ */
+import { z } from "zod";
+import type { Unsigned64 } from "../../../core/base/ids.ts";
+import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
+import { ALL_DATABASES } from "../../../core/base/quota_table.ts";
+import type { AsOf, ReadLevel } from "../../../core/service/sql.ts";
+import type { SqlParameters } from "../../../core/sql/values.ts";
+import { Value } from "./answer_schemas.ts";
+import { ParameterRefused, toSqlParameters } from "./parameters.ts";
+
+/** Parameters as the OpenAPI document shows them. `toSqlParameters` checks; see there why. */
+export const Parameter = z.union([...Value.options, z.boolean()]);
+
+export const Parameters = z.unknown().transform((params, context): SqlParameters => {
+  try {
+    return toSqlParameters(params);
+  } catch (error) {
+    if (!(error instanceof ParameterRefused)) throw error;
+    context.issues.push({ code: "custom", path: error.path, message: error.message, input: params });
+    return z.NEVER;
+  }
+});
+
+const Sql = z.string().min(1).max(LIMITS.statementBytesMax)
+  .refine((text) => !text.includes("\0"), "must not contain NUL; pass such text as a parameter")
+  .refine((text) => text.isWellFormed(), "must be well-formed Unicode: it has half of a surrogate pair");
+
+const Index = z.int().min(0);
+const TimeoutMs = z.int().min(1).max(LIMITS.requestMsMax).default(LIMITS.requestMsDefault);
+const Rows = z.enum(["arrays", "objects"]).default("arrays");
+
+const MOMENT_HINT = 'must be a log index or a time with its zone, such as "2026-11-21T10:00:00Z"';
+
+/** A moment of the past, as it is written in a body. */
+const Moment = z.union([
+  Index,
+  z.iso.datetime({ offset: true, error: MOMENT_HINT }),
+  z.iso.datetime({ offset: true, precision: z.TimePrecision.Minute, error: MOMENT_HINT }),
+], { error: MOMENT_HINT });
+
+export function toAsOf(moment: number | string): AsOf {
+  return typeof moment === "number" ? { index: moment } : { wallMs: Date.parse(moment) };
+}
+
+const DatabaseName = z.string().regex(DATABASE_NAME_PATTERN, {
+  error: "must be 1 to 64 letters, digits, _ . or -, not starting with . or -",
+});
+const Address = z.string().regex(/^(\[[0-9A-Fa-f:.]+\]|[^\s:/@[\]]{1,253}):[0-9]{1,5}$/, {
+  error: "must be HOST:PORT",
+});
+
+/** 1 to 255 printable ASCII characters. */
+export const IDEMPOTENCY_KEY = /^[\x20-\x7e]{1,255}$/;
+
+export const StatementRequest = z.strictObject({ sql: Sql, params: Parameters.default([]) });
+
+/** A text alone is a statement without parameters. */
+export const StatementOrText = z.preprocess(
+  (statement) => typeof statement === "string" ? { sql: statement } : statement,
+  StatementRequest,
+);
+
+const LEVEL = {
+  level: z.enum(["linearizable", "index", "stale", "as_of"]).optional(),
+  index: Index.optional(),
+  max_age_ms: z.int().min(0).optional(),
+  as_of: Moment.optional(),
+};
+type GivenLevel = z.output<z.ZodObject<typeof LEVEL>>;
+
+export const QueryRequestBody = StatementRequest.extend({ ...LEVEL, rows: Rows, timeout_ms: TimeoutMs })
+  .superRefine(checkLevel).transform(({ level, as_of, ...rest }) => ({
+    ...rest,
+    ...toLevel({ level, as_of }),
+  }));
+
+function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
+  const level = body.level ?? impliedLevel(body.as_of);
+  const refuse = (field: "index" | "max_age_ms" | "as_of", message: string) =>
+    context.addIssue({ code: "custom", path: [field], message });
+  if (level === "index" && body.index === undefined) refuse("index", 'is required with level "index"');
+  if (level !== "index" && body.index !== undefined) refuse("index", 'must come with level "index"');
+  if (level !== "stale" && body.max_age_ms !== undefined) {
+    refuse("max_age_ms", 'must come with level "stale"');
+  }
+  if (level === "as_of" && body.as_of === undefined) refuse("as_of", 'is required with level "as_of"');
+  if (level !== "as_of" && body.as_of !== undefined) {
+    refuse("as_of", 'must come with level "as_of" or without a level');
+  }
+}
+
+/** The level that a caller means. */
+export function toLevel(
+  { level, as_of: moment }: Pick<GivenLevel, "level" | "as_of">,
+): { readonly level: ReadLevel; readonly asOf?: AsOf } {
+  return { level: level ?? impliedLevel(moment), ...(moment === undefined ? {} : { asOf: toAsOf(moment) }) };
+}
+
+function impliedLevel(moment: number | string | undefined): ReadLevel {
+  return moment === undefined ? "linearizable" : "as_of";
+}
+
+/** Options of every write. */
+const WRITE_OPTIONS = {
+  guard: z.boolean().optional().describe(
+    "true: an UPDATE or DELETE without a WHERE of its own is refused; WHERE true says that every row is meant.",
+  ),
+  dry_run: z.boolean().optional().describe(
+    "true: run it and take everything back. The answer is the same, with `would_change`: rows by table.",
+  ),
+  queued: z.boolean().optional().describe(
+    "true: answer 202 when the write is in the queue of the leader. It needs an `Idempotency-Key`, by which `outcome` tells what became of it.",
+  ),
+  rows: Rows,
+  timeout_ms: TimeoutMs,
+};
+
+export const ExecuteRequestBody = StatementRequest.extend(WRITE_OPTIONS);
+
+export const BatchRequestBody = z.strictObject({
+  statements: z.array(StatementOrText).min(1).max(LIMITS.statementsPerBatchMax),
+  foreign_keys: z.enum(["on", "off", "unchecked"]).default("on").describe(
+    "off: nothing cascades, so that a table can be rebuilt that others refer to; the batch is refused when it leaves rows without " +
+      "those they refer to. unchecked: off, and nothing is refused. PRAGMA foreign_keys = OFF among the statements means off from there on.",
+  ),
+  ...WRITE_OPTIONS,
+});
+
+/** It is validated where the procedure runs. */
+const CallInput = z.unknown().describe(
+  'Any JSON value. Unless json=plain is set, {"int64":"…"} is a bigint, {"base64":"…"} is bytes, {"real":"Infinity"} is a ' +
+    'number, and {"object":{…}} is the inner object. Results use the same encoding.',
+);
+
+export const CreateDatabaseRequestBody = z.strictObject({ name: DatabaseName, timeout_ms: TimeoutMs });
+
+export const RestoreAsOfRequestBody = z.strictObject({
+  as_of: Moment.describe("The last change made until then is the newest one that the database will have"),
+  from: DatabaseName.optional().describe("The database whose past is meant; left out, that of the same name"),
+  replace: z.boolean().default(false).describe(
+    "true: a database of the name is replaced. Else it is an error",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
+export const BranchRequestBody = z.strictObject({
+  name: DatabaseName.describe("Of the copy; no database may have it"),
+  as_of: Moment.optional().describe("The moment that the copy shows; left out, the present"),
+  timeout_ms: TimeoutMs,
+});
+
+export const RollbackRequestBody = z.strictObject({
+  as_of: Moment.optional().describe("The moment to go back to; or else `to`"),
+  to: DatabaseName.optional().describe("The database that takes over the name, and gives up its own"),
+  keep_as: DatabaseName.optional().describe(
+    "Name for the database as it is now; left out, NAME-undone-DATE-TIME",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
+export const DiffAllRequestBody = z.strictObject({
+  from: DatabaseName.optional().describe("The database on the side before; left out, that of the same name"),
+  from_as_of: Moment.optional().describe("The moment of the side before; left out, the present"),
+  as_of: Moment.optional().describe("The moment of the side after; left out, the present"),
+  table: z.string().max(LIMITS.statementBytesMax).optional().describe(
+    "Only this one, with its indexes and triggers",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
+export const DiffRequestBody = DiffAllRequestBody.extend({
+  limit: z.int().min(0).max(LIMITS.resultRowsMax).default(20).describe(
+    "Rows that are listed of each table, as far as they fit into the answer; all are counted",
+  ),
+});
+
+const UNSIGNED_HINT = "must be an integer from 0 to 2^64 - 1, as decimal digits in a string above 2^53 - 1";
+const UINT64_END = 1n << 64n;
+
+/** Weight or failure domain. Msgpack has large ones as they are. */
+const Unsigned = z.union([
+  z.int(UNSIGNED_HINT).min(0, UNSIGNED_HINT),
+  z.bigint().refine((value) => value >= 0n && value < UINT64_END, UNSIGNED_HINT),
+  z.string().regex(/^(0|[1-9][0-9]{0,19})$/, { error: UNSIGNED_HINT, abort: true })
+    .refine((text) => BigInt(text) < UINT64_END, UNSIGNED_HINT),
+], { error: UNSIGNED_HINT }).transform((value): Unsigned64 => {
+  const large = BigInt(value);
+  return large <= Number.MAX_SAFE_INTEGER ? Number(large) : large;
+});
+
+const MEMBER_CHANGE = {
+  role: z.enum(["voter", "stand_by", "spare"]).optional(),
+  weight: Unsigned.optional(),
+  failure_domain: Unsigned.optional(),
+  timeout_ms: TimeoutMs,
+};
+
+export const AddMemberRequestBody = z.strictObject({
+  raft_address: Address,
+  http_address: Address,
+  ...MEMBER_CHANGE,
+});
+
+export const ChangeMemberRequestBody = z.strictObject(MEMBER_CHANGE);
+
+export const TransferRequestBody = z.strictObject({ to: z.int().min(1).optional(), timeout_ms: TimeoutMs });
+
+export const TakeoverRequestBody = z.strictObject({
+  fingerprint: z.string().max(100).optional().describe(
+    "Identifies the archive that was restored; any other archive is left alone. Without it, the cluster takes its archive back from a copy or a later owner",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
+const Grant = z.strictObject({
+  database: z.string().regex(/^[A-Za-z0-9_.*-]{1,64}$/, {
+    error: "must be the name of a database, or a pattern in which * stands for any text",
+  }),
+  right: z.enum(["call", "read", "write", "schema"]).describe("call: run procedures, and nothing else"),
+  modules: z.array(
+    z.string().regex(/^[A-Za-z_]\w{0,63}$/, { error: "must be the name of a module" }),
+  ).min(1).max(LIMITS.tokenGrantsMax).optional().describe("With call: those whose procedures it may run"),
+}).refine(({ right, modules }) => modules === undefined || right === "call", {
+  path: ["modules"],
+  error: 'must come with the right "call"',
+});
+
+export const CreateTokenRequestBody = z.strictObject({
+  role: z.enum(["client", "monitor", "admin"]).default("client"),
+  grants: z.array(Grant).max(LIMITS.tokenGrantsMax).default([]),
+  lifetime_ms: z.int().min(1).optional(),
+  note: z.string().max(LIMITS.tokenNoteLengthMax).default(""),
+  timeout_ms: TimeoutMs,
+}).refine(({ role, grants }) => (role === "client") === (grants.length > 0), {
+  path: ["grants"],
+  error: "must name what a client may do, and be left out for other roles",
+});
+
+const SetLimit = z.int().min(0).nullable().optional();
+
+export const SetQuotaRequestBody = z.strictObject({
+  database: z.union([z.literal(ALL_DATABASES), DatabaseName], {
+    error: "must be the name of a database, or *",
+  }),
+  size_bytes: SetLimit,
+  writes_per_second: SetLimit,
+  executor_percent: z.int().min(0).max(100).nullable().optional(),
+  timeout_ms: TimeoutMs,
+});
+
+/** Path and query values, checked by the same rules as bodies. */
+export const DatabasePath = z.strictObject({ database: DatabaseName });
+export const TimeoutQuery = z.strictObject({ timeout_ms: TimeoutMs });
+export const CheckpointQuery = TimeoutQuery.extend({ mode: z.enum(["passive", "full"]).default("passive") });
+const LevelQuery = z.strictObject({
+  level: z.enum(["linearizable", "stale"]).default("linearizable"),
+});
+const PartOfName = z.string().max(LIMITS.databaseNameLengthMax);
+export const ListQuery = LevelQuery.extend({
+  prefix: PartOfName.optional(),
+  /** The last name of the page before. */
+  after: PartOfName.optional(),
+  limit: z.int().min(1).optional(),
+});
+/** Values of a query string that are texts even when they are all digits. */
+export const QUERY_TEXTS: ReadonlySet<string> = new Set(["prefix", "after"]);
+export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: Moment.optional() });
+
+/** Beside the input of a call, which is the whole body. */
+export const CallQuery = TimeoutQuery.extend({
+  ...LEVEL,
+  /** Of `jobs.take` and `jobs.next`: wait so long for a job. */
+  wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).optional(),
+  /** Run it on the leader and take everything back, as `execute` does. */
+  dry_run: z.enum(["true", "false"]).optional(),
+  json: z.enum(["tagged", "plain"]).optional().describe(
+    "Encoding of the input and the result. tagged (the default): an object whose only key is int64, base64, real or object is a " +
+      "tag. plain: every object is data, and integers keep all their digits.",
+  ),
+}).superRefine(checkLevel);
+
+export const RestoreQuery = TimeoutQuery.extend({
+  if_unchanged_since: Index.optional(),
+  /** Mark the database as one that a rollback kept: its timers are paused, and patterns skip it. */
+  undone: z.enum(["true", "false"]).optional(),
+});
+
+export const HistoryQuery = z.strictObject({
+  until: z.iso.datetime({
+    offset: true,
+    error: 'must be a time with its zone, such as "2026-11-21T10:00:00Z"',
+  })
+    .optional(),
+});
+
+/** By the names routes use. */
+export const QUERY_SCHEMAS = {
+  TimeoutQuery,
+  RestoreQuery,
+  CheckpointQuery,
+  ListQuery,
+  BackupQuery,
+  CallQuery,
+  HistoryQuery,
+} as const;
+
+export const REQUEST_SCHEMAS = {
+  Parameter,
+  Parameters,
+  Statement: StatementRequest,
+  QueryRequest: QueryRequestBody,
+  ExecuteRequest: ExecuteRequestBody,
+  BatchRequest: BatchRequestBody,
+  CallInput,
+  CreateDatabaseRequest: CreateDatabaseRequestBody,
+  RestoreAsOfRequest: RestoreAsOfRequestBody,
+  BranchRequest: BranchRequestBody,
+  DiffRequest: DiffRequestBody,
+  DiffAllRequest: DiffAllRequestBody,
+  RollbackRequest: RollbackRequestBody,
+  AddMemberRequest: AddMemberRequestBody,
+  ChangeMemberRequest: ChangeMemberRequestBody,
+  TransferRequest: TransferRequestBody,
+  TakeoverRequest: TakeoverRequestBody,
+  CreateTokenRequest: CreateTokenRequestBody,
+  SetQuotaRequest: SetQuotaRequestBody,
+} as const;

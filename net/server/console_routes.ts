@@ -1,0 +1,115 @@
+/**
+ * The web console at `/console/`: one page, its script and its style. Whoever opens it learns the addresses of the members, and nothing
+ * else: data comes from the API.
+ */
+import type { HttpExtension, HttpRequest, HttpResponse } from "./http/http_message.ts";
+import { type ConsoleFile, loadConsoleFiles } from "./console_files.ts";
+
+const PATH = "/console/";
+
+/** Unless it has weight zero. */
+const TAKES_GZIP = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i;
+
+const TO_CONSOLE: HttpResponse = { status: 302, headers: [`location: ${PATH}`, "vary: accept"], body: [] };
+
+type ConsoleRequest = Pick<HttpRequest, "method" | "path" | "headers">;
+
+export interface ConsoleOptions {
+  readonly random: { bytes(length: number): Uint8Array };
+  /** Of the members: the page goes on at the next one when its node dies. */
+  readonly origins: () => readonly string[];
+}
+
+export class ConsolePages implements HttpExtension {
+  readonly name = "console";
+  readonly isPublic = true;
+  readonly #options: ConsoleOptions;
+  #files: Promise<ReadonlyMap<string, ConsoleFile>> | undefined;
+
+  constructor(options: ConsoleOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined when the path is not one of the console's. */
+  serve({ method, path, headers }: ConsoleRequest): Promise<HttpResponse> | undefined {
+    if (method !== "GET" && method !== "HEAD") return undefined;
+    // Browsers name HTML when they open an address; programs, which get where the API is, do not.
+    const isVisit = path === "/" && (headers.get("accept") ?? "").includes("text/html");
+    if (isVisit || path === "/console") return Promise.resolve(TO_CONSOLE);
+    if (!path.startsWith(PATH)) return undefined;
+    return path === PATH ? Promise.resolve(this.#page()) : this.#file(path.slice(PATH.length), headers);
+  }
+
+  async #file(name: string, headers: HttpRequest["headers"]): Promise<HttpResponse> {
+    this.#files ??= loadConsoleFiles();
+    this.#files.catch(() => this.#files = undefined);
+    const file = (await this.#files).get(name);
+    if (file === undefined) {
+      return { status: 404, headers: ["content-type: text/plain"], body: ["not found\n"] };
+    }
+    // Asked for again with every visit, and sent again only when the program is another one.
+    const always = [`etag: W/${file.tag}`, "cache-control: no-cache", "vary: accept-encoding"];
+    if (headers.get("if-none-match")?.includes(file.tag)) return { status: 304, headers: always, body: [] };
+    const takesGzip = TAKES_GZIP.test(headers.get("accept-encoding") ?? "");
+    return {
+      status: 200,
+      headers: [
+        ...always,
+        `content-type: ${file.contentType}`,
+        ...(takesGzip ? ["content-encoding: gzip"] : []),
+        "x-content-type-options: nosniff",
+      ],
+      body: [takesGzip ? file.gzipped : file.plain],
+    };
+  }
+
+  #page(): HttpResponse {
+    const nonce = btoa(String.fromCharCode(...this.#options.random.bytes(16)));
+    const policy = [
+      "default-src 'none'",
+      "script-src 'self'",
+      `style-src 'self' 'nonce-${nonce}'`,
+      "img-src 'self' data:",
+      ["connect-src 'self'", ...this.#options.origins().filter(canBeInPolicy)].join(" "),
+      "base-uri 'none'",
+      "form-action 'none'",
+      "frame-ancestors 'none'",
+    ];
+    return {
+      status: 200,
+      headers: [
+        "content-type: text/html; charset=utf-8",
+        `content-security-policy: ${policy.join("; ")}`,
+        "referrer-policy: no-referrer",
+        "x-content-type-options: nosniff",
+        "cache-control: no-store",
+      ],
+      body: [pageFor(nonce)],
+    };
+  }
+}
+
+/** Policies have no form for IPv6 addresses: browsers pass over them, and complain. */
+function canBeInPolicy(origin: string): boolean {
+  return !origin.includes("[");
+}
+
+function pageFor(nonce: string): string {
+  return `<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>walraft</title>
+<link rel="icon" href="data:,">
+<link rel="stylesheet" href="console.css">
+<script type="module" src="console.js"></script>
+</head>
+<body data-nonce="${nonce}">
+<noscript>The console needs JavaScript. Without it, use walraft shell and walraft status.</noscript>
+<div id="app"></div>
+</body>
+</html>
+`;
+}

@@ -1,0 +1,283 @@
+/** The application: requests in, responses out. Knows routes, tokens and formats; knows nothing of sockets. */
+import { NodeError, stackOf } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import type { RouteId } from "../api/routes.ts";
+import type { Access } from "../service/access.ts";
+import { JobWaits } from "../service/job_waits.ts";
+import type { Principal } from "../../common/principal.ts";
+import { acceptedFormat } from "./answer_encoding.ts";
+import { bearerToken, requireLocalClient } from "./auth.ts";
+import { type AppDeps, type ClientMatch, Exchange } from "./exchange.ts";
+import { CrossOrigin } from "./cors.ts";
+import { errorResponse } from "./error_response.ts";
+import { activity, cancel } from "./handlers/activity.ts";
+import { call } from "./handlers/call.ts";
+import {
+  addMember,
+  changeMember,
+  cluster,
+  removeMember,
+  takeOverArchive,
+  traffic,
+  transfer,
+} from "./handlers/cluster.ts";
+import {
+  backup,
+  checkpoint,
+  createDatabase,
+  describeDatabase,
+  dropDatabase,
+  linkBackup,
+  listDatabases,
+  openLink,
+  restore,
+} from "./handlers/databases.ts";
+import { diff, diffAll } from "./handlers/diff.ts";
+import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
+import { query } from "./handlers/query.ts";
+import { listQuotas, setQuota } from "./handlers/quotas.ts";
+import { live, metrics, openapi, ready, root } from "./handlers/system.ts";
+import { createToken, listTokens, me, revokeToken } from "./handlers/tokens.ts";
+import { batch, execute, outcome } from "./handlers/write.ts";
+import type { HttpExtension, HttpHandler, HttpRequest, HttpResponse } from "./http_message.ts";
+import { HttpMetrics, type RouteLabel } from "./metrics.ts";
+import { BodyRoom } from "./read_body.ts";
+import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
+
+export interface AppOptions {
+  readonly clock: Clock;
+  /** Version of the program, shown at `/` and in the OpenAPI document. */
+  readonly version: string;
+  /** Asked about every request but `/livez` and `/readyz`. */
+  readonly access: Access;
+  /** Shared with the server. */
+  readonly metrics?: HttpMetrics;
+  /** Whoever stops the node stops them first. */
+  readonly jobWaits?: JobWaits;
+  readonly events?: EventSink;
+  /** Origins, such as `https://app.example`, whose pages may use the API from a browser. */
+  readonly corsOrigins?: readonly string[];
+  /** Origins of the pages that members serve (`member_origins.ts`). */
+  readonly memberOrigins?: () => readonly string[];
+  /** Serve what a proxy forwards, although there is no token. */
+  readonly allowsProxies?: boolean;
+  readonly requestBodyBytesMax?: number;
+  readonly uploadBytesMax?: number;
+  /** Asked before the routes of the API. */
+  readonly extensions?: readonly HttpExtension[];
+}
+
+interface ExtensionMatch {
+  readonly extension: HttpExtension;
+  readonly response: Promise<HttpResponse>;
+}
+
+type Admitted = ClientMatch | ExtensionMatch;
+
+/** Who asks whether the node is alive, or has a link. */
+const NOBODY: Principal = { id: undefined, role: "client", grants: [] };
+
+/** To `OPTIONS *`, which asks what the server as a whole can do (RFC 9110, 9.3.7). */
+const OF_SERVER: HttpResponse = { status: 204, headers: ["allow: GET, HEAD, POST, PUT, DELETE"], body: [] };
+
+type Handler = (exchange: Exchange) => HttpResponse | Promise<HttpResponse>;
+
+const HANDLERS: Readonly<Record<RouteId, Handler>> = {
+  root,
+  live,
+  ready,
+  metrics,
+  openapi,
+  list_databases: listDatabases,
+  create_database: createDatabase,
+  describe_database: describeDatabase,
+  drop_database: dropDatabase,
+  restore,
+  restore_as_of: restoreAsOf,
+  branch,
+  rollback,
+  history,
+  diff,
+  diff_all: diffAll,
+  backup,
+  link_backup: linkBackup,
+  open_link: openLink,
+  checkpoint,
+  activity,
+  cancel,
+  query,
+  execute,
+  batch,
+  outcome,
+  call,
+  cluster,
+  traffic,
+  add_member: addMember,
+  change_member: changeMember,
+  remove_member: removeMember,
+  transfer,
+  take_over_archive: takeOverArchive,
+  me,
+  create_token: createToken,
+  list_tokens: listTokens,
+  revoke_token: revokeToken,
+  list_quotas: listQuotas,
+  set_quota: setQuota,
+};
+
+/** Serves API version 1. The handler never rejects. */
+export function createApp(options: AppOptions): HttpHandler {
+  const app = new App(options);
+  return (request) => app.handle(request);
+}
+
+class App {
+  readonly #deps: AppDeps;
+  readonly #access: Access;
+  readonly #events: EventSink | undefined;
+  readonly #crossOrigin: CrossOrigin;
+  readonly #allowsProxies: boolean;
+  readonly #extensions: readonly HttpExtension[];
+
+  constructor(options: AppOptions) {
+    this.#access = options.access;
+    const metrics = options.metrics ?? new HttpMetrics();
+    this.#deps = {
+      access: options.access,
+      clock: options.clock,
+      metrics,
+      jobWaits: options.jobWaits ?? new JobWaits(options.clock),
+      version: options.version,
+      room: new BodyRoom(metrics.memory.requests),
+      requestBodyBytesMax: options.requestBodyBytesMax ?? LIMITS.requestBodyBytesMax,
+      uploadBytesMax: options.uploadBytesMax ?? LIMITS.databaseUploadBytesMax,
+    };
+    this.#events = options.events;
+    this.#extensions = options.extensions ?? [];
+    this.#allowsProxies = options.allowsProxies ?? false;
+    this.#crossOrigin = new CrossOrigin(options.corsOrigins ?? [], options.memberOrigins);
+  }
+
+  async handle(request: HttpRequest): Promise<HttpResponse> {
+    const { metrics, clock, room } = this.#deps;
+    const startMs = request.arrivedMs ?? clock.nowMs();
+    let label: RouteLabel = "unmatched";
+    let response: HttpResponse;
+    metrics.inFlight++;
+    try {
+      const preflight = request.path === "*" ? OF_SERVER : this.#crossOrigin.preflight(request);
+      if (preflight !== undefined) {
+        response = preflight;
+      } else {
+        const admitted = this.#admit(request);
+        const match = admitted instanceof Promise ? await admitted : admitted;
+        if ("extension" in match) {
+          label = match.extension.name;
+          response = await match.response;
+        } else {
+          label = match.route.id;
+          response = await this.#serve(request, match, startMs);
+        }
+      }
+    } catch (error) {
+      response = this.#refuse(request, label, error);
+    }
+    room.release(request);
+    metrics.inFlight--;
+    metrics.countRequest(label, response.status, clock.nowMs() - startMs);
+    const added = this.#crossOrigin.headers(request);
+    if (added === undefined || request.method === "OPTIONS") return response;
+    return { ...response, headers: [...response.headers, ...added] };
+  }
+
+  /** Without a token nothing is learned, not even which paths exist. */
+  #admit(request: HttpRequest): Admitted | Promise<Admitted> {
+    let match: RouteMatch | undefined;
+    let refusal: unknown;
+    try {
+      match = matchRoute(request.method, request.path);
+    } catch (error) {
+      refusal = error;
+    }
+    if (match?.route.needs === "nothing" || match?.route.needs === "link") {
+      return { ...match, principal: NOBODY };
+    }
+    const open = this.#serveExtension(request, NOBODY, true);
+    if (open !== undefined) return open;
+    const upgrade = this.#upgrade(request);
+    if (upgrade !== undefined) return upgrade;
+    if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
+    const principal = this.#access.admit(bearerToken(request));
+    const serve = (principal: Principal): Admitted => {
+      request.admit?.();
+      const extended = this.#serveExtension(request, principal, false);
+      if (extended !== undefined) return extended;
+      if (match === undefined) throw refusal;
+      return { ...match, principal };
+    };
+    return principal instanceof Promise ? principal.then(serve) : serve(principal);
+  }
+
+  #serveExtension(request: HttpRequest, principal: Principal, isPublic: boolean): ExtensionMatch | undefined {
+    for (const extension of this.#extensions) {
+      if ((extension.isPublic ?? false) !== isPublic) continue;
+      const response = extension.serve(request, principal, this.#deps.room);
+      if (response !== undefined) return { extension, response };
+    }
+    return undefined;
+  }
+
+  /** Any page may open a WebSocket anywhere: only those of allowed origins are served. */
+  #upgrade(request: HttpRequest): ExtensionMatch | undefined {
+    if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return undefined;
+    if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
+    this.#crossOrigin.requireOwnPage(request);
+    const admit = async (token: string | undefined): Promise<Principal> => {
+      const principal = await this.#access.admit(token);
+      request.admit?.();
+      return principal;
+    };
+    for (const extension of this.#extensions) {
+      const response = extension.upgrade?.(request, admit);
+      if (response !== undefined) return { extension, response: Promise.resolve(response) };
+    }
+    return undefined;
+  }
+
+  #serve(request: HttpRequest, match: ClientMatch, startMs: number): HttpResponse | Promise<HttpResponse> {
+    const { route } = match;
+    const format = acceptedFormat(request.headers.get("accept"));
+    const exchange = new Exchange(this.#deps, match, request, format, startMs);
+    if (route.needs !== "nothing") exchange.requireCluster();
+    if (route.takes === undefined) {
+      requireNoBody(request);
+      if (route.method === "POST") this.#crossOrigin.requireOwnPage(request);
+    }
+    if (route.query === undefined && route.path.startsWith("/v1/")) exchange.requireNoQuery();
+    return HANDLERS[route.id](exchange);
+  }
+
+  #refuse(request: HttpRequest, label: RouteLabel, thrown: unknown): HttpResponse {
+    const error = this.#toNodeError(label, thrown);
+    const response = errorResponse(error, acceptedFormat(request.headers.get("accept")));
+    if (error.code !== "method_not_allowed") return response;
+    return {
+      ...response,
+      headers: [...response.headers, `allow: ${allowedMethods(request.path).join(", ")}`],
+    };
+  }
+
+  /** Defects are told to the operator in full and to the client not at all. */
+  #toNodeError(label: RouteLabel, thrown: unknown): NodeError {
+    if (thrown instanceof NodeError && thrown.code !== "internal") return thrown;
+    this.#events?.event("http_request_failed", { route: label, error: stackOf(thrown) });
+    if (thrown instanceof NodeError) return thrown;
+    return new NodeError("internal", "Cannot serve the request: see the log of the node");
+  }
+}
+
+function requireNoBody(request: HttpRequest): void {
+  if (request.body instanceof Uint8Array && request.body.length === 0) return;
+  throw new NodeError("bad_request", `A ${request.method} of this path takes no body`, { field: "body" });
+}

@@ -1,0 +1,294 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
+import type { Clock } from "../../../core/base/ports.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { KeyedRequest } from "../../../core/service/request_keys.ts";
+import type { Access } from "../service/access.ts";
+import type { JobWaits } from "../service/job_waits.ts";
+import { forbidden, type Principal } from "../../common/principal.ts";
+import { isTokenId, sha256 } from "../service/tokens.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+import { decodeUtf8 } from "../api/json_body.ts";
+import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
+import { pack } from "../../common/packed_json.ts";
+import { LARGE_BATCH_BYTES, readLargeBatch } from "../api/large_batch.ts";
+import {
+  BatchRequestBody,
+  DatabasePath,
+  IDEMPOTENCY_KEY,
+  QUERY_TEXTS,
+  TimeoutQuery,
+} from "../api/schemas.ts";
+import { type Output, type Schema, validate } from "../api/validate.ts";
+import {
+  type AnswerFacts,
+  type BodyFormat,
+  encodeBody,
+  mediaHeader,
+  mediaType,
+  spliceFields,
+} from "./answer_encoding.ts";
+import type { HttpRequest, HttpResponse } from "./http_message.ts";
+import type { HttpMetrics } from "./metrics.ts";
+import { type BodyDecoders, type BodyRoom, readAll, readValue, VALUES } from "./read_body.ts";
+import type { RouteMatch } from "./router.ts";
+
+/** One of `QUERY_SCHEMAS`. */
+type QuerySchema = Schema & { readonly shape: object };
+
+/** Objects and limits that all handlers share. */
+export interface AppDeps {
+  readonly access: Access;
+  readonly clock: Clock;
+  readonly metrics: HttpMetrics;
+  readonly jobWaits: JobWaits;
+  readonly version: string;
+  readonly room: BodyRoom;
+  readonly requestBodyBytesMax: number;
+  readonly uploadBytesMax: number;
+}
+
+/** What a request asks for, and who asks. */
+export type ClientMatch = RouteMatch & { readonly principal: Principal };
+
+const INPUT: BodyDecoders<string> = {
+  json: (bytes) => bytes.length === 0 ? "null" : decodeUtf8(bytes),
+  msgpack: (bytes) => bytes.length === 0 ? "null" : JSON.stringify(pack(decodeMsgpackBody(bytes))),
+};
+
+/** Heartbeats and other requests wait so long at most while a large body is read. */
+const TURN_MS_MAX = 5;
+
+/** One request with its client, and the ways to answer it. */
+export class Exchange {
+  readonly deps: AppDeps;
+  /** The node as the client may use it. */
+  readonly node: NodeService;
+  readonly principal: Principal;
+  readonly request: HttpRequest;
+  readonly format: BodyFormat;
+  readonly #variable: string;
+  readonly #inner: string;
+  readonly #startMs: Milliseconds;
+
+  constructor(
+    deps: AppDeps,
+    { principal, variable, inner }: ClientMatch,
+    request: HttpRequest,
+    format: BodyFormat,
+    startMs: Milliseconds,
+  ) {
+    this.deps = deps;
+    this.principal = principal;
+    this.node = deps.access.nodeFor(principal);
+    this.request = request;
+    this.format = format;
+    this.#variable = variable;
+    this.#inner = inner;
+    this.#startMs = startMs;
+  }
+
+  /** The database named by the path. Throws NodeError bad_request for what cannot be a name. */
+  get database(): string {
+    if (DATABASE_NAME_PATTERN.test(this.#variable)) return this.#variable;
+    return validate(DatabasePath, { database: this.#variable }).database;
+  }
+
+  /** The member named by the path. Throws NodeError bad_request. */
+  get member(): number {
+    if (/^[1-9][0-9]{0,14}$/.test(this.#variable)) return Number(this.#variable);
+    throw new NodeError("bad_request", 'Field "member" must be the id of a member, a positive integer', {
+      field: "member",
+    });
+  }
+
+  /** The id of a token named by the path. Throws NodeError not_found for what cannot be one. */
+  get token(): string {
+    if (isTokenId(this.#variable)) return this.#variable;
+    throw new NodeError(
+      "not_found",
+      "There is no such token: its id has 12 digits and letters, or is that of a user, such as name@host",
+    );
+  }
+
+  /** The id of a link named by the path. */
+  get link(): string {
+    return this.#variable;
+  }
+
+  /** The id of a statement named by the path, which nobody but the node can check. */
+  get statement(): string {
+    return this.#inner;
+  }
+
+  /** Module and procedure named by the path, which may be none. */
+  get procedure(): readonly string[] {
+    return this.#inner.split("/");
+  }
+
+  /** @throws NodeError forbidden */
+  mustBeAdmin(action: string): void {
+    if (this.principal.role !== "admin") throw forbidden(action, "the rights of an admin");
+  }
+
+  /** Reads, parses and checks the body. */
+  async body<S extends Schema>(schema: S): Promise<Output<S>> {
+    const { requestBodyBytesMax, room } = this.deps;
+    return validate(schema, await readValue(this.request, requestBodyBytesMax, room, VALUES));
+  }
+
+  /** The body as the input of a procedure: a text of JSON, which is only read where the procedure runs. */
+  input(): string | Promise<string> {
+    const { requestBodyBytesMax, room } = this.deps;
+    return readValue(this.request, requestBodyBytesMax, room, INPUT);
+  }
+
+  /** The body of a batch: reading a large one lets other work go on. */
+  batch(): Promise<Output<typeof BatchRequestBody>> {
+    const { request, deps: { requestBodyBytesMax, room, clock } } = this;
+    const { body, headers } = request;
+    const isPlainJson = mediaType(headers.get("content-type")) === "application/json" &&
+      !headers.has("content-encoding");
+    if (body instanceof Uint8Array || !isPlainJson || (body.length ?? Infinity) < LARGE_BATCH_BYTES) {
+      return this.body(BatchRequestBody);
+    }
+    const turns = {
+      turnMsMax: TURN_MS_MAX,
+      nowMs: () => clock.nowMs(),
+      pause: () => new Promise<void>((resolve) => clock.after(0, resolve)),
+    };
+    return readAll(request, body, requestBodyBytesMax, room, (bytes) => readLargeBatch(bytes, turns));
+  }
+
+  /** The query string, for calls without a JSON body. */
+  query<S extends QuerySchema>(schema: S): Output<S> {
+    return this.queryOf(schema, this.request.query);
+  }
+
+  /** Another one than that of this request. */
+  queryOf<S extends QuerySchema>(schema: S, query: string): Output<S> {
+    const values: Record<string, unknown> = {};
+    for (const [name, text] of new URLSearchParams(query)) {
+      if (Object.hasOwn(values, name)) throw badQuery(name, "comes twice");
+      if (!Object.hasOwn(schema.shape, name)) throw badQuery(name, "is not known");
+      values[name] = /^[0-9]{1,15}$/.test(text) && !QUERY_TEXTS.has(name) ? Number(text) : text;
+    }
+    return validate(schema, values);
+  }
+
+  /** `timeout_ms` of the query string, for calls that have no other option. */
+  get timeoutMs(): Milliseconds {
+    return this.request.query === "" ? LIMITS.requestMsDefault : this.query(TimeoutQuery).timeout_ms;
+  }
+
+  /** Throws NodeError bad_request when there is a query string: a misplaced option must not go unnoticed. */
+  requireNoQuery(): void {
+    if (this.request.query === "") return;
+    const [name] = new URLSearchParams(this.request.query).keys();
+    throw badQuery(name ?? this.request.query, "is not known here");
+  }
+
+  /** `Idempotency-Key`. Throws NodeError bad_request for what is not 1 to 255 printable ASCII characters. */
+  get idempotencyKey(): string | undefined {
+    const key = this.request.headers.get("idempotency-key");
+    if (key === undefined || IDEMPOTENCY_KEY.test(key)) return key;
+    throw new NodeError(
+      "bad_request",
+      "The header idempotency-key must be 1 to 255 printable ASCII characters",
+      {
+        field: "idempotency-key",
+      },
+    );
+  }
+
+  /**
+   * An admin's request to change the cluster, if it has an `Idempotency-Key`. Key and arguments are stored as hashes.
+   *
+   * @param request the operation and its arguments, without the timeout
+   */
+  keyed(request: readonly unknown[], timeoutMs: Milliseconds): KeyedRequest | undefined {
+    const key = this.idempotencyKey;
+    if (key === undefined) return undefined;
+    const text = JSON.stringify(request, (_, value) => typeof value === "bigint" ? String(value) : value);
+    return { database: "", key: sha256(key).toHex(), request: sha256(text).toHex(), timeoutMs };
+  }
+
+  /** Runs such a request, or returns the first result of its key. Other clients have no keys, and `run` rejects them. */
+  once<Result>(
+    request: readonly unknown[],
+    timeoutMs: Milliseconds,
+    run: () => Promise<Result>,
+  ): Promise<Result> {
+    const keyed = this.principal.role === "admin" ? this.keyed(request, timeoutMs) : undefined;
+    return keyed === undefined ? run() : this.deps.access.keys.once(keyed, run);
+  }
+
+  /** Time since the request arrived, to the microsecond. */
+  get elapsedMs(): Milliseconds {
+    return Math.round((this.deps.clock.nowMs() - this.#startMs) * 1000) / 1000;
+  }
+
+  answer(status: number, body: object, index?: LogIndex): HttpResponse {
+    return { status, headers: this.headers(index), body: [encodeBody(body, this.format)] };
+  }
+
+  /** An answer whose only field is a list. In JSON, a long one is encoded piece by piece, each in a turn of its own. */
+  async answerList<T>(field: string, list: readonly T[], toBody: (item: T) => object): Promise<HttpResponse> {
+    if (this.format !== "json") return this.answer(200, { [field]: list.map(toBody) });
+    const body: (Uint8Array | string)[] = [`{"${field}":[`];
+    for (let at = 0; at < list.length; at += LIMITS.databasesListedPerTurn) {
+      if (at > 0) {
+        body.push(",");
+        await new Promise<void>((resolve) => this.deps.clock.after(0, resolve));
+      }
+      const piece = list.slice(at, at + LIMITS.databasesListedPerTurn).map(toBody);
+      body.push(encodeBody(piece, "json").subarray("[".length, -"]".length));
+    }
+    return { status: 200, headers: this.headers(), body: [...body, "]}"] };
+  }
+
+  /** An answer whose rows are encoded already. */
+  spliced(
+    fields: EncodedFields,
+    facts: AnswerFacts,
+    index: LogIndex,
+    committedMs?: Milliseconds,
+  ): HttpResponse {
+    return { status: 200, headers: this.headers(index), body: spliceFields(fields, facts), committedMs };
+  }
+
+  headers(index?: LogIndex): readonly string[] {
+    const headers = [mediaHeader(this.format)];
+    if (index !== undefined) headers.push(indexHeader(index));
+    if (this.request.headers.get(CLUSTER_HEADER) === "?") {
+      headers.push(`${CLUSTER_HEADER}: ${this.node.clusterId}`);
+    }
+    return headers;
+  }
+
+  /** Throws NodeError wrong_cluster when the caller means another cluster. One that sends `?` is told which this is. */
+  requireCluster(): void {
+    const meant = this.request.headers.get(CLUSTER_HEADER);
+    const { clusterId } = this.node;
+    if (meant === undefined || meant === "?" || meant === clusterId) return;
+    throw new NodeError(
+      "wrong_cluster",
+      `Cannot serve a client of cluster ${
+        meant.slice(0, 100)
+      }: this node belongs to cluster ${clusterId}; nothing was done`,
+    );
+  }
+}
+
+const CLUSTER_HEADER = "walraft-cluster";
+
+/** Every answer that has a log index shows it here too, so that proxies and scripts need not read the body. */
+export function indexHeader(index: LogIndex): string {
+  return `walraft-index: ${index}`;
+}
+
+function badQuery(name: string, problem: string): NodeError {
+  const field = `query.${name.slice(0, 100)}`;
+  return new NodeError("bad_request", `The query parameter "${name.slice(0, 100)}" ${problem}`, { field });
+}

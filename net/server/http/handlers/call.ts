@@ -1,0 +1,60 @@
+import { callText, parseCall } from "../../../../core/base/call_statement.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import { CallQuery, toLevel } from "../../api/schemas.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+import { answerQuery } from "./query.ts";
+import { write } from "./write.ts";
+
+/** `POST /v1/databases/{database}/call/{module}/{procedure}`. A caller that names a level of reading wants no procedure that writes. */
+export async function call(exchange: Exchange): Promise<HttpResponse> {
+  const { database, procedure: [module = "", procedure = ""] } = exchange;
+  const { timeout_ms: timeoutMs, wait_ms: waitMs, dry_run, level, index, max_age_ms: maxAgeMs, as_of, json } =
+    exchange.query(CallQuery);
+  const sql = callText(module, procedure, json);
+  if (json === "plain") mustUseJson(exchange);
+  if (parseCall(sql) === undefined) {
+    const message =
+      `Cannot call ${module}.${procedure}: such names have letters, digits and _, and no digit first`;
+    throw new NodeError("not_found", message);
+  }
+  const request = {
+    database,
+    timeoutMs,
+    format: `procedure_${exchange.format}`,
+    rowShape: "arrays",
+  } as const;
+  const input = await exchange.input();
+  if (waitMs !== undefined) await waitForJobs(exchange, callText(module, procedure), input, waitMs);
+  const parameters = [input];
+  const query = () =>
+    answerQuery(exchange, { ...request, sql, parameters, index, maxAgeMs, ...toLevel({ level, as_of }) });
+  const asWrite = { ...request, kind: "execute", statements: [{ sql, parameters }] } as const;
+  if (dry_run === "true") return await write(exchange, { ...asWrite, isDry: true });
+  if (level !== undefined || as_of !== undefined) return await query();
+  return await exchange.deps.metrics.memory.calls.run(
+    database,
+    sql,
+    query,
+    () => write(exchange, asWrite),
+  );
+}
+
+/** MessagePack has its own types for bytes and integers, so it needs no mode. */
+function mustUseJson({ format, request }: Exchange): void {
+  if (format === "json" && !/msgpack/i.test(request.headers.get("content-type") ?? "")) return;
+  const message =
+    "Cannot combine json=plain with MessagePack; use JSON for both the request and the response, or remove json=plain";
+  throw new NodeError("bad_request", message, { field: "json" });
+}
+
+/** The wait ends with the connection, and before anything was taken. */
+async function waitForJobs(exchange: Exchange, sql: string, input: string, waitMs: number): Promise<void> {
+  if (sql !== callText("jobs", "take") && sql !== callText("jobs", "next")) {
+    throw new NodeError("bad_request", "Cannot wait: only jobs.take and jobs.next have wait_ms", {
+      field: "wait_ms",
+    });
+  }
+  const { node, database, deps, request: { signal } } = exchange;
+  await deps.jobWaits.wait(node, database, input, waitMs, signal);
+}

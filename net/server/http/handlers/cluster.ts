@@ -1,0 +1,187 @@
+import type { Milliseconds, Unsigned64 } from "../../../../core/base/ids.ts";
+import type {
+  ArchiveStatus,
+  CallSeries,
+  ClusterStatus,
+  MemberChange,
+  MemberStatus,
+  MemberTraffic,
+} from "../../../../core/service/cluster.ts";
+import type { AnswerBody } from "../../api/answer_schemas.ts";
+import {
+  AddMemberRequestBody,
+  ChangeMemberRequestBody,
+  TakeoverRequestBody,
+  TransferRequestBody,
+} from "../../api/schemas.ts";
+import type { Output } from "../../api/validate.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+
+type MemberTrafficBody = AnswerBody<"Traffic">["members"][number];
+
+/** `GET /v1/cluster` */
+export async function cluster(exchange: Exchange): Promise<HttpResponse> {
+  return exchange.answer(200, toClusterBody(await exchange.node.cluster()));
+}
+
+/** `GET /v1/cluster/traffic` */
+export async function traffic(exchange: Exchange): Promise<HttpResponse> {
+  const { stepMs, members, databases, silent } = await exchange.node.traffic();
+  const nowMs = exchange.deps.clock.wallMs();
+  return exchange.answer(
+    200,
+    {
+      step_ms: stepMs,
+      members: members.map((member) => toMemberTrafficBody(member, nowMs)),
+      databases: databases.map(({ name, reads, writes }) => ({
+        name,
+        reads: toRate(reads),
+        writes: toRate(writes),
+      })),
+      silent_members: [...silent],
+    } satisfies AnswerBody<"Traffic">,
+  );
+}
+
+/** `POST /v1/cluster/members` */
+export async function addMember(exchange: Exchange): Promise<HttpResponse> {
+  const body = await exchange.body(AddMemberRequestBody);
+  const addresses = { raftAddress: body.raft_address, httpAddress: body.http_address };
+  const member = { ...addresses, ...toMemberChange(body) };
+  const { id } = await exchange.once(
+    ["add_member", member],
+    body.timeout_ms,
+    () => exchange.node.addMember(member, body.timeout_ms),
+  );
+  return exchange.answer(201, { id } satisfies AnswerBody<"MemberId">);
+}
+
+/** `POST /v1/cluster/members/{member}` */
+export async function changeMember(exchange: Exchange): Promise<HttpResponse> {
+  const id = exchange.member;
+  const body = await exchange.body(ChangeMemberRequestBody);
+  const change = toMemberChange(body);
+  await exchange.once(["change_member", id, change], body.timeout_ms, async () => {
+    await exchange.node.changeMember(id, change, body.timeout_ms);
+    return { id };
+  });
+  return exchange.answer(200, { id } satisfies AnswerBody<"MemberId">);
+}
+
+/** `DELETE /v1/cluster/members/{member}` */
+export async function removeMember(exchange: Exchange): Promise<HttpResponse> {
+  const { member: id, timeoutMs } = exchange;
+  await exchange.once(["remove_member", id], timeoutMs, async () => {
+    await exchange.node.removeMember(id, timeoutMs);
+    return { id };
+  });
+  return exchange.answer(200, { id } satisfies AnswerBody<"MemberId">);
+}
+
+/** `POST /v1/cluster/transfer` */
+export async function transfer(exchange: Exchange): Promise<HttpResponse> {
+  const body = await exchange.body(TransferRequestBody);
+  const { leaderId } = await exchange.once(
+    ["transfer", body.to],
+    body.timeout_ms,
+    () => exchange.node.transferLeadership(body.to, body.timeout_ms),
+  );
+  return exchange.answer(200, { leader_id: leaderId } satisfies AnswerBody<"TransferAnswer">);
+}
+
+/** `POST /v1/cluster/archive/takeover` */
+export async function takeOverArchive(exchange: Exchange): Promise<HttpResponse> {
+  const { fingerprint } = await exchange.body(TakeoverRequestBody);
+  const { archive = null, isContinued } = await exchange.node.takeOverArchive(fingerprint);
+  return exchange.answer(200, { archive, continued: isContinued } satisfies AnswerBody<"TakeoverAnswer">);
+}
+
+function toMemberChange(
+  { role, weight, failure_domain }: Output<typeof ChangeMemberRequestBody>,
+): MemberChange {
+  return {
+    ...(role === undefined ? {} : { role }),
+    ...(weight === undefined ? {} : { weight }),
+    ...(failure_domain === undefined ? {} : { failureDomain: failure_domain }),
+  };
+}
+
+function toClusterBody(status: ClusterStatus): AnswerBody<"Cluster"> {
+  return {
+    cluster_id: status.clusterId,
+    node_id: status.nodeId,
+    role: status.role,
+    term: status.term,
+    leader_id: status.leaderId ?? null,
+    leader_http_address: status.leaderHttpAddress ?? null,
+    tip: status.tip,
+    commit_index: status.commitIndex,
+    changing: status.changing,
+    disk_full: status.diskFull,
+    age_ms: status.ageMs ?? null,
+    retain_ms: status.retainMs,
+    refused_statements: status.refusedStatements?.map((refused) => ({
+      database: refused.database,
+      sql: refused.sql,
+      ended_executors: refused.endedExecutors,
+      again_in_ms: Math.round(refused.againInMs),
+    })),
+    archive: status.archive && toArchiveBody(status.archive),
+    members: status.members.map(toMemberBody),
+  };
+}
+
+function toArchiveBody(archive: ArchiveStatus): AnswerBody<"Cluster">["archive"] {
+  return {
+    url: archive.url,
+    behind_ms: archive.behindMs,
+    waiting_databases: archive.waitingCount,
+    every_ms: archive.everyMs,
+    interval_ms: archive.intervalMs,
+    proven_at: archive.provenMs === undefined ? null : new Date(archive.provenMs).toISOString(),
+    problem: archive.problem ?? null,
+    flaw: archive.flaw ?? null,
+  };
+}
+
+function toMemberBody(member: MemberStatus): AnswerBody<"Member"> {
+  return {
+    id: member.id,
+    raft_address: member.raftAddress,
+    http_address: member.httpAddress,
+    role: member.role,
+    match_index: member.matchIndex ?? null,
+    lag: member.lag ?? null,
+    last_contact_ms: member.lastContactMs ?? null,
+    weight: toUnsignedJson(member.weight),
+    failure_domain: toUnsignedJson(member.failureDomain),
+    trouble: member.trouble ?? null,
+  };
+}
+
+function toMemberTrafficBody(member: MemberTraffic, nowMs: Milliseconds): MemberTrafficBody {
+  return {
+    id: member.id,
+    until: new Date(nowMs - member.ageMs).toISOString(),
+    reads: toSeriesBody(member.reads),
+    writes: toSeriesBody(member.writes),
+    data_bytes: member.dataBytes,
+    free_bytes: member.freeBytes ?? null,
+    memory_bytes: member.memoryBytes ?? null,
+    age_ms: member.dataAgeMs === undefined ? null : Math.round(member.dataAgeMs),
+  };
+}
+
+function toSeriesBody({ rates, medianMs, p99Ms }: CallSeries): MemberTrafficBody["reads"] {
+  return { rates: [...rates], median_ms: [...medianMs], p99_ms: [...p99Ms] };
+}
+
+/** With two digits behind the point. */
+function toRate(rate: number): number {
+  return Math.round(rate * 100) / 100;
+}
+
+function toUnsignedJson(value: Unsigned64): AnswerBody<"Member">["weight"] {
+  return typeof value === "bigint" ? String(value) : value;
+}

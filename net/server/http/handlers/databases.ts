@@ -1,0 +1,153 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { DatabaseDescription, Databases } from "../../../../core/service/databases.ts";
+import type { AnswerBody } from "../../api/answer_schemas.ts";
+import {
+  BackupQuery,
+  CheckpointQuery,
+  CreateDatabaseRequestBody,
+  ListQuery,
+  RestoreQuery,
+  toAsOf,
+} from "../../api/schemas.ts";
+import type { Output } from "../../api/validate.ts";
+import { mediaType } from "../answer_encoding.ts";
+import { type Exchange, indexHeader } from "../exchange.ts";
+import { type HttpResponse, isStream } from "../http_message.ts";
+import { readPieces } from "../read_body.ts";
+
+const FILE_TYPE = "application/vnd.sqlite3";
+const UPLOAD_TYPES = new Set(["", FILE_TYPE, "application/x-sqlite3", "application/octet-stream"]);
+
+/** `GET /v1/databases` */
+export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
+  const { level, ...range } = exchange.query(ListQuery);
+  const databases = await exchange.node.listDatabases(level, range);
+  return await exchange.answerList(
+    "databases" satisfies keyof AnswerBody<"DatabaseList">,
+    databases,
+    toDatabaseBody,
+  );
+}
+
+/** `POST /v1/databases` */
+export async function createDatabase(exchange: Exchange): Promise<HttpResponse> {
+  const { name, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
+  const { index } = await exchange.node.createDatabase(name, true, timeoutMs, exchange.idempotencyKey);
+  return exchange.answer(201, { name, index } satisfies AnswerBody<"CreateDatabaseAnswer">, index);
+}
+
+/** `GET /v1/databases/{database}` */
+export async function describeDatabase(exchange: Exchange): Promise<HttpResponse> {
+  const description = await exchange.node.describeDatabase(exchange.database);
+  return exchange.answer(200, toDatabaseBody(description), description.index);
+}
+
+/** `DELETE /v1/databases/{database}` */
+export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
+  const { node, database, timeoutMs, idempotencyKey } = exchange;
+  const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
+  return exchange.answer(200, { index } satisfies AnswerBody<"DropDatabaseAnswer">, index);
+}
+
+/** `GET /v1/databases/{database}/backup` */
+export function backup(exchange: Exchange): Promise<HttpResponse> {
+  return sendBackup(exchange.node, exchange.database, exchange.query(BackupQuery));
+}
+
+async function sendBackup(
+  node: Databases,
+  name: string,
+  { level, as_of: moment, timeout_ms: timeoutMs }: Output<typeof BackupQuery>,
+): Promise<HttpResponse> {
+  const asOf = moment === undefined ? undefined : toAsOf(moment);
+  const { index, bytes, chunks } = await node.backup(name, timeoutMs, level, asOf);
+  return {
+    status: 200,
+    headers: [
+      `content-type: ${FILE_TYPE}`,
+      `content-disposition: attachment; filename="${name}.db"`,
+      indexHeader(index),
+    ],
+    body: { length: bytes, chunks },
+  };
+}
+
+/** `POST /v1/databases/{database}/backup`. The backup is tried, so that the browser does not end at an error. */
+export async function linkBackup(exchange: Exchange): Promise<HttpResponse> {
+  const { principal, database, request: { query }, deps: { access: { links }, clock } } = exchange;
+  const { body } = await backup(exchange);
+  if (isStream(body)) await body.chunks.return?.();
+  const path = `/v1/links/${links.make({ principal, database, query })}`;
+  const expires = new Date(clock.wallMs() + LIMITS.downloadLinkMsMax).toISOString();
+  return exchange.answer(201, { path, expires } satisfies AnswerBody<"Link">);
+}
+
+/** `GET /v1/links/{link}` */
+export async function openLink(exchange: Exchange): Promise<HttpResponse> {
+  const { access } = exchange.deps;
+  const { principal, database, query } = await access.links.take(
+    exchange.link,
+    exchange.request.method === "HEAD",
+  );
+  const response = await sendBackup(
+    access.nodeFor(principal),
+    database,
+    exchange.queryOf(BackupQuery, query),
+  );
+  const own = ["cache-control: no-store", "referrer-policy: no-referrer", "accept-ranges: none"];
+  return { ...response, headers: [...response.headers, ...own] };
+}
+
+/** `POST /v1/databases/{database}/checkpoint`. For the file of this node: it is never passed on. */
+export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
+  const name = exchange.database;
+  const { mode, timeout_ms: timeoutMs } = exchange.query(CheckpointQuery);
+  const { index, complete } = await exchange.node.checkpoint(name, mode, timeoutMs);
+  return exchange.answer(200, { checkpoint_index: index, complete } satisfies AnswerBody<"CheckpointAnswer">);
+}
+
+/** `PUT /v1/databases/{database}` */
+export async function restore(exchange: Exchange): Promise<HttpResponse> {
+  const { node, database: name, idempotencyKey } = exchange;
+  const { timeout_ms: timeoutMs, if_unchanged_since: unchangedSince, undone } = exchange.query(RestoreQuery);
+  const type = mediaType(exchange.request.headers.get("content-type"));
+  if (!UPLOAD_TYPES.has(type)) {
+    throw new NodeError(
+      "unsupported_media_type",
+      `Cannot restore from ${type}: send content-type: ${FILE_TYPE}`,
+    );
+  }
+  const pieces = readPieces(exchange.request.body, exchange.deps.uploadBytesMax);
+  const { index, pages, pageSize } = await node.restore(
+    name,
+    pieces,
+    timeoutMs,
+    unchangedSince,
+    idempotencyKey,
+    undone === "true",
+  );
+  return exchange.answer(
+    200,
+    { index, pages, page_size: pageSize } satisfies AnswerBody<"RestoreAnswer">,
+    index,
+  );
+}
+
+function toDatabaseBody(description: DatabaseDescription): AnswerBody<"Database"> {
+  const { wallMs } = description.history ?? {};
+  return {
+    name: description.name,
+    id: description.id,
+    page_size: description.pageSize,
+    pages: description.pages,
+    bytes: description.bytes,
+    index: description.index,
+    tip: description.tip,
+    checkpoint_index: description.checkpointIndex,
+    uploaded_index: description.uploadedIndex,
+    undone: description.isUndone,
+    history_index: description.history?.index,
+    history_time: wallMs === undefined ? undefined : new Date(wallMs).toISOString(),
+  };
+}

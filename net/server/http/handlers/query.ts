@@ -1,0 +1,46 @@
+import type { QueryAnswer, QueryRequest } from "../../../../core/service/sql.ts";
+import { QueryRequestBody } from "../../api/schemas.ts";
+import { acceptsCsv } from "../answer_encoding.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+import { withPlace } from "../../../common/error_position.ts";
+
+const CSV_HEADER = "content-type: text/csv; charset=utf-8; header=present";
+
+/** `POST /v1/databases/{database}/query`. The query stops when the client disconnects. */
+export async function query(exchange: Exchange): Promise<HttpResponse> {
+  const database = exchange.database;
+  const body = await exchange.body(QueryRequestBody);
+  const isCsv = acceptsCsv(exchange.request.headers.get("accept"));
+  const request: QueryRequest = {
+    database,
+    sql: body.sql,
+    parameters: body.params,
+    level: body.level,
+    index: body.index,
+    maxAgeMs: body.max_age_ms,
+    asOf: body.asOf,
+    timeoutMs: body.timeout_ms,
+    format: isCsv ? "csv" : exchange.format,
+    rowShape: body.rows,
+  };
+  return await answerQuery(exchange, request);
+}
+
+export async function answerQuery(exchange: Exchange, request: QueryRequest): Promise<HttpResponse> {
+  let answer: QueryAnswer;
+  try {
+    answer = await exchange.node.query({ ...request, signal: exchange.request.signal });
+  } catch (error) {
+    throw withPlace(error, [request]);
+  }
+  const refusal = exchange.deps.metrics.answers.refusalOfQuery(answer.fields.bytes.length);
+  if (refusal !== undefined) throw refusal;
+  if (request.format === "csv") {
+    const [, ...headers] = exchange.headers(answer.index);
+    return { status: 200, headers: [CSV_HEADER, ...headers], body: [answer.fields.bytes] };
+  }
+  const ageMs = answer.ageMs === Infinity ? undefined : answer.ageMs;
+  const facts = { index: answer.index, level: request.level, age_ms: ageMs, time_ms: exchange.elapsedMs };
+  return exchange.spliced(answer.fields, facts, answer.index);
+}

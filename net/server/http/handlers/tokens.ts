@@ -1,0 +1,69 @@
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { AnswerBody } from "../../api/answer_schemas.ts";
+import { CreateTokenRequestBody } from "../../api/schemas.ts";
+import { ADMIN } from "../../../common/principal.ts";
+import { bearerToken } from "../auth.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+
+/** `GET /v1/me` */
+export function me(exchange: Exchange): HttpResponse {
+  const { id, role, grants, expiresMs } = exchange.principal;
+  return exchange.answer(
+    200,
+    {
+      needs_token: !exchange.deps.access.isOpen,
+      token_id: id === undefined || id === ADMIN.id ? null : id,
+      role,
+      grants: [...grants],
+      expires: toExpires(expiresMs),
+    } satisfies AnswerBody<"Me">,
+  );
+}
+
+/** `POST /v1/tokens` */
+export async function createToken(exchange: Exchange): Promise<HttpResponse> {
+  exchange.mustBeAdmin("create a token");
+  const { role, grants, note, lifetime_ms: lifetimeMs } = await exchange.body(CreateTokenRequestBody);
+  const expiresMs = lifetimeMs === undefined ? undefined : exchange.deps.clock.wallMs() + lifetimeMs;
+  const { tokens, keys } = exchange.deps.access;
+  const wish = { role, grants, note, expiresMs };
+  const request = ["create_token", exchange.principal.id, role, grants, note, lifetimeMs];
+  const keyed = exchange.keyed(request, LIMITS.requestMsDefault);
+  const secret = `${bearerToken(exchange.request) ?? ""} ${exchange.idempotencyKey}`;
+  const { id, token } =
+    await (keyed === undefined ? tokens.create(wish) : tokens.createOnce(wish, keys, keyed, secret));
+  return exchange.answer(201, { id, token } satisfies AnswerBody<"CreateTokenAnswer">);
+}
+
+/** `GET /v1/tokens` */
+export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
+  exchange.mustBeAdmin("list tokens");
+  const tokens = await exchange.deps.access.tokens.list();
+  const body = tokens.map(({ createdMs, expiresMs, grants, ...rest }) => ({
+    ...rest,
+    grants: [...grants],
+    created: toIsoTime(createdMs),
+    expires: toExpires(expiresMs),
+  }));
+  return exchange.answer(200, { tokens: body } satisfies AnswerBody<"TokenList">);
+}
+
+/** `DELETE /v1/tokens/{token}` */
+export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
+  exchange.mustBeAdmin("revoke a token");
+  const id = exchange.token;
+  await exchange.once(["revoke_token", id], LIMITS.requestMsDefault, async () => {
+    await exchange.deps.access.tokens.revoke(id);
+    return { id };
+  });
+  return exchange.answer(200, { id } satisfies AnswerBody<"TokenId">);
+}
+
+function toExpires(wallMs: number | undefined): string | null {
+  return wallMs === undefined ? null : toIsoTime(wallMs);
+}
+
+function toIsoTime(wallMs: number): string {
+  return new Date(wallMs).toISOString();
+}

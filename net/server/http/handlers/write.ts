@@ -1,0 +1,117 @@
+import { fromErrorRecord, NodeError } from "../../../../core/base/errors.ts";
+import type { WriteRequest } from "../../../../core/service/sql.ts";
+import type { AnswerBody } from "../../api/answer_schemas.ts";
+import { toErrorBody } from "../../../common/error_body.ts";
+import { ExecuteRequestBody } from "../../api/schemas.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+import { mustHaveWhere } from "../../../common/change_guard.ts";
+import { mustMay } from "../../../common/principal.ts";
+import { withPlace } from "../../../common/error_position.ts";
+
+/** `POST /v1/databases/{database}/execute` */
+export async function execute(exchange: Exchange): Promise<HttpResponse> {
+  const database = exchange.database;
+  const body = await exchange.body(ExecuteRequestBody);
+  if (body.guard) mustHaveWhere([body]);
+  return await write(exchange, {
+    database,
+    kind: "execute",
+    statements: [{ sql: body.sql, parameters: body.params }],
+    ...optionsOf(exchange, body),
+    timeoutMs: body.timeout_ms,
+    format: exchange.format,
+    rowShape: body.rows,
+  });
+}
+
+/** `POST /v1/databases/{database}/batch` */
+export async function batch(exchange: Exchange): Promise<HttpResponse> {
+  const database = exchange.database;
+  const body = await exchange.batch();
+  if (body.guard) mustHaveWhere(body.statements);
+  return await write(exchange, {
+    database,
+    kind: "batch",
+    statements: body.statements.map(({ sql, params }) => ({ sql, parameters: params })),
+    ...(body.foreign_keys === "on" ? {} : {
+      client: { foreignKeys: false, checksForeignKeys: body.foreign_keys === "off" },
+    }),
+    ...optionsOf(exchange, body),
+    timeoutMs: body.timeout_ms,
+    format: exchange.format,
+    rowShape: body.rows,
+  });
+}
+
+/** @throws NodeError bad_request */
+function optionsOf(
+  exchange: Exchange,
+  { dry_run: isDry, queued: isQueued }: {
+    readonly dry_run?: boolean | undefined;
+    readonly queued?: boolean | undefined;
+  },
+): Pick<WriteRequest, "isDry" | "isQueued"> {
+  const problem = isQueued !== true
+    ? undefined
+    : isDry === true
+    ? "cannot come with dry_run, whose answer says it all"
+    : exchange.idempotencyKey === undefined
+    ? "needs the header Idempotency-Key, by which GET …/outcome tells what became of the write"
+    : undefined;
+  if (problem !== undefined) {
+    throw new NodeError("bad_request", `Field "queued" ${problem}`, { field: "queued" });
+  }
+  return { ...(isDry ? { isDry } : {}), ...(isQueued ? { isQueued } : {}) };
+}
+
+/** A write goes on when the client disconnects: it may be in the log already. */
+export async function write(exchange: Exchange, request: WriteRequest): Promise<HttpResponse> {
+  const idempotencyKey = exchange.idempotencyKey;
+  const parseMs = exchange.elapsedMs;
+  const answer = await exchange.node.write(
+    idempotencyKey === undefined ? request : { ...request, idempotencyKey },
+  ).catch((error) => {
+    throw withPlace(error, request.statements);
+  });
+  if (request.isQueued && idempotencyKey !== undefined) {
+    const body: AnswerBody<"QueuedAnswer"> = {
+      queued: true,
+      idempotency_key: idempotencyKey,
+      time_ms: exchange.elapsedMs,
+    };
+    return exchange.answer(202, body);
+  }
+  if (answer.committedMs !== undefined) exchange.deps.metrics.writeParseMs += parseMs;
+  const facts = {
+    index: answer.index,
+    time_ms: exchange.elapsedMs,
+    replayed: answer.replayed ? true : undefined,
+    dry_run: request.isDry,
+  };
+  return exchange.spliced(answer.fields, facts, answer.index, answer.committedMs);
+}
+
+/** `GET /v1/databases/{database}/outcome` */
+export async function outcome(exchange: Exchange): Promise<HttpResponse> {
+  const { database, idempotencyKey, timeoutMs, format } = exchange;
+  mustMay(exchange.principal, "write", database);
+  if (idempotencyKey === undefined) {
+    const message = "Cannot look for a write: send its key in the header Idempotency-Key";
+    throw new NodeError("bad_request", message, { field: "idempotency-key" });
+  }
+  const found = await exchange.node.writeOutcome({
+    database,
+    idempotencyKey,
+    timeoutMs,
+    format,
+    rowShape: "arrays",
+  });
+  const { state } = found;
+  if (state === "committed") {
+    const { fields, index } = found;
+    return exchange.spliced(fields, { outcome: state, index, time_ms: exchange.elapsedMs }, index);
+  }
+  const error = state === "failed" ? toErrorBody(fromErrorRecord(found.error)) : {};
+  return exchange.answer(200, { outcome: state, ...error, time_ms: exchange.elapsedMs });
+}

@@ -1,0 +1,148 @@
+import { TimerDelays } from "../../../core/base/timer_delays.ts";
+import type { Metric } from "../../../core/service/cluster.ts";
+import type { RouteId } from "../api/routes.ts";
+import { ClientMemory } from "../service/client_memory.ts";
+import type { PendingAnswers } from "../service/pending_answers.ts";
+import type { ServerTls } from "../../common/tcp/server_tls.ts";
+import type { HttpExtension } from "./http_message.ts";
+
+/** Status classes a label may have; with the route names this bounds the number of series. */
+const STATUS_CLASSES = ["1xx", "2xx", "3xx", "4xx", "5xx"] as const;
+
+/** Requests that matched no route are counted together. */
+export type RouteLabel = RouteId | HttpExtension["name"] | "unmatched";
+
+interface RouteCounts {
+  readonly byClass: number[];
+  seconds: number;
+}
+
+/** Counters of the HTTP layer, shared by server and application. */
+export class HttpMetrics {
+  readonly #routes = new Map<RouteLabel, RouteCounts>();
+  readonly #refusals = new Map<number, number>();
+  inFlight = 0;
+  connections = 0;
+  connectionsRefused = 0;
+  /** Those that clients and other members see. */
+  readonly certificates: Pick<ServerTls, "leftMs">[] = [];
+  /** What clients of this node hold, those of other protocols too. */
+  readonly memory: ClientMemory;
+  /** Time of writes that this node committed as the leader, from the head of the request to the write path. */
+  writeParseMs = 0;
+  /** Time of the same writes, from the commit to the socket. */
+  writeAnswerMs = 0;
+  readonly #timerDelays: TimerDelays;
+
+  /** @param timerDelays of the thread that serves */
+  constructor(timerDelays = new TimerDelays(), memory = new ClientMemory()) {
+    this.#timerDelays = timerDelays;
+    this.memory = memory;
+  }
+
+  get answers(): PendingAnswers {
+    return this.memory.answers;
+  }
+
+  countRequest(route: RouteLabel, status: number, elapsedMs: number): void {
+    let counts = this.#routes.get(route);
+    if (counts === undefined) {
+      counts = { byClass: [0, 0, 0, 0, 0], seconds: 0 };
+      this.#routes.set(route, counts);
+    }
+    const index = Math.floor(status / 100) - 1;
+    counts.byClass[index] = (counts.byClass[index] ?? 0) + 1;
+    counts.seconds += elapsedMs / 1000;
+  }
+
+  /** A request refused before it reached a route. */
+  countRefusal(status: number): void {
+    this.#refusals.set(status, (this.#refusals.get(status) ?? 0) + 1);
+  }
+
+  /** Prometheus text format 0.0.4: the node's metrics and those of the HTTP layer. */
+  render(nodeMetrics: readonly Metric[]): string {
+    let text = "";
+    for (const metric of nodeMetrics) {
+      text += family(metric.name, metric.kind, metric.help) +
+        `walraft_${metric.name} ${formatValue(metric.value)}\n`;
+    }
+    text += family("http_requests_total", "counter", "HTTP requests answered");
+    for (const [route, counts] of this.#routes) {
+      counts.byClass.forEach((count, index) => {
+        if (count === 0) return;
+        text += `walraft_http_requests_total{route="${route}",status="${STATUS_CLASSES[index]}"} ${count}\n`;
+      });
+    }
+    text += family("http_request_seconds_total", "counter", "Time spent on HTTP requests");
+    for (const [route, counts] of this.#routes) {
+      text += `walraft_http_request_seconds_total{route="${route}"} ${counts.seconds}\n`;
+    }
+    text += family("http_refused_total", "counter", "HTTP requests refused before they reached a route");
+    for (const [status, count] of this.#refusals) {
+      text += `walraft_http_refused_total{status="${status}"} ${count}\n`;
+    }
+    text += single("http_requests_in_flight", "gauge", "HTTP requests under way", this.inFlight);
+    text += single("http_connections", "gauge", "Open HTTP connections", this.connections);
+    text += single(
+      "http_connections_refused_total",
+      "counter",
+      "HTTP connections refused at the limit",
+      this.connectionsRefused,
+    );
+    text += single(
+      "certificate_left_seconds",
+      "gauge",
+      "Time until the first certificate of this node expires; +Inf where there is none",
+      this.certificates.reduce((least, each) => Math.min(least, each.leftMs()), Infinity) / 1_000,
+    );
+    text += single(
+      "write_parse_seconds_total",
+      "counter",
+      "Time of writes: from the complete head of the request until it is decoded and handed on",
+      this.writeParseMs / 1_000,
+    );
+    text += single(
+      "write_answer_seconds_total",
+      "counter",
+      "Time of writes: from the commit until the answer is handed to the socket",
+      this.writeAnswerMs / 1_000,
+    );
+    text += this.#renderTimerDelays();
+    return text + single(
+      "http_response_bytes_pending",
+      "gauge",
+      "Bytes of answers not yet taken by clients",
+      this.answers.bytes,
+    );
+  }
+
+  #renderTimerDelays(): string {
+    const { buckets, count, sumMs, longestMs } = this.#timerDelays;
+    const name = "timer_delay_seconds";
+    const bucket = (bound: string, atMost: number) => `walraft_${name}_bucket{le="${bound}"} ${atMost}\n`;
+    return family(name, "histogram", "How late timers were: so long the main thread was busy with others") +
+      buckets.map((each) => bucket(String(each.boundMs / 1_000), each.count)).join("") +
+      bucket("+Inf", count) + `walraft_${name}_sum ${sumMs / 1_000}\nwalraft_${name}_count ${count}\n` +
+      single(
+        "timer_delay_longest_seconds",
+        "gauge",
+        "The longest of them since the start",
+        longestMs / 1_000,
+      );
+  }
+}
+
+function single(name: string, kind: Metric["kind"], help: string, value: number): string {
+  return family(name, kind, help) + `walraft_${name} ${formatValue(value)}\n`;
+}
+
+function family(name: string, kind: Metric["kind"] | "histogram", help: string): string {
+  const escaped = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+  return `# HELP walraft_${name} ${escaped}\n# TYPE walraft_${name} ${kind}\n`;
+}
+
+function formatValue(value: number): string {
+  if (Number.isNaN(value)) return "NaN";
+  return Number.isFinite(value) ? String(value) : value > 0 ? "+Inf" : "-Inf";
+}

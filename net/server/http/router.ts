@@ -1,0 +1,87 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import { type Route, ROUTES } from "../api/routes.ts";
+
+export interface RouteMatch {
+  readonly route: Route;
+  /** The variable segment, decoded; empty for paths without one. */
+  readonly variable: string;
+  /** Those behind it; two have a slash between them. */
+  readonly inner: string;
+}
+
+/** Methods of one path, by the path with its variable segments replaced by `*`. */
+const TABLE = new Map<string, Map<string, Route>>();
+for (const route of ROUTES) {
+  const pattern = route.path.replace(/\{[a-z]+\}/g, "*");
+  const methods = TABLE.get(pattern) ?? new Map<string, Route>();
+  TABLE.set(pattern, methods.set(route.method, route));
+}
+
+/** Folders whose next segment is a variable. */
+const VARIABLE_FOLDERS = ["/v1/databases/", "/v1/cluster/members/", "/v1/tokens/", "/v1/links/"] as const;
+
+/**
+ * Finds the route of a request. HEAD is served as GET, and a slash at the end changes nothing. Throws NodeError: not_found, or method_not_allowed, whose
+ * allowed methods `allowedMethods` tells.
+ */
+export function matchRoute(method: string, given: string): RouteMatch {
+  const path = withoutLastSlash(given, method);
+  const { methods, variable, inner } = lookUp(path);
+  if (methods === undefined) {
+    throw new NodeError("not_found", `There is no ${clip(path)}; see /v1/openapi.json for what there is`);
+  }
+  const route = methods.get(method === "HEAD" ? "GET" : method);
+  if (route === undefined) {
+    throw new NodeError(
+      "method_not_allowed",
+      `Cannot ${clip(method)} ${clip(path)}: use ${allowedMethods(path).join(", ")}`,
+    );
+  }
+  return { route, variable: decodeSegment(variable), inner: decodeSegment(inner) };
+}
+
+/** Methods of a path, for the allow header; empty for an unknown path. */
+export function allowedMethods(path: string): string[] {
+  const names = [...lookUp(withoutLastSlash(path)).methods?.keys() ?? []];
+  return names.includes("GET") ? [...names, "HEAD"] : names;
+}
+
+interface Found extends Omit<RouteMatch, "route"> {
+  readonly methods: Map<string, Route> | undefined;
+}
+
+/** Of `/v1/databases/shop/` and a name that is missing would come another path: nothing may be deleted by that. */
+function withoutLastSlash(path: string, method?: string): string {
+  return method !== "DELETE" && path.length > 1 && path.endsWith("/") ? path.slice(0, -1) : path;
+}
+
+function lookUp(path: string): Found {
+  for (const folder of VARIABLE_FOLDERS) {
+    if (!path.startsWith(folder)) continue;
+    const slash = path.indexOf("/", folder.length);
+    const end = slash < 0 ? path.length : slash;
+    const [variable, rest] = [path.slice(folder.length, end), path.slice(end)];
+    if (variable === "") break;
+    const innerAt = rest.indexOf("/", 1) + 1;
+    const inner = innerAt === 0 ? "" : rest.slice(innerAt);
+    if (innerAt > 0 && /^$|^\/|\/$|\/\//.test(inner)) break;
+    const pattern = innerAt === 0 ? rest : rest.slice(0, innerAt) + inner.replace(/[^/]+/g, "*");
+    return { methods: TABLE.get(`${folder}*${pattern}`), variable, inner };
+  }
+  return { methods: TABLE.get(path), variable: "", inner: "" };
+}
+
+/** @throws NodeError bad_request */
+export function decodeSegment(segment: string): string {
+  if (!segment.includes("%")) return segment;
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    throw new NodeError("bad_request", `Cannot decode the path segment ${clip(segment)}`, { field: "path" });
+  }
+}
+
+/** Paths come from anybody and go into messages. */
+function clip(text: string): string {
+  return text.length <= 100 ? text : `${text.slice(0, 100)}…`;
+}

@@ -1,0 +1,38 @@
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { ConnectionIo } from "./connection_io.ts";
+import type { UpgradedConnection } from "./http_message.ts";
+
+/** How long a client that is refused may go on sending before its socket is closed. */
+const LINGER_MS = 2_000;
+
+/** A connection that speaks another protocol now, which keeps its own time; writes have the deadline they had. */
+export class UpgradedIo implements UpgradedConnection {
+  readonly #io: ConnectionIo;
+
+  constructor(io: ConnectionIo) {
+    this.#io = io;
+    io.enter("handling", Infinity);
+  }
+
+  async read(): Promise<Uint8Array | null> {
+    const io = this.#io;
+    if (io.start === io.end) await io.fill();
+    if (io.start === io.end) return null;
+    const bytes = io.bytes.slice(io.start, io.end);
+    io.start = io.end;
+    return bytes;
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    await this.#io.write(bytes);
+    this.#io.enter("handling", Infinity);
+  }
+
+  linger(): Promise<void> {
+    return this.#io.linger(LINGER_MS, LIMITS.requestBodyBytesMax);
+  }
+
+  close(): void {
+    this.#io.close();
+  }
+}

@@ -1,0 +1,69 @@
+import { createHash } from "node:crypto";
+import { hostname } from "node:os";
+import type { Site, Sites } from "../../core/archive/history/site.ts";
+import { DataDirLock } from "../../core/host/data_dir_lock.ts";
+
+/** Locates data directories on this host. The node's own directory must exist by the time of the first call. */
+export class LocalSites implements Sites {
+  readonly #dataDirectory: string;
+  #own: Site | undefined;
+
+  constructor(dataDirectory: string) {
+    this.#dataDirectory = dataDirectory;
+  }
+
+  own(): Site {
+    if (this.#own !== undefined) return this.#own;
+    const host = unlessFailing(hostname) ?? "";
+    return this.#own = {
+      host,
+      // Only Linux has these files. Elsewhere the host name stands for the kernel, and there is one set of mounts.
+      machine: readId("/etc/machine-id"),
+      boot: readId("/proc/sys/kernel/random/boot_id") ?? host,
+      mounts: unlessFailing(() => Deno.readLinkSync("/proc/self/ns/mnt")) ?? "",
+      path: Deno.realPathSync(this.#dataDirectory),
+      ...identify(this.#dataDirectory),
+    };
+  }
+
+  isInUse(other: Site): boolean | undefined {
+    const own = this.own();
+    if (other.boot !== own.boot) return undefined;
+    const found = unlessFailing(() => identify(other.path));
+    if (found?.directory === other.directory && found.device === other.device) {
+      return unlessFailing(() => DataDirLock.isTaken(other.path));
+    }
+    // The directory is gone or replaced, unless the path refers to another container or this user may not read it.
+    const isVisible = other.host === own.host && other.mounts === own.mounts;
+    return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
+  }
+}
+
+/** Hashed, because a machine id is not meant to leave its machine. */
+function readId(path: string): string | undefined {
+  const id = unlessFailing(() => Deno.readTextFileSync(path).trim());
+  return id ? createHash("sha256").update(`walraft ${id}`).digest("hex").slice(0, 16) : undefined;
+}
+
+/** The creation time distinguishes directories that reuse an inode number. */
+function identify(path: string): Pick<Site, "device" | "directory"> {
+  const { dev, ino, birthtime } = Deno.statSync(path);
+  return { device: String(dev), directory: `${ino}-${birthtime?.getTime() ?? 0}` };
+}
+
+function isMissing(path: string): boolean {
+  try {
+    Deno.statSync(path);
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound;
+  }
+}
+
+function unlessFailing<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

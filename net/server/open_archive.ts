@@ -1,0 +1,64 @@
+import { resolve } from "node:path";
+import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
+import { NodeError } from "../../core/base/errors.ts";
+import { archivePlace } from "../common/object_stores/archive_place.ts";
+import type { StoreDeps } from "../common/object_stores/store_deps.ts";
+import { UsageError } from "../common/usage_error.ts";
+import type { NodeTuning } from "./serve_options.ts";
+
+export interface OpenArchive {
+  readonly options: { readonly archive?: ArchiveOptions };
+  /** Ends requests that are under way. */
+  close(): void;
+}
+
+/**
+ * What `--archive` names. Its code is loaded only where there is one. Throws UsageError where its keys are missing;
+ * the store itself is not asked yet.
+ */
+export async function openArchive(
+  { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory }:
+    & NodeTuning
+    & { readonly dataDirectory: string },
+  deps: Omit<StoreDeps, "signal">,
+): Promise<OpenArchive> {
+  if (url === undefined) return { options: {}, close: () => {} };
+  const { openStore } = await import("../common/object_stores/open_store.ts");
+  const { LocalSites } = await import("./local_sites.ts");
+  const closing = new AbortController();
+  try {
+    const store = openStore(url, { ...deps, signal: closing.signal });
+    return {
+      options: {
+        archive: {
+          store,
+          everyMs,
+          keepMs,
+          requestsPerSecond: archiveRequests,
+          sites: new LocalSites(dataDirectory),
+        },
+      },
+      close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node stops`)),
+    };
+  } catch (cause) {
+    throw asUsageError(cause);
+  }
+}
+
+/** Throws UsageError for what can be no archive of a node with this data folder. Needs no keys. */
+export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string): void {
+  if (url === undefined) return;
+  try {
+    const place = archivePlace(url);
+    if (!("folder" in place) || !`${place.folder}/`.startsWith(`${resolve(dataDirectory)}/`)) return;
+  } catch (cause) {
+    throw asUsageError(cause);
+  }
+  throw new UsageError(
+    `Cannot use "${url}" as an archive: it would be lost with the data folder ${dataDirectory}; choose a folder outside it`,
+  );
+}
+
+function asUsageError(cause: unknown): UsageError {
+  return new UsageError(cause instanceof Error ? cause.message : String(cause), { cause });
+}

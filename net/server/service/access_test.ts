@@ -1,0 +1,448 @@
+import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
+import { SignJWT } from "jose";
+import { mustHave } from "../../../core/base/assert.ts";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { Access } from "./access.ts";
+import { ClientMemory } from "./client_memory.ts";
+import type { Principal } from "../../common/principal.ts";
+import { Session } from "./session.ts";
+import { readKeys, SignedTokens } from "./signed_tokens.ts";
+import { statementsOf } from "../../common/sql_text.ts";
+import type { TokenWish } from "./tokens.ts";
+
+const WISH: TokenWish = {
+  role: "client",
+  grants: [{ database: "shop", right: "schema" }],
+  expiresMs: undefined,
+  note: "",
+};
+const ANSWER = { timeoutMs: 1_000, format: "json", rowShape: "arrays" } as const;
+
+function count(node: NodeService, database = "shop") {
+  const query = {
+    ...ANSWER,
+    database,
+    sql: "SELECT count(*) FROM t",
+    parameters: [],
+    level: "stale",
+  } as const;
+  return Promise.resolve(node.query(query));
+}
+
+async function admit(access: Access, token: string): Promise<Principal> {
+  return await access.admit(token);
+}
+
+Deno.test("a token works on every node from its first moment, and ends on all of them when it is revoked", async () => {
+  const cluster = await NodeCluster.start(3);
+  const { clock } = cluster.network;
+  const accesses = cluster.members.map(({ node }) => openAccess(node, clock, "first"));
+  const [first] = accesses as [Access, ...Access[]];
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
+
+  const { id, token } = await cluster.finish(first.tokens.create(WISH));
+  const nodes: NodeService[] = [];
+  for (const access of accesses) {
+    const principal = await cluster.finish(admit(access, token));
+    const { createdMs } = principal;
+    deepStrictEqual(principal, { id, role: "client", grants: WISH.grants, expiresMs: undefined, createdMs });
+    nodes.push(access.nodeFor(principal));
+  }
+  await cluster.advance(500);
+  for (const node of nodes) await cluster.finish(count(node));
+
+  await cluster.finish(first.tokens.revoke(id));
+  await cluster.advance(500);
+  for (const [at, access] of accesses.entries()) {
+    // Connections that are open end as well.
+    await rejects(cluster.finish(count(mustHave(nodes[at], "node"))), { code: "unauthorized" });
+    await rejects(cluster.finish(admit(access, token)), { code: "unauthorized" });
+  }
+  await cluster.close();
+});
+
+Deno.test("a user with a password is known on every node, and ends on all of them when it is revoked", async () => {
+  const cluster = await NodeCluster.start(3);
+  const { clock } = cluster.network;
+  const accesses = cluster.members.map(({ node }) => openAccess(node, clock, "first"));
+  const [first] = accesses as [Access, ...Access[]];
+  const account = { id: "wp@localhost", digest: new Uint8Array(32).fill(7), ...WISH };
+  await cluster.finish(first.tokens.keepAccount(account));
+  for (const access of accesses) {
+    const found = await cluster.finish(access.tokens.accountsOf("wp", "linearizable"));
+    deepStrictEqual(found.map(({ id, digest }) => [id, digest[0]]), [["wp@localhost", 7]]);
+    for (const other of ["w", "wp@localhost", "W%"]) {
+      deepStrictEqual(await cluster.finish(access.tokens.accountsOf(other, "linearizable")), [], other);
+    }
+    equal(await cluster.finish(access.passwordOf("wp@localhost")), undefined);
+  }
+  deepStrictEqual((await cluster.finish(first.tokens.list())).map(({ id }) => id), ["wp@localhost"]);
+  await cluster.finish(first.tokens.revoke("wp@localhost"));
+  for (const access of accesses) {
+    deepStrictEqual(await cluster.finish(access.tokens.accountsOf("wp", "linearizable")), []);
+  }
+  await cluster.close();
+});
+
+Deno.test("a token ends when it expires, and what the cluster keeps of it does not open anything", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { clock } = cluster.network;
+  const access = openAccess(cluster.node(1), clock, "first");
+  const expiresMs = clock.wallMs() + 10_000;
+  const { id, token } = await cluster.finish(access.tokens.create({ ...WISH, expiresMs }));
+  await cluster.finish(admit(access, token));
+  const kept = mustHave(await cluster.finish(access.passwordOf(id)), "password");
+  for (const stolen of [kept.digest.toHex(), kept.digest.toBase64(), `wr_${id}_${"A".repeat(43)}`]) {
+    await rejects(cluster.finish(admit(access, stolen)), { code: "unauthorized" });
+  }
+  await cluster.advance(10_000);
+  await rejects(cluster.finish(admit(access, token)), { code: "unauthorized" });
+  equal(await cluster.finish(access.passwordOf(id)), undefined);
+  await cluster.close();
+});
+
+Deno.test("a table of tokens that a user has made is left alone, and the error says what to do", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  const access = openAccess(node, cluster.network.clock, "first");
+  const write = (sql: string) => {
+    const statements = [{ sql, parameters: [] }];
+    return cluster.finish(node.write({
+      database: "_walraft",
+      kind: "execute",
+      statements,
+      timeoutMs: 10_000,
+      format: "json",
+      rowShape: "arrays",
+    }));
+  };
+  await write("CREATE TABLE tokens (word TEXT)");
+  deepStrictEqual(await cluster.finish(access.tokens.list()), []);
+  await rejects(cluster.finish(access.tokens.create(WISH)), /ALTER TABLE tokens RENAME TO my_tokens/);
+  await write("ALTER TABLE tokens RENAME TO my_tokens");
+  const { token } = await cluster.finish(access.tokens.create(WISH));
+  await cluster.finish(admit(access, token));
+  await cluster.close();
+});
+
+Deno.test("what cannot be the id of a token costs no query", async () => {
+  const node = new FakeNodeService();
+  node.queryFields = `"rows":[]`;
+  const access = openAccess(node, new ManualClock(), "first");
+  equal(await access.passwordOf("root".repeat(10_000)), undefined);
+  equal(node.queries.length, 0);
+  await access.passwordOf("0123456789ab");
+  equal(node.queries.length, 2);
+});
+
+Deno.test("tokens that others sign open what libSQL's server would open", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { clock } = cluster.network;
+  const random = new SeededRandom(1);
+  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
+  const pem = publicKey.export({ type: "spki", format: "pem" }) as string;
+  const { x } = publicKey.export({ format: "jwk" }) as { x: string };
+  const claims: [object, Principal["grants"]][] = [
+    [{}, [{ database: "*", right: "schema" }]],
+    [{ a: "ro" }, [{ database: "*", right: "read" }]],
+    [{ id: "shop", a: "rw" }, [{ database: "shop", right: "schema" }]],
+    [{ id: "x", p: { rw: { ns: ["shop"] }, ro: { ns: ["blog"] } } }, [
+      { database: "shop", right: "schema" },
+      { database: "blog", right: "read" },
+    ]],
+    [{ p: { ro: null, rw: { ns: ["shop"] }, roa: null, rwa: { ns: null } } }, [
+      { database: "shop", right: "schema" },
+    ]],
+    // Names, not patterns.
+    [{ id: "*" }, []],
+    [{ p: { ro: { ns: ["*", "blog"] } } }, [{ database: "blog", right: "read" }]],
+    [{ aud: ["other", "walraft"], a: "ro" }, [{ database: "*", right: "read" }]],
+  ];
+  const sign = (payload: object, key = privateKey) =>
+    new SignJWT({ ...payload }).setProtectedHeader({ alg: "EdDSA" }).sign(key);
+  for (const text of [pem, x]) {
+    const signed = new SignedTokens(readKeys(text), clock);
+    const access = new Access(cluster.node(1), { clock, random, token: "first", signed });
+    for (const [payload, grants] of claims) {
+      deepStrictEqual((await admit(access, await sign(payload))).grants, grants);
+    }
+    const now = clock.wallMs() / 1_000;
+    await rejects(admit(access, await sign({ exp: now - 70 })), /expired/);
+    await rejects(admit(access, await sign({ nbf: now + 70 })), { code: "unauthorized" });
+    // Clocks differ.
+    await admit(access, await sign({ exp: now - 50, nbf: now + 50 }));
+    for (const aud of ["shop", ["shop", "blog"], []]) {
+      await rejects(admit(access, await sign({ aud })), /names other services/);
+    }
+    await rejects(admit(access, await sign({}, generateKeyPairSync("ed25519").privateKey)), {
+      code: "unauthorized",
+    });
+    const short = await sign({ exp: Math.ceil(now) - 55 });
+    await admit(access, short);
+    await cluster.advance(7_000);
+    await rejects(admit(access, short), /expired/);
+    const none = `${btoa('{"alg":"none"}')}.${btoa("{}")}.`;
+    await rejects(admit(access, none), { code: "unauthorized" });
+  }
+  await cluster.close();
+});
+
+/** The least that each call needs; a new one has to be thought about here, or this does not compile. */
+type Need = "nothing" | "monitor" | "read" | "write" | "schema" | "admin";
+const bytes = async function* (): AsyncGenerator<Uint8Array> {
+  yield new Uint8Array(1);
+};
+const PAST = { index: 1 };
+const DIFF = { rowsMax: 1, format: "json", timeoutMs: 1_000 };
+const MOUNT = { holder: "a test", holdMs: 1_000, timeoutMs: 1_000 };
+const CALLS: {
+  readonly [K in keyof NodeService]: readonly [Need, (node: NodeService) => unknown];
+} = {
+  nodeId: ["nothing", (node) => node.nodeId],
+  clusterId: ["nothing", (node) => node.clusterId],
+  query: ["read", (node) => count(node)],
+  write: ["write", (node) => write(node, "DELETE FROM t")],
+  writeOutcome: [
+    "write",
+    (node) =>
+      node.writeOutcome({
+        database: "shop",
+        idempotencyKey: "k",
+        timeoutMs: 1_000,
+        format: "json",
+        rowShape: "arrays",
+      }),
+  ],
+  beginTransaction: [
+    "read",
+    (node) => node.beginTransaction("shop", { access: "deferred", timeoutMs: 1_000 }),
+  ],
+  passOn: ["admin", (node) => node.passOn(1, { protocol: "none", body: new Uint8Array() }, 1_000)],
+  answerPassed: ["admin", (node) => node.answerPassed("none", () => Promise.resolve(new Uint8Array()))],
+  changeIndex: ["nothing", (node) => node.changeIndex("shop")],
+  listDatabases: ["nothing", (node) => node.listDatabases()],
+  describeDatabase: ["monitor", (node) => node.describeDatabase("shop")],
+  createDatabase: ["schema", (node) => node.createDatabase("shop", false, 1_000)],
+  dropDatabase: ["schema", (node) => node.dropDatabase("shop", 1_000)],
+  backup: ["read", async (node) => await (await node.backup("shop", 1_000)).chunks.return?.()],
+  openPages: ["read", async (node) => (await node.openPages("shop", undefined, 1_000)).close()],
+  openPageWriter: ["schema", async (node) => (await node.openPageWriter("shop", MOUNT)).close()],
+  restore: ["schema", (node) => node.restore("shop", bytes(), 1_000)],
+  restoreAsOf: [
+    "schema",
+    (node) => node.restoreAsOf("shop", { asOf: PAST, replace: true, timeoutMs: 1_000 }),
+  ],
+  branch: ["schema", (node) => node.branch("shop", { name: "shop", timeoutMs: 1_000 })],
+  rollback: ["schema", (node) => node.rollback("shop", { target: PAST, keepAs: "shop", timeoutMs: 1_000 })],
+  changes: ["read", (node) => node.changes("shop")],
+  diff: ["read", async (node) => (await node.diff("shop", DIFF)).rest.return?.()],
+  activity: ["monitor", (node) => node.activity("shop")],
+  cancel: ["write", (node) => node.cancel("shop", "1-1")],
+  checkpoint: ["admin", (node) => node.checkpoint("shop", "passive", 1_000)],
+  cluster: ["nothing", (node) => node.cluster()],
+  traffic: ["nothing", (node) => node.traffic()],
+  httpAddresses: ["nothing", (node) => node.httpAddresses()],
+  addMember: ["admin", (node) => node.addMember({ raftAddress: "", httpAddress: "" }, 1_000)],
+  removeMember: ["admin", (node) => node.removeMember(9, 1_000)],
+  changeMember: ["admin", (node) => node.changeMember(9, {}, 1_000)],
+  traits: ["nothing", (node) => node.traits()],
+  transferLeadership: ["admin", (node) => node.transferLeadership(9, 1_000)],
+  takeOverArchive: ["admin", (node) => node.takeOverArchive("1-a")],
+  runsHere: ["nothing", (node) => node.runsHere("read")],
+  isReady: ["nothing", (node) => node.isReady()],
+  metrics: ["monitor", (node) => node.metrics()],
+};
+
+const STATE_OF_DATABASE: ReadonlySet<string> = new Set(["describeDatabase", "activity"]);
+
+function write(node: NodeService, sql: string): Promise<unknown> {
+  return node.write({ ...ANSWER, database: "shop", kind: "execute", statements: [{ sql, parameters: [] }] });
+}
+
+const CLIENTS: readonly { readonly may: readonly Need[]; readonly principal: Omit<Principal, "id"> }[] = [
+  { may: ["nothing"], principal: { role: "client", grants: [{ database: "blog", right: "schema" }] } },
+  { may: ["nothing", "monitor"], principal: { role: "monitor", grants: [] } },
+  { may: ["nothing", "read"], principal: { role: "client", grants: [{ database: "shop", right: "read" }] } },
+  {
+    may: ["nothing", "read", "write"],
+    principal: { role: "client", grants: [{ database: "sh*", right: "write" }] },
+  },
+  {
+    may: ["nothing", "read", "write", "schema"],
+    principal: { role: "client", grants: [{ database: "*", right: "schema" }] },
+  },
+];
+
+Deno.test("every call of a node is refused to whom it is not granted, whatever protocol it comes by", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  for (const { may, principal } of CLIENTS) {
+    const node = access.nodeFor({ id: undefined, ...principal });
+    for (const [name, [need, call]] of Object.entries(CALLS)) {
+      await cluster.finish(
+        access.nodeFor({ id: "admin", ...principal }).createDatabase("shop", false, 1_000),
+      );
+      // Who reads a database may see its state, too.
+      const isAllowed = may.includes(need) || (STATE_OF_DATABASE.has(name) && may.includes("read"));
+      const code = await codeOf(cluster, async () => await call(node));
+      equal(code === "forbidden", !isAllowed, `${name} by ${JSON.stringify(principal)}: ${code}`);
+    }
+  }
+  await cluster.close();
+});
+
+Deno.test("what a node can do beside what clients may be granted cannot be asked for", () => {
+  const node = Object.assign(new FakeNodeService(), { stop: () => {} });
+  const principal = { id: "x", role: "admin", grants: [] } as const;
+  const granted = openAccess(node, new ManualClock(), "first").nodeFor(principal);
+  equal(Reflect.get(granted, "stop"), undefined);
+  equal(Reflect.get(granted, "queries"), undefined);
+  equal(granted.nodeId, node.nodeId);
+});
+
+async function codeOf(cluster: NodeCluster, call: () => Promise<unknown>): Promise<string | undefined> {
+  try {
+    await cluster.finish(call());
+    return undefined;
+  } catch (error) {
+    return error instanceof NodeError ? error.code : String(error);
+  }
+}
+
+Deno.test("a client makes no database of one that it may not read, and compares none with it", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "blog" }));
+  const grants = [{ database: "shop", right: "schema" }] as const;
+  const node = access.nodeFor({ id: undefined, role: "client", grants });
+  const options = { from: "blog", asOf: { wallMs: Infinity }, replace: true, timeoutMs: 1_000 };
+  equal(await codeOf(cluster, () => node.restoreAsOf("shop", options)), "forbidden");
+  for (const [target, keepAs] of [[PAST, "copy"], [{ database: "blog" }, "shop"]] as const) {
+    equal(
+      await codeOf(cluster, () => node.rollback("shop", { target, keepAs, timeoutMs: 1_000 })),
+      "forbidden",
+    );
+  }
+  equal(await codeOf(cluster, () => node.branch("blog", { name: "shop", timeoutMs: 1_000 })), "forbidden");
+  equal(await codeOf(cluster, () => node.branch("shop", { name: "copy", timeoutMs: 1_000 })), "forbidden");
+  equal(await codeOf(cluster, () => node.diff("shop", { ...DIFF, from: "blog" })), "forbidden");
+  equal(await codeOf(cluster, () => node.diff("blog", { ...DIFF, from: "shop" })), "forbidden");
+  await cluster.close();
+});
+
+Deno.test("clients see the traffic of the databases they may read, and none of members", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  for (const database of ["shop", "blog"]) {
+    await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database }));
+  }
+  const seen = async (principal: Omit<Principal, "id">) => {
+    const { members, databases } = await cluster.finish(
+      access.nodeFor({ id: undefined, ...principal }).traffic(),
+    );
+    return [members.length, ...databases.map(({ name }) => name).sort()];
+  };
+  deepStrictEqual(await seen({ role: "client", grants: [{ database: "shop", right: "read" }] }), [0, "shop"]);
+  deepStrictEqual(await seen({ role: "monitor", grants: [] }), [1, "blog", "shop"]);
+  await cluster.close();
+});
+
+Deno.test("who may write rows cannot change the schema, and who reads cannot write, in transactions too", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
+  const as = (right: "read" | "write", database = "shop") =>
+    access.nodeFor({ id: undefined, role: "client", grants: [{ database, right }] });
+  const options = { ...ANSWER, needsWriter: true };
+  const texts = ["DROP TABLE t", "/* SELECT */ create table u (a)", "-- INSERT\n;ALTER TABLE t RENAME TO u"];
+
+  const writer = as("write");
+  const transaction = await cluster.finish(
+    writer.beginTransaction("shop", { access: "write", timeoutMs: 1_000 }),
+  );
+  for (const sql of texts) {
+    await rejects(
+      cluster.finish(transaction.run({ sql, parameters: [] }, options)),
+      { code: "forbidden" },
+      sql,
+    );
+  }
+  await cluster.finish(transaction.run({ sql: "INSERT INTO t VALUES (1)", parameters: [] }, options));
+  await cluster.finish(transaction.commit(1_000));
+  for (const sql of texts) await rejects(cluster.finish(write(writer, sql)), { code: "forbidden" }, sql);
+
+  // The first write to a name would create its database.
+  const pragma = [{ sql: "PRAGMA user_version = 1", parameters: [] }];
+  const other = as("write", "other");
+  const creating = other.write({ ...ANSWER, database: "other", kind: "execute", statements: pragma });
+  await rejects(cluster.finish(creating), { code: "database_not_found" });
+  await rejects(cluster.finish(other.beginTransaction("other", { access: "write", timeoutMs: 1_000 })), {
+    code: "database_not_found",
+  });
+
+  const reader = as("read");
+  const reading = await cluster.finish(
+    reader.beginTransaction("shop", { access: "write", timeoutMs: 1_000 }),
+  );
+  const insert = { sql: "INSERT INTO t VALUES (2)", parameters: [] };
+  await rejects(cluster.finish(reading.run(insert, options)), { code: "read_only" });
+  await rejects(cluster.finish(reading.run(insert, ANSWER)), { code: "read_only" });
+  await cluster.finish(reading.rollback());
+  match(new TextDecoder().decode((await cluster.finish(count(reader))).fields.bytes), /\[\[1\]\]/);
+
+  const session = new Session(reader, "shop", { format: "json", ...new ClientMemory() });
+  const query = "SELECT changes(), last_insert_rowid(), random() IS NULL, 'changes (', 'random (' FROM t";
+  for (const sql of [query, "BEGIN", query, "SAVEPOINT s", query, "RELEASE s", "COMMIT"]) {
+    await cluster.finish(session.run(mustHave(statementsOf(sql).next().value, "statement"), []));
+  }
+
+  // To read in a transaction creates a database, but not for who may only read.
+  const missing = await cluster.finish(
+    as("read", "new").beginTransaction("new", { access: "write", timeoutMs: 1_000 }),
+  );
+  const select = { sql: "SELECT 1", parameters: [] };
+  await rejects(cluster.finish(missing.run(select, ANSWER)), { code: "database_not_found" });
+  await cluster.close();
+});
+
+Deno.test("operators see whose statement holds up others", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
+  const { id, token } = await cluster.finish(access.tokens.create({ ...WISH, expiresMs: undefined }));
+  const client = access.nodeFor(await cluster.finish(admit(access, token)));
+  const transaction = await cluster.finish(
+    client.beginTransaction("shop", { access: "write", timeoutMs: 1_000 }),
+  );
+  const waiting = write(client, "DELETE FROM t");
+  await cluster.advance(50);
+  const { activities } = await cluster.finish(cluster.node(1).activity("shop"));
+  deepStrictEqual(activities.map(({ kind, tokenId }) => [kind, tokenId]), [["transaction", id], [
+    "write",
+    id,
+  ]]);
+  await cluster.finish(transaction.rollback());
+  await cluster.finish(waiting);
+  await cluster.close();
+});
+
+Deno.test("nobody but admins sees the database of the tokens", async () => {
+  const cluster = await NodeCluster.start(1);
+  const access = openAccess(cluster.node(1), cluster.network.clock, "first");
+  await cluster.finish(access.tokens.create(WISH));
+  const node = access.nodeFor({
+    id: undefined,
+    role: "client",
+    grants: [{ database: "*", right: "schema" }, { database: "_walraft", right: "schema" }],
+  });
+  deepStrictEqual((await cluster.finish(node.listDatabases())).map(({ name }) => name), []);
+  await rejects(cluster.finish(count(node, "_walraft")), { code: "forbidden" });
+  await cluster.close();
+});

@@ -1,0 +1,56 @@
+import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { DownloadLinks } from "./download_links.ts";
+import { ADMIN } from "../../common/principal.ts";
+
+const DOWNLOAD = { principal: ADMIN, database: "shop", query: "as_of=7" };
+
+async function withLinks(body: (cluster: NodeCluster, links: DownloadLinks[]) => Promise<void>) {
+  const cluster = await NodeCluster.start(2);
+  const { clock } = cluster.network;
+  await body(cluster, [1, 2].map((id) => new DownloadLinks(cluster.node(id), clock, new SeededRandom(id))));
+  await cluster.close();
+}
+
+Deno.test("a link works once, on every member; to look at it does not use it up", async () => {
+  await withLinks(async (cluster, [own, other]) => {
+    const id = own!.make(DOWNLOAD);
+    match(id, /^1-[\w-]{32}$/);
+    deepStrictEqual(await cluster.finish(other!.take(id, true)), DOWNLOAD);
+    deepStrictEqual(await cluster.finish(other!.take(id, false)), DOWNLOAD);
+    for (const links of [own!, other!]) {
+      await rejects(cluster.finish(links.take(id, false)), {
+        code: "not_found",
+        message: /ask for a new one/,
+      });
+    }
+    for (const wrong of ["", "1-x", `9-${id.slice(2)}`, `2-${id.slice(2)}`]) {
+      await rejects(cluster.finish(own!.take(wrong, false)), { code: "not_found" });
+    }
+  });
+});
+
+Deno.test("one token leaves links for other tokens and for the admin", async () => {
+  await withLinks(async (_, [links]) => {
+    for (const [at, id] of ["0123456789ab", undefined].entries()) {
+      const principal = { id, role: "client", grants: [{ database: "shop", right: "read" }] } as const;
+      for (let i = 0; i < LIMITS.downloadLinksMax / 2 ** (at + 1); i++) {
+        links!.make({ ...DOWNLOAD, principal });
+      }
+      throws(() => links!.make({ ...DOWNLOAD, principal }), { code: "queue_full" });
+    }
+    deepStrictEqual(await links!.take(links!.make(DOWNLOAD), false), DOWNLOAD);
+  });
+});
+
+Deno.test("a link ends after a minute, and there are so many at most", async () => {
+  await withLinks(async (cluster, [links]) => {
+    const [first = ""] = Array.from({ length: LIMITS.downloadLinksMax }, () => links!.make(DOWNLOAD));
+    throws(() => links!.make(DOWNLOAD), { code: "queue_full" });
+    await cluster.advance(LIMITS.downloadLinkMsMax);
+    await rejects(cluster.finish(links!.take(first, false)), { code: "not_found" });
+    strictEqual(typeof links!.make(DOWNLOAD), "string");
+  });
+});

@@ -1,0 +1,344 @@
+import { isCall, parseCall } from "../../../core/base/call_statement.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { replacing } from "../../../core/base/replacing.ts";
+import { NODE_KIND } from "../../../core/service/calls.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
+import type { Statement } from "../../../core/sql/values.ts";
+import { grantedRanges } from "./granted_ranges.ts";
+import {
+  forbidden,
+  may,
+  mayCall,
+  mayCallSome,
+  mustMay,
+  type Principal,
+  type Right,
+} from "../../common/principal.ts";
+import { keywordOf } from "../../common/sql_text.ts";
+
+/** Settles, or throws NodeError `unauthorized` once the token has expired or was revoked. A connection may outlive its token. */
+export type CheckToken = () => void | Promise<void>;
+
+/**
+ * What a client needs for a call:
+ * - `nothing`: whoever reaches the node may know it
+ * - `token`: any token that is still valid
+ * - `name`: to see the database that the call names, or to call procedures there
+ * - `statement`: what each statement needs: `Client` knows
+ * - `state`: to be a monitor, or the right to read the database that the call names
+ * - a right to that database, or a role
+ */
+type Need = "nothing" | "token" | "name" | "statement" | "state" | Right | RoleNeed;
+
+/** A role, and the action for the error. `member`: other members, and no client. */
+type RoleNeed = readonly [role: "monitor" | "admin" | "member", action: string];
+
+/** A member of a node that is missing in this table does not compile, and clients do not have it. */
+const NEEDS: { readonly [K in keyof NodeService]: Need } = {
+  nodeId: "nothing",
+  clusterId: "nothing",
+  isReady: "nothing",
+  runsHere: "nothing",
+  httpAddresses: "nothing",
+  traits: "nothing",
+  changeIndex: "nothing",
+  // Clients find the leader and the other members by it.
+  cluster: "token",
+  traffic: "token",
+  listDatabases: "token",
+  describeDatabase: "name",
+  activity: "state",
+  query: "statement",
+  write: "statement",
+  beginTransaction: "statement",
+  backup: "read",
+  changes: "read",
+  branch: "read",
+  diff: "read",
+  openPages: "read",
+  writeOutcome: "write",
+  // May undo what others write, as a write may.
+  cancel: "write",
+  createDatabase: "schema",
+  dropDatabase: "schema",
+  restore: "schema",
+  restoreAsOf: "schema",
+  rollback: "schema",
+  // Pages can hold anything, a new schema included.
+  openPageWriter: "schema",
+  metrics: ["monitor", "show the metrics"],
+  checkpoint: ["admin", "bring a file up to date"],
+  addMember: ["admin", "add a member"],
+  removeMember: ["admin", "remove a member"],
+  changeMember: ["admin", "change a member"],
+  transferLeadership: ["admin", "hand leadership over"],
+  takeOverArchive: ["admin", "take an archive over"],
+  passOn: ["member", "pass a message on"],
+  answerPassed: ["member", "answer other members"],
+};
+
+/** Calls that ask or tell more than their right alone says. They run once the client has that right. */
+const WAYS: {
+  readonly [K in keyof NodeService]?: NodeService[K] extends (...given: infer G) => infer A
+    ? (client: Client, ...given: G) => A
+    : never;
+} = {
+  changeIndex: (client, name) => client.knows(name) ? client.node.changeIndex(name) : 0,
+  async listDatabases(client, level, range = {}) {
+    const { node, principal: { role, grants } } = client;
+    if (role !== "client") return await node.listDatabases(level, range);
+    const lists = await Promise.all(
+      grantedRanges(grants, range).map((each) => node.listDatabases(level, each)),
+    );
+    const known = new Map(
+      lists.flat().filter(({ name }) => client.knows(name)).map((each) => [each.name, each]),
+    );
+    return [...known.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
+  },
+  async cluster(client) {
+    const { refusedStatements = [], archive, ...status } = await client.node.cluster();
+    const seen = refusedStatements.filter(({ database }) => client.sees(database));
+    // What is wrong with the archive names any database.
+    return {
+      ...status,
+      refusedStatements: seen,
+      archive: client.principal.role === "client" ? undefined : archive,
+    };
+  },
+  /** Clients learn how busy the databases are that they may read. */
+  async traffic(client) {
+    const { members, databases, ...report } = await client.node.traffic();
+    const seen = databases.filter(({ name }) => client.sees(name));
+    return { ...report, members: client.principal.role === "client" ? [] : members, databases: seen };
+  },
+  query(client, request) {
+    client.mustRead(request, request.database);
+    const { asOf } = request;
+    return client.node.query({
+      ...request,
+      ...asOf && { asOf: client.limit(asOf) },
+      tokenId: client.principal.id,
+    });
+  },
+  backup: (client, name, timeoutMs, level, asOf) =>
+    client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf)),
+  changes: (client, name, untilMs) => client.node.changes(name, untilMs, client.tokenCreatedMs),
+  openPages: (client, name, at, timeoutMs) =>
+    client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
+  async write(client, request) {
+    const { database, statements } = request;
+    if (!statements.some(({ sql }) => isCall(sql))) mustMay(client.principal, "write", database);
+    for (const statement of statements) client.mustWrite(statement, database);
+    await client.mustNotCreate(database);
+    return await client.node.write({ ...request, tokenId: client.principal.id });
+  },
+  async beginTransaction(client, database, options) {
+    const { node, principal, checkToken } = client;
+    const mayCalls = mayCallSome(principal, database);
+    if (!mayCalls) mustMay(principal, "read", database);
+    const access = mayCalls || may(principal, "write", database) ? options.access : "read";
+    if (access !== "read") await client.mustNotCreate(database);
+    const own = { ...options, access, tokenId: principal.id };
+    const transaction = await node.beginTransaction(database, own);
+    return replacing(transaction, {
+      async run(statement, options) {
+        await checkToken();
+        client.mustRunInside(statement, database, access);
+        return await transaction.run(statement, options);
+      },
+      async commit(timeoutMs) {
+        await checkToken();
+        return await transaction.commit(timeoutMs);
+      },
+    });
+  },
+  restoreAsOf(client, name, options) {
+    mustMay(client.principal, "read", options.from ?? name);
+    return client.node.restoreAsOf(name, { ...options, asOf: client.limit(options.asOf) });
+  },
+  branch(client, from, options) {
+    mustMay(client.principal, "schema", options.name);
+    return client.node.branch(from, { ...options, asOf: options.asOf && client.limit(options.asOf) });
+  },
+  diff(client, name, options) {
+    mustMay(client.principal, "read", options.from ?? name);
+    const [fromAsOf, asOf] = [options.fromAsOf, options.asOf].map((each) => each && client.limit(each));
+    return client.node.diff(name, { ...options, fromAsOf, asOf, tokenId: client.principal.id });
+  },
+  /** It makes a database, and may take the name from a third one. */
+  rollback(client, name, options) {
+    const { node, principal } = client;
+    const { keepAs, target } = options;
+    if (!may(principal, "schema", keepAs)) {
+      const way = "name a database that it may create, or restore with replace, which keeps nothing";
+      throw forbidden(`keep what is undone as database ${keepAs}`, `the right to schema there; ${way}`);
+    }
+    if ("database" in target) mustMay(principal, "schema", target.database);
+    return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
+  },
+  async openPageWriter({ node, checkToken }, name, options) {
+    const writer = await node.openPageWriter(name, options);
+    return replacing(writer, {
+      async commit(...commit) {
+        await checkToken();
+        return await writer.commit(...commit);
+      },
+    });
+  },
+};
+
+/** The node as one client may use it: every call is checked here, whatever protocol it comes by. */
+export function grantedNode(node: NodeService, principal: Principal, checkToken: CheckToken): NodeService {
+  return new GrantedNode(new Client(node, principal, checkToken)) as unknown as NodeService;
+}
+
+/** A node whose members are those of the table. The class makes them once, because most clients ask for a short query and go. */
+class GrantedNode {
+  readonly #client: Client;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  static {
+    const names = Object.keys(NEEDS) as (keyof NodeService)[];
+    for (const name of names) {
+      const need = NEEDS[name];
+      const member = NODE_KIND.members[name] === "property"
+        ? {
+          get(this: GrantedNode): unknown {
+            return this.#client.node[name];
+          },
+        }
+        : {
+          value(this: GrantedNode, ...given: unknown[]): unknown {
+            return this.#client.call(name, need, given);
+          },
+        };
+      Object.defineProperty(this.prototype, name, member);
+    }
+  }
+}
+
+class Client {
+  readonly node: NodeService;
+  readonly principal: Principal;
+  readonly checkToken: CheckToken;
+
+  constructor(node: NodeService, principal: Principal, checkToken: CheckToken) {
+    this.node = node;
+    this.principal = principal;
+    this.checkToken = checkToken;
+  }
+
+  call(name: keyof NodeService, need: Need, given: readonly unknown[]): unknown {
+    if (need === "nothing") return this.#run(name, given);
+    try {
+      this.#mustHave(need, given[0]);
+      const checked = this.checkToken();
+      return checked === undefined ? this.#run(name, given) : checked.then(() => this.#run(name, given));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #run(name: keyof NodeService, given: readonly unknown[]): unknown {
+    const way = WAYS[name] as ((client: Client, ...given: readonly unknown[]) => unknown) | undefined;
+    if (way !== undefined) return way(this, ...given);
+    return (this.node[name] as (...given: readonly unknown[]) => unknown)(...given);
+  }
+
+  /** @param subject the database, or a request that names it; looked at only where the need is about one */
+  #mustHave(need: Exclude<Need, "nothing">, subject: unknown): void {
+    if (need === "token" || need === "statement") return;
+    const { principal } = this;
+    if (typeof need === "string") {
+      const database = typeof subject === "string" ? subject : (subject as { database: string }).database;
+      if (need !== "state" && need !== "name") mustMay(principal, need, database);
+      else if (!(need === "name" ? this.knows(database) : this.sees(database))) {
+        mustMay(principal, "read", database);
+      }
+      return;
+    }
+    const [role, action] = need;
+    if (role === "member") throw forbidden(action, "the right to it");
+    if (role === "monitor" && principal.role === "client") throw forbidden(action, "the right to monitor");
+    if (role === "admin" && principal.role !== "admin") throw forbidden(action, "the rights of an admin");
+  }
+
+  /** Databases that were dropped up to this time are hidden from the client, because their names may have been reused. */
+  get tokenCreatedMs(): Milliseconds | undefined {
+    const { role, createdMs = Number.MAX_SAFE_INTEGER } = this.principal;
+    return role === "admin" ? undefined : createdMs;
+  }
+
+  /** The point in time, limited to the databases that the client may read. */
+  limit(asOf: AsOf): AsOf {
+    const { tokenCreatedMs } = this;
+    return tokenCreatedMs === undefined ? asOf : { ...asOf, tokenCreatedMs };
+  }
+
+  /** Whether the client may know what goes on in the database. */
+  sees(name: string): boolean {
+    return this.principal.role === "monitor" || may(this.principal, "read", name);
+  }
+
+  /** Whether the client may know name and size of the database. */
+  knows(name: string): boolean {
+    return this.sees(name) || mayCallSome(this.principal, name);
+  }
+
+  /** The first write creates its database, where the node allows it. @throws NodeError database_not_found */
+  async mustNotCreate(database: string): Promise<void> {
+    if (may(this.principal, "schema", database) || await this.node.changeIndex(database) > 0) return;
+    await this.node.describeDatabase(database);
+  }
+
+  /** Who may read a database may run the procedures that only read, too: no others run as a query. */
+  mustRead(statement: Pick<Statement, "sql">, database: string): void {
+    if (may(this.principal, "read", database)) return;
+    if (isCall(statement.sql)) this.#mustCall(statement, database);
+    else mustMay(this.principal, "read", database);
+  }
+
+  /** Statements that begin with any other word may change the schema, or are maintenance. A text of several runs nowhere. */
+  mustWrite(statement: Pick<Statement, "sql">, database: string): void {
+    if (isCall(statement.sql)) return this.#mustCall(statement, database);
+    mustMay(this.principal, "write", database);
+    if (!CHANGES_ROWS.test(keywordOf(statement.sql))) mustMay(this.principal, "schema", database);
+  }
+
+  mustRunInside(statement: Pick<Statement, "sql">, database: string, access: TransactionAccess): void {
+    if (access === "read") return this.mustRead(statement, database);
+    const keyword = keywordOf(statement.sql);
+    if (CHANGES_NOTHING.test(keyword)) return;
+    // Who may only read, and call, has the writer for the calls.
+    if (READS_ONLY.test(keyword)) this.mustRead(statement, database);
+    else this.mustWrite(statement, database);
+  }
+
+  /** What a procedure does is not held against its caller. Its input is an expression of SQL, which is. */
+  #mustCall({ sql }: Pick<Statement, "sql">, database: string): void {
+    const { principal } = this;
+    const call = parseCall(sql);
+    // It runs nowhere, and whoever may call hears why.
+    if (call === undefined) {
+      return mayCallSome(principal, database) ? undefined : mustMay(principal, "write", database);
+    }
+    const name = `${call.module}.${call.procedure} in ${database}`;
+    if (!mayCall(principal, call.module, database)) throw forbidden(`call ${name}`, "the right to call it");
+    if (may(principal, "read", database) || PLAIN_INPUT.test(call.argument)) return;
+    throw forbidden(
+      `call ${name} with an expression`,
+      "the right to read; send the input as a text or a parameter",
+    );
+  }
+}
+
+/** A text, a number or a parameter. */
+const PLAIN_INPUT = /^\(\s*(?:\?\d*|[:@$]\w+|'[^']*(?:''[^']*)*'|-?\d+(?:\.\d+)?|null)?\s*\)$/i;
+const READS_ONLY = /^(?:SELECT|VALUES)$/;
+const CHANGES_NOTHING = /^(?:|SAVEPOINT|RELEASE|ROLLBACK)$/;
+const CHANGES_ROWS =
+  /^(?:|SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)$/;

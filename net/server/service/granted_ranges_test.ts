@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { inRange, type NameRange } from "../../../core/base/name_range.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import { grantedRanges } from "./granted_ranges.ts";
+import { type Grant, may } from "../../common/principal.ts";
+
+const grantsOf = (patterns: readonly string[]): Grant[] =>
+  patterns.map((database) => ({ database, right: "read" }));
+
+Deno.test("grantedRanges() looks at one database for a name, and at one page for a beginning", () => {
+  assert.deepEqual(grantedRanges(grantsOf(["shop", "s-*", "blog"]), { prefix: "s", limit: 10 }), [
+    { prefix: "shop", after: undefined, limit: 1 },
+    { prefix: "s-", after: undefined, limit: 11 },
+  ]);
+});
+
+Deno.test("A token's pages of databases are full, and have none but its own", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  const all = ["A", SETTINGS_DATABASE, "a", "a-1", "a-2", "a-2x", "ab", "b-x", "c"].map((name) => ({ name }));
+  for (const { name } of all) await cluster.finish(node.createDatabase(name, true, 10_000));
+  const access = openAccess(node, cluster.network.clock, "first");
+  const ranges: NameRange[] = [{}, { limit: 2 }, { after: "a", limit: 2 }, { prefix: "a-", limit: 1 }, {
+    prefix: "b",
+  }];
+  for (const patterns of [[], ["*"], ["a"], ["a-"], ["c", "a-*", "a-2", "a"], ["*x"], ["a*2", "a*"]]) {
+    const principal = { id: undefined, role: "client", grants: grantsOf(patterns) } as const;
+    const own = all.filter(({ name }) => may(principal, "read", name));
+    for (const range of ranges) {
+      const found = await cluster.finish(access.nodeFor(principal).listDatabases("stale", range));
+      assert.deepEqual(
+        found.map(({ name }) => ({ name })),
+        inRange(own, range),
+        JSON.stringify([patterns, range]),
+      );
+    }
+  }
+  await cluster.close();
+});

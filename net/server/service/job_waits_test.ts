@@ -1,0 +1,131 @@
+import assert from "node:assert/strict";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { QueryAnswer } from "../../../core/service/sql.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { type JobNode, JobWaits } from "./job_waits.ts";
+
+/** A queue that answers `jobs.next`, and what waits for it. */
+class Bench {
+  readonly clock = new ManualClock();
+  readonly waits = new JobWaits(this.clock);
+  readonly looks: string[] = [];
+  readonly ended: string[] = [];
+  index = 7;
+  ready = 0;
+  nextMs: number | null = null;
+  lookMs = 0;
+  readonly #node: JobNode = {
+    changeIndex: () => this.index,
+    query: ({ parameters }) => {
+      const [input] = parameters as [string];
+      this.looks.push(input);
+      this.clock.advance(this.lookMs);
+      const { count } = JSON.parse(input) as { count: number };
+      const result = JSON.stringify({ ready: Math.min(this.ready, count), next_ms: this.nextMs });
+      const bytes = new TextEncoder().encode(`"rows":${JSON.stringify([[result, null]])}`);
+      return { fields: { bytes } } as unknown as QueryAnswer;
+    },
+  };
+
+  wait(who: string, names = "mail.*", waitMs = 10_000, signal?: AbortSignal): void {
+    this.waits.wait(this.#node, "main", JSON.stringify({ names }), waitMs, signal)
+      .then(() => this.ended.push(who), () => this.ended.push(`${who} failed`));
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let passed = 0; passed < ms; passed += 10) {
+      this.clock.advance(10);
+      await new Promise((resolve) => setTimeout(resolve, 0));
+    }
+  }
+}
+
+Deno.test("as many calls go on as there are jobs, and nobody looks while nothing changes", async () => {
+  const bench = new Bench();
+  for (const who of ["a", "b", "c"]) bench.wait(who);
+  await bench.pass(1_000);
+  assert.deepEqual(bench.looks, ['{"names":"mail.*","count":3}']);
+  bench.ready = 2;
+  bench.index++;
+  await bench.pass(20);
+  assert.deepEqual(bench.ended, ["a", "b"]);
+  bench.ready = 0;
+  await bench.pass(10_000);
+  assert.deepEqual(bench.ended, ["a", "b", "c"]);
+});
+
+Deno.test("a job wakes calls when its time comes", async () => {
+  const bench = new Bench();
+  bench.nextMs = 500;
+  bench.wait("a");
+  await bench.pass(400);
+  assert.equal(bench.looks.length, 1);
+  bench.ready = 1;
+  await bench.pass(200);
+  assert.deepEqual(bench.ended, ["a"]);
+});
+
+Deno.test("a look that took long holds up the next one for a moment only", async () => {
+  const bench = new Bench();
+  bench.lookMs = 2_000;
+  bench.wait("a");
+  await bench.pass(100);
+  bench.ready = 1;
+  bench.index++;
+  bench.lookMs = 0;
+  await bench.pass(300);
+  assert.deepEqual(bench.ended, ["a"]);
+});
+
+Deno.test("a database that changes all the time is looked at each 20 ms, once for all who wait for the same", async () => {
+  const bench = new Bench();
+  for (let i = 0; i < 100; i++) bench.wait(`${i}`);
+  for (let passed = 0; passed < 1_000; passed += 10) {
+    bench.index++;
+    await bench.pass(10);
+  }
+  assert.ok(bench.looks.length <= 50, `${bench.looks.length} looks`);
+});
+
+Deno.test("a wait ends with its connection, and there are so many at most", async () => {
+  const bench = new Bench();
+  const connection = new AbortController();
+  for (let i = 0; i < LIMITS.jobWaitsMax; i++) bench.wait("a", "mail", 10_000, connection.signal);
+  bench.wait("b");
+  await bench.pass(20);
+  assert.deepEqual(bench.ended, ["b failed"]);
+  connection.abort();
+  await bench.pass(20);
+  assert.equal(bench.ended.length, LIMITS.jobWaitsMax + 1);
+  bench.ready = 1;
+  bench.wait("c");
+  await bench.pass(50);
+  assert.equal(bench.ended.at(-1), "c");
+});
+
+Deno.test("calls that come and go leave one clock running", async () => {
+  const bench = new Bench();
+  bench.ready = 1;
+  for (let i = 0; i < 50; i++) {
+    const connection = new AbortController();
+    bench.wait("a", "mail", 10_000, connection.signal);
+    connection.abort();
+  }
+  let asked = 0;
+  const { after } = bench.clock;
+  bench.clock.after = (ms, callback) => (asked++, after.call(bench.clock, ms, callback));
+  bench.ready = 0;
+  bench.wait("b");
+  await bench.pass(100);
+  assert.ok(asked <= 11, `${asked} timers`);
+});
+
+Deno.test("a node that stops lets all go on, and nobody waits there any more", async () => {
+  const bench = new Bench();
+  bench.wait("a");
+  await bench.pass(50);
+  bench.waits.stop();
+  bench.wait("b");
+  await bench.pass(10);
+  assert.deepEqual(bench.ended.sort(), ["a", "b"]);
+});

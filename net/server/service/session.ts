@@ -1,0 +1,395 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { CancelSignal } from "../../../core/base/ports.ts";
+import type {
+  QueryAnswer,
+  QueryRequest,
+  Sql,
+  Transaction,
+  TransactionAccess,
+  TransactionRunOptions,
+} from "../../../core/service/sql.ts";
+import type { AnswerFormat, ClientState, EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
+import type { PendingAnswers } from "./pending_answers.ts";
+import type { WritingCalls } from "./writing_calls.ts";
+import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
+
+/**
+ * - `none`: each statement is a transaction of its own.
+ * - `lost`: it was rolled back without the client's doing. Statements are refused until the client says ROLLBACK, COMMIT or
+ *   BEGIN: what it meant to be part of a whole must not be committed alone.
+ */
+type TransactionState =
+  | { readonly kind: "none" }
+  | { readonly kind: "open"; readonly transaction: Transaction }
+  | { readonly kind: "lost" };
+
+export interface SessionOptions {
+  readonly format: AnswerFormat;
+  /** Where answers wait for the client; a query whose answer finds no room there fails. */
+  readonly answers: PendingAnswers;
+  readonly calls: WritingCalls;
+  /** See `QueryRequest`. */
+  readonly mayBeMissing?: boolean;
+  /** The id by which `Sql.activity` shows its writes, unique in the cluster. */
+  readonly activityId?: string;
+}
+
+/** What a statement takes and gives, as SQLite says. */
+export interface StatementDescription {
+  /** It changes nothing. */
+  readonly isReadOnly: boolean;
+  readonly isExplain: boolean;
+  /** Their names with the prefix; null for `?`. */
+  readonly parameters: readonly (string | null)[];
+  /** Without a declared type: null. */
+  readonly columns: readonly { readonly name: string; readonly declaredType: string | null }[];
+}
+
+const NONE: TransactionState = { kind: "none" };
+const SET_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*(?:=|\()\s*['"]?(\w+)/i;
+const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
+const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
+/** Only the writer's connection can be given what these say: such a query runs there, where it changes nothing either. */
+const STATE_FUNCTIONS: ReadonlySet<string> = new Set(["last_insert_rowid", "changes"]);
+const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\b/i;
+/** Say something else each time, so that a transaction could never tell whether what it has read still holds. */
+const RANDOM_FUNCTIONS: ReadonlySet<string> = new Set(["random", "randomblob"]);
+/** What any connection says that has done nothing, one that only reads included. */
+const FRESH: ClientState = { foreignKeys: true, lastInsertRowid: 0, changes: 0 };
+
+/**
+ * One client's connection to one database, with all that SQLite would keep for it: a transaction over several requests, and
+ * settings. One call at a time. Its errors are NodeErrors; each protocol words them.
+ */
+export class Session {
+  readonly #node: Sql;
+  readonly #database: string;
+  /** Of all answers from now on. */
+  format: AnswerFormat;
+  readonly #options: SessionOptions;
+  #state: TransactionState = NONE;
+  #client = FRESH;
+  #isClosed = false;
+  /**
+   * State that the last statement has shown or left; 0: unknown, since none has run, or it has failed. Undefined where each statement
+   * is a request of its own.
+   */
+  #shownIndex: LogIndex | undefined;
+  /** Log index of the last transaction that was committed with COMMIT. */
+  committedIndex: LogIndex | undefined;
+
+  constructor(node: Sql, database: string, options: SessionOptions) {
+    this.#node = node;
+    this.#database = database;
+    this.#options = options;
+    this.format = options.format;
+  }
+
+  /** False from BEGIN on, until COMMIT, ROLLBACK, or what ends the transaction otherwise. */
+  get isAutocommit(): boolean {
+    return this.#state.kind === "none" || this.#state.kind === "lost";
+  }
+
+  /** From BEGIN until the client has ended it, also when the server has rolled it back meanwhile. */
+  get hasTransaction(): boolean {
+    return this.#state.kind !== "none";
+  }
+
+  /** It has done nothing yet that SQLite would remember for its client. */
+  get isUnused(): boolean {
+    return this.#state.kind === "none" && this.#client === FRESH;
+  }
+
+  /**
+   * Says that the statements from now on came together, until the next call. Then the first query alone asks the leader whether anything
+   * is missing here: what others commit after that need not be seen.
+   */
+  beginRequest(): void {
+    this.#shownIndex = 0;
+  }
+
+  /**
+   * Runs a statement where it belongs: in the open transaction, as a query, as a write, or on the connection itself. A query is
+   * answered in the same turn where the node can.
+   *
+   * @param signal stops a query, and a statement inside a transaction, also while it waits for the writer. Another write goes on,
+   * since its client may only have gone: `cancelWrite` stops it.
+   * @returns undefined for what has no answer of the node: BEGIN, COMMIT, ROLLBACK and settings
+   */
+  run(
+    statement: StatementText,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): EncodedFields | undefined | Promise<EncodedFields | undefined> {
+    const { kind, keyword, text } = statement;
+    switch (kind) {
+      case "begin":
+        return this.#begin("deferred", signal);
+      case "begin_immediate":
+        return this.#begin("write", signal);
+      case "begin_read_only":
+        return this.#begin("read", signal);
+      case "commit":
+        return this.#commit();
+      case "rollback":
+        return this.#rollback();
+      case "savepoint":
+        if (this.#state.kind === "none") {
+          return Promise.reject(refusal("SAVEPOINT needs a transaction: say BEGIN first"));
+        }
+        // There is nothing to go back to.
+        if (this.onlyReads) return undefined;
+        return this.#runInTransaction(statement, parameters, signal);
+      case "read":
+        if (keyword === "PRAGMA" && this.#set(text)) return undefined;
+        if (this.#state.kind !== "none") {
+          return this.#runInTransaction(statement, parameters, signal).then(this.#withRoom);
+        }
+        if (this.#asksForState(text)) return this.#write(text, parameters);
+        return this.#queried(text, parameters, signal);
+      case "call":
+        if (this.#state.kind !== "none") return this.#runInTransaction(statement, parameters, signal);
+        return this.#options.calls.run(
+          this.#database,
+          text,
+          () => this.#ask(this.#queryOf(text, parameters, signal)),
+          () => this.#write(text, parameters),
+        );
+      case "write":
+        return this.#noting(
+          keyword,
+          this.#state.kind === "none"
+            ? this.#write(text, parameters)
+            : this.#runInTransaction(statement, parameters, signal),
+        );
+    }
+  }
+
+  /** Compiles a statement where it would run. @throws NodeError what SQLite says about it */
+  async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {
+    // A PRAGMA may act when it is compiled: never where others would notice.
+    const isInside = this.#state.kind === "open" && keyword !== "PRAGMA";
+    const options = { ...ANSWER, format: "json", isDescribed: true, signal };
+    return toDescription(
+      isInside
+        ? await this.#inTransaction(text, [], options)
+        : await this.#ask({ ...this.#queryOf(text, [], signal), ...options }),
+    );
+  }
+
+  /** Stops a write that is under way, wherever it runs, by its `activityId`. All else stops by its signal. */
+  async cancelWrite(): Promise<void> {
+    const { activityId } = this.#options;
+    if (activityId === undefined || this.#state.kind === "open") return;
+    try {
+      await this.#node.cancel(this.#database, activityId);
+    } catch (error) {
+      const hasEnded = error instanceof NodeError && error.code === "not_found";
+      if (!hasEnded) throw error;
+    }
+  }
+
+  /** The client is gone: what was not committed is undone. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const state = this.#state;
+    this.#state = NONE;
+    if (state.kind === "open") await state.transaction.rollback();
+  }
+
+  /** Settings that SQLite keeps with the connection. @returns whether the PRAGMA was one; inside a transaction it does nothing */
+  #set(text: string): boolean {
+    const value = SET_FOREIGN_KEYS.exec(text)?.[1];
+    if (value === undefined) return false;
+    if (this.#state.kind === "none") {
+      this.#client = { ...this.#client, foreignKeys: SWITCHED_ON.test(value) };
+    }
+    return true;
+  }
+
+  /** It asks for what only this client's connection would say. */
+  #asksForState(text: string): boolean {
+    const { foreignKeys, changes, lastInsertRowid } = this.#client;
+    if (ASKS_FOR_FOREIGN_KEYS.test(text)) return foreignKeys !== FRESH.foreignKeys;
+    const hasWritten = changes !== FRESH.changes || lastInsertRowid !== FRESH.lastInsertRowid;
+    return hasWritten && callsOneOf(STATE_FUNCTIONS, text);
+  }
+
+  /** The open transaction can never write. */
+  get onlyReads(): boolean {
+    return this.#state.kind === "open" && this.#state.transaction.isReadOnly === true;
+  }
+
+  /** Keeps what `changes()` and `last_insert_rowid()` say from now on. */
+  async #noting(keyword: string, answer: Promise<EncodedFields>): Promise<EncodedFields> {
+    const fields = await answer;
+    if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
+      const { changes, lastInsertRowid } = fields.outcome;
+      this.#client = { ...this.#client, changes, lastInsertRowid };
+    }
+    return fields;
+  }
+
+  #queried(
+    sql: string,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): EncodedFields | Promise<EncodedFields> {
+    const answer = this.#query(sql, parameters, signal);
+    return answer instanceof Promise ? answer.then(this.#withRoom) : this.#withRoom(answer);
+  }
+
+  /** @throws NodeError queue_full */
+  readonly #withRoom = (fields: EncodedFields): EncodedFields => {
+    const refusal = this.#options.answers.refusalOfQuery(fields.bytes.length);
+    if (refusal !== undefined) throw refusal;
+    return fields;
+  };
+
+  #query(
+    sql: string,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): EncodedFields | Promise<EncodedFields> {
+    const answer = this.#ask(this.#queryOf(sql, parameters, signal));
+    if (!(answer instanceof Promise)) return answer;
+    return answer.catch((error) => {
+      // A PRAGMA that changes the database, say.
+      if (error instanceof NodeError && error.code === "read_only") return this.#write(sql, parameters);
+      throw error;
+    });
+  }
+
+  #ask(request: QueryRequest): EncodedFields | Promise<EncodedFields> {
+    const answer = this.#node.query(request);
+    return answer instanceof Promise ? answer.then(this.#fieldsOf) : this.#fieldsOf(answer);
+  }
+
+  readonly #fieldsOf = ({ fields, index }: Pick<QueryAnswer, "fields" | "index">): EncodedFields => {
+    this.#shows(index);
+    return fields;
+  };
+
+  #shows(index: LogIndex): void {
+    if (this.#shownIndex !== undefined) this.#shownIndex = index;
+  }
+
+  #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
+    const { rowShape, timeoutMs } = ANSWER;
+    const own = { database: this.#database, format: this.format, mayBeMissing: this.#options.mayBeMissing };
+    const index = this.#shownIndex;
+    this.#shows(0);
+    const level = index === undefined || index === 0 ? "linearizable" : "index";
+    return { ...own, sql, parameters, level, index, timeoutMs, rowShape, signal };
+  }
+
+  async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
+    const own = { client: this.#client, activityId: this.#options.activityId };
+    const request = { ...ANSWER, ...own, format: this.format, database: this.#database };
+    this.#shows(0);
+    return this.#fieldsOf(
+      await this.#node.write({ ...request, kind: "execute", statements: [{ sql, parameters }] }),
+    );
+  }
+
+  async #begin(access: TransactionAccess, signal?: CancelSignal): Promise<undefined> {
+    if (this.#state.kind === "open") throw refusal("cannot start a transaction within a transaction");
+    this.#state = NONE;
+    const { activityId, mayBeMissing } = this.#options;
+    const { timeoutMs } = ANSWER;
+    const options = { access, timeoutMs, client: this.#client, activityId, mayBeMissing, signal };
+    this.#shows(0);
+    const transaction = await this.#node.beginTransaction(this.#database, options);
+    if (this.#isClosed) {
+      await transaction.rollback();
+      throw new NodeError("cancelled", "Cannot begin a transaction: the connection is closed");
+    }
+    this.#state = { kind: "open", transaction };
+  }
+
+  #runInTransaction(
+    { kind, keyword, text }: StatementText,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): Promise<EncodedFields> {
+    const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
+    const needsWriter = mayWrite || this.#asksForState(text) ||
+      (!this.onlyReads && (keyword === "PRAGMA" || callsOneOf(RANDOM_FUNCTIONS, text)));
+    return this.#inTransaction(text, parameters, { ...ANSWER, format: this.format, needsWriter, signal });
+  }
+
+  async #inTransaction(
+    sql: string,
+    parameters: SqlParameters,
+    options: TransactionRunOptions,
+  ): Promise<EncodedFields> {
+    if (this.#state.kind !== "open") throw transactionLost();
+    const { transaction } = this.#state;
+    try {
+      return await transaction.run({ sql, parameters }, options);
+    } catch (error) {
+      if (!transaction.isOpen) this.#state = { kind: "lost" };
+      throw error;
+    }
+  }
+
+  async #commit(): Promise<undefined> {
+    const state = this.#state;
+    if (state.kind === "none") throw refusal("cannot commit - no transaction is active");
+    if (state.kind === "lost") {
+      this.#state = NONE;
+      throw transactionLost();
+    }
+    try {
+      this.committedIndex = (await state.transaction.commit(ANSWER.timeoutMs)).index;
+      this.#shows(this.committedIndex);
+    } finally {
+      // A foreign key that still fails leaves it open, as in SQLite. Whatever else happened, the client knows that it ended.
+      if (!state.transaction.isOpen) this.#state = NONE;
+    }
+  }
+
+  async #rollback(): Promise<undefined> {
+    const state = this.#state;
+    if (state.kind === "none") throw refusal("cannot rollback - no transaction is active");
+    this.#state = NONE;
+    if (state.kind === "open") await state.transaction.rollback();
+  }
+}
+
+const ANSWER = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
+const SQLITE_ERROR = 1;
+const SQLITE_ABORT_ROLLBACK = 516;
+
+/** SQLite's words, with the code it gives them. */
+function refusal(message: string): NodeError {
+  return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
+}
+
+function transactionLost(): NodeError {
+  return new NodeError(
+    "sql_error",
+    "Cannot run the statement: the transaction was rolled back by the server; nothing of it was committed: begin again",
+    { sqlite_code: SQLITE_ABORT_ROLLBACK },
+  );
+}
+
+/** See `core/sql/statement_description.ts`. */
+function toDescription({ bytes }: EncodedFields): StatementDescription {
+  const { rows } = JSON.parse(`{${new TextDecoder().decode(bytes)}}`) as {
+    rows: [part: string, name: string | number | null, detail: string | number | null][];
+  };
+  const [[, isReadOnly, isExplain] = []] = rows;
+  const named = (wanted: string) => rows.filter(([part]) => part === wanted);
+  return {
+    isReadOnly: isReadOnly === 1,
+    isExplain: isExplain === 1,
+    parameters: named("parameter").map(([, name]) => name as string | null),
+    columns: named("column").map(([, name, type]) => ({
+      name: name as string,
+      declaredType: type as string | null,
+    })),
+  };
+}

@@ -1,0 +1,266 @@
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { NodeId } from "../../../core/base/ids.ts";
+import { mustHave } from "../../../core/base/assert.ts";
+import type { SqlParameters } from "../../../core/sql/values.ts";
+import { deployment } from "../../../tests/support/module_text.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { ClientMemory } from "./client_memory.ts";
+import { Session } from "./session.ts";
+import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+
+/** Runs every statement of a text in a session of a member, and gives the rows of the last. */
+class Client {
+  readonly session: Session;
+  readonly #cluster: NodeCluster;
+
+  constructor(cluster: NodeCluster, id: NodeId) {
+    this.#cluster = cluster;
+    this.session = new Session(cluster.node(id), "main", {
+      ...new ClientMemory(),
+      format: "json",
+    });
+  }
+
+  async run(sql: string, parameters: SqlParameters = []): Promise<unknown> {
+    let rows: unknown;
+    for (const statement of statementsOf(sql)) {
+      const fields = await this.#cluster.finish(this.session.run(statement, parameters));
+      rows = fields && JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).rows;
+    }
+    return rows;
+  }
+
+  describe(sql: string) {
+    return this.#cluster.finish(this.session.describe(only(sql)));
+  }
+}
+
+/** Of the members that two clients ask, the first leads, the second follows, and the third is a spare: all say the same. */
+const PLACES = [[1, 1], [2, 1], [3, 2]] as const;
+
+async function withClients(test: (one: Client, other: Client) => Promise<void>): Promise<void> {
+  for (const ids of PLACES) {
+    const cluster = await NodeCluster.start(2);
+    if (ids[0] === 3) {
+      await cluster.add(3, { role: "spare" });
+      await cluster.until(() => cluster.node(3).isReady());
+    }
+    const clients = ids.map((id) => new Client(cluster, id)) as [Client, Client];
+    await test(...clients);
+    for (const { session } of clients) await cluster.finish(session.close());
+    await cluster.close();
+  }
+}
+
+const sqliteCode = (code: number) => (error: unknown) =>
+  error instanceof NodeError && error.details.sqlite_code === code;
+
+Deno.test("Session: PRAGMA foreign_keys holds for one client, inside of transactions too", () =>
+  withClients(async (one, other) => {
+    await one.run(
+      "CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)",
+    );
+    await one.run("INSERT INTO a VALUES (1), (2), (3); INSERT INTO b VALUES (1), (2), (3)");
+    await one.run("PRAGMA foreign_keys = off; DELETE FROM a WHERE id = 1");
+    await one.run("BEGIN; DELETE FROM a WHERE id = 2; COMMIT");
+    deepStrictEqual([await one.run("PRAGMA foreign_keys"), await other.run("PRAGMA foreign_keys")], [[[0]], [[
+      1,
+    ]]]);
+    deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [3]]);
+    // In a transaction it does nothing, as in SQLite.
+    await one.run("BEGIN; PRAGMA foreign_keys = on; INSERT INTO b VALUES (9); COMMIT");
+    await other.run("DELETE FROM a WHERE id = 3");
+    deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [9]]);
+    await one.run("PRAGMA foreign_keys = 1");
+    await rejects(one.run("INSERT INTO b VALUES (10)"), sqliteCode(787));
+  }));
+
+Deno.test("Session: changes() and last_insert_rowid() are those of its client", () =>
+  withClients(async (one, other) => {
+    await one.run("CREATE TABLE a (id INTEGER PRIMARY KEY, n)");
+    await one.run("INSERT INTO a VALUES (7, 0), (8, 0)");
+    await other.run("INSERT INTO a VALUES (100, 0)");
+    const asked = "SELECT last_insert_rowid(), changes()";
+    deepStrictEqual(await one.run(asked), [[8, 2]]);
+    deepStrictEqual(await other.run(asked), [[100, 1]]);
+    await one.run("INSERT INTO a (n) VALUES (last_insert_rowid() + changes())");
+    deepStrictEqual(await one.run("SELECT id, n FROM a ORDER BY id DESC LIMIT 1"), [[101, 10]]);
+    deepStrictEqual(await one.run(`BEGIN; ${asked}`), [[101, 1]]);
+    deepStrictEqual(await one.run(`UPDATE a SET n = 1 WHERE id = 0; ${asked}`), [[101, 0]]);
+    await one.run("UPDATE a SET n = 1; COMMIT; CREATE TABLE b (a)");
+    deepStrictEqual(await one.run(asked), [[101, 4]]);
+  }));
+
+Deno.test("Session: describe says what a statement takes and gives, and runs nothing", () =>
+  withClients(async (one) => {
+    await one.run("CREATE TABLE t (id INTEGER PRIMARY KEY, name VARCHAR(10))");
+    deepStrictEqual(await one.describe("SELECT id, name, 1 AS n FROM t WHERE id = ?3 OR name = :name"), {
+      isReadOnly: true,
+      isExplain: false,
+      parameters: [null, null, "?3", ":name"],
+      columns: [
+        { name: "id", declaredType: "INTEGER" },
+        { name: "name", declaredType: "VARCHAR(10)" },
+        { name: "n", declaredType: null },
+      ],
+    });
+    const insert = await one.describe("INSERT INTO t VALUES (1, 'x') RETURNING id");
+    deepStrictEqual([insert.isReadOnly, insert.columns.length], [false, 1]);
+    await one.run("BEGIN; CREATE TABLE fresh (a)");
+    strictEqual((await one.describe("SELECT * FROM fresh")).columns.length, 1);
+    await one.run("ROLLBACK");
+    await rejects(one.describe("SELECT * FROM fresh"), sqliteCode(1));
+    deepStrictEqual(await one.run("SELECT count(*) FROM t"), [[0]]);
+  }));
+
+Deno.test("Session: a transaction that was lost refuses statements until the client has ended it", () =>
+  withClients(async (one) => {
+    await one.run("CREATE TABLE t (a UNIQUE); INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2)");
+    strictEqual(one.session.isAutocommit, false);
+    await rejects(one.run("INSERT OR ROLLBACK INTO t VALUES (1)"), sqliteCode(2067));
+    strictEqual(one.session.isAutocommit, true);
+    await rejects(one.run("INSERT INTO t VALUES (3)"), sqliteCode(516));
+    await one.run("ROLLBACK; INSERT INTO t VALUES (4)");
+    deepStrictEqual(await one.run("SELECT a FROM t"), [[1], [4]]);
+  }));
+
+Deno.test("Session: plain BEGIN holds nobody up before its first write", () =>
+  withClients(async (one, other) => {
+    await one.run("CREATE TABLE t (a); INSERT INTO t VALUES (1); BEGIN");
+    deepStrictEqual(await one.run("SELECT a FROM t"), [[1]]);
+    strictEqual((await one.describe("SELECT * FROM t")).columns.length, 1);
+    await other.run("INSERT INTO t VALUES (2); CREATE TABLE u (a)");
+    deepStrictEqual(await one.run("SELECT a FROM t"), [[1]]);
+    await rejects(one.run("INSERT INTO u VALUES (1)"), sqliteCode(517));
+    strictEqual(one.session.isAutocommit, false);
+    await one.run("ROLLBACK; BEGIN; SELECT a FROM t; INSERT INTO u VALUES (3); COMMIT");
+    deepStrictEqual(await other.run("SELECT a FROM u"), [[3]]);
+    await one.run("BEGIN; SELECT a FROM t; COMMIT");
+  }));
+
+Deno.test("Session: what a transaction could not compare, or only the writer can say, takes the writer at once", () =>
+  withClients(async (one, other) => {
+    await one.run("CREATE TABLE t (a INTEGER PRIMARY KEY); INSERT INTO t VALUES (7)");
+    for (const sql of ["SELECT random()", "SELECT changes()", "PRAGMA foreign_keys", "SAVEPOINT s"]) {
+      await one.run(`BEGIN; SELECT count(*) FROM t; ${sql}`);
+      const waiting = other.run("INSERT INTO t DEFAULT VALUES");
+      await one.run("DELETE FROM t WHERE a = 0; COMMIT");
+      await waiting;
+    }
+    deepStrictEqual(await one.run("BEGIN; SELECT last_insert_rowid()"), [[7]]);
+    await one.run("ROLLBACK");
+  }));
+
+Deno.test("Session: a transaction that only reads refuses writes, and takes all else", () =>
+  withClients(async (one, other) => {
+    await one.run("CREATE TABLE t (a); INSERT INTO t VALUES (1)");
+    for (
+      const begin of ["BEGIN TRANSACTION READONLY", "begin/**/readonly", "BEGIN -- x\nTRANSACTION READONLY"]
+    ) {
+      await one.run(begin);
+      const waiting = other.run("UPDATE t SET a = a");
+      for (const sql of ["INSERT INTO t VALUES (2)", "PRAGMA user_version = 3", "DROP TABLE t", "VACUUM"]) {
+        await rejects(one.run(sql), { code: "read_only" }, sql);
+      }
+      deepStrictEqual(await one.run("SAVEPOINT s; SELECT random() IS NULL, a FROM t"), [[0, 1]]);
+      await one.run("RELEASE s; COMMIT");
+      await waiting;
+    }
+    deepStrictEqual(await one.run("SELECT a FROM t"), [[1]]);
+  }));
+
+Deno.test("Session: texts, comments and names of columns are no calls of functions", () =>
+  withClients(async (one, other) => {
+    await one.run("CREATE TABLE t (a INTEGER PRIMARY KEY, changes); INSERT INTO t VALUES (7, 1)");
+    const texts = [
+      "'changes (see below)'",
+      "'random ('",
+      "1 -- randomblob(1)\n",
+      "changes /* ( */",
+      '"changes"',
+    ];
+    for (const text of texts) {
+      await one.run(`BEGIN; SELECT ${text} FROM t`);
+      // It would wait for the writer of the transaction.
+      await other.run("INSERT INTO t VALUES (NULL, 1)");
+      await one.run("COMMIT");
+    }
+    for (const sql of ["SELECT RANDOM ()", 'SELECT "random"()', "SELECT changes/**/()"]) {
+      await one.run(`BEGIN; ${sql}`);
+      const waiting = other.run("INSERT INTO t DEFAULT VALUES");
+      await one.run("DELETE FROM t WHERE a = 0; COMMIT");
+      await waiting;
+    }
+  }));
+
+function only(sql: string): StatementText {
+  return mustHave(statementsOf(sql).next().value, "statement");
+}
+
+Deno.test("Session: what waits for the writer of the database is stopped from any member", async () => {
+  const cluster = await NodeCluster.start(3);
+  const { node, id } = mustHave(cluster.leader, "leader");
+  const follower = cluster.node(id === 1 ? 2 : 1);
+  await cluster.finish(cluster.write(id, "CREATE TABLE t (a)"));
+  const holder = await cluster.finish(node.beginTransaction("main", { access: "write", timeoutMs: 5_000 }));
+
+  const writer = new Session(follower, "main", {
+    ...new ClientMemory(),
+    format: "json",
+    activityId: "mysql-17",
+  });
+  const write = Promise.resolve(writer.run(only("INSERT INTO t VALUES ('never')"), []));
+  const stopped = rejects(write, { code: "cancelled", message: /somebody cancelled it/ });
+  await cluster.advance(50);
+  const { activities } = await cluster.finish(follower.activity("main"));
+  deepStrictEqual(activities.map((each) => each.id === "mysql-17"), [false, true]);
+  await cluster.finish(writer.cancelWrite());
+  await cluster.finish(stopped);
+  await cluster.finish(writer.cancelWrite());
+
+  const reader = new Session(node, "main", { ...new ClientMemory(), format: "json" });
+  await cluster.finish(reader.run(only("BEGIN"), []));
+  const caller = new AbortController();
+  const insert = Promise.resolve(reader.run(only("INSERT INTO t VALUES ('nor this')"), [], caller.signal));
+  const gaveUp = rejects(insert, { code: "cancelled", message: /gave up while it waited/ });
+  await cluster.advance(50);
+  caller.abort();
+  await cluster.finish(gaveUp);
+  await cluster.finish(holder.rollback());
+  await cluster.finish(reader.run(only("INSERT INTO t VALUES ('kept')"), []));
+  await cluster.finish(reader.run(only("COMMIT"), []));
+  deepStrictEqual(await cluster.rows(id, "SELECT a FROM t"), [["kept"]]);
+  await cluster.close();
+});
+
+const NOTES = `
+  add: (text) => { ask("INSERT INTO note VALUES (?)", text); return ask("SELECT count(*) AS n FROM note")[0].n; },
+  count: () => ask("SELECT count(*) AS n FROM note")[0].n`;
+
+Deno.test("Session: a CALL goes to a reader or to the writer, by itself and in transactions", () =>
+  withClients(async (one, other) => {
+    const result = async (client: Client, sql: string, parameters?: SqlParameters) =>
+      JSON.parse(((await client.run(sql, parameters)) as string[][])[0]![0]!);
+    await one.run("CREATE TABLE note (text)");
+    await one.run("CALL modules.deploy(?)", [deployment("notes", NOTES, ["count"])]);
+    strictEqual(await result(one, "CALL notes.add('\"a\"')"), 1);
+    strictEqual(await result(one, "call notes.count();"), 1);
+    const { isReadOnly, parameters, columns } = await one.describe("CALL notes.add(json_quote(:text))");
+    deepStrictEqual([isReadOnly, parameters, columns.map(({ name }) => name)], [
+      false,
+      [":text"],
+      ["result", "printed"],
+    ]);
+    strictEqual(await result(other, "CALL notes.count()"), 1, "to describe a call runs nothing");
+
+    await one.run("BEGIN; SELECT 1");
+    strictEqual(await result(one, "CALL notes.add(json_quote(?))", ["b"]), 2);
+    strictEqual(await result(other, "CALL notes.count()"), 1);
+    await one.run("ROLLBACK; BEGIN TRANSACTION READONLY");
+    strictEqual(await result(one, "CALL notes.count()"), 1);
+    await rejects(one.run("CALL notes.add('1')"), { code: "read_only" });
+    await one.run("COMMIT");
+    await rejects(one.run("CALL notes.drop()"), { code: "not_found" });
+    await rejects(one.run("CALL notes"), { code: "statement_refused" });
+  }));

@@ -1,0 +1,111 @@
+import { createPublicKey, type KeyObject } from "node:crypto";
+import { errors, jwtVerify } from "jose";
+import { z } from "zod";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { Clock } from "../../../core/base/ports.ts";
+import type { Grant, Principal, Right } from "../../common/principal.ts";
+
+const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
+
+/** Claims that libSQL's server reads in a token: `p`, or `id` and `a` in older ones. Without any it opens all databases. */
+const Claims = z.object({
+  aud: z.union([z.string(), z.array(z.string())]).optional(),
+  exp: z.number().optional(),
+  iat: z.number().optional(),
+  id: z.string().nullish(),
+  a: z.enum(["ro", "rw", "roa"]).nullish(),
+  p: z.object({ ro: Databases, rw: Databases, roa: Databases, rwa: Databases }).nullish(),
+});
+
+/** Name of this service in a token that names the ones that it is for (RFC 7519, 4.1.3). */
+const AUDIENCE = "walraft";
+/** By so much the clock of who signs may be ahead or behind (RFC 7519, 4.1.4). */
+const LEEWAY_S = 60;
+
+/** Remembered at once: a signature costs ten times what a query does. */
+const KNOWN_MAX = 10_000;
+
+/** Tokens that others sign: JSON Web Tokens with an Ed25519 key, as libSQL's clients send them. */
+export class SignedTokens {
+  readonly #keys: readonly KeyObject[];
+  readonly #clock: Clock;
+  readonly #known = new Map<string, Principal>();
+
+  /** @param keys as `readKeys` gives them */
+  constructor(keys: readonly KeyObject[], clock: Clock) {
+    this.#keys = keys;
+    this.#clock = clock;
+  }
+
+  /** @throws NodeError unauthorized */
+  verify(token: string): Principal | Promise<Principal> {
+    const known = this.#known.get(token);
+    const isValid = known !== undefined && (known.expiresMs ?? Infinity) > this.#clock.wallMs();
+    return isValid ? known : this.#verify(token);
+  }
+
+  async #verify(token: string): Promise<Principal> {
+    const currentDate = new Date(this.#clock.wallMs());
+    const options = { algorithms: ["EdDSA"], currentDate, clockTolerance: LEEWAY_S };
+    for (const key of this.#keys) {
+      try {
+        const { payload } = await jwtVerify(token, key, options);
+        const principal = toPrincipal(Claims.parse(payload));
+        if (this.#known.size >= KNOWN_MAX) this.#known.clear();
+        this.#known.set(token, principal);
+        return principal;
+      } catch (error) {
+        if (error instanceof errors.JWSSignatureVerificationFailed) continue;
+        throw new NodeError("unauthorized", `Cannot use the signed token: ${reasonOf(error)}`);
+      }
+    }
+    throw new NodeError(
+      "unauthorized",
+      "Cannot use the signed token: no key of --jwt-key-file has signed it",
+    );
+  }
+}
+
+/**
+ * @param text one or more public keys in PEM, or one as the 32 bytes in URL-safe base64
+ * @throws Error when there is none, or one of another kind
+ */
+export function readKeys(text: string): KeyObject[] {
+  const blocks = text.match(/-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g);
+  const keys = blocks?.map((block) => createPublicKey(block)) ??
+    [createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x: text.trim() } })];
+  const other = keys.find(({ asymmetricKeyType }) => asymmetricKeyType !== "ed25519");
+  if (other === undefined) return keys;
+  throw new Error(`it is a key for ${other.asymmetricKeyType}, not for Ed25519`);
+}
+
+/** @throws Error when the token is for another service */
+function toPrincipal({ aud, exp, iat, id, a, p }: z.output<typeof Claims>): Principal {
+  if (aud !== undefined && ![aud].flat().includes(AUDIENCE)) throw new OtherAudience();
+  const right = a === "ro" || a === "roa" ? "read" : "schema";
+  const grants = p !== undefined && p !== null
+    ? [...grantsOf("schema", p.rw, p.rwa), ...grantsOf("read", p.ro, p.roa)]
+    : id !== undefined && id !== null
+    ? grantsOf(right, { ns: [id] })
+    : [{ database: "*", right } as const];
+  const expiresMs = exp === undefined ? undefined : (exp + LEEWAY_S) * 1000;
+  // `iat` is usually rounded down to the second.
+  const createdMs = iat === undefined ? undefined : (Math.floor(iat) + 1) * 1000;
+  return { id: undefined, role: "client", grants, expiresMs, createdMs };
+}
+
+class OtherAudience extends Error {
+  override message = `its "aud" names other services; to be used here it has to have "${AUDIENCE}"`;
+}
+
+/** Scopes have names. One with an asterisk, which no database has, would be a pattern in a grant. */
+function grantsOf(right: Right, ...scopes: readonly z.output<typeof Databases>[]): Grant[] {
+  return scopes.flatMap((scope) => scope?.ns ?? []).filter((name) => !name.includes("*"))
+    .map((database) => ({ database, right }));
+}
+
+function reasonOf(error: unknown): string {
+  if (error instanceof errors.JWTExpired) return "it has expired";
+  if (error instanceof OtherAudience) return error.message;
+  return error instanceof errors.JOSEError ? error.message : "its claims are not those of libSQL's tokens";
+}

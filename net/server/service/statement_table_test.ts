@@ -1,0 +1,46 @@
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { ClientMemory, Kept } from "./client_memory.ts";
+import { StatementTable } from "./statement_table.ts";
+
+const statement = (text: string): { text: string } => ({ text });
+
+Deno.test("StatementTable gives the lowest free id, and room back", () => {
+  const table = new StatementTable(new Kept(new ClientMemory()));
+  deepStrictEqual(["a", "b", "c"].map((text) => table.add(statement(text))), [0, 1, 2]);
+  table.remove(1);
+  strictEqual(table.get(1), undefined);
+  strictEqual(table.remove(1), undefined);
+  strictEqual(table.add(statement("d")), 1);
+  strictEqual(table.get(1)?.text, "d");
+});
+
+Deno.test("StatementTable has a bound on statements and on their texts", () => {
+  const many = new StatementTable(new Kept(new ClientMemory()));
+  for (let id = 0; id < LIMITS.preparedStatementsMax; id++) many.add(statement("s"));
+  throws(() => many.add(statement("s")), /finalize some/);
+  const large = new StatementTable(new Kept(new ClientMemory()));
+  large.add(statement("x".repeat(LIMITS.preparedCharactersMax)));
+  throws(() => large.add(statement("s")), /finalize some/);
+  large.remove(0);
+  strictEqual(large.add(statement("s")), 0);
+});
+
+Deno.test("statements of all connections together have a bound, and room comes back when one ends", () => {
+  const memory = new ClientMemory();
+  const text = "x".repeat(LIMITS.preparedCharactersMax);
+  const connections: Kept[] = [];
+  const prepare = (): void => {
+    const kept = new Kept(memory);
+    new StatementTable(kept).add(statement(text));
+    connections.push(kept);
+  };
+  throws(() => {
+    for (let count = 0; count < 1_000; count++) prepare();
+  }, /of all connections together/);
+  strictEqual(connections.length, Math.floor(LIMITS.keptBytesMax / text.length) - 1);
+  connections.pop()!.clear();
+  prepare();
+  for (const kept of connections) kept.clear();
+  strictEqual(memory.kept.bytes, 0);
+});

@@ -1,0 +1,274 @@
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock, Random } from "../../../core/base/ports.ts";
+import {
+  AS_ROWS,
+  isNothingSet,
+  SETTINGS_DATABASE,
+  toRows,
+  toSettingsError,
+} from "../../../core/base/settings.ts";
+import type { Databases } from "../../../core/service/databases.ts";
+import type { KeyedRequest, RequestKeys } from "../../../core/service/request_keys.ts";
+import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
+import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
+import type { Grant, Principal, Role } from "../../common/principal.ts";
+
+/** Facts with which a token is made. */
+export interface TokenWish {
+  readonly role: Role;
+  readonly grants: readonly Grant[];
+  /** Wall clock; undefined: it stays valid. */
+  readonly expiresMs: Milliseconds | undefined;
+  /** A note on who has the token, for people. */
+  readonly note: string;
+}
+
+export interface Token extends TokenWish {
+  readonly id: string;
+  readonly createdMs: Milliseconds;
+}
+
+/** A token as the cluster keeps it. */
+export interface KeptToken extends Token {
+  /** `SHA256(SHA256(token))`, as MySQL's clients prove that they know it. */
+  readonly digest: Uint8Array;
+}
+
+const CREATE_TABLE = `CREATE TABLE IF NOT EXISTS tokens (
+  id TEXT PRIMARY KEY,
+  digest TEXT NOT NULL,
+  role TEXT NOT NULL,
+  grants TEXT NOT NULL,
+  note TEXT NOT NULL,
+  created_ms INTEGER NOT NULL,
+  expires_ms INTEGER
+) STRICT, WITHOUT ROWID`;
+const COLUMNS = "id, digest, role, grants, note, created_ms, expires_ms";
+type Row = readonly [string, string, Role, string, string, number, number | null];
+
+const ID = /^[0-9a-f]{12}$/;
+/** `NAME@HOST`: a user of MySQL's clients, with a password that an admin has chosen. It opens nothing but MySQL's protocol. */
+const ACCOUNT = /^[^]{1,32}@[^@]{1,255}$/;
+/** `wr_ID_SECRET`. */
+const FORM = /^wr_([0-9a-f]{12})_[A-Za-z0-9_-]{43}$/;
+const ID_BYTES = 6;
+const SECRET_BYTES = 32;
+/** Remembered at once, a few hundred bytes each. */
+const KNOWN_MAX = 10_000;
+
+/** The tokens that the cluster gives out. A node reads each when it is first shown, and again after any of them has changed. */
+export class Tokens {
+  readonly #node: Sql & Databases;
+  readonly #clock: Clock;
+  readonly #random: Random;
+  /** By id; undefined for those that there are not. */
+  readonly #known = new Map<string, KeptToken | undefined>();
+  /** State of the database that `#known` holds for. */
+  #knownIndex: LogIndex = 0;
+
+  constructor(node: Sql & Databases, clock: Clock, random: Random) {
+    this.#node = node;
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  /** The token alone is a secret: it is shown once, and not kept. */
+  async create(wish: TokenWish): Promise<{ id: string; token: string }> {
+    const id = this.#random.bytes(ID_BYTES).toHex();
+    const token = `wr_${id}_${this.#random.bytes(SECRET_BYTES).toBase64(SECRET)}`;
+    await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
+    await this.#write(this.#inserting(id, token, wish));
+    return { id, token };
+  }
+
+  /**
+   * As `create`, but a retry returns the same token. The token is derived from a stored salt and from `secret`.
+   *
+   * @param secret parts of the request that the cluster does not store
+   */
+  async createOnce(
+    wish: TokenWish,
+    keys: RequestKeys,
+    request: KeyedRequest,
+    secret: string,
+  ): Promise<{ id: string; token: string }> {
+    const derive = (id: string, salt: string): string =>
+      `wr_${id}_${createHmac("sha256", salt).update(secret).digest().toBase64(SECRET)}`;
+    const [id, salt] = [this.#random.bytes(ID_BYTES).toHex(), this.#random.bytes(SECRET_BYTES).toHex()];
+    const digest = digestOf(derive(id, salt)).toHex();
+    const first = await keys.writeOnce(
+      request,
+      { id, salt, digest },
+      this.#inserting(id, derive(id, salt), wish),
+    )
+      .catch((error) => {
+        throw toSettingsError(error, "tokens");
+      });
+    const token = derive(first.id, first.salt);
+    if (digestOf(token).toHex() === first.digest) return { id: first.id, token };
+    throw new NodeError(
+      "idempotency_mismatch",
+      `Cannot show token ${first.id} again: it was created with other credentials; revoke it, and send a new idempotency key`,
+    );
+  }
+
+  #inserting(id: string, token: string, { role, grants, expiresMs, note }: TokenWish): Statement[] {
+    const digest = digestOf(token).toHex();
+    const row = [id, digest, role, JSON.stringify(grants), note, this.#clock.wallMs(), expiresMs ?? null];
+    return [
+      { sql: CREATE_TABLE, parameters: [] },
+      { sql: `INSERT INTO tokens (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?)`, parameters: row },
+    ];
+  }
+
+  /** Keeps an account in the place of the one with that id. */
+  async keepAccount({ id, digest, role, grants, note }: Omit<KeptToken, "createdMs">): Promise<void> {
+    if (!ACCOUNT.test(id)) throw new NodeError("bad_request", `Cannot keep ${id}: the name is too long`);
+    const row = [id, digest.toHex(), role, JSON.stringify(grants), note, this.#clock.wallMs()];
+    await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
+    await this.#write([
+      { sql: CREATE_TABLE, parameters: [] },
+      {
+        sql: `INSERT INTO tokens (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, NULL) ON CONFLICT (id) DO UPDATE SET
+          digest = excluded.digest, role = excluded.role, grants = excluded.grants, note = excluded.note`,
+        parameters: row,
+      },
+    ]);
+  }
+
+  /** Accounts of a name, one for each host; all without one. */
+  async accountsOf(name: string | undefined, level: ReadLevel): Promise<KeptToken[]> {
+    const rows = name === undefined
+      ? await this.#rows(`SELECT ${COLUMNS} FROM tokens WHERE instr(id, '@') > 0 ORDER BY id`, [], level)
+      // An A comes behind the sign.
+      : await this.#rows(
+        `SELECT ${COLUMNS} FROM tokens WHERE id > ?1 || '@' AND id < ?1 || 'A' AND instr(substr(id, length(?1) + 2), '@') = 0`,
+        [name],
+        level,
+      );
+    return rows.map(toToken);
+  }
+
+  async list(): Promise<Token[]> {
+    const rows = await this.#rows(
+      `SELECT ${COLUMNS} FROM tokens ORDER BY created_ms, id`,
+      [],
+      "linearizable",
+    );
+    return rows.map(toToken).map(({ digest: _digest, ...token }) => token);
+  }
+
+  /** @throws NodeError not_found */
+  async revoke(id: string): Promise<void> {
+    if (await this.#read(id, "linearizable") === undefined) {
+      throw new NodeError(
+        "not_found",
+        `There is no token ${id}; "walraft token list" shows those that there are`,
+      );
+    }
+    await this.#write([{ sql: "DELETE FROM tokens WHERE id = ?", parameters: [id] }]);
+  }
+
+  /** The token of that id that has not expired. In the same turn for one that this node knows. */
+  find(id: string): KeptToken | undefined | Promise<KeptToken | undefined> {
+    const index = this.#node.changeIndex(SETTINGS_DATABASE);
+    return index instanceof Promise ? index.then((at) => this.#findAt(id, at)) : this.#findAt(id, index);
+  }
+
+  #findAt(id: string, index: LogIndex): KeptToken | undefined | Promise<KeptToken | undefined> {
+    if (index !== this.#knownIndex || this.#known.size >= KNOWN_MAX) {
+      this.#known.clear();
+      this.#knownIndex = index;
+    }
+    return this.#known.has(id) ? this.#unlessExpired(this.#known.get(id)) : this.#look(id, index);
+  }
+
+  /** Reads a token. The leader knows those that are new: a token works on every node from its first moment. */
+  async #look(id: string, index: LogIndex): Promise<KeptToken | undefined> {
+    // Strangers may name any text as their user: it is neither looked for nor remembered.
+    if (!isTokenId(id)) return undefined;
+    const found = await this.#read(id, "stale") ?? await this.#read(id, "linearizable");
+    // A spare keeps no databases and would not hear of changes.
+    const present = await this.#node.changeIndex(SETTINGS_DATABASE);
+    const isCurrent = index === this.#knownIndex && index === present;
+    if (isCurrent && this.#node.runsHere("read")) this.#known.set(id, found);
+    return this.#unlessExpired(found);
+  }
+
+  #unlessExpired(token: KeptToken | undefined): KeptToken | undefined {
+    return token?.expiresMs !== undefined && token.expiresMs <= this.#clock.wallMs() ? undefined : token;
+  }
+
+  async #read(id: string, level: ReadLevel): Promise<KeptToken | undefined> {
+    const [row] = await this.#rows(`SELECT ${COLUMNS} FROM tokens WHERE id = ?`, [id], level);
+    return row === undefined ? undefined : toToken(row);
+  }
+
+  async #rows(sql: string, parameters: SqlParameters, level: ReadLevel): Promise<Row[]> {
+    const request = { database: SETTINGS_DATABASE, sql, parameters, level, ...ANSWER };
+    try {
+      const { fields } = await this.#node.query(request);
+      return toRows(fields.bytes);
+    } catch (error) {
+      if (isNothingSet(error)) return [];
+      throw error;
+    }
+  }
+
+  async #write(statements: readonly Statement[]): Promise<void> {
+    try {
+      await this.#node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, ...ANSWER });
+    } catch (error) {
+      throw toSettingsError(error, "tokens");
+    }
+  }
+}
+
+const ANSWER = { timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS } as const;
+const SECRET = { alphabet: "base64url", omitPadding: true } as const;
+
+function toToken([id, digest, role, grants, note, createdMs, expiresMs]: Row): KeptToken {
+  return {
+    id,
+    digest: Uint8Array.fromHex(digest),
+    role,
+    grants: JSON.parse(grants),
+    note,
+    createdMs,
+    expiresMs: expiresMs ?? undefined,
+  };
+}
+
+export function isTokenId(id: string): boolean {
+  return ID.test(id) || isAccount(id);
+}
+
+export function isAccount(id: string): boolean {
+  return ACCOUNT.test(id);
+}
+
+/** Id that a token contains; undefined when it is none of these. */
+export function idOf(token: string): string | undefined {
+  return FORM.exec(token)?.[1];
+}
+
+export function digestOf(token: string): Uint8Array {
+  return sha256(sha256(token));
+}
+
+/** Digests have equal length, and say nothing about how much of a wrong token was right. */
+export function isSame(digest: Uint8Array, other: Uint8Array): boolean {
+  return timingSafeEqual(digest, other);
+}
+
+export function principalOf({ id, role, grants, expiresMs, createdMs }: KeptToken): Principal {
+  return { id, role, grants, expiresMs, createdMs };
+}
+
+/** Hash of all parts, one behind the other. */
+export function sha256(...parts: readonly (string | Uint8Array)[]): Uint8Array {
+  return parts.reduce((hash, part) => hash.update(part), createHash("sha256")).digest();
+}

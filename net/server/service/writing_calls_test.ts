@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
+import { WritingCalls } from "./writing_calls.ts";
+
+Deno.test("a procedure that writes is tried as a query once in a thousand calls, however many run at once, any other each time", async () => {
+  const calls = new WritingCalls();
+  const ways: string[] = [];
+  const run = (procedure: string, writes: boolean) =>
+    calls.run("main", `CALL shop.${procedure}(?)`, () => {
+      ways.push("query");
+      if (writes) throw new NodeError("read_only", "it may write");
+    }, () => Promise.resolve(void ways.push("write")));
+  await run("buy", true);
+  await Promise.all(Array.from({ length: 1_032 }, () => run("buy", true)));
+  assert.deepEqual(ways, ["query", ...Array(1_001).fill("write"), "query", ...Array(32).fill("write")]);
+  ways.length = 0;
+  for (let i = 0; i < 3; i++) await run("stock", false);
+  assert.deepEqual(ways, ["query", "query", "query"]);
+});
+
+Deno.test("an error that is no refusal to write is the answer of the call", async () => {
+  const failed = new NodeError("procedure_failed", "shop.stock failed: no");
+  const write = () => Promise.reject(new Error("must not run"));
+  await assert.rejects(
+    new WritingCalls().run("main", "CALL shop.stock()", () => Promise.reject(failed), write),
+    failed,
+  );
+});

@@ -1,0 +1,410 @@
+/** Starts a node of this machine from its options: `walraft serve` does, and programs that are members themselves. */
+import { existsSync } from "node:fs";
+import { setImmediate } from "node:timers";
+import { NodeError } from "../../core/base/errors.ts";
+import { LIMITS } from "../../core/base/limits.ts";
+import type { MemberChange, NewMember } from "../../core/service/cluster.ts";
+import type { NodeService } from "../../core/service/node_service.ts";
+import { ConsoleEvents } from "../../core/host/console_events.ts";
+import { DataDirLock } from "../../core/host/data_dir_lock.ts";
+import { DenoDisk } from "../../core/host/deno_disk.ts";
+import { executorProcesses } from "../../core/host/executor/executor_process.ts";
+import { countFreeFiles } from "../../core/host/open_files.ts";
+import { programVersion } from "../../core/host/program_version.ts";
+import { SystemClock } from "../../core/host/system_clock.ts";
+import { SystemRandom } from "../../core/host/system_random.ts";
+import { readNodeIdentity } from "../../core/log/node_identity.ts";
+import { recognizeFirstRelease, usualEngine } from "../../core/node/start/first_release.ts";
+import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
+import type { AddressName } from "../../core/raft/membership.ts";
+import { type EngineName, UTF16_ENGINE } from "../../core/sql/engine.ts";
+import type { ShortWorkOptions } from "../../core/executor/local_executor.ts";
+import { executorCountMax } from "../../core/executor/pool.ts";
+import { scriptFile } from "../../core/sql/procedures/script_file.ts";
+import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
+import { SQL_ADDITIONS } from "./sql_additions.ts";
+import { announcedAddresses, isOwnAddress } from "./advertised_addresses.ts";
+import { openArchive } from "./open_archive.ts";
+import {
+  OLDER_FOLDER_MARK,
+  OLDER_FOLDER_TEXT,
+  type ProtocolListener,
+  type ServeOptions,
+} from "./serve_options.ts";
+import { formatHostPort } from "../common/host_port.ts";
+import { UsageError } from "../common/usage_error.ts";
+import { ConsolePages } from "./console_routes.ts";
+import { HranaHttp } from "../protocols/hrana/http.ts";
+import { HranaService } from "../protocols/hrana/service.ts";
+import { createApp } from "./http/app.ts";
+import { errorResponse } from "./http/error_response.ts";
+import type { HttpHandler, HttpResponse } from "./http/http_message.ts";
+import { memberOrigins, type Scheme } from "./http/member_origins.ts";
+import { HttpMetrics } from "./http/metrics.ts";
+import type { ClientMemory } from "./service/client_memory.ts";
+import { HttpServer } from "./http/server.ts";
+import { JobWaits } from "./service/job_waits.ts";
+import { Access } from "./service/access.ts";
+import type { SignedTokens } from "./service/signed_tokens.ts";
+import { callOnce } from "../peer/call_once.ts";
+import type { MemberTls } from "../peer/member_tls.ts";
+import { TcpTransport } from "../peer/tcp_transport.ts";
+import type { TlsFiles } from "../common/tcp/credentials.ts";
+import { listen } from "../common/tcp/listen.ts";
+import type { PortTls } from "../common/tcp/tls_connection.ts";
+
+/** Each reader uses about 50 MiB, and a container without a CPU limit sees all cores of its host. */
+const READERS_DEFAULT_MAX = 16;
+const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
+const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
+const DRAIN_MS = 5_000;
+
+/** What `--listen` opens. A further protocol is a line here and a folder of its own; its code is loaded only where it is spoken. */
+const PROTOCOLS: ReadonlyMap<string, () => Promise<ProtocolServer>> = new Map<
+  string,
+  () => Promise<ProtocolServer>
+>([
+  ["dqlite", async () => (await import("../protocols/dqlite/server.ts")).DqliteServer],
+  ["mysql", async () => (await import("../protocols/mysql/server.ts")).MysqlServer],
+  ["line", async () => (await import("../protocols/line/server.ts")).LineServer],
+  ["pages", async () => (await import("../protocols/grpsqlite/server.ts")).PagesServer],
+]);
+
+interface ProtocolServer {
+  /** Members tell each other under this name where the protocol is spoken. */
+  readonly addressName: AddressName;
+  new (
+    options: Pick<ServeOptions, "createDatabases"> & {
+      readonly listener: Deno.TcpListener;
+      readonly node: NodeService;
+      readonly access: Access;
+      readonly clock: SystemClock;
+      readonly random: SystemRandom;
+      readonly events: ConsoleEvents;
+      readonly limits: { readonly connectionCountMax: number };
+      readonly memory: ClientMemory;
+      readonly tls: PortTls | undefined;
+    },
+  ): Pick<HttpServer, "stop">;
+}
+
+export interface RunningNode {
+  /** The HTTP API for this process: without a socket, and without a token. */
+  readonly app: HttpHandler;
+  readonly events: ConsoleEvents;
+  /** Lets requests end, for some seconds, and gives the data folder free. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Resolves when the node belongs to a cluster. Until then its HTTP port says what it waits for.
+ *
+ * @param entry URL of main.ts, or of the bundle: what executors are started with
+ */
+export async function startNode(entry: string, options: ServeOptions): Promise<RunningNode> {
+  const [protocols, version] = await Promise.all([loadProtocols(options.listeners), programVersion(entry)]);
+  const [clock, random] = [new SystemClock(), new SystemRandom()];
+  const events = new ConsoleEvents(options.logLevel, options.logFormat);
+  const signed = await signedTokens(options, clock, events);
+  const tlsOf = await openTls(options, clock, events);
+  for (const { event, facts } of options.warnings) events.event(event, facts);
+  const archive = await openArchive(options, { clock, random });
+  const lock = DataDirLock.take(options.dataDirectory);
+  if (options.isOlderFolder) markOlderFolder(options.dataDirectory);
+  const limits = { connectionCountMax: connectionsOfEach(options, events) };
+  const metrics = new HttpMetrics(clock.delays);
+  const jobWaits = new JobWaits(clock);
+  let waitsFor = "";
+  let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
+  const { host: hostname, port } = options.http;
+  const tls = tlsOf("http");
+  const handler: HttpHandler = (request) => app(request);
+  const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls });
+  const http = { host: hostname, port: server.port };
+  const memberTls = await openMemberTls(options.raftTls, clock, events);
+  if (memberTls !== undefined) metrics.certificates.push(memberTls);
+  const addresses: NewMember = {
+    ...announce({ ...options, http }),
+    ...Object.fromEntries(protocols.map(({ Server, advertised }) => [Server.addressName, advertised])),
+    ...wantedOf(options),
+    ...(memberTls === undefined ? {} : { certificateName: memberTls.name }),
+  };
+  // Before the node joins: one that cannot start must not leave a dead member behind.
+  const listeners = protocols.map(({ host, port }) => listen(host, port, "--listen"));
+  const node = await openNode({
+    ...await nodeOptions(entry, options, addresses, clock, events, memberTls),
+    ...archive.options,
+    onWait: (reason) => {
+      waitsFor = reason;
+    },
+  });
+  const { createDatabases, token } = options;
+  const access = new Access(node, { clock, random, token, signed });
+  const pages = forPages(node, access, options);
+  const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
+  const appFor = (client: Access): HttpHandler =>
+    createApp({
+      access: client,
+      clock,
+      metrics,
+      jobWaits,
+      events,
+      version,
+      ...pages,
+      extensions: [new ConsolePages({ random, origins: pages.memberOrigins }), new HranaHttp(hrana, version)],
+    });
+  app = appFor(access);
+  const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };
+  const servers = protocols.map(({ Server, protocol }, at) =>
+    new Server({ ...shared, listener: listeners[at]!, tls: tlsOf(protocol) })
+  );
+  const url = `${tls === undefined ? "http" : "https"}://${addresses.httpAddress}`;
+  tellStarted(events, version, url, addresses.raftAddress, protocols, options);
+  return {
+    app: appFor(new Access(node, { clock, random, links: access.links })),
+    events,
+    stop: async () => {
+      await stopInOrder(jobWaits, [server, ...servers], hrana, node).catch(fatal(events));
+      archive.close();
+      lock.release();
+      events.event("stopped", {});
+    },
+  };
+}
+
+/** Clients are answered before the node ends. */
+async function stopInOrder(
+  jobWaits: JobWaits,
+  servers: readonly { stop(drainMs: number): Promise<void> }[],
+  hrana: HranaService,
+  node: { stop(): Promise<void> },
+): Promise<void> {
+  jobWaits.stop();
+  await Promise.all(servers.map((each) => each.stop(DRAIN_MS)));
+  await hrana.close();
+  await node.stop();
+}
+
+/** Which pages may use the API. */
+function forPages(
+  node: NodeService,
+  { isOpen }: Access,
+  { corsOrigin: corsOrigins, tls, insecure }: ServeOptions,
+) {
+  const allowsProxies = insecure.includes("http");
+  const secure: readonly Scheme[] = allowsProxies ? ["https", "http"] : ["https"];
+  const schemes = tls === undefined ? ["http"] as const : secure;
+  const origins = () => memberOrigins({ addresses: node.httpAddresses(), schemes, isOpen, allowsProxies });
+  return { corsOrigins, memberOrigins: origins, allowsProxies };
+}
+
+/** What this version writes there would make it pass for one of its own. */
+function markOlderFolder(folder: string): void {
+  const path = `${folder}/${OLDER_FOLDER_MARK}`;
+  try {
+    if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_FOLDER_TEXT, { mode: 0o600 });
+  } catch {
+    // The disk is full: the node serves reads, and the next start may insist on safe options.
+  }
+}
+
+/** @returns that of a protocol; undefined where it is spoken in clear */
+async function openTls(
+  { tls: files, insecure }: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<(protocol: string) => PortTls | undefined> {
+  if (files === undefined) return () => undefined;
+  const { ServerTls } = await import("../common/tcp/server_tls.ts");
+  const server = new ServerTls({ files, clock, events });
+  return (protocol) => ({ server, allowsClear: insecure.includes(protocol) });
+}
+
+async function openMemberTls(
+  files: TlsFiles | undefined,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<MemberTls | undefined> {
+  if (files === undefined) return undefined;
+  const { MemberTls } = await import("../peer/member_tls.ts");
+  const origin = "--raft-tls";
+  const origins = { certificate: origin, key: origin, authority: origin };
+  return new MemberTls({ files, origins, clock, events });
+}
+
+function tellStarted(
+  events: ConsoleEvents,
+  version: string,
+  url: string,
+  raft: string,
+  protocols: readonly ProtocolListener[],
+  { dataDirectory }: ServeOptions,
+): void {
+  events.event("started", {
+    version,
+    url,
+    raft,
+    ...Object.fromEntries(protocols.map(({ protocol, advertised }) => [protocol, advertised])),
+    data: dataDirectory,
+  });
+}
+
+const SIGNED_TOKEN_ADVICE =
+  "a token signed with a key of --jwt-key-file that has no p or id claim has access to every database, as in libSQL; " +
+  "do not use a key that also signs login tokens";
+
+/** Its library is loaded only where such tokens are used. */
+async function signedTokens(
+  { jwtKeyFile }: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<SignedTokens | undefined> {
+  if (jwtKeyFile === undefined) return undefined;
+  const { readKeys, SignedTokens } = await import("./service/signed_tokens.ts");
+  try {
+    const keys = readKeys(await Deno.readTextFile(jwtKeyFile));
+    events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });
+    return new SignedTokens(keys, clock);
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new UsageError(`Cannot use ${jwtKeyFile} for --jwt-key-file: ${reason}`, { cause });
+  }
+}
+
+/** Connections each listener for clients may have, so that the node never lacks a file for its log. */
+function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: ConsoleEvents): number {
+  const { connectionCountMax, filesReserved } = LIMITS;
+  const count = 1 + listeners.length;
+  const files = countFreeFiles(count * connectionCountMax + filesReserved, dataDirectory);
+  const connections = Math.floor(Math.max(files - filesReserved, files / 2) / count);
+  if (connections < connectionCountMax) events.event("few_files", { files, connections });
+  return connections;
+}
+
+/** At once: nothing may be acknowledged any more, not even by work that is under way (promise 1). */
+function fatal(events: ConsoleEvents): (error: Error) => void {
+  return (error) => {
+    events.event("fatal", { reason: error.message });
+    Deno.exit(1);
+  };
+}
+
+async function nodeOptions(
+  entry: string,
+  options: ServeOptions,
+  addresses: NewMember,
+  clock: SystemClock,
+  events: ConsoleEvents,
+  tls: MemberTls | undefined,
+): Promise<OpenNodeOptions> {
+  const random = new SystemRandom();
+  const shown = { secrets: options.clusterSecrets, tls, allowOldMembers: options.allowOldMembers };
+  const cacheKib = Math.floor(options.cacheBytes / 1024);
+  const disk = new DenoDisk(options.dataDirectory);
+  await recognizeFirstRelease(disk, events);
+  const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
+  const engine = (): EngineName => options.engine ?? usualEngine(disk, speaksDqlite);
+  const readerCount = options.readers ?? READERS_DEFAULT;
+  return {
+    disk,
+    clock,
+    endOfTurn: setImmediate,
+    random,
+    events,
+    addresses,
+    join: options.bootstrap ? [addresses.raftAddress] : options.join,
+    openTransport: (serveBefore) => {
+      const transport = new TcpTransport({ ...shown, clock, random, events, serveBefore });
+      transport.listen(formatHostPort(options.raft));
+      return transport;
+    },
+    callOnce: (address, method, body, timeoutMs) =>
+      callOnce(address, method, body, { ...shown, timeoutMs, clock }),
+    startExecutor: executorProcesses({
+      program: entry,
+      countMax: executorCountMax(readerCount + 1),
+      dataFolder: options.dataDirectory,
+      limits: { cacheKib },
+      engine,
+      engineFiles: engineFiles(),
+      scriptFile: scriptFile(),
+      log: [options.logLevel, options.logFormat],
+    }),
+    shortWork: shortWork(engine, cacheKib),
+    readerCount,
+    electionTimeoutMs: options.electionTimeoutMs,
+    heartbeatMs: options.heartbeatMs,
+    leaseMs: options.leaseMs,
+    checkpointBytes: options.checkpointBytes ?? CHECKPOINT_BYTES_DEFAULT,
+    checkpointAgeMs: options.checkpointAgeMs,
+    retainMs: options.retainMs,
+    logBytesMax: options.logBytes,
+    createDatabases: options.createDatabases,
+    slowMs: options.slowMs,
+    memoryBytes: () => Deno.memoryUsage().rss,
+    onFatal: fatal(events),
+  };
+}
+
+/** What reads and writes databases on this thread; most nodes start without. */
+function shortWork(engine: () => EngineName, cacheKib: number): ShortWorkOptions {
+  const load: ShortWorkOptions["load"] = async () => {
+    const [{ ExecutorCore }, { loadEngineAside }] = await Promise.all([
+      import("../../core/executor/executor_core.ts"),
+      import("../../core/sql/wasm/load_engine.ts"),
+    ]);
+    const usual = await loadEngineAside(engine());
+    const own = {
+      engineFor: (isUtf16: boolean) => isUtf16 ? loadEngineAside(UTF16_ENGINE) : usual,
+      ...SQL_ADDITIONS,
+    };
+    return (options) => new ExecutorCore({ ...options, ...own });
+  };
+  return { cacheKib, load };
+}
+
+/** Of what `--listen` names; throws UsageError where there is no such protocol. */
+function loadProtocols(
+  listeners: readonly ProtocolListener[],
+): Promise<readonly (ProtocolListener & { readonly Server: ProtocolServer })[]> {
+  return Promise.all(listeners.map(async (listener) => {
+    const load = PROTOCOLS.get(listener.protocol);
+    if (load !== undefined) return { ...listener, Server: await load() };
+    const known = [...PROTOCOLS.keys()].join(", ");
+    throw new UsageError(`Cannot listen for ${listener.protocol}: the protocols of --listen are ${known}`);
+  }));
+}
+
+function wantedOf({ role, weight, failureDomain }: ServeOptions): MemberChange {
+  return {
+    ...(role === undefined ? {} : { role }),
+    ...(weight === undefined ? {} : { weight }),
+    ...(failureDomain === undefined ? {} : { failureDomain }),
+  };
+}
+
+const ALIVE: HttpResponse = { status: 200, headers: ["content-type: text/plain"], body: ["ok\n"] };
+
+/** Until the log is read and the cluster is known. */
+function starting(waitsFor: string): HttpResponse {
+  const reason = waitsFor === "" ? "" : ` and belongs to no cluster yet: ${waitsFor}`;
+  return errorResponse(new NodeError("no_leader", `The node is starting${reason}; try again`), "json");
+}
+
+function announce(options: ServeOptions): ReturnType<typeof announcedAddresses> {
+  const last = readNodeIdentity(new DenoDisk(options.dataDirectory))?.raftAddress;
+  return announcedAddresses(options, isOwnHost, last);
+}
+
+/** Only a host's own addresses can be listened on, except where the system allows others (`ip_nonlocal_bind`). */
+function isOwnHost(hostname: string): boolean {
+  try {
+    const listener = Deno.listen({ hostname, port: 0 });
+    const address = listener.addr.hostname;
+    listener.close();
+    const mayAsk = Deno.permissions.querySync({ name: "sys", kind: "networkInterfaces" }).state === "granted";
+    return !mayAsk || isOwnAddress(address, Deno.networkInterfaces());
+  } catch {
+    return false;
+  }
+}

@@ -105,8 +105,8 @@ async function load(
     await Promise.all([...writes, sleep(STEP_MS)]);
     if (step % SAMPLE_STEPS > 0) continue;
     // Both are asked, so that both pay for it.
-    const answers = await Promise.all(leaders.map((leader) => leader.request("GET", "/metrics")));
-    behind.push(metricIn(answers.at(-1)?.body, "walraft_archive_behind_seconds") ?? NaN);
+    const responses = await Promise.all(leaders.map((leader) => leader.request("GET", "/metrics")));
+    behind.push(metricIn(responses.at(-1)?.body, "walraft_archive_behind_seconds") ?? NaN);
   }
   return { count, behind };
 }
@@ -128,11 +128,11 @@ if (import.meta.main) {
     },
   });
   using minio = values.minio ? await (await import("../tests/support/minio.ts")).Minio.start() : undefined;
-  const folder = await Deno.makeTempDir({ prefix: "walraft_archive_bench_" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft_archive_bench_" });
   const rows: string[][] = [];
   try {
     for (const databases of values.databases.split(",").map(Number)) {
-      const place = { url: `${minio?.url ?? folder}/${databases}`, environment: minio?.environment ?? {} };
+      const place = { url: `${minio?.url ?? directory}/${databases}`, environment: minio?.environment ?? {} };
       const cost = await benchArchive({
         seconds: Number(values.seconds),
         rate: Number(values.rate),
@@ -150,7 +150,7 @@ if (import.meta.main) {
       ]);
     }
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
   const head = [
     "busy databases",

@@ -52,10 +52,10 @@ export function barChart(title: string, panels: readonly BarPanel[], foot: strin
 
 function drawPanel(panel: BarPanel, top: number): string {
   const longest = Math.max(1, ...panel.bars.map(({ value }) => value));
-  const room = WIDTH - LABEL_WIDTH - VALUE_WIDTH - MARGIN;
+  const space = WIDTH - LABEL_WIDTH - VALUE_WIDTH - MARGIN;
   const bars = panel.bars.map((bar, at) => {
     const y = top + PANEL_HEAD - 8 + at * BAR_STEP;
-    const width = Math.max(1, Math.round(bar.value / longest * room));
+    const width = Math.max(1, Math.round(bar.value / longest * space));
     const value = Math.round(bar.value).toLocaleString("en");
     return `<text x="${LABEL_WIDTH - 8}" y="${y + 13}" text-anchor="end">${escaped(bar.label)}</text>` +
       `<rect class="${bar.series}" x="${LABEL_WIDTH}" y="${y}" width="${width}" height="${BAR_HEIGHT}" rx="2"/>` +

@@ -125,8 +125,8 @@ async function nextWrite(cluster: ProcessCluster, dead: NodeProcess): Promise<vo
     for (const node of cluster.nodes) {
       if (node === dead) continue;
       const sql = "UPDATE t SET n = n + 1 WHERE id = 1";
-      const answer = await node.execute(sql).catch(() => undefined);
-      if (answer?.status === 200) return;
+      const response = await node.execute(sql).catch(() => undefined);
+      if (response?.status === 200) return;
     }
   }
 }

@@ -181,7 +181,7 @@ async function measure(
     endMs: startMs + options.seconds * 1_000,
     latency: new LatencyHistogram(),
     inAll: 0,
-    refusals: 0,
+    rejections: 0,
   };
   const before = cpuMs(servers.processIds);
   const clients = Array.from(
@@ -194,8 +194,8 @@ async function measure(
     head: { system: system.name, workload: workload.id, title: workload.title, connections },
     latency: run.latency.summary(),
     seconds: (performance.now() - startMs) / 1_000,
-    errors: run.refusals,
-    firstFailure: run.refusals === 0 ? null : "database is locked",
+    errors: run.rejections,
+    firstFailure: run.rejections === 0 ? null : "database is locked",
   }, { ...NO_COSTS, serverCpuMs: before === null || after === null ? null : (after - before) / run.inAll });
 }
 
@@ -207,17 +207,17 @@ interface Run {
   readonly latency: LatencyHistogram;
   /** Calls done, those before measuring included. */
   inAll: number;
-  refusals: number;
+  rejections: number;
 }
 
 async function load(client: DqliteClient, run: Run): Promise<void> {
   const { workload, rows } = run;
   const { id } = await client.prepare(workload.sql);
   let askedMs = performance.now();
-  for (let sequence = 1; goesOn(run, askedMs);) {
+  for (let sequence = 1; continues(run, askedMs);) {
     if (!await isDone(workload.call(client, id, sequence, rows))) {
-      if (askedMs >= run.startMs) run.refusals++;
-      if (!goesOn(run, performance.now())) return;
+      if (askedMs >= run.startMs) run.rejections++;
+      if (!continues(run, performance.now())) return;
       await new Promise((resolve) => setTimeout(resolve, 2 * RETRY_MS * Math.random()));
       continue;
     }
@@ -230,7 +230,7 @@ async function load(client: DqliteClient, run: Run): Promise<void> {
 }
 
 /** On a slow machine a run lasts until there is something to report, within limits. */
-function goesOn(run: Run, nowMs: number): boolean {
+function continues(run: Run, nowMs: number): boolean {
   return nowMs < run.endMs || (run.latency.count === 0 && nowMs < run.endMs + LATE_MS_MAX);
 }
 

@@ -22,7 +22,7 @@ export class DqliteFailure extends Error {
   }
 }
 
-type AnswerOf<K extends Response["kind"]> = Extract<Response, { kind: K }>;
+type ResponseOf<K extends Response["kind"]> = Extract<Response, { kind: K }>;
 
 export class DqliteClient {
   readonly #connection: WireClient;
@@ -74,14 +74,14 @@ export class DqliteClient {
     await this.#ask("rows", { kind: "query", schema: 0, databaseId: 0, statementId: id, parameters });
   }
 
-  async #ask<K extends Response["kind"]>(kind: K, request: Request): Promise<AnswerOf<K>> {
-    let answer = await this.#connection.ask(request);
+  async #ask<K extends Response["kind"]>(kind: K, request: Request): Promise<ResponseOf<K>> {
+    let response = await this.#connection.ask(request);
     // A result may come in parts.
-    while (answer.kind === "rows" && !answer.isLast) answer = await this.#connection.receive();
-    if (answer.kind === "failure") throw new DqliteFailure(answer.code, answer.message);
-    if (answer.kind !== kind) {
-      throw new Error(`Expected ${kind} as an answer to ${request.kind}, got ${answer.kind}`);
+    while (response.kind === "rows" && !response.isLast) response = await this.#connection.receive();
+    if (response.kind === "failure") throw new DqliteFailure(response.code, response.message);
+    if (response.kind !== kind) {
+      throw new Error(`Expected ${kind} as an answer to ${request.kind}, got ${response.kind}`);
     }
-    return answer as AnswerOf<K>;
+    return response as ResponseOf<K>;
   }
 }

@@ -30,8 +30,8 @@ export async function filesOfWrite(program?: string): Promise<string[]> {
   const files = await inspector.filesRun(INSERTS, insert);
   const { body } = await node.request("GET", "/v1/cluster");
   if (body.role !== "leader") throw new Error("Leadership has moved meanwhile: run the bench again");
-  const folder = new URL(".", `file://${node.program}`).href;
-  return files.filter((url) => url.startsWith(folder)).map((url) => url.slice(folder.length)).sort();
+  const directory = new URL(".", `file://${node.program}`).href;
+  return files.filter((url) => url.startsWith(directory)).map((url) => url.slice(directory.length)).sort();
 }
 
 if (import.meta.main) {

@@ -6,7 +6,7 @@
  * Server and load share a machine, in two processes; on two cores the server has about one of them.
  */
 import type { NodeService } from "../core/service/node_service.ts";
-import type { QueryAnswer, WriteAnswer } from "../core/service/sql.ts";
+import type { QueryAnswer, WriteResponse } from "../core/service/sql.ts";
 import { createApp } from "../net/server/http/app.ts";
 import { openAccess } from "../tests/support/open_access.ts";
 import type { HttpHandler } from "../net/server/http/http_message.ts";
@@ -48,7 +48,7 @@ function serve(): void {
 /** Answers of the size of a one-row write and a one-row read. */
 function instantNode(): NodeService {
   const bytes = (text: string) => new TextEncoder().encode(text);
-  const write: WriteAnswer = {
+  const write: WriteResponse = {
     fields: { format: "json", count: 2, bytes: bytes('"changes":1,"last_insert_rowid":12345') },
     index: 1_000_000,
     replayed: false,

@@ -151,7 +151,7 @@ async function runConnection(options: LoadOptions, run: LoadRun, id: number): Pr
   let sequence = 0;
   const next = (): Uint8Array =>
     typeof options.request === "function" ? options.request(id, sequence++) : options.request;
-  while (goesOn(run)) {
+  while (continues(run)) {
     const failure = await new Promise<string | undefined>((resolve) => {
       new LoadConnection(options, run, next, resolve);
     });
@@ -164,7 +164,7 @@ async function runConnection(options: LoadOptions, run: LoadRun, id: number): Pr
 }
 
 /** On a slow machine a run lasts until there is something to report. */
-function goesOn(run: LoadRun): boolean {
+function continues(run: LoadRun): boolean {
   return performance.now() < run.endMs || run.statuses.size === 0;
 }
 
@@ -257,7 +257,7 @@ class LoadConnection {
     }
     this.#kept = NOTHING;
     this.#missing = undefined;
-    if (closes || !goesOn(run)) this.#end(undefined);
+    if (closes || !continues(run)) this.#end(undefined);
     else this.#send();
   }
 

@@ -29,7 +29,7 @@ export class InspectedNode {
       node.program,
       "serve",
       "--data",
-      node.dataFolder,
+      node.dataDirectory,
     ];
     const child = new Deno.Command(Deno.execPath(), {
       args: [...args, ...addresses, ...NODE_FLAGS],

@@ -12,7 +12,7 @@ interface ScriptCoverage {
   readonly functions: readonly { readonly ranges: readonly { readonly count: number }[] }[];
 }
 
-interface Answer {
+interface Response {
   readonly id?: number;
   readonly result?: { readonly profile?: CpuProfile; readonly result?: readonly ScriptCoverage[] };
   readonly error?: { readonly message: string };
@@ -26,14 +26,14 @@ const MAIN = "";
 
 export class Inspector {
   readonly #socket: WebSocket;
-  readonly #waiting = new Map<number, PromiseWithResolvers<Answer>>();
+  readonly #waiting = new Map<number, PromiseWithResolvers<Response>>();
   /** Sessions of the threads; the main thread has none. */
   readonly #sessions = [MAIN];
   #lastId = 0;
 
   constructor(socket: WebSocket) {
     this.#socket = socket;
-    socket.onmessage = (event) => this.#receive(JSON.parse(String(event.data)) as Answer);
+    socket.onmessage = (event) => this.#receive(JSON.parse(String(event.data)) as Response);
     socket.onclose = () => {
       for (const { reject } of this.#waiting.values()) reject(new Error("The inspected process has ended"));
     };
@@ -65,8 +65,8 @@ export class Inspector {
     await all("Profiler.setSamplingInterval", { interval: INTERVAL_US });
     await all("Profiler.start");
     await work();
-    const answers = await all("Profiler.stop");
-    return answers.map(({ result }, at) => {
+    const responses = await all("Profiler.stop");
+    return responses.map(({ result }, at) => {
       if (result?.profile === undefined) throw new Error("A thread answered without a profile");
       return { thread: at === 0 ? "main" : `worker ${threads[at]}`, profile: result.profile };
     });
@@ -89,10 +89,10 @@ export class Inspector {
     this.#socket.close();
   }
 
-  async #call(session: string, method: string, params: object = {}): Promise<Answer> {
+  async #call(session: string, method: string, params: object = {}): Promise<Response> {
     const id = ++this.#lastId;
-    const answer = Promise.withResolvers<Answer>();
-    this.#waiting.set(id, answer);
+    const reply = Promise.withResolvers<Response>();
+    this.#waiting.set(id, reply);
     const message = { id, method, params };
     if (session === MAIN) this.#socket.send(JSON.stringify(message));
     else {
@@ -102,21 +102,21 @@ export class Inspector {
         JSON.stringify({ id: ++this.#lastId, method: "NodeWorker.sendMessageToWorker", params: wrapped }),
       );
     }
-    const { error, ...rest } = await answer.promise;
+    const { error, ...rest } = await reply.promise;
     if (error !== undefined) throw new Error(`${method} failed: ${error.message}`);
     return rest;
   }
 
-  #receive(answer: Answer): void {
-    const { sessionId, message } = answer.params ?? {};
-    if (answer.method === "NodeWorker.attachedToWorker" && sessionId !== undefined) {
+  #receive(reply: Response): void {
+    const { sessionId, message } = reply.params ?? {};
+    if (reply.method === "NodeWorker.attachedToWorker" && sessionId !== undefined) {
       this.#sessions.push(sessionId);
     }
-    if (answer.method === "NodeWorker.receivedMessageFromWorker" && message !== undefined) {
-      this.#receive(JSON.parse(message) as Answer);
+    if (reply.method === "NodeWorker.receivedMessageFromWorker" && message !== undefined) {
+      this.#receive(JSON.parse(message) as Response);
     }
-    if (answer.id === undefined) return;
-    this.#waiting.get(answer.id)?.resolve(answer);
-    this.#waiting.delete(answer.id);
+    if (reply.id === undefined) return;
+    this.#waiting.get(reply.id)?.resolve(reply);
+    this.#waiting.delete(reply.id);
   }
 }

@@ -85,8 +85,8 @@ function residentMib(nodes: readonly NodeProcess[]): number | null {
 async function nextWrite(nodes: readonly NodeProcess[]): Promise<void> {
   await soon("a write succeeds", async () => {
     for (const node of nodes) {
-      const answer = await node.execute("UPDATE t SET n = n + 1 WHERE id = 1").catch(() => undefined);
-      if (answer?.status === 200) return true;
+      const response = await node.execute("UPDATE t SET n = n + 1 WHERE id = 1").catch(() => undefined);
+      if (response?.status === 200) return true;
     }
     return false;
   });

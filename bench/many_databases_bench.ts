@@ -79,20 +79,20 @@ async function create(cluster: ProcessCluster, { databases }: ManyBenchOptions):
   const leader = await cluster.leader();
   // A run that was broken off may have left some without rows.
   const first = Math.max(0, await metricOf(leader, "databases") - 2 * CONNECTIONS);
-  const used = processorMsSinceNow(cluster.running);
+  const used = cpuMsSinceNow(cluster.running);
   let next = first;
   const creator = async (): Promise<void> => {
     while (next < databases) await call(leader, "POST", `${pathOf(next++)}/batch`, { statements: FILL });
   };
   const [, ms] = await timed(() => Promise.all(Array.from({ length: CONNECTIONS }, creator)));
   const created = next - first;
-  return { created, perSecond: created / ms * 1_000, processorMsEach: used() / created };
+  return { created, perSecond: created / ms * 1_000, cpuMsEach: used() / created };
 }
 
 /** A row changes in 1,000 databases a minute, each time in others. */
 async function write(cluster: ProcessCluster, { databases, seconds }: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
-  const used = processorMsSinceNow([leader]);
+  const used = cpuMsSinceNow([leader]);
   const checkpointsBefore = await metricOf(leader, "checkpoints_total");
   const latency = new LatencyHistogram();
   const body = { sql: "UPDATE t SET v = hex(randomblob(16)) WHERE id = 1" };
@@ -134,30 +134,30 @@ async function start(cluster: ProcessCluster, { databases }: ManyBenchOptions): 
   const [, stopMs] = await timed(() => node.stop());
   node.start();
   const [, startMs] = await timed(() => ready(node));
-  const startProcessorMs = processSeconds(node.processId) * 1_000;
+  const startCpuMs = processSeconds(node.processId) * 1_000;
   const startedMiB = processMemory(node.processId).resident / MIB;
-  return { stopMs, startMs, startProcessorMs, startedMiB, ...await queryCold(node, databases) };
+  return { stopMs, startMs, startCpuMs, startedMiB, ...await queryCold(node, databases) };
 }
 
 /** A new member joins, is asked for rows, and is removed. It gets a snapshot if the log has lost its beginning. */
 async function snapshot(cluster: ProcessCluster, options: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
-  const usedByLeader = processorMsSinceNow([leader]);
+  const usedByLeader = cpuMsSinceNow([leader]);
   const node = addNode(cluster, options);
   node.start();
   const [, readyMs] = await timed(() => ready(node));
   const figures = {
     readyMs,
     snapshots: await metricOf(node, "snapshots_installed_total"),
-    processorMs: processSeconds(node.processId) * 1_000,
-    leaderProcessorMs: usedByLeader(),
+    cpuMs: processSeconds(node.processId) * 1_000,
+    leaderCpuMs: usedByLeader(),
     ownLongestTurnMs: (await delaysOf(node)).longestMs,
   };
   await queryCold(node, options.databases);
   const { body } = await node.request("GET", "/v1/cluster");
   await node.kill();
   await call(leader, "DELETE", `/v1/cluster/members/${body.node_id}`);
-  await Deno.remove(node.dataFolder, { recursive: true });
+  await Deno.remove(node.dataDirectory, { recursive: true });
   return figures;
 }
 
@@ -219,7 +219,7 @@ async function timed<T>(work: () => Promise<T>): Promise<[result: T, ms: number]
   return [await work(), performance.now() - startMs];
 }
 
-function processorMsSinceNow(nodes: readonly NodeProcess[]): () => number {
+function cpuMsSinceNow(nodes: readonly NodeProcess[]): () => number {
   const usedMs = (): number => nodes.reduce((sum, node) => sum + processSeconds(node.processId) * 1_000, 0);
   const beforeMs = usedMs();
   return () => usedMs() - beforeMs;

@@ -37,9 +37,9 @@ const WORKLOADS = ["insert_append", "insert_indexed", "update_hot", "read", "bul
 /** Every workload that a single program can do, one call after the other. */
 export function measureNative(options: NativeOptions, synchronous: Synchronous): BenchLine[] {
   if (!WORKLOADS.some(options.only)) return [];
-  const folder = Deno.makeTempDirSync({ prefix: "walraft-native-" });
+  const directory = Deno.makeTempDirSync({ prefix: "walraft-native-" });
   try {
-    const db = new DatabaseSync(`${folder}/native.db`);
+    const db = new DatabaseSync(`${directory}/native.db`);
     db.exec("PRAGMA journal_mode = WAL");
     db.exec(`PRAGMA synchronous = ${synchronous}`);
     for (const sql of [...SCHEMA, ...fillPoint(options.rows), ...fillIndexed(options.rows)]) db.exec(sql);
@@ -48,7 +48,7 @@ export function measureNative(options: NativeOptions, synchronous: Synchronous):
     db.close();
     return lines;
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }
 
@@ -127,9 +127,9 @@ function run(job: Job, seconds: number, system: string): BenchLine {
 
 /** Median of appending 4 KiB to a file and waiting for the disk, where the nodes have their data. */
 export function medianSyncMs(count: number): number {
-  const folder = Deno.makeTempDirSync({ prefix: "walraft-sync-" });
+  const directory = Deno.makeTempDirSync({ prefix: "walraft-sync-" });
   try {
-    using file = Deno.openSync(`${folder}/file`, { write: true, create: true });
+    using file = Deno.openSync(`${directory}/file`, { write: true, create: true });
     const page = new Uint8Array(4_096).fill(1);
     const times: number[] = [];
     for (let round = 0; round < count; round++) {
@@ -140,6 +140,6 @@ export function medianSyncMs(count: number): number {
     }
     return times.toSorted((a, b) => a - b)[count >> 1] ?? 0;
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }

@@ -92,8 +92,8 @@ async function checkpoint(disk: DenoDisk, segments: SegmentReader, database: Dat
   console.log(`${"checkpoint, copied".padEnd(44)} ${copied} ns per page, syncs included`);
 }
 
-async function run(folder: string, sizes: Sizes): Promise<void> {
-  const disk = new DenoDisk(folder);
+async function run(directory: string, sizes: Sizes): Promise<void> {
+  const disk = new DenoDisk(directory);
   disk.makeDirectory("db");
   const bench = new Bench(sizes);
   const { database, segments } = await fillLog(disk, sizes.pages);
@@ -132,11 +132,11 @@ if (import.meta.main) {
     : [16_384, 131_072].map((pages) => ({ pages, reads: 100_000, rounds: 5 }));
   for (const each of [sizes].flat()) {
     console.log(`${each.pages} pages`);
-    const folder = await Deno.makeTempDir();
+    const directory = await Deno.makeTempDir();
     try {
-      await run(folder, each);
+      await run(directory, each);
     } finally {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
     }
   }
 }

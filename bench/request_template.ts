@@ -1,4 +1,4 @@
-import { type Piece, type RequestShape, type Slot, SLOT_WIDTH } from "./workloads.ts";
+import { type Chunk, type RequestShape, type Slot, SLOT_WIDTH } from "./workloads.ts";
 
 interface PlacedSlot {
   readonly offset: number;
@@ -47,14 +47,14 @@ export class RequestTemplate {
   }
 }
 
-function encode(path: string, body: readonly Piece[]): { bytes: Uint8Array; slots: PlacedSlot[] } {
+function encode(path: string, body: readonly Chunk[]): { bytes: Uint8Array; slots: PlacedSlot[] } {
   const encoder = new TextEncoder();
   const parts: Uint8Array[] = [];
   const placed: PlacedSlot[] = [];
   let length = 0;
-  for (const piece of body) {
-    if (typeof piece !== "string") placed.push({ offset: length, slot: piece });
-    const part = typeof piece === "string" ? encoder.encode(piece) : new Uint8Array(SLOT_WIDTH).fill(SPACE);
+  for (const chunk of body) {
+    if (typeof chunk !== "string") placed.push({ offset: length, slot: chunk });
+    const part = typeof chunk === "string" ? encoder.encode(chunk) : new Uint8Array(SLOT_WIDTH).fill(SPACE);
     parts.push(part);
     length += part.length;
   }

@@ -7,7 +7,7 @@
 import { strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { ArchiveSource } from "../net/cli/backup/archive/archive_source.ts";
-import { restore, temporaryFolder } from "../tests/archive/restore_command.ts";
+import { restore, temporaryDirectory } from "../tests/archive/restore_command.ts";
 import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { capturedContext } from "../tests/support/captured_context.ts";
 import { litestream } from "../tests/support/litestream.ts";
@@ -20,12 +20,12 @@ const ROW_BYTES = 200;
 /** Files behind the first one; each changes a hundredth of the rows. */
 const CHANGES = 3;
 
-using folder = temporaryFolder();
+using directory = temporaryDirectory();
 using minio = await Minio.start();
 await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
 const { environment } = minio;
 const query = `?endpoint=${environment.AWS_ENDPOINT_URL_S3}&region=us-east-1&forcePathStyle=true`;
-const places = [["folder", `file://${folder.path}/archive/shop`, ""], [
+const places = [["folder", `file://${directory.path}/archive/shop`, ""], [
   "MinIO",
   `${minio.url}/all/shop`,
   query,
@@ -59,11 +59,11 @@ const median = (values: readonly number[]): number =>
 
 const rows: string[][] = [];
 for (const [place = "", url = "", options = ""] of places) {
-  const megabytes = await replicate(`${folder.path}/${place}.db`, url + options) / 1e6;
+  const megabytes = await replicate(`${directory.path}/${place}.db`, url + options) / 1e6;
   const ways: Record<string, () => Promise<void>> = {
     "litestream restore": async () => {
-      await litestream(["restore", "-o", `${folder.path}/restored.db`, url + options], environment);
-      await Deno.remove(`${folder.path}/restored.db`);
+      await litestream(["restore", "-o", `${directory.path}/restored.db`, url + options], environment);
+      await Deno.remove(`${directory.path}/restored.db`);
     },
     "walraft, into a file": async () => {
       using source = await ArchiveSource.open(url, capturedContext({ environment }));

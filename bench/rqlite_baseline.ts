@@ -8,7 +8,7 @@ import { type BenchLine, NO_COSTS, toBenchLine } from "./bench_line.ts";
 import { LoadClient } from "./load_client.ts";
 import { ServerProcesses } from "./server_processes.ts";
 import { cpuMs } from "./usage.ts";
-import { fillIndexed, INSERT_INDEXED, KEY_BELOW, type Piece, ROW_TEXT, SCHEMA } from "./workloads.ts";
+import { type Chunk, fillIndexed, INSERT_INDEXED, KEY_BELOW, ROW_TEXT, SCHEMA } from "./workloads.ts";
 
 export interface RqliteOptions {
   readonly program: string;
@@ -73,7 +73,7 @@ async function measure(
   client: LoadClient,
   servers: ServerProcesses,
 ): Promise<BenchLine> {
-  const body: Piece[] = [
+  const body: Chunk[] = [
     `[[${JSON.stringify(INSERT_INDEXED)},`,
     { slot: "random", below: KEY_BELOW },
     `,"${ROW_TEXT[0]}`,

@@ -3,8 +3,8 @@ export class ServerProcesses {
   readonly folder: string;
   readonly #children: Deno.ChildProcess[] = [];
 
-  constructor(folder: string) {
-    this.folder = folder;
+  constructor(directory: string) {
+    this.folder = directory;
   }
 
   static async open(name: string): Promise<ServerProcesses> {

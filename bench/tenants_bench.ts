@@ -53,7 +53,7 @@ export async function benchTenants(
     ),
   ];
   const beside = await load(node, names, seconds * 1_000);
-  const failures = (await Promise.all(long)).filter((isSound) => !isSound).length;
+  const failures = (await Promise.all(long)).filter((isIntact) => !isIntact).length;
   return { alone, beside: { ...beside, failures: beside.failures + failures } };
 }
 

@@ -16,7 +16,7 @@ interface Delays {
 }
 
 const ROWS = 20_000;
-const ROWS_AT_ONCE = 1_000;
+const ROWS_PER_BATCH = 1_000;
 /** A row has a page of its own. */
 const VALUE_BYTES = 3_900;
 const PAGE_MIB = 4_096 / 1024 / 1024;
@@ -32,13 +32,13 @@ export async function benchTurns(
   await node.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v BLOB)");
   await node.execute("CREATE TABLE small (id INTEGER PRIMARY KEY, n INTEGER)");
   // More than is retained: a new member cannot get everything from the log.
-  const statements = Math.ceil(mebibytes * 1.5 / PAGE_MIB / ROWS_AT_ONCE);
+  const statements = Math.ceil(mebibytes * 1.5 / PAGE_MIB / ROWS_PER_BATCH);
   for (let i = 0; i < statements; i++) {
-    const first = i * ROWS_AT_ONCE % ROWS;
+    const first = i * ROWS_PER_BATCH % ROWS;
     await node.execute(
       "WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i < ?2) " +
         "REPLACE INTO t SELECT i, randomblob(?3) FROM n",
-      [first + 1, first + ROWS_AT_ONCE, VALUE_BYTES],
+      [first + 1, first + ROWS_PER_BATCH, VALUE_BYTES],
     );
   }
   const filled = await delaysOf(node);

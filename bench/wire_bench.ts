@@ -16,7 +16,7 @@ import {
 } from "../net/peer/wire/frame.ts";
 import { feed, FrameReader } from "../net/peer/wire/frame_reader.ts";
 import { decodeMessage, encodeMessage } from "../net/peer/wire/message_codec.ts";
-import { SEALED_PIECE_BYTES_MAX, SealedReader, Sealer } from "../net/peer/wire/sealing.ts";
+import { SEALED_CHUNK_BYTES_MAX, SealedReader, Sealer } from "../net/peer/wire/sealing.ts";
 
 const KIB = 1024;
 const FRAME_BYTES_MIN = FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN;
@@ -79,7 +79,7 @@ function measure(name: string, runMs: number, bytes: number, work: () => number)
 }
 
 /** Bytes of a write of small frames, of a page, and the largest sealed piece. */
-const SEALED_BYTES = [100, 4 * KIB, SEALED_PIECE_BYTES_MAX];
+const SEALED_BYTES = [100, 4 * KIB, SEALED_CHUNK_BYTES_MAX];
 
 function runSealing(runMs: number): WireBenchResult[] {
   const key = new Uint8Array(32);
@@ -91,7 +91,7 @@ function runSealing(runMs: number): WireBenchResult[] {
     const seal = () => [...alone.seal(written)].length;
     const sealAndOpen = () => {
       let frames = 0;
-      for (const piece of sealer.seal(written)) frames += feed(reader, piece).length;
+      for (const chunk of sealer.seal(written)) frames += feed(reader, chunk).length;
       return frames;
     };
     return [

@@ -15,14 +15,14 @@ export interface WireSystem {
    *
    * @returns false where the program is not installed
    */
-  start(servers: ServerProcesses, folder: string, port: number, firstPort: number): boolean;
+  start(servers: ServerProcesses, directory: string, port: number, firstPort: number): boolean;
 }
 
 /** dqlite as Debian packages it (`go-dqlite`). */
 export const DQLITE: WireSystem = {
   name: "dqlite",
   portsPerNode: 2,
-  start(servers, folder, port, firstPort) {
+  start(servers, directory, port, firstPort) {
     const join = port === firstPort ? [] : ["--join", local(firstPort)];
     return servers.start("dqlite-demo", [
       "--api",
@@ -30,7 +30,7 @@ export const DQLITE: WireSystem = {
       "--db",
       local(port),
       "--dir",
-      folder,
+      directory,
       ...join,
     ]);
   },
@@ -52,7 +52,7 @@ export const WALRAFT_WIRE_LEASES: WireSystem = {
 
 function startWalraft(
   servers: ServerProcesses,
-  folder: string,
+  directory: string,
   port: number,
   firstPort: number,
   flags: readonly string[] = [],
@@ -66,7 +66,7 @@ function startWalraft(
     program,
     "serve",
     "--data",
-    folder,
+    directory,
     "--listen",
     `dqlite=${local(port)}`,
     "--http",

@@ -10,12 +10,12 @@ export type Slot =
   /** From 1 up to and without `below`, evenly spread. */
   | { readonly slot: "random"; readonly below: number };
 
-export type Piece = string | Slot;
+export type Chunk = string | Slot;
 
 /** A request, sent again and again with other values in its slots. */
 export interface RequestShape {
   readonly path: string;
-  readonly body: readonly Piece[];
+  readonly body: readonly Chunk[];
   /** How often it is sent, compared with the other requests of its workload. */
   readonly weight: number;
 }
@@ -119,14 +119,14 @@ const BATCH = "/v1/databases/main/batch";
 const QUERY = "/v1/databases/main/query";
 const sequence: Slot = { slot: "sequence" };
 const key: Slot = { slot: "random", below: KEY_BELOW };
-const text: readonly Piece[] = [`"${ROW_TEXT[0]}`, sequence, `${ROW_TEXT[1]}"`];
+const text: readonly Chunk[] = [`"${ROW_TEXT[0]}`, sequence, `${ROW_TEXT[1]}"`];
 
 /** `{"sql": …, "params": […]}` with more fields behind them. */
-function statement(sql: string, parameters: readonly Piece[], more = ""): readonly Piece[] {
+function statement(sql: string, parameters: readonly Chunk[], more = ""): readonly Chunk[] {
   return [`{"sql":${JSON.stringify(sql)},"params":[`, ...parameters, `]${more}}`];
 }
 
-function execute(sql: string, parameters: readonly Piece[], weight = 1): RequestShape {
+function execute(sql: string, parameters: readonly Chunk[], weight = 1): RequestShape {
   return { path: EXECUTE, body: statement(sql, parameters), weight };
 }
 
@@ -137,7 +137,7 @@ function pointRead(sizes: WorkloadSizes, level: Level, weight = 1): RequestShape
 }
 
 /** Repeats with commas between. */
-function repeat(count: number, each: readonly Piece[]): Piece[] {
+function repeat(count: number, each: readonly Chunk[]): Chunk[] {
   return Array.from({ length: count }, (_, at) => at === 0 ? each : [",", ...each]).flat();
 }
 
@@ -176,7 +176,7 @@ function manyRows(sizes: WorkloadSizes): Workload[] {
   const { rowsPerBatch, rowsPerBulk } = sizes;
   const insert = statement(INSERT_BULK, [key, ",", ...text]);
   // A JSON text inside a JSON text: its quotes are escaped.
-  const row: Piece[] = ["[", key, `,\\"${ROW_TEXT[0]}`, sequence, `${ROW_TEXT[1]}\\"]`];
+  const row: Chunk[] = ["[", key, `,\\"${ROW_TEXT[0]}`, sequence, `${ROW_TEXT[1]}\\"]`];
   return [
     {
       id: "batch",

@@ -21,8 +21,8 @@ export interface ArchivePeriods {
   /** Levels 1 to 3: what changed within so long, in one file. A restore reads some dozens of files instead of thousands. */
   readonly windowsMs: readonly Milliseconds[];
   /** The interval at which the leader renews its claim. It stops writing after ten intervals without a renewal. */
-  readonly claimMs: Milliseconds;
-  /** A file of level 0 stays so long after it was merged. Its name fences off a leader whose claim has not run out: far over ten `claimMs`. */
+  readonly leaseRenewalMs: Milliseconds;
+  /** A file of level 0 stays so long after it was merged. Its name fences off a leader whose claim has not run out: far over ten `leaseRenewalMs`. */
   readonly mergedKeepMs: Milliseconds;
   /** From the beginning of one check to that of the next. */
   readonly checkMs: Milliseconds;
@@ -30,7 +30,7 @@ export interface ArchivePeriods {
 
 export const PERIODS: ArchivePeriods = {
   windowsMs: [30_000, 300_000, 3_600_000],
-  claimMs: 20_000,
+  leaseRenewalMs: 20_000,
   mergedKeepMs: 3_600_000,
   checkMs: 86_400_000,
 };

@@ -14,18 +14,18 @@ export interface ObjectStore {
    * @param timeMs the moment that the object shows, for stock Litestream
    * @returns false when the name was taken, by whomever
    */
-  put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean>;
+  put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean>;
   /** Undefined: there is no such object. A range beyond the end gives what there is. */
   get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined>;
   /** Objects whose names begin so, by their names; `after` leaves out those up to and including that name. */
   list(prefix: string, after?: string): AsyncIterable<ObjectInfo>;
   /** The parts of names between `prefix` and the next `/`, each once: the databases of an archive. */
-  listFolders(prefix: string): AsyncIterable<string>;
+  listDirectories(prefix: string): AsyncIterable<string>;
   /** Names without an object are no error. */
   remove(names: readonly string[]): Promise<void>;
 }
 
-export type ObjectPieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type ObjectChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** From an offset on, or the last bytes. */
 export type ObjectRange =

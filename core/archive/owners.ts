@@ -49,7 +49,7 @@ export function clusterHashOf(clusterId: string): number {
  * @returns the cluster's owner note
  * @throws NodeError `archive_failed` when the cluster must not write to the archive
  */
-export async function claimArchive(
+export async function acquireArchive(
   store: ObjectStore,
   seen: Owner | undefined,
   clusterId: string,
@@ -175,9 +175,9 @@ async function readNote(store: ObjectStore, number: number): Promise<Owner | und
 }
 
 /** The name of the first LTX file at or below a folder of the archive. */
-export async function firstFileBelow(store: ObjectStore, folder: string): Promise<string | undefined> {
+export async function firstFileBelow(store: ObjectStore, directory: string): Promise<string | undefined> {
   let count = 0;
-  for await (const { name } of store.list(`${folder}/`)) {
+  for await (const { name } of store.list(`${directory}/`)) {
     if (name.endsWith(".ltx")) return name;
     if (++count === LOOKED_AT_MAX) break;
   }
@@ -185,10 +185,10 @@ export async function firstFileBelow(store: ObjectStore, folder: string): Promis
 
 async function firstFile(store: ObjectStore): Promise<string | undefined> {
   let count = 0;
-  for await (const folder of store.listFolders("")) {
+  for await (const directory of store.listDirectories("")) {
     // Such as lost+found, which only root may read.
-    if (!DATABASE_NAME_PATTERN.test(folder)) continue;
-    const name = await firstFileBelow(store, folder);
+    if (!DATABASE_NAME_PATTERN.test(directory)) continue;
+    const name = await firstFileBelow(store, directory);
     if (name !== undefined || ++count === LOOKED_AT_MAX) return name;
   }
 }

@@ -3,7 +3,7 @@ import { ArchivedStates } from "../../tests/support/archived_states.ts";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { drawSuccessorId } from "../base/cluster_lineage.ts";
-import { claimArchive, fingerprintOf, readOwner, takeOverArchive } from "./owners.ts";
+import { acquireArchive, fingerprintOf, readOwner, takeOverArchive } from "./owners.ts";
 
 const [OLD, NEW, THIRD] = ["f", "5", "a"].map((digit) => digit.repeat(32)) as [string, string, string];
 
@@ -13,7 +13,7 @@ async function claim(
   clusterId: string,
   timeMs: number,
 ): Promise<string | undefined> {
-  return await claimArchive(store, await readOwner(store), clusterId, timeMs).then(
+  return await acquireArchive(store, await readOwner(store), clusterId, timeMs).then(
     () => undefined,
     (error) => error.message,
   );
@@ -26,25 +26,28 @@ async function archiveOf(clusterId: string): Promise<MemoryObjectStore> {
 }
 
 /** Why the cluster is refused. It must not even try to write. */
-async function refusal(store: MemoryObjectStore, clusterId: string): Promise<string> {
+async function rejection(store: MemoryObjectStore, clusterId: string): Promise<string> {
   store.requests.length = 0;
   const reason = await claim(store, clusterId, 2);
   deepStrictEqual(store.requests.filter((request) => /^(put|remove)/.test(request)), []);
   return reason ?? "not refused";
 }
 
-Deno.test("claimArchive() refuses a foreign archive until it is taken over, and the former owner from then on", async () => {
+Deno.test("acquireArchive() refuses a foreign archive until it is taken over, and the former owner from then on", async () => {
   const store = await archiveOf(OLD);
-  match(await refusal(store, NEW), /^memory is the archive of cluster f{32}; .*walraft restore --all memory/);
+  match(
+    await rejection(store, NEW),
+    /^memory is the archive of cluster f{32}; .*walraft restore --all memory/,
+  );
   strictEqual(await takeOverArchive(store, (await fingerprintOf(store))!, NEW, 3), true);
   strictEqual(await claim(store, NEW, 4), undefined);
-  match(await refusal(store, OLD), /cluster 5{32}/);
+  match(await rejection(store, OLD), /cluster 5{32}/);
 });
 
-Deno.test("claimArchive() leaves Litestream's archive alone until it is taken over, but takes a place with other things", async () => {
+Deno.test("acquireArchive() leaves Litestream's archive alone until it is taken over, but takes a place with other things", async () => {
   const store = new MemoryObjectStore();
   await new ArchivedStates(store, "shop.db").change(new SeededRandom(1), 1_000, 0);
-  match(await refusal(store, NEW), /another program, such as Litestream/);
+  match(await rejection(store, NEW), /another program, such as Litestream/);
   strictEqual(await takeOverArchive(store, (await fingerprintOf(store))!, NEW, 3), true);
   strictEqual(await claim(store, NEW, 4), undefined);
   const other = new MemoryObjectStore();
@@ -64,13 +67,13 @@ Deno.test("takeOverArchive() takes no other archive than the restored one, and n
   strictEqual(source.objects.size, 2);
 });
 
-Deno.test("claimArchive() lets a recovered cluster go on, and neither the old one nor a second one that is recovered from it", async () => {
+Deno.test("acquireArchive() lets a recovered cluster go on, and neither the old one nor a second one that is recovered from it", async () => {
   const random = new SeededRandom(1);
   const store = await archiveOf(OLD);
   const [recovered, sibling] = [drawSuccessorId(OLD, random), drawSuccessorId(OLD, random)];
   notStrictEqual(recovered, sibling);
   strictEqual(await claim(store, recovered, 2), undefined);
-  for (const id of [OLD, sibling]) match(await refusal(store, id), /is the archive of cluster/);
+  for (const id of [OLD, sibling]) match(await rejection(store, id), /is the archive of cluster/);
   const twiceMore = drawSuccessorId(drawSuccessorId(recovered, random), random);
   strictEqual(await claim(store, twiceMore, 3), undefined);
 });

@@ -45,7 +45,7 @@ export interface CheckProgress {
   /** Time of day at which the last one began; 0: none has. */
   readonly beganMs: Milliseconds;
   /** The last check that proved all it was to prove. */
-  readonly proven?: Moment | undefined;
+  readonly proven?: PointInTime | undefined;
   /** What the last check found wrong. */
   readonly flaw?: string | undefined;
   readonly running?: RunningCheck | undefined;
@@ -64,7 +64,7 @@ export interface RunningCheck {
   readonly flaw?: string | undefined;
 }
 
-interface Moment {
+interface PointInTime {
   readonly index: LogIndex;
   readonly wallMs: Milliseconds;
 }

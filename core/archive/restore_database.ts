@@ -60,13 +60,13 @@ export async function restoreDatabase(
       const { files, header } = await search.find(asOf);
       if (continues === 0 && disk.exists(into)) disk.remove(into);
       const later = files.filter(({ last }) => last > continues);
-      mustHaveRoom(disk, header, later);
-      const damage = await unpackAll(deps, options, later);
-      if (damage === undefined) {
+      requireFreeSpace(disk, header, later);
+      const corruption = await unpackAll(deps, options, later);
+      if (corruption === undefined) {
         return { ...header, damaged: stored.damaged, isOlder: search.isOlder(header, asOf) };
       }
       // All begins anew: some of its pages may be in the file.
-      stored.passOver(damage.name, damage.reason);
+      stored.passOver(corruption.name, corruption.reason);
     }
   } catch (error) {
     if (disk.exists(into)) disk.remove(into);
@@ -74,7 +74,7 @@ export async function restoreDatabase(
   }
 }
 
-interface Damage {
+interface Corruption {
   readonly name: string;
   readonly reason: string;
 }
@@ -84,7 +84,7 @@ async function unpackAll(
   deps: RestoreDatabaseDeps,
   { into, onBytes = () => {} }: RestoreDatabaseOptions,
   files: readonly StoredFile[],
-): Promise<Damage | undefined> {
+): Promise<Corruption | undefined> {
   const { disk } = deps;
   const fetches: Promise<boolean>[] = [];
   const pathOf = (at: number): string => `${into}.${at}.ltx`;
@@ -161,13 +161,13 @@ async function fetchFile(
   try {
     file.truncate(0);
     for (let from = 0; from < bytes;) {
-      const piece = await store.get(name, { from, length: LIMITS.archivePieceBytesMax });
-      if (piece === undefined) return false;
+      const chunk = await store.get(name, { from, length: LIMITS.archivePieceBytesMax });
+      if (chunk === undefined) return false;
       // Shorter than it was: the checksum at its end is missing.
-      if (piece.length === 0) return true;
-      file.writeAt(piece, from);
-      from += piece.length;
-      onBytes(piece.length);
+      if (chunk.length === 0) return true;
+      file.writeAt(chunk, from);
+      from += chunk.length;
+      onBytes(chunk.length);
     }
     return true;
   } finally {
@@ -175,7 +175,11 @@ async function fetchFile(
   }
 }
 
-function mustHaveRoom(disk: Disk, { pageCount, pageSize }: LtxHeader, files: readonly StoredFile[]): void {
+function requireFreeSpace(
+  disk: Disk,
+  { pageCount, pageSize }: LtxHeader,
+  files: readonly StoredFile[],
+): void {
   const fetched = files.slice(0, FETCHED_AHEAD_MAX).reduce((sum, { bytes }) => sum + bytes, 0);
   const bytes = pageCount * pageSize + fetched;
   const free = disk.freeBytes();

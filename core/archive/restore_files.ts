@@ -5,14 +5,14 @@ import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 export interface StoredFile extends ArchiveFile, ObjectInfo {}
 
 /** So many names come with one request. Most databases have fewer files, and then need no list for each level. */
-const LISTED_AT_ONCE_MAX = 1_000;
+const CONCURRENT_LISTINGS_MAX = 1_000;
 
 /** The files of one database in an archive, without those that have proved to be damaged or gone. */
 export class StoredFiles {
   readonly store: ObjectStore;
   readonly database: string;
   readonly #headers = new Map<string, LtxHeader>();
-  readonly #damaged = new Map<string, string>();
+  readonly #corrupt = new Map<string, string>();
   /** All objects of the database; undefined within: they are too many. */
   #all: Promise<ObjectInfo[] | undefined> | undefined;
 
@@ -23,18 +23,18 @@ export class StoredFiles {
 
   /** Names of files that one has to do without, and why. */
   get damaged(): ReadonlyMap<string, string> {
-    return this.#damaged;
+    return this.#corrupt;
   }
 
   passOver(name: string, reason: string): void {
-    if (!this.#damaged.has(name)) this.#damaged.set(name, reason);
+    if (!this.#corrupt.has(name)) this.#corrupt.set(name, reason);
     // A file goes when a merged one has come.
     this.#all = undefined;
   }
 
   /** The files that were passed over, with the time of their state where that is known. */
   *passedOver(): Generator<ArchiveFile & { readonly header: LtxHeader | undefined }> {
-    for (const name of this.#damaged.keys()) {
+    for (const name of this.#corrupt.keys()) {
       const file = this.#parse(name);
       if (file !== undefined) yield { ...file, header: this.#headers.get(name) };
     }
@@ -56,7 +56,7 @@ export class StoredFiles {
     const before = fileName(this.database, { level, first: from, last: 0 });
     for await (const object of this.#objects(levelPrefix(this.database, level), before)) {
       const file = this.#parse(object.name);
-      if (file === undefined || this.#damaged.has(object.name)) continue;
+      if (file === undefined || this.#corrupt.has(object.name)) continue;
       if (file.first > to) break;
       files.push({ ...object, ...file });
     }
@@ -92,7 +92,7 @@ export class StoredFiles {
   async #listAll(): Promise<ObjectInfo[] | undefined> {
     const all: ObjectInfo[] = [];
     for await (const object of this.store.list(`${this.database}/`)) {
-      if (all.push(object) === LISTED_AT_ONCE_MAX) return undefined;
+      if (all.push(object) === CONCURRENT_LISTINGS_MAX) return undefined;
     }
     return all;
   }

@@ -18,7 +18,7 @@ const LEVELS: readonly { readonly level: number; readonly agoMsMax: Milliseconds
 ];
 
 /** Requests at once. */
-const HEADERS_AT_ONCE = 16;
+const CONCURRENT_HEADER_READS = 16;
 
 export interface ArchivedChange {
   /** Of the last state in its step. */
@@ -63,8 +63,8 @@ interface StepChange {
 
 async function withHeaders(files: StoredFiles, changes: readonly StepChange[]): Promise<ArchivedChange[]> {
   const found: ArchivedChange[] = [];
-  for (let at = 0; at < changes.length; at += HEADERS_AT_ONCE) {
-    const some = changes.slice(at, at + HEADERS_AT_ONCE).map(async ({ file, bytes }) => {
+  for (let at = 0; at < changes.length; at += CONCURRENT_HEADER_READS) {
+    const some = changes.slice(at, at + CONCURRENT_HEADER_READS).map(async ({ file, bytes }) => {
       try {
         return { header: await files.header(file), bytes };
       } catch (error) {

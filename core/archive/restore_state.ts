@@ -57,12 +57,12 @@ export class StateSearch {
    */
   async find(asOf?: AsOf): Promise<ArchivedState> {
     for (;;) {
-      const damagedCount = this.#files.damaged.size;
+      const corruptCount = this.#files.damaged.size;
       try {
         return await this.#find(asOf);
       } catch (error) {
         // Where a header cannot be read, the other files decide.
-        if (this.#files.damaged.size === damagedCount) throw error;
+        if (this.#files.damaged.size === corruptCount) throw error;
       }
     }
   }

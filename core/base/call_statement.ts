@@ -52,7 +52,7 @@ export function callText(module: string, procedure: string, json?: "plain" | "ta
 }
 
 /** Modules that every database has, and the right that their procedures need which write. */
-export const BUILT_IN_RIGHTS: ReadonlyMap<string, "write" | "schema"> = new Map([
+export const BUILT_IN_PERMISSIONS: ReadonlyMap<string, "write" | "schema"> = new Map([
   ["modules", "schema"],
   ["timers", "schema"],
   ["jobs", "write"],

@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { ByteReader, ByteReadError } from "./byte_reader.ts";
 
-function refuses(read: (reader: ByteReader) => unknown, bytes: number[], message: RegExp): void {
+function mustReject(read: (reader: ByteReader) => unknown, bytes: number[], message: RegExp): void {
   throws(() => read(new ByteReader(new Uint8Array(bytes))), (error) => {
     equal(error instanceof ByteReadError, true);
     return message.test((error as Error).message);
@@ -9,24 +9,24 @@ function refuses(read: (reader: ByteReader) => unknown, bytes: number[], message
 }
 
 Deno.test("ByteReader names the field that is cut off", () => {
-  refuses(
+  mustReject(
     (reader) => reader.u32("term"),
     [1, 2, 3],
     /^Cannot read term at offset 0: it takes 4 bytes, 3 are left$/,
   );
-  refuses((reader) => (reader.u8("kind"), reader.u64("index")), [1, 2], /index at offset 1/);
-  refuses((reader) => reader.bytes(1, "body"), [], /body/);
+  mustReject((reader) => (reader.u8("kind"), reader.u64("index")), [1, 2], /index at offset 1/);
+  mustReject((reader) => reader.bytes(1, "body"), [], /body/);
 });
 
 Deno.test("ByteReader checks lengths before it takes bytes", () => {
-  refuses((reader) => reader.bytesWithLength(10, "body"), [0xff, 0xff, 0xff, 0xff], /limit 10/);
-  refuses((reader) => reader.bytesWithLength(10, "body"), [3, 0, 0, 0, 1], /takes 3 bytes, 1 are left/);
+  mustReject((reader) => reader.bytesWithLength(10, "body"), [0xff, 0xff, 0xff, 0xff], /limit 10/);
+  mustReject((reader) => reader.bytesWithLength(10, "body"), [3, 0, 0, 0, 1], /takes 3 bytes, 1 are left/);
 });
 
 Deno.test("ByteReader refuses numbers above 2^53, bad UTF-8 and bytes at the end", () => {
-  refuses((reader) => reader.u64("index"), [0, 0, 0, 0, 0, 0, 0x20, 0], /above 2\^53/);
-  refuses((reader) => reader.text(10, "name"), [1, 0, 0, 0, 0xff], /name: it is not UTF-8/);
-  refuses((reader) => reader.end("record"), [1], /record: 1 bytes are left/);
+  mustReject((reader) => reader.u64("index"), [0, 0, 0, 0, 0, 0, 0x20, 0], /above 2\^53/);
+  mustReject((reader) => reader.text(10, "name"), [1, 0, 0, 0, 0xff], /name: it is not UTF-8/);
+  mustReject((reader) => reader.end("record"), [1], /record: 1 bytes are left/);
 });
 
 Deno.test("ByteReader gives views, and works inside a larger buffer", () => {

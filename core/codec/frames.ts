@@ -42,8 +42,8 @@ export function encodeFrame(message: object): Uint8Array[] {
 
 /** A message as one piece that can lie in another one. */
 export function toBytes(message: object): Uint8Array {
-  const pieces = encodeFrame(message);
-  return pieces.length === 1 ? pieces[0] as Uint8Array : Buffer.concat(pieces);
+  const chunks = encodeFrame(message);
+  return chunks.length === 1 ? chunks[0] as Uint8Array : Buffer.concat(chunks);
 }
 
 /** @param bytes made by `toBytes`; typed arrays of the message may be views into them */

@@ -2,11 +2,11 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { encodeFrame, FrameReader, fromBytes, toBytes } from "./frames.ts";
 
 /** What arrives when the bytes come in pieces of a size. */
-function across(messages: readonly object[], pieceBytes: number): unknown[] {
+function across(messages: readonly object[], chunkBytes: number): unknown[] {
   const arrived: unknown[] = [];
   const reader = new FrameReader((message) => arrived.push(message));
   const bytes = new Uint8Array(messages.flatMap(encodeFrame).flatMap((part) => [...part]));
-  for (let at = 0; at < bytes.length; at += pieceBytes) reader.push(bytes.slice(at, at + pieceBytes));
+  for (let at = 0; at < bytes.length; at += chunkBytes) reader.push(bytes.slice(at, at + chunkBytes));
   return arrived;
 }
 
@@ -20,13 +20,13 @@ const MESSAGES = [
 ];
 
 Deno.test("frames: every value of a message arrives as it left, in pieces of any size", () => {
-  for (const pieceBytes of [1, 3, 7, 1_000_000]) deepStrictEqual(across(MESSAGES, pieceBytes), MESSAGES);
+  for (const chunkBytes of [1, 3, 7, 1_000_000]) deepStrictEqual(across(MESSAGES, chunkBytes), MESSAGES);
 });
 
 Deno.test("frames: large parts are not copied before they are written, and arrive", () => {
   const large = new Uint8Array(100_000).map((_, i) => i);
-  const pieces = encodeFrame({ small: Uint8Array.of(1), large });
-  strictEqual(pieces[2]?.buffer, large.buffer);
+  const chunks = encodeFrame({ small: Uint8Array.of(1), large });
+  strictEqual(chunks[2]?.buffer, large.buffer);
   deepStrictEqual(across([{ large }, { after: 1 }], 65_536), [{ large }, { after: 1 }]);
 });
 

@@ -22,7 +22,7 @@ export interface BundledRequest extends Omit<WriteJob, "keyTable" | "runMsMax"> 
 }
 
 /** Null: another request was to blame, this one has changed nothing, and is to be sent again. */
-export type BundledAnswer =
+export type BundledResponse =
   | { readonly ok: true; readonly fields: EncodedFields; readonly replayed: boolean }
   | { readonly ok: false; readonly error: ErrorRecord }
   | null;
@@ -50,8 +50,8 @@ export function openRequests({ sealed }: Pick<Bundle, "sealed">): BundledRequest
 }
 
 /** The answers to the requests of a bundle, in their order. */
-export function openAnswers({ bytes }: Pick<EncodedFields, "bytes">): BundledAnswer[] {
-  return fromBytes(bytes) as BundledAnswer[];
+export function openResponses({ bytes }: Pick<EncodedFields, "bytes">): BundledResponse[] {
+  return fromBytes(bytes) as BundledResponse[];
 }
 
 /**
@@ -100,7 +100,7 @@ function sealResults(
   length: number,
   diedAt: number | undefined,
 ): WriteResult {
-  const answers = Array.from({ length }, (_, i): BundledAnswer => {
+  const responses = Array.from({ length }, (_, i): BundledResponse => {
     const result = results[i];
     if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
@@ -109,6 +109,6 @@ function sealResults(
     return isInnocent || result.error.details.module_code !== undefined ? null : result;
   });
   const count = results.filter(({ ok }) => ok).length;
-  const fields = { format: "bundle", count, bytes: toBytes(answers) };
+  const fields = { format: "bundle", count, bytes: toBytes(responses) };
   return { ok: true, fields, replayed: false, wrote: results.some((result) => result.ok && result.wrote) };
 }

@@ -1,6 +1,6 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { WriteBatch, WriteJob, WriteResult } from "../sql/writer/writer_session.ts";
-import { type BundledAnswer, openAnswers, runOpened, sealRequests } from "./bundle.ts";
+import { type BundledResponse, openResponses, runOpened, sealRequests } from "./bundle.ts";
 import type { WriteRequestData } from "./messages.ts";
 
 const FORMAT = { kind: "execute", format: "json", rowShape: "arrays" } as const;
@@ -36,16 +36,16 @@ function run(requests: readonly WriteRequestData[], diedAt?: number) {
     });
     return { results, pages: [], pageCount: 1, ...(diedAt === undefined ? {} : { diedAt }) };
   });
-  const answers = batch.results.map((result, i) => {
+  const responses = batch.results.map((result, i) => {
     if (requests[i]?.bundle === undefined || !result.ok) return result.ok ? "ok" : result.error.code;
-    return openAnswers(result.fields).map(nameOf).join(" ");
+    return openResponses(result.fields).map(nameOf).join(" ");
   });
-  return { jobs, batch, answers };
+  return { jobs, batch, responses };
 }
 
-function nameOf(answer: BundledAnswer): string {
-  if (answer === null) return "again";
-  return answer.ok ? answer.replayed ? "replayed" : "ok" : answer.error.code;
+function nameOf(response: BundledResponse): string {
+  if (response === null) return "again";
+  return response.ok ? response.replayed ? "replayed" : "ok" : response.error.code;
 }
 
 Deno.test("runOpened() runs the requests of bundles among the others, and folds their results", () => {
@@ -55,7 +55,7 @@ Deno.test("runOpened() runs the requests of bundles among the others, and folds 
     single("c"),
     bundle(0, "cancelled"),
   ];
-  const { jobs, batch, answers } = run(requests);
+  const { jobs, batch, responses } = run(requests);
   deepStrictEqual(jobs.map(({ statements }) => statements[0]?.sql), [
     "a",
     "b",
@@ -65,7 +65,7 @@ Deno.test("runOpened() runs the requests of bundles among the others, and folds 
     "cancelled",
   ]);
   deepStrictEqual(jobs.map(({ runMsMax }) => runMsMax), [1_000, 300, 300, 300, 1_000, 500]);
-  deepStrictEqual(answers, ["ok", "ok constraint_failed replayed", "ok", "again"]);
+  deepStrictEqual(responses, ["ok", "ok constraint_failed replayed", "ok", "again"]);
   deepStrictEqual(batch.results.map((result) => result.ok && result.fields.count), [1, 2, 1, 0]);
 });
 
@@ -73,9 +73,9 @@ Deno.test("runOpened() blames one request of a bundle for a lost session (promis
   const requests = [bundle(0, "a", "b"), single("c"), bundle(0, "d", "e", "f")];
   const second = run(requests, 4);
   strictEqual(second.batch.diedAt, 2);
-  strictEqual(second.answers[2], "again engine_failed again");
+  strictEqual(second.responses[2], "again engine_failed again");
   strictEqual(run(requests, 2).batch.diedAt, 1);
-  strictEqual(run(requests, 0).answers[0], "engine_failed again");
+  strictEqual(run(requests, 0).responses[0], "engine_failed again");
 });
 
 Deno.test("runOpened() hands a batch without bundles on as it is", () => {
@@ -91,5 +91,5 @@ Deno.test("runOpened() has requests sent again that a batch has left out, and an
   );
   const [, sealed] = results;
   strictEqual(results.length, 2);
-  deepStrictEqual(sealed?.ok && openAnswers(sealed.fields).map(nameOf), ["ok", "again"]);
+  deepStrictEqual(sealed?.ok && openResponses(sealed.fields).map(nameOf), ["ok", "again"]);
 });

@@ -4,12 +4,12 @@ import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
 import { toBytes } from "../codec/frames.ts";
-import { encodeFields } from "../sql/answers/plain_fields.ts";
+import { encodeFields } from "../sql/results/plain_fields.ts";
 import { compareDatabases } from "../sql/diff/compare_databases.ts";
 import type { ComparisonOptions } from "../sql/diff/compared_database.ts";
 import type { DiffPlace, DiffTask } from "../sql/diff/diff_types.ts";
 import { fileSource, type PageSource } from "../sql/page_source.ts";
-import type { AnswerFormat, EncodedFields } from "../sql/values.ts";
+import type { EncodedFields, ResultFormat } from "../sql/values.ts";
 import type { FileSize } from "./job.ts";
 import type { OpenReaders } from "./open_readers.ts";
 
@@ -39,7 +39,7 @@ export interface DiffJobDeps extends ComparisonOptions {
 /** @returns `EncodedDiff`, as a message in bytes */
 export async function runDiffJob(
   { sides: [from, to], task }: DiffJob,
-  format: AnswerFormat,
+  format: ResultFormat,
   deps: DiffJobDeps,
 ): Promise<Uint8Array> {
   const files: DiskFile[] = [];

@@ -1,4 +1,4 @@
-import type { AnswerFormats } from "../sql/answers/answer_formats.ts";
+import type { ResultFormats } from "../sql/results/result_formats.ts";
 import { unpackFile } from "../archive/files/unpack_file.ts";
 import { mustHave } from "../base/assert.ts";
 import { type ErrorCode, NodeError, toErrorRecord } from "../base/errors.ts";
@@ -7,7 +7,7 @@ import type { Clock, Disk, Random } from "../base/ports.ts";
 import { SegmentReader } from "../log/segment_reader.ts";
 import { copyBranch, copyPages } from "../pages/checkpoint_file.ts";
 import { planCheckpoint } from "../pages/checkpoint_plan.ts";
-import { type PageDamage, PageDamageError } from "../pages/page_damage.ts";
+import { type PageCorruption, PageCorruptionError } from "../pages/page_corruption.ts";
 import { checkDatabaseFile } from "../sql/check_file.ts";
 import type {
   BranchMessage,
@@ -27,9 +27,9 @@ import type {
 } from "./messages.ts";
 import { runDiffJob } from "./diff_job.ts";
 import { HeldResults } from "./held_results.ts";
-import { isAnswer, type RunGuard } from "./run_guard.ts";
+import { isResponse, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
-import { packAnswers } from "./packed_answers.ts";
+import { packResponses } from "./packed_results.ts";
 import { runPagesJob } from "./pages_job.ts";
 import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { NotPrepared } from "../sql/procedures/loaded_modules.ts";
@@ -58,7 +58,7 @@ export interface ExecutorCoreOptions {
   /** The thread has other work, too. Missing: the executor has it for itself. */
   readonly shared?: SharedThread;
   /** Beside those of the API. */
-  readonly formats?: AnswerFormats | undefined;
+  readonly formats?: ResultFormats | undefined;
   /** Beside SQLite's own. */
   readonly functions?: AddedFunctions | undefined;
   /** Runs procedures; missing: there are none. */
@@ -71,7 +71,7 @@ export interface ExecutorCoreOptions {
 const HOLD_UP_MS = 10;
 
 /** A copy that ends so has harmed nothing and can be repeated. */
-const REPEATABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
+const RETRYABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
 
 /** How an executor leaves time to others on its thread. */
 export interface SharedThread {
@@ -133,7 +133,7 @@ export class ExecutorCore {
   #openGroup(groupId: GroupId): OpenGroup {
     const disk = this.#options.diskOf(groupId);
     const segments = new SegmentReader(disk, []);
-    const onDamage = (databaseId: DatabaseId, damage: PageDamage): void =>
+    const onCorruption = (databaseId: DatabaseId, damage: PageCorruption): void =>
       this.#options.post({ kind: "page_damaged", groupId, databaseId, damage });
     const { shared } = this.#options;
     const cancel = shared?.guard ?? this.#cancel;
@@ -145,7 +145,7 @@ export class ExecutorCore {
       cancel,
       disk,
       segments,
-      onDamage,
+      onCorruption,
       stopsAtPages: shared !== undefined,
     };
     return { disk, segments, readers: new OpenReaders(options), writers: new OpenWriters(options) };
@@ -302,17 +302,17 @@ export class ExecutorCore {
     const { clock, shared } = this.#options;
     this.#runningJobId = jobId;
     try {
-      this.#tellWriter(group, message);
+      this.#notifyWriter(group, message);
       if (schemaCookie !== undefined && writers.schemaCookie(databaseId) !== schemaCookie) {
         throw new Error("The schema has changed");
       }
       shared?.guard.begin(countStatements(requests));
       this.#cpu.start();
-      const { results, answers, replayed, bodies, ownTables, lackingCode, diedAt } = writers.runBatch(
+      const { results, responses, replayed, bodies, systemTables, lackingCode, diedAt } = writers.runBatch(
         databaseId,
         requests,
         batchNumber,
-        shared && isAnswer,
+        shared && isResponse,
       );
       const processorMs = this.#cpu.usedMs();
       const runMs = clock.nowMs() - beganMs;
@@ -323,13 +323,13 @@ export class ExecutorCore {
         jobId,
         databaseId,
         batchNumber,
-        answers,
+        responses,
         replayed,
         bodies,
-        ownTables,
+        systemTables,
         lackingCode,
         runMs,
-        processorMs,
+        cpuMs: processorMs,
         diedAt,
         unfinished: isDone ? undefined : [...requests.keys()].slice(results.length),
         shortTexts: shared === undefined ? this.#findShort(writers, message, results) : undefined,
@@ -361,13 +361,13 @@ export class ExecutorCore {
   ): WriteResults {
     writers.close(databaseId);
     const runMs = this.#options.clock.nowMs() - beganMs;
-    const nothing = { replayed: [], bodies: [], runMs, processorMs: 0 };
+    const nothing = { replayed: [], bodies: [], runMs, cpuMs: 0 };
     const all = { kind: "write_results", jobId, databaseId, batchNumber, ...nothing } as const;
     if (this.#options.shared !== undefined) {
-      return { ...all, answers: packAnswers([]), unfinished: [...requests.keys()] };
+      return { ...all, responses: packResponses([]), unfinished: [...requests.keys()] };
     }
     const failed = { ok: false, error: toErrorRecord(error) } as const;
-    return { ...all, answers: packAnswers(requests.map(() => failed)), diedAt: -1 };
+    return { ...all, responses: packResponses(requests.map(() => failed)), diedAt: -1 };
   }
 
   async #transaction(group: OpenGroup, message: TransactionMessage): Promise<void> {
@@ -377,7 +377,7 @@ export class ExecutorCore {
     try {
       const { step } = message;
       await this.#prepareWriter(group, message, step.kind === "run" && needsScripts(step.statement.sql));
-      this.#tellWriter(group, message);
+      this.#notifyWriter(group, message);
       this.#cpu.start();
       results = group.writers.runStep(message);
     } catch (error) {
@@ -412,7 +412,7 @@ export class ExecutorCore {
   }
 
   /** The session knows then what the message says. A new one has been told. */
-  #tellWriter(
+  #notifyWriter(
     { writers }: OpenGroup,
     message: WriteMessage | TransactionMessage,
   ): void {
@@ -453,12 +453,12 @@ export class ExecutorCore {
       this.#options.post({ kind: "job_done", jobId, outcome: { ok: true, value: { pageSize, pageCount } } });
     } catch (error) {
       const { jobId, groupId, databaseId } = message;
-      if (error instanceof PageDamageError) {
+      if (error instanceof PageCorruptionError) {
         this.#options.post({ kind: "page_damaged", groupId, databaseId, damage: error.damage });
       }
       // The next attempt at a branch writes new files. Its source may have been removed on purpose.
       if (
-        message.kind === "branch" || (error instanceof NodeError && REPEATABLE_COPY_ERRORS.has(error.code))
+        message.kind === "branch" || (error instanceof NodeError && RETRYABLE_COPY_ERRORS.has(error.code))
       ) {
         const outcome = { ok: false, error: toErrorRecord(error) } as const;
         this.#options.post({ kind: "job_done", jobId, outcome });

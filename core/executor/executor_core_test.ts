@@ -5,16 +5,16 @@ import type { View } from "../pages/database.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../tests/support/sim_disk.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { StoreBench } from "../../tests/support/store_bench.ts";
+import { StoreFixture } from "../../tests/support/store_fixture.ts";
 import type { MessageFromExecutor } from "./messages.ts";
-import { unpackAnswers } from "./packed_answers.ts";
+import { unpackResponses } from "./packed_results.ts";
 import { enginesOf } from "../sql/wasm/load_engine.ts";
 import { ExecutorCore } from "./executor_core.ts";
 
 const ALL = "SELECT id, v FROM t ORDER BY id";
 
-async function openBench(seed = 1): Promise<StoreBench> {
-  return await StoreBench.open(new SimDisk({ seed }));
+async function openBench(seed = 1): Promise<StoreFixture> {
+  return await StoreFixture.open(new SimDisk({ seed }));
 }
 
 Deno.test("a view shows what was published when it was opened, whatever is written later (promises 2, 3)", async () => {
@@ -83,7 +83,7 @@ Deno.test("a request that kills the instance is named, nothing of its batch coun
   );
   if (results.diedAt === undefined) {
     // SQLite refused it by itself: the instance lives, and only that request failed.
-    strictEqual(unpackAnswers(results.answers)[1]!.ok, false);
+    strictEqual(unpackResponses(results.responses)[1]!.ok, false);
   } else {
     deepStrictEqual([results.diedAt, results.bodies.length], [1, 0]);
     strictEqual(bench.log.lastIndex(), tip);
@@ -103,13 +103,13 @@ interface Expected {
 /** One random history: the same statements on native SQLite say what every view must show. */
 class History {
   readonly #random: SeededRandom;
-  #bench: StoreBench;
+  #bench: StoreFixture;
   readonly #native = new DatabaseSync(":memory:");
   #views: Expected[] = [];
   /** Statements that are not committed; the native twin runs them at the commit. */
   #pending: string[] = [];
 
-  constructor(random: SeededRandom, bench: StoreBench) {
+  constructor(random: SeededRandom, bench: StoreFixture) {
     this.#random = random;
     this.#bench = bench;
   }
@@ -182,7 +182,7 @@ class History {
     await this.#commit();
     const { disk } = this.#bench;
     disk.crash();
-    this.#bench = await StoreBench.open(disk);
+    this.#bench = await StoreFixture.open(disk);
     this.#views = [];
   }
 
@@ -221,7 +221,7 @@ Deno.test("a view of a database without pages is empty, and a missing table is a
 
 /** An executor for which each look at the time takes 10 ms, and how it finds an empty database. */
 function slowExecutor() {
-  const answers: MessageFromExecutor[] = [];
+  const responses: MessageFromExecutor[] = [];
   const clock = new ManualClock();
   const core = new ExecutorCore({
     engineFor: enginesOf(),
@@ -237,15 +237,15 @@ function slowExecutor() {
     random: new SeededRandom(1),
     cpu: { processMs: () => 0 },
     jobToStop: () => 0,
-    post: (message) => answers.push(message),
+    post: (message) => responses.push(message),
   });
   const file = { path: undefined, pageSize: 512, index: 0, pageCount: 0, hasSums: false };
   const updates = [{ databaseId: 1, file, versions: new Float64Array(0), keepFrom: 0 }];
-  return { answers, clock, core, updates };
+  return { responses, clock, core, updates };
 }
 
 Deno.test("a query that waited behind others past its time limit is refused, not run (promise 5)", async () => {
-  const { answers, core, updates } = slowExecutor();
+  const { responses, core, updates } = slowExecutor();
   const job = (jobId: number, runMsMax: number) => ({
     jobId,
     databaseId: 1,
@@ -262,15 +262,15 @@ Deno.test("a query that waited behind others past its time limit is refused, not
     jobs: [job(1, 1_000), job(2, 9.5), job(3, 1_000)],
     updates,
   });
-  const outcomes = answers.flatMap((answer) =>
-    answer.kind === "read_results" ? unpackAnswers(answer.answers) : []
+  const outcomes = responses.flatMap((response) =>
+    response.kind === "read_results" ? unpackResponses(response.responses) : []
   )
     .map((outcome) => outcome.ok ? "ok" : outcome.error.code);
   deepStrictEqual(outcomes, ["ok", "timeout", "ok"]);
 });
 
 Deno.test("a batch comes back with the time it took", async () => {
-  const { answers, clock, core, updates } = slowExecutor();
+  const { responses, clock, core, updates } = slowExecutor();
   const request = {
     kind: "execute",
     statements: [{ sql: "CREATE TABLE t (id)", parameters: [] }],
@@ -281,13 +281,13 @@ Deno.test("a batch comes back with the time it took", async () => {
   const before = clock.nowMs();
   const batch = { databaseId: 1, batchNumber: 1, isNew: true, updates };
   await core.handle({ kind: "write", groupId: 0, jobId: 1, requests: [request], ...batch });
-  const [results] = answers;
+  const [results] = responses;
   ok(results?.kind === "write_results" && results.bodies.length === 1, JSON.stringify(results));
   strictEqual(results.runMs, clock.nowMs() - before - 10, "from its first look at the time to its last");
 });
 
 Deno.test("databases of two groups may have the same id", async () => {
-  const { answers, core, updates } = slowExecutor();
+  const { responses, core, updates } = slowExecutor();
   let batchNumber = 0;
   const write = async (groupId: number, sql: string): Promise<boolean> => {
     const request = { kind: "execute", statements: [{ sql, parameters: [] }], runMsMax: 1_000_000 } as const;
@@ -297,8 +297,8 @@ Deno.test("databases of two groups may have the same id", async () => {
       requests: [{ ...request, format: "json", rowShape: "arrays" }],
       updates: isNew ? updates : [],
     });
-    const results = answers.pop();
-    return results?.kind === "write_results" && unpackAnswers(results.answers)[0]!.ok;
+    const results = responses.pop();
+    return results?.kind === "write_results" && unpackResponses(results.responses)[0]!.ok;
   };
   strictEqual(await write(0, "CREATE TABLE a (id)"), true);
   strictEqual(await write(1, "CREATE TABLE b (id)"), true);

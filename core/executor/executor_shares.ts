@@ -90,7 +90,7 @@ export class ExecutorShares {
   }
 
   /** Refuses what has waited past its time limit. */
-  refuseLate(nowMs: Milliseconds): void {
+  rejectLate(nowMs: Milliseconds): void {
     for (const share of this.#shares.values()) {
       const late = share.waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
       if (late.length === 0) continue;

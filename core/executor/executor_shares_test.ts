@@ -35,29 +35,29 @@ async function turns(): Promise<void> {
 
 Deno.test("ExecutorShares runs no more queries of a database at once than its share, in their order; others go on", async () => {
   const bench = new Bench();
-  const answers = ["a", "b", "c", "d"].map((name) => bench.run(name, 40));
+  const responses = ["a", "b", "c", "d"].map((name) => bench.run(name, 40));
   const other = bench.run("other", 40, { database: new Database(2, "other", 512, true) });
   await turns();
   deepStrictEqual(bench.running, ["a", "b", "other"]);
   await bench.end("b");
   deepStrictEqual(bench.running, ["a", "other", "c"]);
   for (const name of ["a", "c", "d", "other"]) await bench.end(name);
-  deepStrictEqual(await Promise.all([...answers, other]), ["a", "b", "c", "d", "other"]);
+  deepStrictEqual(await Promise.all([...responses, other]), ["a", "b", "c", "d", "other"]);
 });
 
 Deno.test("ExecutorShares: a new share holds for those that wait already", async () => {
   const bench = new Bench();
-  const answers = ["a", "b", "c"].map((name) => bench.run(name, 1));
+  const responses = ["a", "b", "c"].map((name) => bench.run(name, 1));
   await turns();
   deepStrictEqual(bench.running, ["a"]);
-  answers.push(bench.run("d", 60));
+  responses.push(bench.run("d", 60));
   await turns();
   deepStrictEqual(bench.running, ["a", "b", "c"]);
-  answers.push(bench.run("e", 1));
+  responses.push(bench.run("e", 1));
   for (const name of ["a", "b"]) await bench.end(name);
   deepStrictEqual(bench.running, ["c"]);
   for (const name of ["c", "d", "e"]) await bench.end(name);
-  strictEqual((await Promise.all(answers)).length, 5);
+  strictEqual((await Promise.all(responses)).length, 5);
 });
 
 Deno.test("ExecutorShares: what waits too long hears the quota, and what is given up takes no turn", async () => {
@@ -72,7 +72,7 @@ Deno.test("ExecutorShares: what waits too long hears the quota, and what is give
     code: "timeout",
     details: { limit: { name: "executor_percent", value: 1 } },
   });
-  bench.shares.refuseLate(100);
+  bench.shares.rejectLate(100);
   await isLate;
   const isGivenUp = rejects(givenUp, { code: "cancelled" });
   caller.abort();
@@ -85,11 +85,11 @@ Deno.test("ExecutorShares: what waits too long hears the quota, and what is give
 
 Deno.test("ExecutorShares lets 1,024 queries of a database wait", async () => {
   const bench = new Bench();
-  const answers = Array.from({ length: 1_025 }, (_, i) => bench.run(`${i}`, 1));
+  const responses = Array.from({ length: 1_025 }, (_, i) => bench.run(`${i}`, 1));
   await rejects(bench.run("one more", 1), {
     code: "queue_full",
     details: { limit: { name: "executor_percent", value: 1 } },
   });
-  for (let i = 0; i < answers.length; i++) await bench.end(`${i}`);
-  await Promise.all(answers);
+  for (let i = 0; i < responses.length; i++) await bench.end(`${i}`);
+  await Promise.all(responses);
 });

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import type { MessageFromExecutor, Outcome, ShortText } from "./messages.ts";
-import { packAnswers } from "./packed_answers.ts";
+import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
 
 /** What finished may wait this long for others to leave with it, also while the next query runs. */
@@ -12,7 +12,7 @@ export class HeldResults {
   readonly #clock: Clock;
   readonly #post: (message: MessageFromExecutor) => void;
   #jobIds: number[] = [];
-  #processorMs: Milliseconds[] = [];
+  #cpuMs: Milliseconds[] = [];
   #outcomes: Outcome<EncodedFields>[] = [];
   #shortTexts: ShortText[] = [];
   #sinceMs: Milliseconds = 0;
@@ -24,13 +24,13 @@ export class HeldResults {
 
   add(
     jobId: number,
-    processorMs: Milliseconds,
+    cpuMs: Milliseconds,
     outcome: Outcome<EncodedFields>,
     shortText?: ShortText,
   ): void {
     if (this.#jobIds.length === 0) this.#sinceMs = this.#clock.nowMs();
     this.#jobIds.push(jobId);
-    this.#processorMs.push(processorMs);
+    this.#cpuMs.push(cpuMs);
     this.#outcomes.push(outcome);
     if (shortText !== undefined) this.#shortTexts.push(shortText);
   }
@@ -42,12 +42,12 @@ export class HeldResults {
 
   send(): void {
     if (this.#jobIds.length === 0) return;
-    const [jobIds, processorMs, shortTexts] = [this.#jobIds, this.#processorMs, this.#shortTexts];
-    const answers = packAnswers(this.#outcomes);
+    const [jobIds, cpuMs, shortTexts] = [this.#jobIds, this.#cpuMs, this.#shortTexts];
+    const responses = packResponses(this.#outcomes);
     this.#jobIds = [];
-    this.#processorMs = [];
+    this.#cpuMs = [];
     this.#outcomes = [];
     this.#shortTexts = [];
-    this.#post({ kind: "read_results", jobIds, processorMs, answers, shortTexts });
+    this.#post({ kind: "read_results", jobIds, cpuMs, responses, shortTexts });
   }
 }

@@ -3,7 +3,7 @@ import type { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { Database, LogHold, View } from "../pages/database.ts";
-import type { AnswerFormat, EncodedFields, RowShape, SqlParameters, Statement } from "../sql/values.ts";
+import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 import type { ReadLane } from "./costs.ts";
 import type {
   ReadJob,
@@ -12,13 +12,13 @@ import type {
   WriteMessage,
   WriteResults,
 } from "./messages.ts";
-import type { Work } from "./suspects.ts";
+import type { Work } from "./quarantine.ts";
 
 /** A query that the main thread may run. */
 export interface ShortQuery {
   readonly sql: string;
   readonly parameters: SqlParameters;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
 }
 
@@ -73,11 +73,11 @@ export interface Running<R> {
 /** The executor is gone, and nothing of the work counts. */
 export class ExecutorLost extends Error {
   /** The executor was lost while it ran the work. If not, the work may be sent again. */
-  readonly isToBlame: boolean;
+  readonly isCulprit: boolean;
 
-  constructor(isToBlame: boolean) {
+  constructor(isCulprit: boolean) {
     super("The executor was lost");
-    this.isToBlame = isToBlame;
+    this.isCulprit = isCulprit;
   }
 }
 

@@ -7,7 +7,7 @@ import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
 import type { ShortQuery } from "./job.ts";
 import type { MessageToExecutor, ShortText, WriteRequestData, WriteResults } from "./messages.ts";
-import { isAnswer, RunGuard, SHORT_SESSION_LIMITS } from "./run_guard.ts";
+import { isResponse, RunGuard, SHORT_SESSION_LIMITS } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 
 /** How SQL runs on the main thread. */
@@ -134,7 +134,7 @@ export class LocalExecutor implements Executor {
       return fields;
     } catch (error) {
       // Another executor finds out what is wrong, and says so.
-      if (!isAnswer(error as { code: ErrorCode })) this.#texts.delete(key);
+      if (!isResponse(error as { code: ErrorCode })) this.#texts.delete(key);
       return undefined;
     }
   }

@@ -6,15 +6,15 @@ import type { SegmentInfo } from "../log/segment_table.ts";
 import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
-import type { PageDamage } from "../pages/page_damage.ts";
+import type { PageCorruption } from "../pages/page_corruption.ts";
 import type { Bundle } from "./bundle.ts";
 import type { DatabaseFile, DiffJob } from "./diff_job.ts";
-import type { PackedAnswers } from "./packed_answers.ts";
+import type { PackedResults } from "./packed_results.ts";
 import type { CallTotals } from "../sql/procedures/call_counts.ts";
-import type { OwnTableNews } from "../sql/procedures/own_table_changes.ts";
+import type { SystemTableUpdate } from "../sql/procedures/system_table_changes.ts";
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { KeyTableName } from "../sql/writer/key_table.ts";
-import type { AnswerFormat, ClientState, RowShape, SqlParameters, Statement } from "../sql/values.ts";
+import type { ClientState, ResultFormat, RowShape, SqlParameters, Statement } from "../sql/values.ts";
 
 export interface ReadJob {
   readonly jobId: number;
@@ -22,7 +22,7 @@ export interface ReadJob {
   readonly viewIndex: LogIndex;
   readonly sql: string;
   readonly parameters: SqlParameters;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   /** Time until it must have ended, from the arrival of the message: waiting behind others counts. */
   readonly runMsMax: Milliseconds;
@@ -81,7 +81,7 @@ export interface WriteRequestData {
   readonly client?: ClientState | undefined;
   /** See `WriteJob`. */
   readonly isDry?: boolean | undefined;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   /** Time it may run, from its start. */
   readonly runMsMax: Milliseconds;
@@ -104,7 +104,7 @@ interface WriterMessage extends GroupMessage {
   /** Quota of the database; missing: none. */
   readonly sizeBytesMax?: number | undefined;
   /** Why the database may get no tables of walraft's own; missing: it may. */
-  readonly ownTablesRefusal?: string | undefined;
+  readonly systemTablesRejection?: string | undefined;
 }
 
 export interface WriteMessage extends WriterMessage {
@@ -119,7 +119,7 @@ export type TransactionStep =
     readonly kind: "run";
     readonly statement: Statement;
     readonly isDescribed?: boolean | undefined;
-    readonly format: AnswerFormat;
+    readonly format: ResultFormat;
     readonly rowShape: RowShape;
     /** Time it may run, from its start. */
     readonly runMsMax: Milliseconds;
@@ -193,8 +193,8 @@ export interface ReadResults {
   /** One answer each, in this order. */
   readonly jobIds: readonly number[];
   /** What each took of the processor's time. */
-  readonly processorMs: readonly Milliseconds[];
-  readonly answers: PackedAnswers;
+  readonly cpuMs: readonly Milliseconds[];
+  readonly responses: PackedResults;
   readonly shortTexts?: readonly ShortText[];
 }
 
@@ -226,7 +226,7 @@ export interface WriteResults {
   readonly databaseId: DatabaseId;
   readonly batchNumber: number;
   /** One per request, in order. */
-  readonly answers: PackedAnswers;
+  readonly responses: PackedResults;
   /** Positions of those that were given before: their idempotency key was known. */
   readonly replayed: readonly number[];
   /** Bodies of the entries to propose, in order; empty when nothing was changed. */
@@ -234,7 +234,7 @@ export interface WriteResults {
   /** Time from the arrival of the batch at the executor until its results left. */
   readonly runMs: Milliseconds;
   /** What its statements took of the processor's time. */
-  readonly processorMs: Milliseconds;
+  readonly cpuMs: Milliseconds;
   /**
    * The session died while it ran this request: nothing of the batch counts, the other requests may be run again in
    * a new session (promise 7).
@@ -248,7 +248,7 @@ export interface WriteResults {
   /** It has changed nothing, and runs again if the cluster has the code. */
   readonly lackingCode?: LackingCode | undefined;
   /** See `WriteBatch`. */
-  readonly ownTables?: OwnTableNews | undefined;
+  readonly systemTables?: SystemTableUpdate | undefined;
 }
 
 export interface TransactionResults {
@@ -257,13 +257,13 @@ export interface TransactionResults {
   readonly databaseId: DatabaseId;
   readonly batchNumber: number;
   /** Exactly one; without fields for all steps but `run`. */
-  readonly answers: PackedAnswers;
+  readonly responses: PackedResults;
   /** The transaction is open after this step. */
   readonly isOpen: boolean;
   /** After `commit`: bodies of the entries to propose, in order; empty when nothing was changed. */
   readonly bodies: readonly Uint8Array[];
   /** After `commit`: see `WriteBatch`. */
-  readonly ownTables?: OwnTableNews | undefined;
+  readonly systemTables?: SystemTableUpdate | undefined;
   /** The session is gone (promise 7). */
   readonly died: boolean;
 }
@@ -276,11 +276,11 @@ export interface JobDone {
 }
 
 /** A page was read, by a query, a write or a checkpoint, and is not what was written. What read it fails with `data_damaged`. */
-export interface PageDamaged {
+export interface CorruptPageReport {
   readonly kind: "page_damaged";
   readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
-  readonly damage: PageDamage;
+  readonly damage: PageCorruption;
 }
 
 /** The executor begins to load the module of a procedure, or has done so. */
@@ -314,7 +314,7 @@ export type MessageFromExecutor =
     | WriteResults
     | TransactionResults
     | JobDone
-    | PageDamaged
+    | CorruptPageReport
     | ModuleLoading
     | CpuUsed
     | ExecutorReady

@@ -1,11 +1,11 @@
-import type { AnswerFormats } from "../sql/answers/answer_formats.ts";
+import type { ResultFormats } from "../sql/results/result_formats.ts";
 import { mustHave } from "../base/assert.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import type { Disk, Random } from "../base/ports.ts";
 import type { SegmentReader } from "../log/segment_reader.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import { LogPageSource } from "../pages/log_page_source.ts";
-import type { PageDamage } from "../pages/page_damage.ts";
+import type { PageCorruption } from "../pages/page_corruption.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { fileSource, type PageSource, storesUtf16 } from "../sql/page_source.ts";
 import type { PagesJob } from "./messages.ts";
@@ -21,13 +21,13 @@ export interface OpenReadersOptions extends ProcedureOptions {
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
   /** Beside those of the API. */
-  readonly formats?: AnswerFormats | undefined;
+  readonly formats?: ResultFormats | undefined;
   /** Beside SQLite's own. */
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
   readonly segments: SegmentReader;
   /** Hears of each damaged page before the query that met it fails. */
-  readonly onDamage: (databaseId: DatabaseId, damage: PageDamage) => void;
+  readonly onCorruption: (databaseId: DatabaseId, corruption: PageCorruption) => void;
 }
 
 interface OpenReader {
@@ -126,12 +126,12 @@ export class OpenReaders {
   /** @param update the first one that a cursor reads */
   newSource(update: FeedUpdate): LogPageSource {
     const { databaseId, file } = update;
-    const { disk, segments, onDamage } = this.#options;
+    const { disk, segments, onCorruption } = this.#options;
     const source = new LogPageSource(
       disk,
       segments,
       mustHave(file, `the file of database ${databaseId}`),
-      (damage) => onDamage(databaseId, damage),
+      (corruption) => onCorruption(databaseId, corruption),
     );
     source.update(update);
     return source;

@@ -1,5 +1,5 @@
 import type { ErrorRecord } from "../base/errors.ts";
-import type { AnswerFormats } from "../sql/answers/answer_formats.ts";
+import type { ResultFormats } from "../sql/results/result_formats.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import { mustHave } from "../base/assert.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -18,7 +18,7 @@ import type {
   WriteRequestData,
   WriteResults,
 } from "./messages.ts";
-import { packAnswers } from "./packed_answers.ts";
+import { packResponses } from "./packed_results.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
@@ -30,7 +30,7 @@ export interface OpenWritersOptions extends ProcedureOptions {
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
   /** Beside those of the API. */
-  readonly formats?: AnswerFormats | undefined;
+  readonly formats?: ResultFormats | undefined;
   /** Beside SQLite's own. */
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
@@ -50,7 +50,7 @@ interface OpenWriter {
 export type BatchResults =
   & Pick<
     WriteResults,
-    "answers" | "replayed" | "bodies" | "diedAt" | "ownTables" | "lackingCode"
+    "responses" | "replayed" | "bodies" | "diedAt" | "systemTables" | "lackingCode"
   >
   & {
     /** Before they were packed. */
@@ -110,14 +110,14 @@ export class OpenWriters {
 
   /** What the session may store, from now on. */
   limit(
-    { databaseId, sizeBytesMax, ownTablesRefusal }: Pick<
+    { databaseId, sizeBytesMax, systemTablesRejection }: Pick<
       WriteMessage,
-      "databaseId" | "sizeBytesMax" | "ownTablesRefusal"
+      "databaseId" | "sizeBytesMax" | "systemTablesRejection"
     >,
   ): void {
     const { session } = this.#writer(databaseId);
     session.limitSize(sizeBytesMax);
-    session.refuseOwnTables(ownTablesRefusal);
+    session.rejectSystemTables(systemTablesRejection);
   }
 
   /** See `WriterSession`. */
@@ -130,27 +130,27 @@ export class OpenWriters {
     databaseId: DatabaseId,
     requests: readonly WriteRequestData[],
     batchNumber: number,
-    isAnswer?: (error: ErrorRecord) => boolean,
+    isResponse?: (error: ErrorRecord) => boolean,
   ): BatchResults {
     const writer = this.#writer(databaseId);
     let opened: WriteBatch["results"] = [];
     const batch = runOpened(requests, (jobs) => {
-      const own = writer.session.runBatch(jobs, batchNumber, isAnswer);
+      const own = writer.session.runBatch(jobs, batchNumber, isResponse);
       opened = own.results;
       return own;
     });
     const { results } = batch;
-    const answers = packAnswers(
+    const responses = packResponses(
       results.map((result) => result.ok ? { ok: true, value: result.fields } : result),
     );
     const replayed = results.flatMap((result, i) => result.ok && result.replayed ? [i] : []);
     if (writer.session.isDead) {
       this.close(databaseId);
-      return { results, answers, replayed, bodies: [], diedAt: batch.diedAt ?? -1 };
+      return { results, responses, replayed, bodies: [], diedAt: batch.diedAt ?? -1 };
     }
     const bodies = this.#encode(writer, databaseId, batchNumber, batch);
     const lackingCode = findLackingCode(results, opened);
-    return { results, answers, replayed, bodies, ownTables: batch.ownTables, lackingCode };
+    return { results, responses, replayed, bodies, systemTables: batch.systemTables, lackingCode };
   }
 
   runStep(message: TransactionMessage): StepResults {

@@ -4,7 +4,7 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../tests/support/sim_disk.ts";
-import { StoreBench } from "../../tests/support/store_bench.ts";
+import { StoreFixture } from "../../tests/support/store_fixture.ts";
 import type { PackedPages } from "../archive/ltx/packed_pages.ts";
 import { LtxWriter } from "../archive/ltx/writer.ts";
 import type { PageNumber } from "../base/ids.ts";
@@ -19,11 +19,11 @@ const RESTORED = "tmp/restored.db";
 
 /** An archive of one database, as a leader makes it. */
 class Archive {
-  readonly bench: StoreBench;
+  readonly bench: StoreFixture;
   /** The `.db` file as of each number, from 1. */
   readonly files: Uint8Array[] = [];
 
-  constructor(bench: StoreBench) {
+  constructor(bench: StoreFixture) {
     this.bench = bench;
     bench.disk.makeDirectory("tmp");
   }
@@ -42,15 +42,15 @@ class Archive {
       ...{ pageSize: PAGE_SIZE, pageCount, first: number, last: number, timeMs: number, index },
       ...{ clusterHash: 1, databaseId: database.id },
     });
-    const pieces = [writer.head];
+    const chunks = [writer.head];
     for (let at = 0; at < changed.length; at += 5) {
       // The second one does not exist.
       const pageNumbers = Uint32Array.from([...changed.slice(at, at + 5), pageCount + 1]);
       const job = { kind: "pack", shape: fileShapeOf(view), pageNumbers, crc: writer.crc } as const;
       const packed = await this.bench.runPagesJob(view, job);
-      pieces.push(writer.add(fromBytes(packed) as PackedPages));
+      chunks.push(writer.add(fromBytes(packed) as PackedPages));
     }
-    this.bench.disk.putFile(nameOf(number), new Uint8Array(Buffer.concat([...pieces, ...writer.end()])));
+    this.bench.disk.putFile(nameOf(number), new Uint8Array(Buffer.concat([...chunks, ...writer.end()])));
   }
 
   /** What a backup has. */
@@ -77,7 +77,7 @@ const pageOf = (file: Uint8Array, pageNumber: PageNumber): Uint8Array =>
   file.subarray((pageNumber - 1) * PAGE_SIZE, pageNumber * PAGE_SIZE);
 
 async function openArchive(seed: number): Promise<Archive> {
-  const archive = new Archive(await StoreBench.open(new SimDisk({ seed }), PAGE_SIZE));
+  const archive = new Archive(await StoreFixture.open(new SimDisk({ seed }), PAGE_SIZE));
   void archive.bench.database;
   await archive.bench.commit();
   return archive;
@@ -157,9 +157,9 @@ Deno.test("unpacking refuses a file that is damaged, and one that does not conti
   await archive.restore(1);
   await rejects(bench.unpack(nameOf(3), RESTORED), { code: "archive_failed", message: /does not continue/ });
   await archive.restore(3);
-  const damaged = bench.disk.contentOf(nameOf(2)).slice();
-  damaged[damaged.length - 1]! ^= 1;
-  bench.disk.putFile("tmp/damaged.ltx", damaged);
+  const corrupt = bench.disk.contentOf(nameOf(2)).slice();
+  corrupt[corrupt.length - 1]! ^= 1;
+  bench.disk.putFile("tmp/damaged.ltx", corrupt);
   await rejects(bench.unpack("tmp/damaged.ltx", RESTORED), { code: "archive_failed", message: /checksum/ });
   bench.disk.putFile(RESTORED, new Uint8Array(700));
   await rejects(bench.unpack(nameOf(2), RESTORED), { code: "archive_failed", message: /another size/ });

@@ -10,8 +10,8 @@ import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { Database, View } from "../pages/database.ts";
 import { fileShapeOf } from "../pages/file_shape.ts";
 import type {
+  CorruptPageReport,
   MessageFromExecutor,
-  PageDamaged,
   PagesJob,
   TransactionResults,
   UnpackMessage,
@@ -41,7 +41,7 @@ import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import { ExecutorShares } from "./executor_shares.ts";
 import type { SlowStatements } from "./slow_statements.ts";
-import type { Suspects } from "./suspects.ts";
+import type { Quarantine } from "./quarantine.ts";
 import { ExecutorSlot, ExecutorSlots, EXTRA_MAX, type Segments, type StartExecutor } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
 
@@ -53,14 +53,14 @@ export interface PoolOptions {
   readonly endOfTurn: EndOfTurn;
   readonly events: EventSink;
   readonly slow: SlowStatements;
-  readonly suspects: Suspects;
+  readonly quarantine: Quarantine;
   readonly segments: (groupId: GroupId) => Segments;
   /** Quota of a database; undefined: it has none. */
   readonly executorPercent?: (database: Database) => number | undefined;
   /** Missing: each database has its own. */
   readonly findCode?: FindCode;
   /** An executor read a page that is not what was written; it may say so several times. What read it has failed. */
-  readonly onPageDamaged?: (report: PageDamaged) => void;
+  readonly onCorruptPage?: (report: CorruptPageReport) => void;
   readonly onFatal: (message: string) => void;
   /** What short statements need to run on the thread of the caller; without it executors run them all. */
   readonly shortWork?: ShortWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
@@ -115,7 +115,7 @@ export class SqlPool {
   /** Consecutive failures. */
   #failedStarts = 0;
   #wasAnyReady = false;
-  #refusesQueries = false;
+  #rejectsQueries = false;
   #stopped = false;
   replacedExecutorCount = 0;
 
@@ -163,29 +163,29 @@ export class SqlPool {
 
   /** The answer at what is published, if the main thread can give it at once; undefined: the query is for `read`. */
   readShort(database: Database, query: ShortQuery): EncodedFields | undefined {
-    const { suspects } = this.#options;
-    const isSuspect = !suspects.isEmpty && suspects.has(workOf(database, query));
-    return this.#refusesQueries || isSuspect ? undefined : this.#local?.read(database, query);
+    const { quarantine } = this.#options;
+    const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
+    return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query);
   }
 
   /** Runs a query at an open view; the caller closes the view afterwards. */
   async read(view: View, query: PoolQuery): Promise<EncodedFields> {
     this.#mustTakeQueries();
     const { database } = view;
-    const { suspects } = this.#options;
+    const { quarantine } = this.#options;
     const work = workOf(database, query);
-    const isSuspect = suspects.admit(work);
+    const isOnProbation = quarantine.admit(work);
     this.#lookSoon();
     // Whole pages are for backups and other members.
     const percent = query.pages === undefined ? this.#options.executorPercent?.(database) : undefined;
     try {
       const run = (): Promise<EncodedFields> => {
         this.#mustTakeQueries();
-        return this.#readers.read(view, query, isSuspect);
+        return this.#readers.read(view, query, isOnProbation);
       };
       const inTurn = () => percent === undefined ? run() : this.#shares.run(database, percent, query, run);
       const fields = await this.code.with(database.groupId, inTurn);
-      if (isSuspect) suspects.acquit(work);
+      if (isOnProbation) quarantine.exonerate(work);
       return fields;
     } finally {
       // What a view that was given up shows, errors included, is void.
@@ -195,7 +195,7 @@ export class SqlPool {
   }
 
   #mustTakeQueries(): void {
-    if (this.#refusesQueries) throw stopping();
+    if (this.#rejectsQueries) throw stopping();
   }
 
   /**
@@ -210,7 +210,7 @@ export class SqlPool {
   /**
    * Pages of an open view for a file of the archive, as they are in a plain `.db` file.
    *
-   * @param pageNumbers ascending, no more than `pagesPerPiece` says; those that must not be in such a file are left out
+   * @param pageNumbers ascending, no more than `pagesPerChunk` says; those that must not be in such a file are left out
    * @param crc of the file up to here: `LtxWriter.crc`
    * @throws NodeError `view_expired`, `data_damaged`
    */
@@ -268,8 +268,8 @@ export class SqlPool {
 
   async #runPagesJob(view: View, pages: PagesJob, sql = WHOLE_PAGES[pages.kind]): Promise<Uint8Array> {
     const deadlineMs = this.#options.clock.nowMs() + LIMITS.statementMsMax;
-    const answer = { parameters: [], format: "pages", rowShape: "arrays", deadlineMs } as const;
-    return (await this.read(view, { sql, pages, ...answer })).bytes;
+    const response = { parameters: [], format: "pages", rowShape: "arrays", deadlineMs } as const;
+    return (await this.read(view, { sql, pages, ...response })).bytes;
   }
 
   get #slots(): ExecutorSlot[] {
@@ -329,7 +329,7 @@ export class SqlPool {
 
   /** Makes the first files of a branch. */
   copyBranch(order: BranchOrder): Promise<FileSize> {
-    if (this.#refusesQueries) return Promise.reject(stopping());
+    if (this.#rejectsQueries) return Promise.reject(stopping());
     return this.#files.run({ kind: "branch", ...order, jobId: this.#newJobId() });
   }
 
@@ -340,7 +340,7 @@ export class SqlPool {
   }
 
   checkFile(groupId: GroupId, file: string): Promise<FileSize> {
-    if (this.#refusesQueries) return Promise.reject(stopping());
+    if (this.#rejectsQueries) return Promise.reject(stopping());
     return this.#files.run({ kind: "check_file", groupId, file, jobId: this.#newJobId() });
   }
 
@@ -350,15 +350,15 @@ export class SqlPool {
    * @throws NodeError `archive_failed` when that is damaged or does not continue what `into` holds, which is void then; `disk_full`
    */
   unpack(groupId: GroupId, { ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
-    if (this.#refusesQueries) return Promise.reject(stopping());
+    if (this.#rejectsQueries) return Promise.reject(stopping());
     return this.#files.run({ kind: "unpack", groupId, ltx, into, jobId: this.#newJobId() });
   }
 
   /** Finds what overran its time limit, executors and waiting queries; called with every tick. */
   sweep(): void {
     const now = this.#options.clock.nowMs();
-    this.#readers.refuseLate(now);
-    this.#shares.refuseLate(now);
+    this.#readers.rejectLate(now);
+    this.#shares.rejectLate(now);
     for (const slot of this.#slots) {
       if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", true);
       else if (slot.idleMs(now) > (slot.mayBeLarge ? IDLE_SLOW_MS_MAX : IDLE_MS_MAX)) this.#retire(slot);
@@ -385,14 +385,14 @@ export class SqlPool {
 
   /** Gives up queries, and what is done with files from outside, which could go on for long. */
   stopQueries(): void {
-    this.#refusesQueries = true;
+    this.#rejectsQueries = true;
     const busy = [...this.#readers.failAll(stopping()), ...this.#files.giveUp(stopping())];
     for (const slot of busy) this.#lose(slot, "was busy when the node stopped");
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#refusesQueries = true;
+    this.#rejectsQueries = true;
     this.#cancelLook?.();
     this.#cancelRetry?.();
     for (const slot of this.#slots) slot.terminate();
@@ -414,13 +414,13 @@ export class SqlPool {
         name,
         mayWrite,
         onMessage: (message) => this.#onMessage(slot, message),
-        onDied: (reason, isToBlame) => {
-          const hasCrashedAtStart = isToBlame && !this.#wasAnyReady && !this.#stopped && !slot.isLost;
+        onDied: (reason, isCulprit) => {
+          const hasCrashedAtStart = isCulprit && !this.#wasAnyReady && !this.#stopped && !slot.isLost;
           if (hasCrashedAtStart && this.#failedStarts + 1 >= FAILED_STARTS_MAX) {
             return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} did not start`);
           }
           this.#lose(slot, reason);
-          if (isToBlame && slot.lostWork !== undefined) this.#options.suspects.blame(slot.lostWork);
+          if (isCulprit && slot.lostWork !== undefined) this.#options.quarantine.recordCrash(slot.lostWork);
         },
       }));
     return slot;
@@ -468,7 +468,7 @@ export class SqlPool {
         this.#executors.onCpuUsed(slot, message.cpuMs);
         return this.#dispatch();
       case "page_damaged":
-        this.#options.onPageDamaged?.(message);
+        this.#options.onCorruptPage?.(message);
         return;
       case "fatal":
         this.#options.onFatal(message.message);
@@ -488,7 +488,7 @@ export class SqlPool {
     if (this.#stopped || slot.isLost) return;
     slot.isLost = true;
     const works = slot.isReady ? slot.jobs.flatMap(worksOf) : [];
-    this.#options.suspects.lost(works);
+    this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
     // One that copies has to end at once, before another copy begins.
     slot.terminate(isHung && slot.lostWork !== undefined);
@@ -500,7 +500,7 @@ export class SqlPool {
     const { isStartPaused } = this.#executors;
     if (!isStartPaused || !this.#executors.remove(slot)) {
       const next = this.#executors.replace(slot);
-      if (!this.#refusesQueries && !isStartPaused) void next.executor;
+      if (!this.#rejectsQueries && !isStartPaused) void next.executor;
     }
     this.#readers.onExecutorLost(slot, reason);
     this.#writers.onExecutorLost(slot);

@@ -1,13 +1,13 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { COPY, PoolBench } from "../../tests/support/pool_bench.ts";
+import { COPY, PoolFixture } from "../../tests/support/pool_fixture.ts";
 import { CRC_START } from "../archive/ltx/crc64.ts";
 import { LIMITS } from "../base/limits.ts";
-import { packAnswers } from "./packed_answers.ts";
+import { packResponses } from "./packed_results.ts";
 import { executorCountMax } from "./pool.ts";
 
 Deno.test("SqlPool gives unknown queries to idle executors, but never to the last one, and gathers the rest", async () => {
-  const bench = new PoolBench();
-  const answers = ["a", "b", "c", "d"].map((sql) => bench.read(sql));
+  const bench = new PoolFixture();
+  const responses = ["a", "b", "c", "d"].map((sql) => bench.read(sql));
   deepStrictEqual(bench.sqlOf(0), [["a"]]);
   // Others start when something waits, one at a time.
   deepStrictEqual(bench.executors.length, 1);
@@ -18,18 +18,18 @@ Deno.test("SqlPool gives unknown queries to idle executors, but never to the las
   bench.reader(2).answer({ kind: "ready" });
   deepStrictEqual([bench.sqlOf(1), bench.sqlOf(2)], [[], [["b", "c", "d"]]]);
   for (const at of [0, 2]) bench.reader(at).finish();
-  deepStrictEqual(await Promise.all(answers), ["a", "b", "c", "d"]);
+  deepStrictEqual(await Promise.all(responses), ["a", "b", "c", "d"]);
 });
 
 Deno.test("SqlPool: short queries share one executor as long as it keeps up, and long ones always leave them one", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   for (const sql of ["short", "other"]) {
     const known = bench.read(sql);
     const executor = bench.executorOf("read");
-    executor.processorMs = 0.1;
+    executor.cpuMs = 0.1;
     executor.finish();
     await known;
-    executor.processorMs = 10;
+    executor.cpuMs = 10;
   }
   const slow = ["first", "second", "first"].map((sql) => bench.read(sql));
   const short = ["short", "other", "short"].map((sql) => bench.read(sql));
@@ -47,7 +47,7 @@ Deno.test("SqlPool: short queries share one executor as long as it keeps up, and
 });
 
 Deno.test("SqlPool tells a reader what changed since its last job, and of a new file after a checkpoint", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const first = bench.read("a");
   strictEqual(bench.reader(0).reads[0]!.updates[0]!.file !== undefined, true);
   bench.reader(0).finish();
@@ -67,7 +67,7 @@ Deno.test("SqlPool tells a reader what changed since its last job, and of a new 
 });
 
 Deno.test("SqlPool: queries start over one by one when an executor died, and only one that was alone is blamed (promise 7)", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const first = bench.read("first");
   const [innocent, guilty] = [bench.read("innocent"), bench.read("guilty")];
   bench.reader(0).answer({ kind: "ready" });
@@ -89,7 +89,7 @@ Deno.test("SqlPool: queries start over one by one when an executor died, and onl
 });
 
 Deno.test("SqlPool replaces an executor that overruns the limit of its job, not one that is merely busy", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   bench.reader(0).answer({ kind: "ready" });
   const slow = bench.read("slow", { deadlineMs: 1_000 });
   bench.clock.advance(1_900);
@@ -102,7 +102,7 @@ Deno.test("SqlPool replaces an executor that overruns the limit of its job, not 
 });
 
 Deno.test("SqlPool: queries past their limit do not follow a lost executor to the next one, which needs time to start", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   bench.reader(0).answer({ kind: "ready" });
   const first = bench.read("first");
   const [endless, ...late] = ["endless", "short", "short, too"].map((sql) =>
@@ -117,7 +117,7 @@ Deno.test("SqlPool: queries past their limit do not follow a lost executor to th
 });
 
 Deno.test("SqlPool: a cancelled query is taken back while it waits, and stopped by flag while it runs", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const running = new AbortController();
   const waiting = new AbortController();
   const first = bench.read("running", { signal: running.signal });
@@ -131,15 +131,15 @@ Deno.test("SqlPool: a cancelled query is taken back while it waits, and stopped 
   bench.reader(0).answer({
     kind: "read_results",
     jobIds: [jobId],
-    processorMs: [1],
-    answers: packAnswers([{ ok: false, error }]),
+    cpuMs: [1],
+    responses: packResponses([{ ok: false, error }]),
   });
   await rejects(first, { code: "cancelled" });
   await rejects(bench.read("late", { signal: AbortSignal.abort() }), { code: "cancelled" });
 });
 
 Deno.test("SqlPool refuses a query that waited for a reader past its deadline", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const running = bench.read("running");
   const late = bench.read("late", { deadlineMs: 100 });
   bench.clock.advance(200);
@@ -150,7 +150,7 @@ Deno.test("SqlPool refuses a query that waited for a reader past its deadline", 
 });
 
 Deno.test("SqlPool keeps the executor of a database that is written now and then", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   bench.write(11);
   for (let second = 0; second < 40; second++) {
     bench.writerOf(11)!.finishWrite();
@@ -162,7 +162,7 @@ Deno.test("SqlPool keeps the executor of a database that is written now and then
 });
 
 Deno.test("SqlPool ends executors that have been idle for long, but one", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   bench.write(11);
   bench.executorOf("write").finishWrite();
   const checkpoint = bench.pool.checkpoint(COPY);
@@ -186,7 +186,7 @@ Deno.test("SqlPool ends executors that have been idle for long, but one", async 
 });
 
 Deno.test("SqlPool says when the executor of a checkpoint was lost, and has another one for the next", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   for (let lost = 1; lost <= 2; lost++) {
     const checkpoint = bench.pool.checkpoint(COPY);
     const copiers = bench.executors.filter(({ name }) => name === "copier");
@@ -197,7 +197,7 @@ Deno.test("SqlPool says when the executor of a checkpoint was lost, and has anot
 });
 
 Deno.test("SqlPool: a checkpoint waits for no query, and no query for a checkpoint", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const query = bench.read("long");
   const checkpoint = bench.pool.checkpoint(COPY);
   const copying = bench.executorOf("checkpoint");
@@ -212,7 +212,7 @@ Deno.test("SqlPool: a checkpoint waits for no query, and no query for a checkpoi
 });
 
 Deno.test("SqlPool: a checkpoint does not wait for the check of a file, which ends at its time limit whatever it does", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const check = bench.pool.checkFile(0, "tmp/upload.db");
   const checkpoint = bench.pool.checkpoint(COPY);
   const [checker, copier] = (["check_file", "checkpoint"] as const).map((kind) => bench.executorOf(kind));
@@ -241,15 +241,15 @@ Deno.test("SqlPool: a checkpoint does not wait for the check of a file, which en
 });
 
 Deno.test("SqlPool.stop() ends all executors and refuses what waits", async () => {
-  const bench = new PoolBench();
-  const answers = [bench.read("a"), bench.read("b")];
+  const bench = new PoolFixture();
+  const responses = [bench.read("a"), bench.read("b")];
   bench.pool.stop();
-  for (const answer of answers) await rejects(answer, { code: "stopping" });
+  for (const response of responses) await rejects(response, { code: "stopping" });
   strictEqual(bench.executors.every((executor) => executor.isTerminated), true);
 });
 
 Deno.test("SqlPool: two cancelled queries of one message are both stopped, and their numbers do not stay behind", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const aborts = [new AbortController(), new AbortController()];
   const first = bench.read("first");
   const cancelled = aborts.map(({ signal }, i) => bench.read(`cancelled ${i}`, { signal }));
@@ -265,8 +265,8 @@ Deno.test("SqlPool: two cancelled queries of one message are both stopped, and t
     executor.answer({
       kind: "read_results",
       jobIds: [jobId],
-      processorMs: [1],
-      answers: packAnswers([{ ok: false, error }]),
+      cpuMs: [1],
+      responses: packResponses([{ ok: false, error }]),
     });
   }
   for (const query of cancelled) await rejects(query, { code: "cancelled" });
@@ -274,7 +274,7 @@ Deno.test("SqlPool: two cancelled queries of one message are both stopped, and t
 });
 
 Deno.test("SqlPool: a query that was cancelled does not start over when its executor is lost", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const abort = new AbortController();
   const query = bench.read("a", { signal: abort.signal });
   abort.abort();
@@ -284,7 +284,7 @@ Deno.test("SqlPool: a query that was cancelled does not start over when its exec
 });
 
 Deno.test("SqlPool ends the process when executors crash at startup and none has ever been ready", () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   for (let i = 0; i < 2; i++) bench.reader(0).die("failed: no such module", true);
   bench.clock.advance(100);
   deepStrictEqual([bench.executors.length, bench.fatal], [3, []]);
@@ -293,19 +293,19 @@ Deno.test("SqlPool ends the process when executors crash at startup and none has
 });
 
 /** Fails every start of an executor for a while. */
-function failStarts(bench: PoolBench, durationMs: number, isToBlame: boolean): void {
+function failStarts(bench: PoolFixture, durationMs: number, isCulprit: boolean): void {
   for (let passedMs = 0; passedMs < durationMs; passedMs += 10) {
     bench.clock.advance(10);
     bench.pool.sweep();
     for (const executor of bench.executors.filter(({ isUp, isTerminated }) => !isUp && !isTerminated)) {
-      executor.die("did not start: out of memory", isToBlame);
+      executor.die("did not start: out of memory", isCulprit);
     }
   }
 }
 
 Deno.test("SqlPool: work waits while no executor can start, and starts are retried with a growing delay", async () => {
   for (const hasWorked of [false, true]) {
-    const bench = new PoolBench();
+    const bench = new PoolFixture();
     if (hasWorked) bench.reader(0).answer({ kind: "ready" });
     bench.reader(0).die("ended with SIGKILL");
     const patient = bench.read("patient");
@@ -324,23 +324,23 @@ Deno.test("SqlPool: work waits while no executor can start, and starts are retri
 
 Deno.test("SqlPool: running executors do all the work while no other can start", async () => {
   for (const isSlow of [false, true]) {
-    const bench = new PoolBench();
+    const bench = new PoolFixture();
     const executor = bench.reader(0);
     executor.answer({ kind: "ready" });
     executor.isUp = true;
-    const answers = [bench.read("first"), bench.read("second")];
+    const responses = [bench.read("first"), bench.read("second")];
     bench.write(11);
     if (isSlow) executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
     failStarts(bench, 1_000, true);
     executor.finish();
     executor.finishWrite();
     executor.finish();
-    deepStrictEqual([await Promise.all(answers), bench.lost, bench.fatal], [["first", "second"], [], []]);
+    deepStrictEqual([await Promise.all(responses), bench.lost, bench.fatal], [["first", "second"], [], []]);
   }
 });
 
 Deno.test("SqlPool never has more executors than executorCountMax()", () => {
-  const bench = new PoolBench(64);
+  const bench = new PoolFixture(64);
   const ignore = (): void => {};
   bench.pool.checkpoint(COPY).catch(ignore);
   bench.pool.checkFile(0, "tmp/upload.db").catch(ignore);
@@ -355,7 +355,7 @@ Deno.test("SqlPool never has more executors than executorCountMax()", () => {
 });
 
 Deno.test("SqlPool.unpack() has an executor that may write files, and does not outlive the queries of a node that stops", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const done = bench.pool.unpack(0, { ltx: "tmp/1.ltx", into: "tmp/new.db" });
   const unpacker = bench.executorOf("unpack");
   deepStrictEqual([unpacker.name, unpacker.mayWrite], ["unpacker", true]);
@@ -369,7 +369,7 @@ Deno.test("SqlPool.unpack() has an executor that may write files, and does not o
 });
 
 Deno.test("SqlPool.stop() ends the check of a file, and refuses everything that comes later", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const check = bench.pool.checkFile(0, "tmp/upload.db");
   bench.pool.stop();
   await rejects(check, { code: "stopping" });
@@ -378,7 +378,7 @@ Deno.test("SqlPool.stop() ends the check of a file, and refuses everything that 
 });
 
 Deno.test("SqlPool: what a query takes while its executor is new does not count", async () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   const first = bench.read("a");
@@ -396,15 +396,15 @@ Deno.test("SqlPool: what a query takes while its executor is new does not count"
 });
 
 Deno.test("SqlPool.stopQueries() refuses queries for good: no other executor gets them", async () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   bench.reader(0).answer({ kind: "ready" });
   const first = bench.read("first");
-  const refused = [bench.read("a"), bench.read("b")];
+  const rejected = [bench.read("a"), bench.read("b")];
   bench.reader(0).finish();
   await first;
   deepStrictEqual(bench.sqlOf(0).at(-1), ["a", "b"]);
   bench.pool.stopQueries();
-  for (const query of refused) await rejects(query, { code: "stopping" });
+  for (const query of rejected) await rejects(query, { code: "stopping" });
   // What is still to be written needs another executor.
   bench.write(11);
   bench.reader(0).answer({ kind: "ready" });
@@ -412,7 +412,7 @@ Deno.test("SqlPool.stopQueries() refuses queries for good: no other executor get
 });
 
 Deno.test("SqlPool starts no executor for each round of the archive, even if packing is slow", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const executor = bench.reader(0);
   executor.answer({ kind: "ready" });
   const wait = (milliseconds: number): void => {
@@ -452,21 +452,21 @@ Deno.test("SqlPool starts no executor for each round of the archive, even if pac
 });
 
 Deno.test("SqlPool does not replace executors that only wait for a core", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   for (let round = 0; round < 20; round++) {
-    const answer = bench.read("ordinary");
+    const response = bench.read("ordinary");
     const executor = bench.executors.find(({ reads }) => reads.length > 0)!;
     // 10 ms of CPU time on a machine with hundreds of runnable processes.
     bench.clock.advance(round % 2 === 0 ? 300 : 900);
     executor.finish();
-    await answer;
+    await response;
     executor.messages.length = 0;
   }
   deepStrictEqual(bench.executors.map(({ givesWay }) => givesWay), [false, false, false]);
 });
 
 Deno.test("SqlPool starts another executor next to a stalled one, which stays in use when it finishes", async () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const executor = bench.reader(0);
   executor.answer({ kind: "ready" });
   const stalled = bench.read("stalled");
@@ -483,7 +483,7 @@ Deno.test("SqlPool starts another executor next to a stalled one, which stays in
 });
 
 Deno.test("SqlPool lowers the priority of an executor that cannot report during one long operation", () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const executor = bench.reader(0);
   executor.answer({ kind: "ready" });
   void bench.read("one long operation");

@@ -7,7 +7,7 @@ import { type ActiveStatement, cancelledByOthers } from "./active_statement.ts";
 import type { QueryCosts, ReadLane } from "./costs.ts";
 import type { PoolQuery, QueryJob } from "./job.ts";
 import type { ReadJob, ReadResults } from "./messages.ts";
-import { unpackAnswers } from "./packed_answers.ts";
+import { unpackResponses } from "./packed_results.ts";
 import type { SlowStatements } from "./slow_statements.ts";
 import { statementSize } from "../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../sql/values.ts";
@@ -49,8 +49,8 @@ export class ReaderPool {
     return this.#waiting.length;
   }
 
-  /** Runs a query at an open view; the caller closes the view afterwards. @param isSuspect it shares no message */
-  read(view: View, query: PoolQuery, isSuspect: boolean): Promise<EncodedFields> {
+  /** Runs a query at an open view; the caller closes the view afterwards. @param isOnProbation it shares no message */
+  read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
     if (length >= LIMITS.readQueueLengthMax) {
       throw new NodeError("queue_full", `Cannot run query: ${length} queries wait already; try later`, {
@@ -70,7 +70,7 @@ export class ReaderPool {
       };
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
-      const lane = isSuspect || query.diff !== undefined ? "long" : this.#costs.laneOf(query.sql);
+      const lane = isOnProbation || query.diff !== undefined ? "long" : this.#costs.laneOf(query.sql);
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
@@ -87,19 +87,19 @@ export class ReaderPool {
     });
   }
 
-  onResults(slot: ExecutorSlot, { jobIds, processorMs, answers }: ReadResults): void {
-    unpackAnswers(answers).forEach((outcome, i) => {
+  onResults(slot: ExecutorSlot, { jobIds, cpuMs, responses }: ReadResults): void {
+    unpackResponses(responses).forEach((outcome, i) => {
       const read = slot.finishJob(jobIds[i] as number);
       if (read?.kind !== "query") return;
       // What writes was refused before it ran: its time is that of an executor that had not seen it yet.
-      const isRefused = !outcome.ok && outcome.error.code === "read_only";
-      this.#ended(read, slot, isRefused ? 0 : processorMs[i] as number);
+      const isRejected = !outcome.ok && outcome.error.code === "read_only";
+      this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
       read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
     });
   }
 
-  #ended({ job, view, queuedMs }: QueryJob, slot: ExecutorSlot, processorMs: Milliseconds): void {
-    if (!slot.isNew) this.#costs.record(job.sql, processorMs);
+  #ended({ job, view, queuedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
+    if (!slot.isNew) this.#costs.record(job.sql, cpuMs);
     if (job.pages !== undefined) return;
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
   }
@@ -142,7 +142,7 @@ export class ReaderPool {
   }
 
   /** Refuses what has waited past its time limit. */
-  refuseLate(nowMs: Milliseconds): void {
+  rejectLate(nowMs: Milliseconds): void {
     for (const read of this.#waiting.takeWhere(({ deadlineMs }) => deadlineMs <= nowMs)) {
       read.settle(new NodeError("timeout", "Query waited for a reader past its time limit; try again"));
     }
@@ -151,18 +151,18 @@ export class ReaderPool {
   /** A query that was alone there is to blame. Of several nobody knows which one ran, so each starts over alone. */
   onExecutorLost(slot: ExecutorSlot, reason: string): void {
     const reads = queriesOf(slot);
-    const isToBlame = slot.isReady && reads.length === 1;
+    const isCulprit = slot.isReady && reads.length === 1;
     const again: QueryJob[] = [];
     for (const read of reads) {
       if (slot.isCancelled(read.job.jobId)) read.settle(cancelled());
-      else if (!isToBlame) again.push({ ...read, lane: "long" });
+      else if (!isCulprit) again.push({ ...read, lane: "long" });
       else {
         const code = this.#deps.clock.nowMs() >= read.deadlineMs ? "timeout" : "engine_failed";
         read.settle(new NodeError(code, `Query ended: its executor ${reason} and was replaced`));
       }
     }
     this.#waiting.putBack(again);
-    this.refuseLate(this.#deps.clock.nowMs());
+    this.rejectLate(this.#deps.clock.nowMs());
   }
 
   /** Fails all queries. @returns the executors that run one and would go on */

@@ -32,9 +32,9 @@ export class RunGuard implements CancelFlag {
 }
 
 /** Errors that say something about a request, not about its text. */
-const ANSWERS: ReadonlySet<ErrorCode> = new Set(["constraint_failed", "parameter_mismatch", "read_only"]);
+const RESPONSES: ReadonlySet<ErrorCode> = new Set(["constraint_failed", "parameter_mismatch", "read_only"]);
 
 /** Whether a statement that failed so on the main thread would fail so anywhere. */
-export function isAnswer({ code }: { readonly code: ErrorCode }): boolean {
-  return ANSWERS.has(code);
+export function isResponse({ code }: { readonly code: ErrorCode }): boolean {
+  return RESPONSES.has(code);
 }

@@ -6,7 +6,7 @@ import { FeedCursor } from "../pages/feed.ts";
 import type { ReadLane } from "./costs.ts";
 import type { Job } from "./job.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "./messages.ts";
-import type { Work } from "./suspects.ts";
+import type { Work } from "./quarantine.ts";
 
 /** The log's segments and a number that changes whenever they do. */
 export interface Segments {
@@ -35,8 +35,8 @@ export type StartExecutor = (options: {
   /** The executor may write files of the data folder. */
   readonly mayWrite: boolean;
   readonly onMessage: (message: MessageFromExecutor) => void;
-  /** @param isToBlame it ended because of what it ran */
-  readonly onDied: (reason: string, isToBlame: boolean) => void;
+  /** @param isCulprit it ended because of what it ran */
+  readonly onDied: (reason: string, isCulprit: boolean) => void;
 }) => Executor;
 
 interface StartedJob {

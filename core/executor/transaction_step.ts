@@ -1,11 +1,14 @@
 import { toErrorRecord } from "../base/errors.ts";
 import type { TransactionMessage, TransactionResults } from "./messages.ts";
-import { packAnswers } from "./packed_answers.ts";
+import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { WriteBatch, WriterSession } from "../sql/writer/writer_session.ts";
 
 /** What became of a step, without the names of the message it answers. */
-export type StepResults = Pick<TransactionResults, "answers" | "isOpen" | "bodies" | "ownTables" | "died">;
+export type StepResults = Pick<
+  TransactionResults,
+  "responses" | "isOpen" | "bodies" | "systemTables" | "died"
+>;
 
 /**
  * Does one step of a transaction over several requests.
@@ -20,7 +23,7 @@ export function runTransactionStep(
   // Made anew each time: the bytes are handed over to another thread.
   let fields: EncodedFields = { format: "json", count: 0, bytes: new Uint8Array(0) };
   let bodies: Uint8Array[] = [];
-  let ownTables: StepResults["ownTables"];
+  let systemTables: StepResults["systemTables"];
   try {
     switch (step.kind) {
       case "begin":
@@ -32,15 +35,15 @@ export function runTransactionStep(
       case "commit": {
         const batch = session.commitTransaction(batchNumber);
         bodies = encode(batch);
-        ownTables = batch.ownTables;
+        systemTables = batch.systemTables;
         break;
       }
       case "rollback":
         session.rollBackTransaction();
         break;
     }
-    const answers = packAnswers([{ ok: true, value: fields }]);
-    return { answers, isOpen: session.hasTransaction, bodies, ownTables, died: false };
+    const responses = packResponses([{ ok: true, value: fields }]);
+    return { responses, isOpen: session.hasTransaction, bodies, systemTables, died: false };
   } catch (error) {
     return { ...failedStep(error), isOpen: session.hasTransaction, died: session.isDead };
   }
@@ -48,6 +51,6 @@ export function runTransactionStep(
 
 /** Nothing could be done, and the session is to be given up. */
 export function failedStep(error: unknown): StepResults {
-  const answers = packAnswers([{ ok: false, error: toErrorRecord(error) }]);
-  return { answers, isOpen: false, bodies: [], died: true };
+  const responses = packResponses([{ ok: false, error: toErrorRecord(error) }]);
+  return { responses, isOpen: false, bodies: [], died: true };
 }

@@ -3,7 +3,7 @@ import { type Fields, SqlDatabase } from "../../tests/support/sql_database.ts";
 import { fromErrorRecord } from "../base/errors.ts";
 import { encodePages } from "../pages/entry_body.ts";
 import type { TransactionStep } from "./messages.ts";
-import { unpackAnswers } from "./packed_answers.ts";
+import { unpackResponses } from "./packed_results.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import { runTransactionStep } from "./transaction_step.ts";
 import type { WriteBatch } from "../sql/writer/writer_session.ts";
@@ -44,7 +44,7 @@ class Steps {
     if (committed.pages.length > 0) pages.append(pages.tip + 1, committed.pages, committed.pageCount);
     this.isOpen = results.isOpen;
     this.bodies = results.bodies.length;
-    const [outcome] = unpackAnswers(results.answers);
+    const [outcome] = unpackResponses(results.responses);
     if (!outcome!.ok) throw fromErrorRecord(outcome!.error);
     return JSON.parse(`{${new TextDecoder().decode(outcome!.value.bytes)}}`);
   }

@@ -8,12 +8,12 @@ import { ExecutorLost, type Running, type WriterJob, type WriterWork } from "./j
 import type { LocalExecutor } from "./local_executor.ts";
 import type { TransactionResults, WriteResults } from "./messages.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
-import type { Suspects } from "./suspects.ts";
+import type { Quarantine } from "./quarantine.ts";
 
 export interface WriterPoolDeps {
   readonly clock: Clock;
   readonly newJobId: () => number;
-  readonly suspects: Suspects;
+  readonly quarantine: Quarantine;
   /** The main thread, where short statements run. */
   readonly local?: LocalExecutor | undefined;
 }
@@ -59,10 +59,10 @@ export class WriterPool {
   send<R extends Results>(database: Database, work: WriterWork): Running<R> {
     let outcome: Results | Error | undefined;
     let settle = (early: Results | Error): void => void (outcome = early);
-    const { local, suspects } = this.#deps;
-    const isSuspect = !suspects.isEmpty && work.kind === "write" &&
-      work.requests.some((request) => suspects.has({ database: database.name, ...request }));
-    const schemaCookie = work.kind === "write" && !isSuspect
+    const { local, quarantine } = this.#deps;
+    const isOnProbation = !quarantine.isEmpty && work.kind === "write" &&
+      work.requests.some((request) => quarantine.has({ database: database.name, ...request }));
+    const schemaCookie = work.kind === "write" && !isOnProbation
       ? local?.schemaOf(database, work.requests)
       : undefined;
     const job: WriterJob = {
@@ -110,12 +110,12 @@ export class WriterPool {
       this.#closeSession(database);
       // This may publish, and then other writers send work; it may also end leadership, and close this session.
       job.isOpening = true;
-      const refusal = job.work.beforeOpen();
+      const rejection = job.work.beforeOpen();
       job.isOpening = false;
       if (!isDue()) return;
-      if (refusal !== undefined) {
+      if (rejection !== undefined) {
         this.#waiting.delete(database);
-        return job.settle(refusal);
+        return job.settle(rejection);
       }
       slot = this.#slotFor(job);
     }
@@ -160,8 +160,8 @@ export class WriterPool {
     const { groupId, id: databaseId } = database;
     const isNew = known === undefined;
     const schemaCookie = isNew ? session.schemaCookie : undefined;
-    const { batchNumber, sizeBytesMax, ownTablesRefusal } = work;
-    const forSession = { batchNumber, sizeBytesMax, ownTablesRefusal };
+    const { batchNumber, sizeBytesMax, systemTablesRejection } = work;
+    const forSession = { batchNumber, sizeBytesMax, systemTablesRejection };
     const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, ...forSession };
     if (work.kind === "write") slot.post({ kind: "write", requests: work.requests, ...message });
     else slot.post({ kind: "transaction", step: work.step, ...message });
@@ -191,7 +191,7 @@ export class WriterPool {
   }
 
   onWriteResults(slot: ExecutorSlot, results: WriteResults): void {
-    const { jobId, processorMs, diedAt, isSessionLost, unfinished = [] } = results;
+    const { jobId, cpuMs, diedAt, isSessionLost, unfinished = [] } = results;
     const job = this.#ended(slot, jobId);
     if (job === undefined || job.work.kind !== "write") return;
     const { database, work: { requests } } = job;
@@ -205,7 +205,7 @@ export class WriterPool {
       }
     } else if (!slot.isNew) {
       const texts = textsOf(job.work);
-      for (const sql of new Set(texts)) this.#costs.record(sql, processorMs / texts.length);
+      for (const sql of new Set(texts)) this.#costs.record(sql, cpuMs / texts.length);
     }
     job.settle(results);
   }

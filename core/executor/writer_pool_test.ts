@@ -1,11 +1,11 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { PoolBench } from "../../tests/support/pool_bench.ts";
+import { PoolFixture } from "../../tests/support/pool_fixture.ts";
 import { NodeError } from "../base/errors.ts";
 import { AS_ROWS } from "../base/settings.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { WriteWork } from "./job.ts";
 import type { Outcome } from "./messages.ts";
-import { packAnswers } from "./packed_answers.ts";
+import { packResponses } from "./packed_results.ts";
 
 const WORK: WriteWork = { kind: "write", batchNumber: 1, requests: [], beforeOpen: () => undefined };
 
@@ -15,7 +15,7 @@ async function settle(): Promise<void> {
 }
 
 Deno.test("SqlPool blames the write that ran when an executor was lost, and opens its other sessions again", async () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   bench.write(11);
@@ -35,7 +35,7 @@ Deno.test("SqlPool blames the write that ran when an executor was lost, and open
 });
 
 Deno.test("SqlPool: a writer session moves when its executor is busy with the long statement of another database", () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   bench.write(11);
   // To start takes its time, which is not that of the statement, and at first everything is slow.
@@ -66,7 +66,7 @@ Deno.test("SqlPool: a writer session moves when its executor is busy with the lo
 });
 
 Deno.test("SqlPool: a session that is given up stops what it runs", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   bench.write(11);
   const executor = bench.writerOf(11)!;
   const { jobId } = executor.messages.at(-1) as { jobId: number };
@@ -75,7 +75,7 @@ Deno.test("SqlPool: a session that is given up stops what it runs", async () => 
 });
 
 Deno.test("SqlPool: sessions that move at the same moment are opened once each", async () => {
-  const bench = new PoolBench(3);
+  const bench = new PoolFixture(3);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   for (const databaseId of [11, 12, 13]) {
@@ -94,7 +94,7 @@ Deno.test("SqlPool: sessions that move at the same moment are opened once each",
 });
 
 Deno.test("SqlPool: queries and writes take turns, however many of either wait", async () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   const asked = () => executor!.messages.map(({ kind }) => kind);
@@ -115,7 +115,7 @@ Deno.test("SqlPool: queries and writes take turns, however many of either wait",
 });
 
 Deno.test("SqlPool: a transaction keeps its executor from what may take long in other databases", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
   kept.finishStep();
@@ -129,7 +129,7 @@ Deno.test("SqlPool: a transaction keeps its executor from what may take long in 
 });
 
 Deno.test("SqlPool: a transaction that ran something long keeps its executor from long queries, too", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
   // It takes long, as everything does that gives way.
@@ -146,10 +146,10 @@ Deno.test("SqlPool: a transaction that ran something long keeps its executor fro
 });
 
 Deno.test("SqlPool: sixteen long statements go on at once, and short ones beside any number of them", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   const known = bench.read("short");
   const knows = bench.executorOf("read");
-  knows.processorMs = 0.1;
+  knows.cpuMs = 0.1;
   knows.finish();
   await known;
   const long = Array.from({ length: 30 }, (_, i) => bench.read(`long ${i}`, { deadlineMs: Infinity }));
@@ -175,7 +175,7 @@ Deno.test("SqlPool: sixteen long statements go on at once, and short ones beside
 });
 
 Deno.test("SqlPool: a step of a transaction can be stopped while it runs, and a lost writer says whose it was", async () => {
-  const bench = new PoolBench();
+  const bench = new PoolFixture();
   const run = {
     kind: "run",
     statement: { sql: "s", parameters: [] },
@@ -202,7 +202,7 @@ Deno.test("SqlPool: a step of a transaction can be stopped while it runs, and a 
 });
 
 Deno.test("SqlPool holds the log for a writer session while it works, and no longer (promise 3)", () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   const database = bench.store.find("main")!;
@@ -223,7 +223,7 @@ Deno.test("SqlPool holds the log for a writer session while it works, and no lon
 });
 
 Deno.test("SqlPool opens a writer session once, and again when it has died (promise 7)", () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   const endings = [{}, { diedAt: 0 }, { isSessionLost: true }, {}];
@@ -239,7 +239,7 @@ Deno.test("SqlPool opens a writer session once, and again when it has died (prom
 });
 
 Deno.test("SqlPool: work is refused with the reason why no session can be opened, and takes no executor (promise 1)", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   const full = new NodeError("disk_full", "no room");
   const { results } = bench.pool.write(bench.database(11), { ...WORK, beforeOpen: () => full });
   await rejects(async () => await results, full);
@@ -248,7 +248,7 @@ Deno.test("SqlPool: work is refused with the reason why no session can be opened
 });
 
 Deno.test("SqlPool: what happens before a session is opened may send work, and may close the session", () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
   const beforeOpen = (): undefined => void (bench.opened.length === 0 && bench.write(12));
@@ -265,7 +265,7 @@ Deno.test("SqlPool: what happens before a session is opened may send work, and m
 });
 
 Deno.test("SqlPool: a transaction hears at once that its session is lost, also between two steps", async () => {
-  const bench = await PoolBench.withAll();
+  const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
   kept.finishStep();
@@ -275,21 +275,21 @@ Deno.test("SqlPool: a transaction hears at once that its session is lost, also b
 
 Deno.test("SqlPool: a call that was tried as a query does not count as long, for the reader or for the writer", async () => {
   const sql = "CALL shop.buy(?)";
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const executor = bench.reader(0);
   executor.answer({ kind: "ready" });
   bench.clock.advance(2_000);
-  const answer = (outcome: Outcome<EncodedFields>): void => {
+  const respond = (outcome: Outcome<EncodedFields>): void => {
     const jobIds = executor.reads.at(-1)!.jobs.map(({ jobId }) => jobId);
-    executor.answer({ kind: "read_results", jobIds, processorMs: [150], answers: packAnswers([outcome]) });
+    executor.answer({ kind: "read_results", jobIds, cpuMs: [150], responses: packResponses([outcome]) });
   };
-  const refused = bench.read(sql);
-  answer({ ok: false, error: { code: "read_only", message: "It may write", details: {} } });
-  await rejects(refused, { code: "read_only" });
+  const rejected = bench.read(sql);
+  respond({ ok: false, error: { code: "read_only", message: "It may write", details: {} } });
+  await rejects(rejected, { code: "read_only" });
   const again = bench.read(sql);
   strictEqual(executor.givesWay, false);
   // This time it has run, and did take long.
-  answer({ ok: true, value: { format: "json", count: 0, bytes: new Uint8Array() } });
+  respond({ ok: true, value: { format: "json", count: 0, bytes: new Uint8Array() } });
   await again;
 
   const request = {
@@ -304,7 +304,7 @@ Deno.test("SqlPool: a call that was tried as a query does not count as long, for
 });
 
 Deno.test("SqlPool: a session stays where its module took long to load, and others get another executor meanwhile", () => {
-  const bench = new PoolBench(1);
+  const bench = new PoolFixture(1);
   const executor = bench.reader(0);
   const pass = (ms: number): void => {
     for (let passed = 0; passed < ms; passed += 10) bench.clock.advance(10);

@@ -3,7 +3,7 @@ import { decodeLocalRecord, encodeLocalRecord, LOCAL_RECORD_PATH } from "../arch
 import type { ArchiveOptions } from "../archive/archive_options.ts";
 import { isDiskFull } from "../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
-import { DamageError } from "../log/damage.ts";
+import { DamageError } from "../log/corruption.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { EntryType } from "../raft/message.ts";
 import type { GroupOptions } from "./group_options.ts";

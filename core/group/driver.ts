@@ -85,13 +85,13 @@ export class Driver {
   }
 
   /** The disk is full: what is under way is being recorded, nothing new may be taken in. */
-  get refusesWrites(): boolean {
+  get rejectsWrites(): boolean {
     return this.#stalled !== undefined || this.#deps.reserve.isFull;
   }
 
   /** Whether the log may take so many bytes at once. */
-  hasRoomFor(bytes: number): boolean {
-    return this.#stalled === undefined && this.#deps.reserve.hasRoomFor(bytes);
+  hasSpaceFor(bytes: number): boolean {
+    return this.#stalled === undefined && this.#deps.reserve.hasSpaceFor(bytes);
   }
 
   /** 0 when unknown. */
@@ -186,7 +186,7 @@ export class Driver {
       const output = this.#stalled as Output;
       const bytes = output.entries.reduce((sum, { data }) => sum + data.length, 0);
       const { reserve } = this.#deps;
-      if (reserve.isFull || !reserve.hasRoomFor(bytes) || !this.#append(output)) return;
+      if (reserve.isFull || !reserve.hasSpaceFor(bytes) || !this.#append(output)) return;
       this.#stalled = undefined;
       this.#deps.events.event("log_append_resumed", {});
       this.#afterAppend(output);
@@ -252,8 +252,8 @@ export class Driver {
         this.#unsynced = [];
         const hardState = outputs.findLast((output) => output.hardState !== undefined)?.hardState;
         const { hardState: file, log } = this.#deps;
-        if (hardState !== undefined) await this.#untilRoom(() => file.save(hardState));
-        if (outputs.some((output) => output.entries.length > 0)) await this.#untilRoom(() => log.sync());
+        if (hardState !== undefined) await this.#untilSpace(() => file.save(hardState));
+        if (outputs.some((output) => output.entries.length > 0)) await this.#untilSpace(() => log.sync());
         // Something else failed for good meanwhile: nothing may be acknowledged any more.
         if (this.#failed) return;
         this.#deps.listener.onSynced(this.#deps.log.syncedIndex);
@@ -272,7 +272,7 @@ export class Driver {
   }
 
   /** Repeats an action that finds no room on the disk, with the room of the reserve first. */
-  async #untilRoom(action: () => Promise<void>): Promise<void> {
+  async #untilSpace(action: () => Promise<void>): Promise<void> {
     const { reserve } = this.#deps;
     for (;;) {
       try {

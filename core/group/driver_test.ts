@@ -32,7 +32,7 @@ const SELF = 2;
 /** Member 2 with its real core, log and files; a sync ends when the test says so. */
 class Bench {
   readonly sent: Message[] = [];
-  readonly told: string[] = [];
+  readonly reported: string[] = [];
   /** Synced and published index whenever a sync was done. */
   readonly synced: number[][] = [];
   readonly fatal: Error[] = [];
@@ -72,12 +72,12 @@ class Bench {
         onAppended: () => {},
         onSynced: (index) => this.synced.push([index, this.store.publishedIndex]),
         onPublished: (index) => {
-          this.told.push(`published ${index}`);
+          this.reported.push(`published ${index}`);
           this.onPublished();
         },
         onReadState: () => {},
         onCommitNews: () => {},
-        onRole: (role, term) => this.told.push(`${role} in term ${term}`),
+        onRole: (role, term) => this.reported.push(`${role} in term ${term}`),
         onMembership: () => {},
         onFork: () => {},
         onSnapshot: () => {},
@@ -248,13 +248,13 @@ Deno.test("Driver: entries without room on the disk wait, then go where they wer
   await bench.step(append([first], 1, 1));
   bench.driver.tick();
   await bench.syncAll();
-  deepStrictEqual([bench.sentKinds(), bench.fatal, bench.driver.refusesWrites], [[], [], true]);
+  deepStrictEqual([bench.sentKinds(), bench.fatal, bench.driver.rejectsWrites], [[], [], true]);
   bench.disk.capacityBytes = Infinity;
   bench.clock.advance(2_000);
   bench.reserve.sweep();
   bench.driver.tick();
   await bench.syncAll();
-  deepStrictEqual([bench.sentKinds(), bench.log.syncedIndex, bench.driver.refusesWrites], [
+  deepStrictEqual([bench.sentKinds(), bench.log.syncedIndex, bench.driver.rejectsWrites], [
     ["append_reply"],
     1,
     false,
@@ -264,9 +264,9 @@ Deno.test("Driver: entries without room on the disk wait, then go where they wer
 Deno.test("Driver: a listener that runs the driver again while it is told of a commit sees roles and commits in order", async () => {
   const bench = await Bench.open([2]);
   bench.onPublished = () => {
-    if (bench.told.length > 6) return;
+    if (bench.reported.length > 6) return;
     bench.driver.raft.propose(
-      encodeCreate({ name: `n${bench.told.length}`, staged: false, pageSize: 512, wallMs: 0 }),
+      encodeCreate({ name: `n${bench.reported.length}`, staged: false, pageSize: 512, wallMs: 0 }),
     );
     bench.driver.run();
   };
@@ -274,9 +274,9 @@ Deno.test("Driver: a listener that runs the driver again while it is told of a c
   bench.driver.run();
   for (let i = 0; i < 10; i++) await bench.syncAll();
   deepStrictEqual(bench.fatal, []);
-  const published = bench.told.filter((fact) => fact.startsWith("published")).map((fact) =>
+  const published = bench.reported.filter((fact) => fact.startsWith("published")).map((fact) =>
     Number(fact.slice(10))
   );
   deepStrictEqual(published, published.map((_, i) => i + 1));
-  ok(bench.told.indexOf("leader in term 1") < bench.told.indexOf("published 1"));
+  ok(bench.reported.indexOf("leader in term 1") < bench.reported.indexOf("published 1"));
 });

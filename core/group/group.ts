@@ -3,7 +3,7 @@ import type { LogIndex, NodeId } from "../base/ids.ts";
 import type { Message, SnapshotMetadata } from "../raft/message.ts";
 import type { Fork, ReadState } from "../raft/output.ts";
 import { isOnlyVoter } from "../raft/quorum.ts";
-import { ArchiveDuty } from "./archive_duty.ts";
+import { ArchiveService } from "./archive_service.ts";
 import { BranchMaker } from "./branches/branch_maker.ts";
 import { Driver, type DriverListener } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
@@ -13,10 +13,10 @@ import { KnownMembers } from "./members/known_members.ts";
 import { LeaderLost } from "./members/leader_lost.ts";
 import { MemberAdmin } from "./members/member_admin.ts";
 import { MemberVersions } from "./members/member_versions.ts";
-import { NewEntries } from "./members/new_entries.ts";
+import { FeatureGate } from "./members/feature_gate.ts";
 import { QuorumContact } from "./members/quorum_contact.ts";
 import { RemovalCheck } from "./members/removal_check.ts";
-import { OwnTableList } from "./own_tables/own_table_list.ts";
+import { SystemTableList } from "./system_tables/system_table_list.ts";
 import { Quotas } from "./quotas/quotas.ts";
 import { ReadGate } from "./reads/read_gate.ts";
 import { ReadPath } from "./reads/read_path.ts";
@@ -35,18 +35,18 @@ export class Group implements DriverListener {
   readonly options: GroupOptions;
   readonly driver: Driver;
   readonly versions: MemberVersions;
-  readonly newEntries: NewEntries;
+  readonly featureGate: FeatureGate;
   readonly known: KnownMembers;
   readonly quorum: QuorumContact;
   readonly quotas: Quotas;
-  readonly ownTables: OwnTableList;
+  readonly systemTables: SystemTableList;
   readonly gate: ReadGate;
   readonly storage: Storage;
   readonly reads: ReadPath;
   readonly writes: WritePath;
   readonly branches: BranchMaker;
   readonly timers: TimerRunner;
-  readonly archive: ArchiveDuty;
+  readonly archive: ArchiveService;
   readonly admin: MemberAdmin;
   readonly forks: ForkJudge;
   readonly #removal: RemovalCheck;
@@ -57,13 +57,13 @@ export class Group implements DriverListener {
     this.options = options;
     const versions = this.versions = new MemberVersions(options.beganWithFirstRelease);
     const known = this.known = new KnownMembers(options, versions);
-    const newEntries = this.newEntries = new NewEntries({ ...options, versions });
-    const send = (message: Message) => newEntries.holdsBack(message) || options.transport.send(message);
+    const featureGate = this.featureGate = new FeatureGate({ ...options, versions });
+    const send = (message: Message) => featureGate.holdsBack(message) || options.transport.send(message);
     const driver = this.driver = new Driver({ ...options, transport: { send }, listener: this });
-    const all = { ...options, driver, known, versions, newEntries };
+    const all = { ...options, driver, known, versions, featureGate };
     this.quorum = new QuorumContact(all);
     const quotas = this.quotas = new Quotas(options);
-    const ownTables = this.ownTables = new OwnTableList({
+    const systemTables = this.systemTables = new SystemTableList({
       ...options,
       versions,
       writeSettings: (...change) => this.writes.changeSettings(...change),
@@ -72,11 +72,11 @@ export class Group implements DriverListener {
     const gate = this.gate = new ReadGate(all, options.firstNumber);
     const storage = this.storage = new Storage({ ...all, onPublished: (index) => this.onPublished(index) });
     const reads = this.reads = new ReadPath({ ...options, gate, install: storage.install });
-    const writes = this.writes = new WritePath({ ...all, reads, quotas, ownTables });
+    const writes = this.writes = new WritePath({ ...all, reads, quotas, systemTables });
     this.branches = new BranchMaker({ ...all, writes, copies: storage.branches });
     const timers = this.timers = new TimerRunner({ ...options, reads, writes });
-    ownTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
-    this.archive = new ArchiveDuty({ ...all, reads });
+    systemTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
+    this.archive = new ArchiveService({ ...all, reads });
     const admin = this.admin = new MemberAdmin({ ...all, writes });
     this.forks = new ForkJudge(options);
     this.#removal = new RemovalCheck(all);
@@ -104,16 +104,16 @@ export class Group implements DriverListener {
     this.known.sweep();
     this.forks.sweep(this.driver.leader);
     this.#removal.sweep();
-    this.newEntries.refresh();
+    this.featureGate.refresh();
     this.storage.sweep();
     this.timers.sweep();
     this.archive.sweep();
-    if (this.driver.role === "leader") this.ownTables.sweep();
+    if (this.driver.role === "leader") this.systemTables.sweep();
   }
 
   #refreshSettings(): void {
     this.quotas.refresh();
-    this.ownTables.refresh();
+    this.systemTables.refresh();
   }
 
   /** A spare has no data whose age could count. */
@@ -174,7 +174,7 @@ export class Group implements DriverListener {
   async close(): Promise<void> {
     const { disk, store, log, hardState } = this.options;
     await settleFileNames(disk, store);
-    this.newEntries.refresh();
+    this.featureGate.refresh();
     await log.close();
     await hardState.close();
   }
@@ -196,7 +196,7 @@ export class Group implements DriverListener {
   onConnected(peer: NodeId, version: number): void {
     this.versions.heard(peer, version);
     this.known.forked.delete(peer);
-    this.newEntries.heldBack.delete(peer);
+    this.featureGate.heldBack.delete(peer);
     this.options.raft.greet();
     this.driver.schedule();
   }
@@ -208,7 +208,7 @@ export class Group implements DriverListener {
   // What the driver tells.
 
   onAppended(): void {
-    this.newEntries.refresh();
+    this.featureGate.refresh();
     this.writes.onAppended();
   }
 
@@ -237,15 +237,15 @@ export class Group implements DriverListener {
     this.timers.onRole(this.driver.role === "leader");
     this.archive.onRole();
     this.#keepAge();
-    this.#tellLeader();
+    this.#notifyLeader();
   }
 
   onMembership(): void {
     this.known.onChange();
-    this.#tellLeader();
+    this.#notifyLeader();
   }
 
-  #tellLeader(): void {
+  #notifyLeader(): void {
     if (this.driver.leader !== 0) this.options.onLeader(this.driver.leader);
   }
 

@@ -8,8 +8,8 @@ import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
 import type { DatabaseDescription, RestoreAsOfAnswer } from "../service/databases.ts";
-import type { QueryAnswer, QueryRequest, WriteAnswer, WriteRequest } from "../service/sql.ts";
-import type { ArchiveReport, ArchiveResponse } from "./archive_duty.ts";
+import type { QueryAnswer, QueryRequest, WriteRequest, WriteResponse } from "../service/sql.ts";
+import type { ArchiveReport, ArchiveResponse } from "./archive_service.ts";
 import type { CopyState } from "./branches/branch_copies.ts";
 import type { BranchRequest } from "./branches/branch_maker.ts";
 import type { LogMark } from "./health/fork_verdict.ts";
@@ -23,19 +23,19 @@ import type { RollbackNames } from "./writes/rollback_entries.ts";
 
 /** Requests and answers by method. Every request carries the time that is left for it. */
 export interface GroupMethods {
-  write: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteAnswer };
+  write: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
    * A write whose answer has the format of a protocol, or that brings the state of its client. Members of version 0.1 would run it
    * otherwise, or never answer; under this name they refuse it.
    */
-  write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteAnswer };
+  write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
    * A batch without foreign keys that must not break any, or a write whose answer has a format that version 0.1 lacks. Members of
    * that version would not look, or lose the writer's SQLite instance; under this name they refuse it.
    */
-  write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteAnswer };
+  write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /** Writes with options that version 0.3 brought: a dry run. Whoever does not know them must not do the write without them. */
-  write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteAnswer };
+  write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   create_database: {
     request: { name: string; mustBeNew: boolean };
     answer: { index: LogIndex; created: boolean };
@@ -74,7 +74,7 @@ export interface GroupMethods {
   list_databases: { request: NameRange; answer: DatabaseDescription[] };
   describe_database: { request: { name: string }; answer: DatabaseDescription };
   /** Whether a node still belongs to the cluster; only a leader can say. */
-  standing: { request: { id: NodeId }; answer: StandingAnswer };
+  standing: { request: { id: NodeId }; answer: StandingResponse };
   /** What the member's log holds at an index, for the judgement of a fork. */
   log_mark: { request: { index: LogIndex }; answer: LogMark | null };
   /** The caller's log and that of the member asked disagree at an index. `isOwn`: a majority says so, and the caller stops. */
@@ -82,7 +82,7 @@ export interface GroupMethods {
   /** One entry of the log of the member asked; null when it has not got it. */
   log_entry: { request: { index: LogIndex }; answer: Entry | null };
   /** A page as of an index, or as new as the member asked has it; null when it has no such page. */
-  page: { request: PageRequest; answer: PageAnswer | null };
+  page: { request: PageRequest; answer: PageResponse | null };
   /** The leader tells how far the archive is; the member answers which archive it has. */
   archive: { request: ArchiveReport; answer: ArchiveResponse };
   snapshot_begin: { request: SnapshotRequest; answer: SnapshotOffer };
@@ -127,7 +127,7 @@ export interface MembershipNews {
 }
 
 /** The leader's answer to a node that asks whether it still belongs to the group. */
-export interface StandingAnswer {
+export interface StandingResponse {
   readonly isMember: boolean;
   /** The commit index at which that was so. */
   readonly index: LogIndex;
@@ -139,7 +139,7 @@ export interface PageRequest {
   readonly at: LogIndex;
 }
 
-export interface PageAnswer {
+export interface PageResponse {
   /** The page is as of here. */
   readonly index: LogIndex;
   readonly bytes: Uint8Array;

@@ -4,7 +4,7 @@ import { NodeError } from "../base/errors.ts";
 import type { GroupId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, Disk, EventSink, Random } from "../base/ports.ts";
-import { DamageError } from "../log/damage.ts";
+import { DamageError } from "../log/corruption.ts";
 import { HardStateFile } from "../log/hard_state.ts";
 import { Log } from "../log/log.ts";
 import { chainHash } from "../log/record.ts";
@@ -48,7 +48,7 @@ export interface GroupFilesOptions {
   readonly appendBytesMax?: number;
   readonly archive?: ArchiveOptions;
   /** Brings back from other members what the log has lost that was durable. */
-  readonly rebuild: (hardState: HardStateFile, damage: DamageError) => Promise<void>;
+  readonly rebuild: (hardState: HardStateFile, corruption: DamageError) => Promise<void>;
 }
 
 /**

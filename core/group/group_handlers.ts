@@ -70,13 +70,13 @@ export function groupHandlers(group: Group): GroupHandlers {
     },
     introduce: ({ raftAddress, news }, _timeoutMs, from) => {
       transport.introduced({ id: from.id, raftAddress });
-      if (news !== undefined) known.hear(news);
+      if (news !== undefined) known.accept(news);
       return Promise.resolve(null);
     },
     ...readHandlers(group),
     log_entry: ({ index }) => Promise.try(() => readEntry(log, index, repair)),
     page: (request) => readPage(store, pool, request),
-    archive: (report) => Promise.resolve(group.archive.hear(report)),
+    archive: (report) => Promise.resolve(group.archive.accept(report)),
     ...snapshotHandlers(group),
   };
 }
@@ -123,7 +123,7 @@ function snapshotHandlers(
   return {
     snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs, { version }) => {
       const begin = (index: LogIndex) =>
-        snapshots.begin(member, index, versions.lacksNewEntries(member, version));
+        snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
       if (hasForgotten) mustKnow(driver, member);
       if (hasForgotten && driver.leader === 0) {
         // Perhaps nobody can lead without this member. README.md says why it may go on from what is published here.

@@ -3,7 +3,7 @@ import type { Milliseconds, NodeId } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, PeerAddress, Random, Transport } from "../base/ports.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { SlowStatements } from "../executor/slow_statements.ts";
-import type { Suspects } from "../executor/suspects.ts";
+import type { Quarantine } from "../executor/quarantine.ts";
 import type { Membership } from "../raft/membership.ts";
 import type { NewMember } from "../service/cluster.ts";
 import type { GroupCalls } from "./group_calls.ts";
@@ -31,7 +31,7 @@ export interface GroupOptions extends GroupFiles {
   readonly calls: GroupCalls;
   readonly pool: SqlPool;
   readonly slow: SlowStatements;
-  readonly suspects: Suspects;
+  readonly quarantine: Quarantine;
   /** Random, so that an answer to an earlier life of this process is not taken for a new one. */
   readonly firstNumber: number;
   readonly tickMs: Milliseconds;
@@ -57,9 +57,9 @@ export interface GroupOptions extends GroupFiles {
   /** A leader is known, and it or the membership has changed. May repeat. */
   readonly onLeader: (leader: NodeId) => void;
   /** Databases of the cluster have tables of walraft's own, or none has any more. Settles when this node's folder says so. */
-  readonly onOwnTables: (areThere: boolean) => Promise<void>;
+  readonly onSystemTables: (areReachable: boolean) => Promise<void>;
   /** The files of the group have something of a rollback or a branch that older versions cannot read, or nothing any more. */
-  readonly onNewEntries: (areThere: boolean) => void;
+  readonly onGatedEntries: (areReachable: boolean) => void;
   /** The process must end; nothing may be acknowledged any more. */
   readonly onFatal: (error: Error) => void;
 }

@@ -1,5 +1,5 @@
 import { NodeError } from "../base/errors.ts";
-import { FILE_MODE, makeFolder } from "./deno_disk.ts";
+import { FILE_MODE, makeDirectory } from "./deno_disk.ts";
 import { endLeftExecutors } from "./executor/executor_file.ts";
 
 const LOCK_FILE = "lock";
@@ -18,41 +18,41 @@ export class DataDirLock {
   }
 
   /**
-   * @param dataFolder created with its parents when missing
+   * @param dataDirectory created with its parents when missing
    * @throws NodeError `internal` when another process holds the folder; the message names it
    */
-  static take(dataFolder: string): DataDirLock {
+  static take(dataDirectory: string): DataDirLock {
     try {
-      return DataDirLock.#take(dataFolder);
+      return DataDirLock.#take(dataDirectory);
     } catch (error) {
-      throw error instanceof Deno.errors.PermissionDenied ? refusedBySystem(dataFolder, error) : error;
+      throw error instanceof Deno.errors.PermissionDenied ? rejectedBySystem(dataDirectory, error) : error;
     }
   }
 
-  static #take(dataFolder: string): DataDirLock {
-    makeFolder(dataFolder);
-    const path = `${dataFolder}/${LOCK_FILE}`;
+  static #take(dataDirectory: string): DataDirLock {
+    makeDirectory(dataDirectory);
+    const path = `${dataDirectory}/${LOCK_FILE}`;
     const file = Deno.openSync(path, { read: true, write: true, create: true, mode: FILE_MODE });
     if (!file.tryLockSync(true)) {
       file.close();
       const holder = Deno.readTextFileSync(path).trim();
       throw new NodeError(
         "internal",
-        `Cannot use the data folder ${dataFolder}: ${
+        `Cannot use the data folder ${dataDirectory}: ${
           holder === "" ? "another process" : `process ${holder}`
         } ` +
           "uses it; stop that process, or start this node with another folder",
       );
     }
-    endLeftExecutors(dataFolder);
+    endLeftExecutors(dataDirectory);
     file.truncateSync(0);
     file.writeSync(new TextEncoder().encode(`${Deno.pid}\n`));
     return new DataDirLock(file);
   }
 
   /** Whether a process holds the lock. */
-  static isTaken(dataFolder: string): boolean {
-    using file = Deno.openSync(`${dataFolder}/${LOCK_FILE}`);
+  static isTaken(dataDirectory: string): boolean {
+    using file = Deno.openSync(`${dataDirectory}/${LOCK_FILE}`);
     return !file.tryLockSync(false);
   }
 
@@ -63,9 +63,9 @@ export class DataDirLock {
 }
 
 /** What the system says often lacks the path. */
-export function refusedBySystem(dataFolder: string, cause: Error): NodeError {
+export function rejectedBySystem(dataDirectory: string, cause: Error): NodeError {
   const text =
-    `Cannot use the data folder ${dataFolder}: ${cause.message}. It must belong to the user who runs the node: ` +
-    `start the node as that user, or give the folder away with chown -R USER ${dataFolder}`;
+    `Cannot use the data folder ${dataDirectory}: ${cause.message}. It must belong to the user who runs the node: ` +
+    `start the node as that user, or give the folder away with chown -R USER ${dataDirectory}`;
   return new NodeError("internal", text, {}, { cause });
 }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { DataDirLock, refusedBySystem } from "./data_dir_lock.ts";
+import { DataDirLock, rejectedBySystem } from "./data_dir_lock.ts";
 
 Deno.test("DataDirLock keeps a second process out, names the first, and ends with it", async () => {
-  const folder = `${await Deno.makeTempDir({ prefix: "walraft_lock_" })}/data`;
+  const directory = `${await Deno.makeTempDir({ prefix: "walraft_lock_" })}/data`;
   try {
     const source = `import { DataDirLock, refusedBySystem } from ${
       JSON.stringify(new URL("./data_dir_lock.ts", import.meta.url).href)
     };
-      DataDirLock.take(${JSON.stringify(folder)});
+      DataDirLock.take(${JSON.stringify(directory)});
       console.log("taken");
       await Deno.stdin.read(new Uint8Array(1));`;
     const child = new Deno.Command(Deno.execPath(), {
@@ -19,23 +19,23 @@ Deno.test("DataDirLock keeps a second process out, names the first, and ends wit
     const { value } = await output.read();
     assert.match(new TextDecoder().decode(value), /taken/);
     assert.throws(
-      () => DataDirLock.take(folder),
+      () => DataDirLock.take(directory),
       new RegExp(`Cannot use the data folder .*: process ${child.pid} uses it; stop that process`),
     );
     await output.cancel();
     await child.stdin.close();
     await child.status;
-    const lock = DataDirLock.take(folder);
-    assert.throws(() => DataDirLock.take(folder), new RegExp(`process ${Deno.pid} uses it`));
+    const lock = DataDirLock.take(directory);
+    assert.throws(() => DataDirLock.take(directory), new RegExp(`process ${Deno.pid} uses it`));
     lock.release();
-    DataDirLock.take(folder).release();
+    DataDirLock.take(directory).release();
   } finally {
-    await Deno.remove(folder.slice(0, -"/data".length), { recursive: true });
+    await Deno.remove(directory.slice(0, -"/data".length), { recursive: true });
   }
 });
 
 Deno.test("who may not use the data folder hears which one, and whose it must be", () => {
-  const { message } = refusedBySystem("/srv/walraft", new Error("Permission denied (os error 13)"));
+  const { message } = rejectedBySystem("/srv/walraft", new Error("Permission denied (os error 13)"));
   assert.match(
     message,
     /^Cannot use the data folder \/srv\/walraft: Permission denied .* chown -R USER \/srv\/walraft$/,

@@ -71,18 +71,18 @@ class DenoFile implements DiskFile {
 }
 
 /** For new folders and files: data is the business of the user who runs the node, and of nobody else. */
-const FOLDER_MODE = 0o700;
+const DIRECTORY_MODE = 0o700;
 export const FILE_MODE = 0o600;
 
 /** Creates a data folder with its parents where it is missing; every new name is durable in the folder that has it. */
-export function makeFolder(path: string): void {
+export function makeDirectory(path: string): void {
   const missing: string[] = [];
   for (let each = resolve(path); mayRead(each) && !existsSync(each); each = dirname(each)) missing.push(each);
   if (missing.length === 0) return;
-  Deno.mkdirSync(path, { recursive: true, mode: FOLDER_MODE });
+  Deno.mkdirSync(path, { recursive: true, mode: DIRECTORY_MODE });
   for (const parent of missing.map(dirname).filter(mayRead)) {
-    using folder = Deno.openSync(parent, { read: true });
-    folder.syncSync();
+    using directory = Deno.openSync(parent, { read: true });
+    directory.syncSync();
   }
 }
 
@@ -99,7 +99,7 @@ export class DenoDisk implements Disk {
   constructor(root: string) {
     this.#root = root.endsWith("/") ? root.slice(0, -1) : root;
     // Executors may not create anything.
-    makeFolder(this.#root);
+    makeDirectory(this.#root);
   }
 
   openFile(path: string, mode: "read" | "write"): DiskFile {
@@ -133,7 +133,7 @@ export class DenoDisk implements Disk {
 
   makeDirectory(path: string): void {
     try {
-      Deno.mkdirSync(this.#at(path), { recursive: true, mode: FOLDER_MODE });
+      Deno.mkdirSync(this.#at(path), { recursive: true, mode: DIRECTORY_MODE });
     } catch (error) {
       throw whenFull(error, path);
     }
@@ -161,9 +161,9 @@ export class DenoDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    using folder = await Deno.open(this.#at(path), { read: true });
+    using directory = await Deno.open(this.#at(path), { read: true });
     try {
-      await folder.sync();
+      await directory.sync();
     } catch (error) {
       throw whenFull(error, path);
     }

@@ -8,9 +8,9 @@ Deno.test("the data of a node is for its user alone", {
   const parent = await Deno.makeTempDir({ prefix: "walraft_disk_" });
   const umask = Deno.umask(0);
   try {
-    const folder = `${parent}/cluster/data`;
-    DataDirLock.take(folder).release();
-    const disk = new DenoDisk(folder);
+    const directory = `${parent}/cluster/data`;
+    DataDirLock.take(directory).release();
+    const disk = new DenoDisk(directory);
     disk.makeDirectory("log/segments");
     disk.openFile("log/segments/1", "write").close();
     new DenoDisk(`${parent}/other`);

@@ -29,7 +29,7 @@ export class ProcessPipe implements MessagePipe {
         this.#output.uncork();
       });
     }
-    for (const piece of encodeFrame(message)) this.#output.write(piece);
+    for (const chunk of encodeFrame(message)) this.#output.write(chunk);
   }
 
   listen(onMessage: (message: unknown) => void, onEnd: () => void): void {

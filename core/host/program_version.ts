@@ -24,36 +24,36 @@ export function programVersion(entry: string): Promise<string> {
  *
  * @param folder root of the source, which ends in `/`
  */
-export async function versionOfTree(version: string, folder: string): Promise<string> {
-  const described = await git(folder, ["describe", "--always", "--abbrev=40", "--exclude=*", "--dirty=!"]);
+export async function versionOfTree(version: string, directory: string): Promise<string> {
+  const described = await git(directory, ["describe", "--always", "--abbrev=40", "--exclude=*", "--dirty=!"]);
   if (described === undefined) return version;
   const parts = version.endsWith("-dev") ? [`g${described.slice(0, COMMIT_DIGITS)}`] : [];
-  if (described.trimEnd().endsWith("!")) parts.push(`x${await hashOfChanges(folder)}`);
+  if (described.trimEnd().endsWith("!")) parts.push(`x${await hashOfChanges(directory)}`);
   return parts.length === 0 ? version : `${version}${version.includes("-") ? "." : "-"}${parts.join(".")}`;
 }
 
 /** Of changed files, and of those that git does not know yet, which changed ones may import. */
-async function hashOfChanges(folder: string): Promise<string> {
-  const changes = await git(folder, ["diff", "HEAD", "--binary", "--no-ext-diff", "--no-color"]) ?? "";
+async function hashOfChanges(directory: string): Promise<string> {
+  const changes = await git(directory, ["diff", "HEAD", "--binary", "--no-ext-diff", "--no-color"]) ?? "";
   const unknown =
-    await git(folder, ["ls-files", "-z", "--others", "--exclude-standard", "--", "core", "net"]) ?? "";
+    await git(directory, ["ls-files", "-z", "--others", "--exclude-standard", "--", "core", "net"]) ?? "";
   const paths = unknown.split("\0").filter((path) => path !== "");
   const hash = paths.reduce(
-    (sum, path) => crc32(Deno.readFileSync(folder + path), crc32(path, sum)),
+    (sum, path) => crc32(Deno.readFileSync(directory + path), crc32(path, sum)),
     crc32(changes),
   );
   return hash.toString(16).padStart(8, "0");
 }
 
 /** What it prints; undefined when that is impossible here. */
-async function git(folder: string, args: readonly string[]): Promise<string | undefined> {
+async function git(directory: string, args: readonly string[]): Promise<string | undefined> {
   // A question to the person at the terminal would come with every command.
   if (Deno.permissions.querySync({ name: "run", command: "git" }).state !== "granted") return undefined;
   try {
     const { success, stdout } = await new Deno.Command("git", {
       // Not the repository around a folder that has none of its own.
-      args: [`--git-dir=${folder}.git`, `--work-tree=${folder}`, ...args],
-      cwd: folder,
+      args: [`--git-dir=${directory}.git`, `--work-tree=${directory}`, ...args],
+      cwd: directory,
       env: { GIT_OPTIONAL_LOCKS: "0" },
       stdin: "null",
       stderr: "null",

@@ -77,7 +77,7 @@ export class EntryTable {
 
   /** Adds the entry after the last one. */
   push(term: Term, hash: number, position: LogPosition, length: number): void {
-    if (this.#head + this.#count === this.#terms.length) this.#makeRoom();
+    if (this.#head + this.#count === this.#terms.length) this.#makeSpace();
     const slot = this.#head + this.#count++;
     this.#terms[slot] = term;
     this.#hashes[slot] = hash;
@@ -134,7 +134,7 @@ export class EntryTable {
   }
 
   /** Moves to the front when at least half is free there, else doubles: amortised constant per entry. */
-  #makeRoom(): void {
+  #makeSpace(): void {
     const capacity = this.#head * 2 >= this.#terms.length ? this.#terms.length : this.#terms.length * 2;
     const from = this.#head;
     const to = this.#head + this.#count;

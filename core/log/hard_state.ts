@@ -7,7 +7,7 @@ import { ByteWriter } from "../codec/byte_writer.ts";
 import { crc32 } from "../codec/crc32.ts";
 import type { SnapshotMetadata } from "../raft/message.ts";
 import type { HardState } from "../raft/output.ts";
-import { fileDamaged, UnknownFormatError } from "./damage.ts";
+import { fileCorrupt, UnknownFormatError } from "./corruption.ts";
 import { GroupSync } from "./group_sync.ts";
 import { readWholeFile, replaceFile } from "./replace_file.ts";
 
@@ -117,11 +117,11 @@ export function encodeState({ hardState, base }: DurableState): Uint8Array {
 export function decodeState(bytes: Uint8Array): DurableState {
   try {
     const reader = new ByteReader(bytes);
-    if (reader.u32("magic") !== MAGIC) throw fileDamaged(HARD_STATE_PATH, "it does not begin as it should");
+    if (reader.u32("magic") !== MAGIC) throw fileCorrupt(HARD_STATE_PATH, "it does not begin as it should");
     const version = reader.u16("version");
     reader.u16("flags");
     if (reader.u32("checksum") !== checksumOf(bytes)) {
-      throw fileDamaged(HARD_STATE_PATH, "its checksum is wrong");
+      throw fileCorrupt(HARD_STATE_PATH, "its checksum is wrong");
     }
     if (version !== VERSION) {
       throw new UnknownFormatError(
@@ -138,7 +138,7 @@ export function decodeState(bytes: Uint8Array): DurableState {
     // What a later version of 1.x adds follows here and is left alone.
     return { hardState, base: place.index === 0 ? undefined : { ...place, membership } };
   } catch (error) {
-    if (error instanceof ByteReadError) throw fileDamaged(HARD_STATE_PATH, error.message);
+    if (error instanceof ByteReadError) throw fileCorrupt(HARD_STATE_PATH, error.message);
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SimDisk } from "../../tests/support/sim_disk.ts";
-import { DamageError } from "./damage.ts";
+import { DamageError } from "./corruption.ts";
 import { decodeState, encodeState, HARD_STATE_PATH, HardStateFile } from "./hard_state.ts";
 
 Deno.test("HardStateFile begins empty and keeps what was saved", async () => {

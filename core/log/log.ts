@@ -5,7 +5,7 @@ import { LIMITS } from "../base/limits.ts";
 import type { Disk, EventSink } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { LogReader } from "../raft/output.ts";
-import { DamageError } from "./damage.ts";
+import { DamageError } from "./corruption.ts";
 import { EntryTable } from "./entry_table.ts";
 import { GroupSync } from "./group_sync.ts";
 import type { LogOptions, LogStart, OpenedLog } from "./log_options.ts";
@@ -15,7 +15,7 @@ import { readEntries } from "./record_reader.ts";
 import { chainHash, encodeNote, encodeRecord, RECORD_HEADER_BYTES, recordSize } from "./record.ts";
 import { RecentEntries } from "./recent_entries.ts";
 import { rewriteRecords } from "./repair_log.ts";
-import { LOG_FOLDER, type LogBase, SEGMENT_HEADER_BYTES } from "./segment_header.ts";
+import { LOG_DIRECTORY, type LogBase, SEGMENT_HEADER_BYTES } from "./segment_header.ts";
 import { SegmentReader } from "./segment_reader.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 import { type FillAhead, SegmentWriter, WriteBuffer } from "./segment_writer.ts";
@@ -59,7 +59,7 @@ export class Log implements LogReader {
   readonly #dead: string[];
   /** After a failed append no file takes the place of the dead ones yet: they are still needed. */
   #truncationUnwritten = false;
-  #folderChanged = false;
+  #directoryChanged = false;
   /** The last sync found no room. */
   #isToWriteAgain = false;
   /** No byte ever written lies at or after this position, also of appends that failed. */
@@ -435,7 +435,7 @@ export class Log implements LogReader {
       for (const writer of [this.#active, ...staged.created]) {
         if (writer !== undefined) this.#retired.add(writer);
       }
-      this.#folderChanged = true;
+      this.#directoryChanged = true;
       this.#setSegments([...this.#segments.list, ...staged.created.map((writer) => writer.info)]);
     }
     this.#active = mustHave(staged.writer, "a file to append to");
@@ -453,7 +453,7 @@ export class Log implements LogReader {
     this.#active = undefined;
     // The next sync makes the clean-up durable as well.
     if (before !== undefined) this.#dirty.add(before);
-    this.#folderChanged = true;
+    this.#directoryChanged = true;
     try {
       before?.cutBack(sizeBefore);
       for (const writer of staged.created) {
@@ -494,15 +494,15 @@ export class Log implements LogReader {
     const files = [...this.#dirty];
     const retired = [...this.#retired];
     const dead = this.#truncationUnwritten ? [] : this.#dead.splice(0);
-    const folderChanged = this.#folderChanged;
+    const directoryChanged = this.#directoryChanged;
     this.#dirty.clear();
     this.#retired.clear();
-    this.#folderChanged = false;
+    this.#directoryChanged = false;
     this.#syncTarget = this.#table.lastIndex;
     this.#noteTarget = this.#writtenNote;
     const endPosition = this.#endPosition;
     const syncs = files.map((file) => file.sync());
-    if (folderChanged) syncs.push(this.#disk.syncDirectory(LOG_FOLDER));
+    if (directoryChanged) syncs.push(this.#disk.syncDirectory(LOG_DIRECTORY));
     try {
       await Promise.all(syncs);
     } catch (error) {
@@ -512,7 +512,7 @@ export class Log implements LogReader {
       for (const file of files) this.#dirty.add(file);
       for (const file of retired) this.#retired.add(file);
       for (const path of dead.toReversed()) this.#dead.unshift(path);
-      this.#folderChanged ||= folderChanged;
+      this.#directoryChanged ||= directoryChanged;
       this.#isToWriteAgain = true;
       throw error;
     }
@@ -554,10 +554,10 @@ export class Log implements LogReader {
   async #removeFiles(): Promise<void> {
     try {
       // Dead files go without a sync. One that a file of these replaced must not come back when that one is gone.
-      await this.#disk.syncDirectory(LOG_FOLDER);
+      await this.#disk.syncDirectory(LOG_DIRECTORY);
       for (let path = this.#gone[0]; path !== undefined; path = this.#gone[0]) {
         if (this.#disk.exists(path)) this.#disk.remove(path);
-        await this.#disk.syncDirectory(LOG_FOLDER);
+        await this.#disk.syncDirectory(LOG_DIRECTORY);
         this.#gone.shift();
       }
     } catch (error) {

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../tests/support/sim_disk.ts";
 import { type Entry, EntryType } from "../raft/message.ts";
-import { DamageError } from "./damage.ts";
+import { DamageError } from "./corruption.ts";
 import { Log } from "./log.ts";
 import type { LogOptions } from "./log_options.ts";
 import { chainHash } from "./record.ts";
-import { LOG_FOLDER, type LogBase } from "./segment_header.ts";
+import { LOG_DIRECTORY, type LogBase } from "./segment_header.ts";
 import { SegmentReader } from "./segment_reader.ts";
 
 const CLUSTER = "00112233445566778899aabbccddeeff";
@@ -116,7 +116,7 @@ Deno.test("Log.append() replaces a tail, over segments, and files of the old tai
   const old = entriesAfter(START, 30, 1);
   log.append(old, 0);
   await log.sync();
-  const files = disk.list(LOG_FOLDER).length;
+  const files = disk.list(LOG_DIRECTORY).length;
   const fresh = entriesAfter(old[3] as Entry, 5, 2);
   const positionBefore = log.positionOf(30);
   log.append(fresh, 0);
@@ -126,7 +126,7 @@ Deno.test("Log.append() replaces a tail, over segments, and files of the old tai
   assert.deepEqual(all(log), [...old.slice(0, 4), ...fresh]);
   assert.ok(log.positionOf(5) > positionBefore, "positions are never used again");
   await log.sync();
-  assert.ok(disk.list(LOG_FOLDER).length < files);
+  assert.ok(disk.list(LOG_DIRECTORY).length < files);
   await log.close();
   disk.crash();
   assert.deepEqual(all(await openOn(disk)), [...old.slice(0, 4), ...fresh]);
@@ -431,8 +431,8 @@ Deno.test("Log.entries() reports damage and never returns wrong bytes (promise 6
   const entries = entriesAfter(START, 10, 1);
   log.append(entries, 0);
   await log.sync();
-  const [name] = disk.list(LOG_FOLDER);
-  const path = `${LOG_FOLDER}/${name}`;
+  const [name] = disk.list(LOG_DIRECTORY);
+  const path = `${LOG_DIRECTORY}/${name}`;
   disk.flipBit(path, log.positionOf(4) + 20, 3);
   assert.equal(log.entries(1, 3, 1e9).length, 3);
   assert.throws(() => log.entries(1, 10, 1e9), (error: unknown) => {

@@ -1,6 +1,6 @@
 import type { LogIndex, LogPosition } from "../base/ids.ts";
 import type { Entry } from "../raft/message.ts";
-import type { DamagedRange } from "./damage.ts";
+import type { CorruptRange } from "./corruption.ts";
 import { EntryTable } from "./entry_table.ts";
 import {
   chainHashOfBody,
@@ -21,7 +21,7 @@ export interface FoundSegment extends SegmentInfo {
 }
 
 /** A place where the log does not go on as it should. Whether it is a torn tail or damage is decided at the end. */
-interface Break extends DamagedRange {
+interface Break extends CorruptRange {
   /** Where the log would be cut if it is a torn tail. */
   readonly cutIndex: LogIndex;
   /** Certainly damage: the disk refuses to read it, which no crash causes. */

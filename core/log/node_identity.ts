@@ -2,13 +2,13 @@
 import { NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
 import type { Disk, PeerAddress, Random } from "../base/ports.ts";
-import { fileDamaged, UnknownFormatError } from "./damage.ts";
+import { fileCorrupt, UnknownFormatError } from "./corruption.ts";
 import { readWholeFile, replaceFile } from "./replace_file.ts";
 import { CLUSTER_ID_BYTES } from "./segment_header.ts";
 
 export const NODE_IDENTITY_PATH = "node.json";
 /** Of the file: 2 stands for `hasOwnTables`, 3 for `hasNewEntries`. Versions before these refuse to open such a folder. */
-const FORMAT_VERSIONS = { plain: 1, ownTables: 2, newEntries: 3 } as const;
+const FORMAT_VERSIONS = { plain: 1, systemTables: 2, featureGate: 3 } as const;
 
 export interface NodeIdentity {
   /** 32 hexadecimal digits, drawn when the cluster was founded. Empty while `state` is `joining`. */
@@ -43,10 +43,10 @@ export interface FirstMembership {
   /** The data of log entry 1, a JSON text: every founder writes these very bytes. */
   readonly entry: string;
   /** In the order of node ids, from 1. */
-  readonly founders: readonly Founder[];
+  readonly founders: readonly InitialNode[];
 }
 
-export interface Founder {
+export interface InitialNode {
   readonly raftAddress: string;
   readonly birthId: string;
 }
@@ -84,7 +84,7 @@ export function readNodeIdentity(disk: Disk): NodeIdentity | undefined {
   try {
     parsed = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch {
-    throw fileDamaged(NODE_IDENTITY_PATH, "it is not JSON");
+    throw fileCorrupt(NODE_IDENTITY_PATH, "it is not JSON");
   }
   return checkIdentity(parsed);
 }
@@ -93,8 +93,8 @@ export function readNodeIdentity(disk: Disk): NodeIdentity | undefined {
 export function writeNodeIdentity(disk: Disk, identity: NodeIdentity): Promise<void> {
   const { birthId: joinToken, first, hasOwnTables, hasNewEntries, ...others } = identity;
   const format = hasNewEntries === true
-    ? { formatVersion: FORMAT_VERSIONS.newEntries, hasOwnTables }
-    : { formatVersion: hasOwnTables === true ? FORMAT_VERSIONS.ownTables : FORMAT_VERSIONS.plain };
+    ? { formatVersion: FORMAT_VERSIONS.featureGate, hasOwnTables }
+    : { formatVersion: hasOwnTables === true ? FORMAT_VERSIONS.systemTables : FORMAT_VERSIONS.plain };
   const text = `${JSON.stringify({ ...format, ...others, joinToken, first }, undefined, 2)}\n`;
   return replaceFile(disk, NODE_IDENTITY_PATH, new TextEncoder().encode(text));
 }
@@ -102,23 +102,23 @@ export function writeNodeIdentity(disk: Disk, identity: NodeIdentity): Promise<v
 function checkIdentity(value: unknown): NodeIdentity {
   const fields = (typeof value === "object" && value !== null ? value : {}) as Record<string, unknown>;
   const { formatVersion, clusterId, nodeId, state, peers, raftAddress, joinToken, first } = fields;
-  if (typeof formatVersion === "number" && formatVersion > FORMAT_VERSIONS.newEntries) {
+  if (typeof formatVersion === "number" && formatVersion > FORMAT_VERSIONS.featureGate) {
     throw new UnknownFormatError(
       `Cannot read ${NODE_IDENTITY_PATH}: it has version ${formatVersion}; start this node with the newer walraft that wrote it`,
     );
   }
-  const hasNewEntries = formatVersion === FORMAT_VERSIONS.newEntries;
+  const hasNewEntries = formatVersion === FORMAT_VERSIONS.featureGate;
   const hasOwnTables = hasNewEntries
     ? fields.hasOwnTables === true
-    : formatVersion === FORMAT_VERSIONS.ownTables;
-  const isSound = (hasNewEntries || hasOwnTables || formatVersion === FORMAT_VERSIONS.plain) &&
+    : formatVersion === FORMAT_VERSIONS.systemTables;
+  const isIntact = (hasNewEntries || hasOwnTables || formatVersion === FORMAT_VERSIONS.plain) &&
     typeof clusterId === "string" &&
     typeof nodeId === "number" && Number.isSafeInteger(nodeId) && nodeId >= 0 &&
     (state === "joining" || ((state === "member" || state === "recovering") && nodeId > 0)) &&
     Array.isArray(peers) &&
     peers.every(isPeerAddress) && (joinToken === undefined || typeof joinToken === "string") &&
     (first === undefined || isFirstMembership(first));
-  if (!isSound) throw fileDamaged(NODE_IDENTITY_PATH, "a field is missing or has a value that cannot be");
+  if (!isIntact) throw fileCorrupt(NODE_IDENTITY_PATH, "a field is missing or has a value that cannot be");
   return {
     clusterId,
     nodeId,
@@ -136,8 +136,8 @@ function isFirstMembership(value: unknown): value is FirstMembership {
   if (typeof value !== "object" || value === null) return false;
   const { clusterId, entry, founders } = value as Record<string, unknown>;
   return typeof clusterId === "string" && typeof entry === "string" && Array.isArray(founders) &&
-    founders.every((founder) =>
-      typeof founder?.raftAddress === "string" && typeof founder.birthId === "string"
+    founders.every((initialNode) =>
+      typeof initialNode?.raftAddress === "string" && typeof initialNode.birthId === "string"
     );
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../tests/support/sim_disk.ts";
-import { DamageError, UnknownFormatError } from "./damage.ts";
+import { DamageError, UnknownFormatError } from "./corruption.ts";
 import {
   clusterIdBytes,
   drawId,
@@ -37,20 +37,20 @@ Deno.test("readNodeIdentity() returns what was written, undefined in a new folde
 
 Deno.test("readNodeIdentity() refuses what is unsound or newer", () => {
   const disk = new SimDisk({ seed: 2 });
-  const sound = { formatVersion: 1, ...IDENTITY };
+  const intact = { formatVersion: 1, ...IDENTITY };
   for (
     const change of [{ nodeId: 0 }, { nodeId: "3" }, { state: "leader" }, { peers: [{ id: "1" }] }, {
       clusterId: 1,
     }]
   ) {
-    put(disk, JSON.stringify({ ...sound, ...change }));
+    put(disk, JSON.stringify({ ...intact, ...change }));
     assert.throws(() => readNodeIdentity(disk), DamageError);
   }
   for (const text of ["", "{", "[]", "null"]) {
     put(disk, text);
     assert.throws(() => readNodeIdentity(disk), DamageError);
   }
-  put(disk, JSON.stringify({ ...sound, formatVersion: 4 }));
+  put(disk, JSON.stringify({ ...intact, formatVersion: 4 }));
   assert.throws(() => readNodeIdentity(disk), UnknownFormatError);
 });
 

@@ -4,7 +4,7 @@
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
 import type { Entry, EntryType } from "../raft/message.ts";
-import { UnknownFormatError } from "./damage.ts";
+import { UnknownFormatError } from "./corruption.ts";
 import { getUint64, setUint64 } from "./uint64.ts";
 
 export const RECORD_HEADER_BYTES = 64;

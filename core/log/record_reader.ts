@@ -1,7 +1,7 @@
 import type { LogIndex } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
 import type { Entry } from "../raft/message.ts";
-import { entriesDamaged } from "./damage.ts";
+import { entriesCorrupt } from "./corruption.ts";
 import type { EntryTable } from "./entry_table.ts";
 import { readRecordHeader, RECORD_HEADER_BYTES, recordSize } from "./record.ts";
 import type { SegmentReader } from "./segment_reader.ts";
@@ -59,14 +59,14 @@ function readRun(
     reader.readAt(start, bytes);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw entriesDamaged([{ segment, fromIndex: from, toIndex: to, why }], 0, { cause: error });
+    throw entriesCorrupt([{ segment, fromIndex: from, toIndex: to, why }], 0, { cause: error });
   }
   const view = new DataView(bytes.buffer);
   for (let index = from; index <= to; index++) {
     const offset = table.positionAt(index) - start;
     const entry = checkedEntry(table, bytes, view, offset, index);
     if (typeof entry === "string") {
-      throw entriesDamaged([{ segment, fromIndex: index, toIndex: index, why: entry }]);
+      throw entriesCorrupt([{ segment, fromIndex: index, toIndex: index, why: entry }]);
     }
     into.push(entry);
   }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../tests/support/sim_disk.ts";
 import { type Entry, EntryType } from "../raft/message.ts";
-import { type DamagedRange, DamageError, UnknownFormatError } from "./damage.ts";
+import { type CorruptRange, DamageError, UnknownFormatError } from "./corruption.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { Log } from "./log.ts";
 import type { RecoveryReport } from "./recovery.ts";
 import { chainHash, paddingAfter, RECORD_HEADER_BYTES, recordSize } from "./record.ts";
-import { LOG_FOLDER, SEGMENT_HEADER_BYTES } from "./segment_header.ts";
+import { LOG_DIRECTORY, SEGMENT_HEADER_BYTES } from "./segment_header.ts";
 
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 const SEGMENT_BYTES_MAX = 900;
@@ -55,7 +55,7 @@ async function sample(count = 12, finish: (log: Log) => Promise<void> = async ()
 
 type Outcome =
   | { readonly kind: "open"; readonly entries: readonly Entry[]; readonly recovery: RecoveryReport }
-  | { readonly kind: "damaged"; readonly damaged: readonly DamagedRange[] };
+  | { readonly kind: "damaged"; readonly damaged: readonly CorruptRange[] };
 
 async function reopen(disk: SimDisk): Promise<Outcome> {
   try {
@@ -95,10 +95,10 @@ Deno.test("recovery reports damage in every region of a durable record and never
       bodyEnd: RECORD_HEADER_BYTES + bodyLength - 1,
     };
     for (const [region, at] of Object.entries(regions)) {
-      const damaged = disk.clone(2);
-      damaged.flipBit(path, offset + at, 1);
-      const before = damaged.list(LOG_FOLDER);
-      const outcome = await reopen(damaged);
+      const corrupt = disk.clone(2);
+      corrupt.flipBit(path, offset + at, 1);
+      const before = corrupt.list(LOG_DIRECTORY);
+      const outcome = await reopen(corrupt);
       assert.equal(outcome.kind, "damaged", `${region} of entry ${index}`);
       if (outcome.kind !== "damaged") continue;
       const [found] = outcome.damaged;
@@ -107,7 +107,7 @@ Deno.test("recovery reports damage in every region of a durable record and never
         { segment: path, fromIndex: index, toIndex: index },
         region,
       );
-      assert.deepEqual(damaged.list(LOG_FOLDER), before);
+      assert.deepEqual(corrupt.list(LOG_DIRECTORY), before);
     }
   }
 });
@@ -185,9 +185,9 @@ Deno.test("recovery reports a missing file, a shortened file and zeros in the mi
     { name: "unreadable", change: (d) => d.failReads(first, 200, 201), from: 1 },
   ];
   for (const { name, change, from } of cases) {
-    const damaged = disk.clone(4);
-    change(damaged);
-    const outcome = await reopen(damaged);
+    const corrupt = disk.clone(4);
+    change(corrupt);
+    const outcome = await reopen(corrupt);
     assert.equal(outcome.kind, "damaged", name);
     if (outcome.kind === "damaged") assert.equal(outcome.damaged[0]?.fromIndex, from, name);
   }
@@ -303,7 +303,7 @@ Deno.test("recovery is not misled by a copy of a record inside a body", async ()
   log.append([first], 0);
   await log.sync();
   // The header of a later record would note that entry 1 was durable; a body that contains such bytes must not.
-  const copy = disk.contentOf(`${LOG_FOLDER}/${disk.list(LOG_FOLDER)[0]}`).slice(SEGMENT_HEADER_BYTES);
+  const copy = disk.contentOf(`${LOG_DIRECTORY}/${disk.list(LOG_DIRECTORY)[0]}`).slice(SEGMENT_HEADER_BYTES);
   const view = new DataView(copy.buffer);
   view.setUint32(16, 50, true);
   view.setUint32(32, 49, true);
@@ -320,8 +320,8 @@ Deno.test("recovery is not misled by a copy of a record inside a body", async ()
 
 Deno.test("recovery removes leftover temporary files and empty segments, and refuses what a newer program wrote", async () => {
   const { disk, entries, places } = await sample();
-  disk.putFile(`${LOG_FOLDER}/tail.tmp`, new Uint8Array(10));
-  disk.putFile(`${LOG_FOLDER}/00000000000000000013-00000000000000900000.seg`, new Uint8Array(0));
+  disk.putFile(`${LOG_DIRECTORY}/tail.tmp`, new Uint8Array(10));
+  disk.putFile(`${LOG_DIRECTORY}/00000000000000000013-00000000000000900000.seg`, new Uint8Array(0));
   const outcome = await reopen(disk.clone(8));
   assert.ok(outcome.kind === "open");
   assert.deepEqual(outcome.entries, entries);

@@ -123,10 +123,10 @@ function proofIn(
 ): Pick<Gap, "end" | "proof"> | undefined {
   return withFile(disk, segment, (file) => {
     const scanner = new SegmentScanner(file, segment.startPosition);
-    const damaged = scanner.probe(from - segment.startPosition);
-    if (damaged.kind === "record" && damaged.header.index === index) {
+    const corrupt = scanner.probe(from - segment.startPosition);
+    if (corrupt.kind === "record" && corrupt.header.index === index) {
       // Only its body is damaged.
-      const { hash, bodyLength } = damaged.header;
+      const { hash, bodyLength } = corrupt.header;
       return { end: from + recordSize(bodyLength), proof: { index, hash } };
     }
     const offset = scanner.findRecord(from - segment.startPosition + RECORD_ALIGNMENT_BYTES);
@@ -165,10 +165,10 @@ async function askForGap(
     if (hash !== entry.hash || position > end) return undefined;
     entries.push(entry);
   }
-  return entries.length > 0 && isProven(proof, hash) ? entries : undefined;
+  return entries.length > 0 && isVerified(proof, hash) ? entries : undefined;
 }
 
-function isProven(proof: Proof, hash: number): boolean {
+function isVerified(proof: Proof, hash: number): boolean {
   if (!("next" in proof)) return hash === proof.hash;
   const { term, index, type, bodyLength, bodyCrc } = proof.next;
   return chainHashOfBody(hash, term, index, type, bodyLength, bodyCrc) === proof.next.hash;

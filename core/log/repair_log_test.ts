@@ -51,10 +51,10 @@ Deno.test("LogRepair brings back whatever a flipped bit took from a record (prom
   ok(paths.length > 2);
   for (const path of paths) {
     for (let offset = SEGMENT_HEADER_BYTES; offset < disk.contentOf(path).length; offset += 3) {
-      const damaged = disk.clone(2);
-      damaged.flipBit(path, offset, offset % 8);
-      ok(await repair(damaged, entries), `byte ${offset} of ${path}`);
-      const { log } = await openLog(damaged);
+      const corrupt = disk.clone(2);
+      corrupt.flipBit(path, offset, offset % 8);
+      ok(await repair(corrupt, entries), `byte ${offset} of ${path}`);
+      const { log } = await openLog(corrupt);
       // The newest entry may be a torn tail: nothing says that it was ever durable.
       ok(log.lastIndex() >= COUNT - 1);
       const found = log.entries(1, log.lastIndex(), Infinity);
@@ -68,10 +68,10 @@ Deno.test("LogRepair brings back the newest entry, too, when a note says that it
   const { disk, entries } = await sample(1, true);
   const path = `raft/log/${disk.list("raft/log").at(-1)}`;
   for (let offset = SEGMENT_HEADER_BYTES; offset < disk.contentOf(path).length; offset++) {
-    const damaged = disk.clone(2);
-    damaged.flipBit(path, offset, offset % 8);
-    ok(await repair(damaged, entries), `byte ${offset}`);
-    const { log } = await openLog(damaged);
+    const corrupt = disk.clone(2);
+    corrupt.flipBit(path, offset, offset % 8);
+    ok(await repair(corrupt, entries), `byte ${offset}`);
+    const { log } = await openLog(corrupt);
     strictEqual(log.hashAt(COUNT), entries.at(-1)?.hash, `byte ${offset}`);
     await log.close();
   }

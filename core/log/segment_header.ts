@@ -2,12 +2,12 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
-import { UnknownFormatError } from "./damage.ts";
+import { UnknownFormatError } from "./corruption.ts";
 import { getUint64, setUint64 } from "./uint64.ts";
 
 export const SEGMENT_HEADER_BYTES = 64;
 export const CLUSTER_ID_BYTES = 16;
-export const LOG_FOLDER = "raft/log";
+export const LOG_DIRECTORY = "raft/log";
 /** "wRLs", read as a little-endian number. */
 const SEGMENT_MAGIC = 0x734c_5277;
 export const SEGMENT_VERSION = 1;
@@ -40,7 +40,7 @@ export interface SegmentHeader {
 
 /** `<first index>-<start position>.seg`, 20 digits each. The position makes it unique: after a truncation the index is used again. */
 export function segmentPath(firstIndex: LogIndex, startPosition: LogPosition): string {
-  return `${LOG_FOLDER}/${digits(firstIndex)}-${digits(startPosition)}.seg`;
+  return `${LOG_DIRECTORY}/${digits(firstIndex)}-${digits(startPosition)}.seg`;
 }
 
 /** What a file name says, or undefined when it is not the name of a segment. */

@@ -10,7 +10,7 @@ import {
 } from "./record.ts";
 
 const WINDOW_BYTES = 1024 * 1024;
-const PIECE_BYTES = 4096;
+const CHUNK_BYTES = 4096;
 
 /** What lies at one place of a segment file. */
 export type Probe =
@@ -56,8 +56,8 @@ export class SegmentScanner {
         : { kind: "bad", why: this.#whyBad(offset, RECORD_HEADER_BYTES, header) };
     }
     const body = this.bytesAt(offset + RECORD_HEADER_BYTES, header.bodyLength);
-    const sound = body.length === header.bodyLength && crc32(body) === header.bodyCrc;
-    return { kind: "record", header, body: sound ? body : undefined };
+    const intact = body.length === header.bodyLength && crc32(body) === header.bodyCrc;
+    return { kind: "record", header, body: intact ? body : undefined };
   }
 
   /** Offset of the next sound record header from `offset` on. */
@@ -78,8 +78,8 @@ export class SegmentScanner {
 
   /** Whether the disk refused to read some of these bytes. */
   isUnreadable(offset: number, length: number): boolean {
-    for (const piece of this.#unreadable) {
-      if (piece < offset + length && offset < piece + PIECE_BYTES) return true;
+    for (const chunk of this.#unreadable) {
+      if (chunk < offset + length && offset < chunk + CHUNK_BYTES) return true;
     }
     return false;
   }
@@ -104,18 +104,18 @@ export class SegmentScanner {
     try {
       return this.#file.readAt(into, offset);
     } catch {
-      return this.#readInPieces(offset, into);
+      return this.#readInChunks(offset, into);
     }
   }
 
-  #readInPieces(offset: number, into: Uint8Array): number {
-    for (let at = offset - offset % PIECE_BYTES; at < offset + into.length; at += PIECE_BYTES) {
+  #readInChunks(offset: number, into: Uint8Array): number {
+    for (let at = offset - offset % CHUNK_BYTES; at < offset + into.length; at += CHUNK_BYTES) {
       const from = Math.max(at, offset);
-      const piece = into.subarray(from - offset, Math.min(at + PIECE_BYTES, offset + into.length) - offset);
+      const chunk = into.subarray(from - offset, Math.min(at + CHUNK_BYTES, offset + into.length) - offset);
       try {
-        this.#file.readAt(piece, from);
+        this.#file.readAt(chunk, from);
       } catch {
-        piece.fill(0xff);
+        chunk.fill(0xff);
         this.#unreadable.add(at);
       }
     }

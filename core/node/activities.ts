@@ -8,10 +8,10 @@ import type { PageStore } from "../pages/page_store.ts";
 import { textWithoutValues } from "../sql/text_without_values.ts";
 import type { RemoteCalls } from "./calls/member_calls.ts";
 import type { KnownMembers } from "../group/members/known_members.ts";
-import type { MemberOptions } from "./member_options.ts";
+import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
 import type { Activity, ActivityReport } from "../service/sql.ts";
 
-export interface ActivitiesDeps extends Pick<MemberOptions, "nodeId" | "clock" | "tickMs"> {
+export interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs"> {
   readonly store: Pick<PageStore, "findAtTip">;
   readonly pool: Pick<SqlPool, "activeReads">;
   readonly writes: Pick<WritePath, "active">;
@@ -97,17 +97,19 @@ export class Activities {
   async cancel(database: string, id: string): Promise<CancelOutcome> {
     const { nodeId, remote, tickMs } = this.#deps;
     const members = this.#members();
-    const answers = members.map((member) =>
+    const responses = members.map((member) =>
       member === nodeId
         ? Promise.try(() => this.cancelHere(database, id))
         : remote.to(member, "cancel", { database, id }, ASK_TICKS_MAX * tickMs)
     );
     try {
-      return await Promise.any(answers);
+      return await Promise.any(responses);
     } catch (error) {
-      const refusals: readonly unknown[] = (error as AggregateError).errors;
-      const silent = refusals.findIndex((each) => !(each instanceof NodeError && each.code === "not_found"));
-      if (silent < 0) throw refusals[0];
+      const rejections: readonly unknown[] = (error as AggregateError).errors;
+      const silent = rejections.findIndex((each) =>
+        !(each instanceof NodeError && each.code === "not_found")
+      );
+      if (silent < 0) throw rejections[0];
       throw new NodeError(
         "timeout",
         `Cannot cancel ${id}: no member has it, but for ${members[silent]}, which does not answer; try again`,

@@ -82,9 +82,9 @@ Deno.test("Node.activity() says who waits for whom; without the holder of the wr
       "transaction waits_for_writer (transaction idle): BEGIN",
     ]);
     const [first, , last] = seen.activities.map(({ id }) => id) as [string, string, string];
-    const refused = rejects(next, { code: "cancelled" });
+    const rejected = rejects(next, { code: "cancelled" });
     strictEqual(await cluster.finish(cluster.node(3).cancel("main", last)), "cancelled");
-    await refused;
+    await rejected;
     strictEqual(await cluster.finish(cluster.node(3).cancel("main", first)), "cancelled");
     await cluster.finish(write);
     strictEqual(holder.isOpen, false);

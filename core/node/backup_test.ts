@@ -62,18 +62,18 @@ Deno.test("Node: a file whose header has an old page count is restored whole, an
 Deno.test("Node: a backup shows any moment of the window, on any node, by index and by time", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
-    const moments: { index: number; wallMs: number }[] = [];
+    const pointsInTime: { index: number; wallMs: number }[] = [];
     for (let i = 1; i <= 5; i++) {
       const { index } = await cluster.finish(cluster.write(1, insert("x")));
-      moments.push({ index, wallMs: cluster.network.clock.wallMs() });
+      pointsInTime.push({ index, wallMs: cluster.network.clock.wallMs() });
       await cluster.advance(1_000);
     }
     const { index } = await cluster.finish(cluster.write(1, "DELETE FROM t"));
     for (const id of [1, 2, 3]) {
-      for (const [i, moment] of moments.entries()) {
-        for (const asOf of [{ index: moment.index }, { wallMs: moment.wallMs }]) {
+      for (const [i, pointInTime] of pointsInTime.entries()) {
+        for (const asOf of [{ index: pointInTime.index }, { wallMs: pointInTime.wallMs }]) {
           const backup = await cluster.finish(cluster.node(id).backup("main", 10_000, "linearizable", asOf));
-          strictEqual(backup.index, moment.index);
+          strictEqual(backup.index, pointInTime.index);
           strictEqual(countIn(await collect(backup.chunks)), i + 1);
         }
       }

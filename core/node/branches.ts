@@ -6,7 +6,7 @@ import type { LeaderCalls } from "../group/group_calls.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { BranchOptions, RestoreAsOfAnswer } from "../service/databases.ts";
 import { isUnknownCall } from "./calls/peer_calls.ts";
-import { type KeyedChanges, momentOf } from "./keyed_changes.ts";
+import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
 export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "store"> {
@@ -33,7 +33,7 @@ export class Branches {
     // The typed client sends a key with every such branch, which must not add a database to the cluster. The Raft log has it.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
-    const request = ["branch", from, asOf && momentOf(asOf)];
+    const request = ["branch", from, asOf && pointInTimeOf(asOf)];
     return await this.#deps.keyed.run(
       { database: name, idempotencyKey, request, timeoutMs },
       async (commit) =>

@@ -1,6 +1,11 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
-import { type BundledAnswer, type BundledRequest, openAnswers, sealRequests } from "../executor/bundle.ts";
+import {
+  type BundledRequest,
+  type BundledResponse,
+  openResponses,
+  sealRequests,
+} from "../executor/bundle.ts";
 
 function request(sql: string, parameters: readonly (string | number)[] = [], more = {}): BundledRequest {
   const timeoutMs = 10_000;
@@ -18,13 +23,13 @@ async function send(cluster: NodeCluster, requests: readonly BundledRequest[]) {
   const deadlineMs = cluster.network.clock.nowMs() + timeoutMs;
   const written = member.group.writes.write({ database: "main", timeoutMs, ...bundle }, deadlineMs, false);
   const { fields, index, isCancelled } = await cluster.finish(written);
-  return { answers: openAnswers(fields), index, isCancelled };
+  return { responses: openResponses(fields), index, isCancelled };
 }
 
-function textOf(answer: BundledAnswer): string {
-  if (answer === null) return "send again";
-  if (!answer.ok) return answer.error.code;
-  return (answer.replayed ? "replayed " : "") + new TextDecoder().decode(answer.fields.bytes);
+function textOf(response: BundledResponse): string {
+  if (response === null) return "send again";
+  if (!response.ok) return response.error.code;
+  return (response.replayed ? "replayed " : "") + new TextDecoder().decode(response.fields.bytes);
 }
 
 const INSERTED = /^"changes":1,"last_insert_rowid":\d+$/;
@@ -40,14 +45,14 @@ Deno.test("a bundle of writes is one write to the main thread, and each of its r
     insert(3, { timeoutMs: 0 }),
     request("SELECT id FROM t ORDER BY id"),
   ]);
-  const texts = first.answers.map(textOf);
+  const texts = first.responses.map(textOf);
   ok([0, 2].every((i) => INSERTED.test(texts[i]!)), texts.join("; "));
   deepStrictEqual([texts[1], texts[3]], ["constraint_failed", "timeout"]);
   ok(texts[4]?.includes('"rows":[[1],[2]]'), texts[4]);
   strictEqual(metric(cluster.node(1), "writes_total") - writes, 3, "those that succeeded");
   for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, "SELECT id FROM t"), [[1], [2]]);
 
-  const [again, other] = (await send(cluster, [insert(2, { idempotencyKey: "two" }), insert(4)])).answers;
+  const [again, other] = (await send(cluster, [insert(2, { idempotencyKey: "two" }), insert(4)])).responses;
   strictEqual(textOf(again!), `replayed ${texts[2]}`);
   ok(INSERTED.test(textOf(other!)));
   await cluster.close();
@@ -65,8 +70,8 @@ Deno.test("a bundle whose statement ends the SQLite instance names it, and sends
   }
   // The other writes of the batch run again, and only they.
   const beside = cluster.write(1, "INSERT INTO t VALUES (10)");
-  const { answers } = await send(cluster, [insert(1), request("SELECT a FROM v19"), insert(2)]);
-  deepStrictEqual(answers.map(textOf), ["send again", "engine_failed", "send again"]);
+  const { responses } = await send(cluster, [insert(1), request("SELECT a FROM v19"), insert(2)]);
+  deepStrictEqual(responses.map(textOf), ["send again", "engine_failed", "send again"]);
   await cluster.finish(beside);
   deepStrictEqual(await cluster.rows(1, "SELECT id FROM t"), [[10]]);
   await send(cluster, [insert(1), insert(2)]);

@@ -1,13 +1,13 @@
 import { roleOf } from "../raft/membership.ts";
 import type { Group } from "../group/group.ts";
-import type { Member } from "./member.ts";
+import type { NodeRuntime } from "./node_runtime.ts";
 import type { ClusterStatus } from "../service/cluster.ts";
 
 /** The leader knows how far everyone is; without its answer the list still says who belongs. */
 const ASK_TICKS_MAX = 10;
 
 /** The cluster as this node sees it. */
-export async function clusterStatus(member: Member): Promise<ClusterStatus> {
+export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus> {
   const { calls, group: { admin, driver, known, reads, options: { raft, store } } } = member;
   const { clusterId, nodeId, reserve, clock, tickMs, retainMs } = member.options;
   let members = admin.members();
@@ -28,7 +28,7 @@ export async function clusterStatus(member: Member): Promise<ClusterStatus> {
     ageMs: known.isSpare || reads.age.ms === Infinity ? undefined : reads.age.ms,
     retainMs,
     changing: raft.status().membershipPending,
-    refusedStatements: member.suspects.refused(),
+    refusedStatements: member.quarantine.refused(),
     archive: member.group.archive.status,
     members,
   };

@@ -4,17 +4,17 @@ import type { Clock } from "../base/ports.ts";
 import type { DatabaseDescription } from "../service/databases.ts";
 
 /** A list of any length, piece by piece, each in a turn of its own. A database that is there all the while is in it once. */
-export async function listInPieces(
+export async function listInChunks(
   clock: Clock,
   { prefix, after, limit = Infinity }: NameRange,
-  listPiece: (range: NameRange) => DatabaseDescription[] | Promise<DatabaseDescription[]>,
+  listChunk: (range: NameRange) => DatabaseDescription[] | Promise<DatabaseDescription[]>,
 ): Promise<DatabaseDescription[]> {
   const found: DatabaseDescription[] = [];
   for (;;) {
     const count = Math.min(limit - found.length, LIMITS.databasesListedPerTurn);
-    const piece = await listPiece({ prefix, after: found.at(-1)?.name ?? after, limit: count });
-    for (const each of piece) found.push(each);
-    if (piece.length < count || found.length === limit) return found;
+    const chunk = await listChunk({ prefix, after: found.at(-1)?.name ?? after, limit: count });
+    for (const each of chunk) found.push(each);
+    if (chunk.length < count || found.length === limit) return found;
     await new Promise<void>((resolve) => void clock.after(0, resolve));
   }
 }

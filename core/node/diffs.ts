@@ -3,7 +3,7 @@ import type { SqlPool } from "../executor/pool.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { closing } from "../group/reads/file_view.ts";
 import type { ReadPath } from "../group/reads/read_path.ts";
-import type { DiffAnswer, DiffOptions } from "../service/databases.ts";
+import type { DiffOptions, DiffResponse } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";
 import type { DiffPlace, DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedDiff } from "../executor/diff_job.ts";
@@ -21,7 +21,7 @@ export async function diffDatabases(
   { clock, reads, past, pool }: DiffDeps,
   name: string,
   options: DiffOptions,
-): Promise<DiffAnswer> {
+): Promise<DiffResponse> {
   const { table, rowsMax, format, timeoutMs, signal, tokenId } = options;
   const firstDeadlineMs = clock.nowMs() + timeoutMs;
   const held: { close(): void }[] = [];

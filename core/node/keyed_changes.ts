@@ -224,7 +224,7 @@ export class KeyedChanges {
 }
 
 /** A point in time as part of `Change.request`. */
-export function momentOf(asOf: AsOf): object {
+export function pointInTimeOf(asOf: AsOf): object {
   return "index" in asOf ? { index: asOf.index } : { wallMs: asOf.wallMs };
 }
 

@@ -9,24 +9,24 @@ import type { Group } from "../group/group.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
 import type { MemberPreferences } from "../raft/membership.ts";
-import { AnswerWriters, API_FORMATS } from "../sql/answers/answer_formats.ts";
-import { writeStoredAnswer } from "../sql/answers/stored_answer.ts";
+import { API_FORMATS, ResultWriters } from "../sql/results/result_formats.ts";
+import { writeStoredResult } from "../sql/results/stored_result.ts";
 import { Branches } from "./branches.ts";
 import { explainCall } from "./calls/older_leader.ts";
 import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_calls.ts";
 import { RemoteTransaction } from "./calls/remote_transactions.ts";
-import { listInPieces } from "./database_list.ts";
-import type { Member } from "./member.ts";
+import { listInChunks } from "./database_list.ts";
+import type { NodeRuntime } from "./node_runtime.ts";
 import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
-import { KeyedChanges, momentOf } from "./keyed_changes.ts";
+import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
 import { rollBack } from "./rollbacks.ts";
 import type {
-  AnswerPassed,
   ArchiveTakeover,
   ClusterStatus,
+  ForwardedHandler,
   MemberChange,
   Metric,
   NewMember,
@@ -39,8 +39,8 @@ import type {
   CheckpointAnswer,
   CheckpointMode,
   DatabaseDescription,
-  DiffAnswer,
   DiffOptions,
+  DiffResponse,
   PastChange,
   RestoreAsOfAnswer,
   RestoreAsOfOptions,
@@ -59,10 +59,10 @@ import type {
   Transaction,
   TransactionAccess,
   TransactionOptions,
-  WriteAnswer,
   WriteOutcome,
   WriteOutcomeRequest,
   WriteRequest,
+  WriteResponse,
 } from "../service/sql.ts";
 
 /** Until a call that has no time limit of its own is sure of what it says. */
@@ -105,14 +105,14 @@ async function* checksummed(
 
 /** What protocols ask of this node: done here where that is possible, else by the leader. */
 export class Node implements NodeService {
-  readonly member: Member;
+  readonly member: NodeRuntime;
   /** The group that has the databases. */
   readonly #group: Group;
   readonly #keyed: KeyedChanges;
   readonly #branches: Branches;
   #stopping: Promise<void> | undefined;
 
-  constructor(member: Member) {
+  constructor(member: NodeRuntime) {
     this.member = member;
     this.#group = member.group;
     const { calls, past, options: { clock, random } } = member;
@@ -150,11 +150,11 @@ export class Node implements NodeService {
     const { known, reads } = this.#group;
     if (!known.isSpare) return reads.query(request);
     // A spare has nothing to show that were worth an age.
-    const { signal: _signal, ...passedOn } = request;
-    return this.#atLeader("query", passedOn, request.timeoutMs);
+    const { signal: _signal, ...forwarded } = request;
+    return this.#atLeader("query", forwarded, request.timeoutMs);
   }
 
-  async write(request: WriteRequest): Promise<WriteAnswer> {
+  async write(request: WriteRequest): Promise<WriteResponse> {
     mustBeName(request.database);
     const method = writeMethod(request);
     const { traffic, options: { clock } } = this.member;
@@ -174,7 +174,7 @@ export class Node implements NodeService {
 
   async writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome> {
     const { database, idempotencyKey: key, timeoutMs } = request;
-    const committed = await this.#firstAnswer(request);
+    const committed = await this.#firstResponse(request);
     if (committed !== undefined) return committed;
     const { isWaiting, error } = await this.#atLeader("queued_write", { database, key }, timeoutMs).catch(
       (error) => {
@@ -185,11 +185,11 @@ export class Node implements NodeService {
     );
     if (isWaiting) return { state: "waiting" };
     // It may have been committed in between; from now on it cannot be.
-    return await this.#firstAnswer(request) ??
+    return await this.#firstResponse(request) ??
       (error === undefined ? { state: "not_done" } : { state: "failed", error });
   }
 
-  async #firstAnswer(request: WriteOutcomeRequest): Promise<WriteOutcome | undefined> {
+  async #firstResponse(request: WriteOutcomeRequest): Promise<WriteOutcome | undefined> {
     const { database, idempotencyKey: key, timeoutMs, format, rowShape } = request;
     const { fields, index } = await this.#query({
       database,
@@ -204,8 +204,8 @@ export class Node implements NodeService {
     const { rows: [[result]] } = JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`);
     const { answer } = JSON.parse(result);
     if (answer === null) return undefined;
-    const writer = new AnswerWriters().get(format, rowShape);
-    const outcome = writeStoredAnswer(Uint8Array.fromBase64(answer), writer);
+    const writer = new ResultWriters().get(format, rowShape);
+    const outcome = writeStoredResult(Uint8Array.fromBase64(answer), writer);
     return { state: "committed", fields: { format, ...writer.take(), outcome }, index };
   }
 
@@ -223,12 +223,12 @@ export class Node implements NodeService {
     return RemoteTransaction.begin({ calls, clock, key: transactions.newKey() }, database, options);
   }
 
-  passOn(to: NodeId | "leader", message: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array> {
+  forward(to: NodeId | "leader", message: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array> {
     if (to === "leader") return this.#atLeader("pass_on", message, timeoutMs);
     return this.member.calls.to(to, "pass_on", message, timeoutMs);
   }
 
-  answerPassed(protocol: string, answer: AnswerPassed): void {
+  handleForwarded(protocol: string, answer: ForwardedHandler): void {
     this.member.passed.add(protocol, answer);
   }
 
@@ -243,17 +243,17 @@ export class Node implements NodeService {
   ): Promise<DatabaseDescription[]> {
     const { known, reads, options: { store, clock } } = this.#group;
     if (known.isSpare) {
-      return await listInPieces(
+      return await listInChunks(
         clock,
         range,
-        async (piece) => inRange(await this.#atLeader("list_databases", piece, CONFIRM_MS_MAX), piece),
+        async (part) => inRange(await this.#atLeader("list_databases", part, CONFIRM_MS_MAX), part),
       );
     }
     await reads.reach(level, undefined, undefined, this.#deadline(CONFIRM_MS_MAX));
-    return await listInPieces(
+    return await listInChunks(
       clock,
       range,
-      (piece) => store.list(piece).map((database) => describeWithHistory(database, store)),
+      (part) => store.list(part).map((database) => describeWithHistory(database, store)),
     );
   }
 
@@ -281,7 +281,7 @@ export class Node implements NodeService {
   }
 
   dropDatabase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<{ index: LogIndex }> {
-    this.member.sweeper.watch();
+    this.member.ticker.watch();
     return this.#keyed.run(
       { database: name, idempotencyKey, request: ["drop"], timeoutMs },
       (commit) => commit({ method: "drop_database", request: { name } }, {}),
@@ -312,7 +312,7 @@ export class Node implements NodeService {
     this.#mustHaveDatabases("restore from the past");
     const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
     return await this.#keyed.run(
-      { database: name, idempotencyKey, request: ["restore", from, momentOf(asOf), replace], timeoutMs },
+      { database: name, idempotencyKey, request: ["restore", from, pointInTimeOf(asOf), replace], timeoutMs },
       (commit) => this.member.past.restore(name, options, commit),
     );
   }
@@ -340,7 +340,7 @@ export class Node implements NodeService {
     );
   }
 
-  async diff(name: string, options: DiffOptions): Promise<DiffAnswer> {
+  async diff(name: string, options: DiffOptions): Promise<DiffResponse> {
     this.#mustHaveDatabases("compare databases");
     const { past, pool, options: { clock } } = this.member;
     return await diffDatabases({ clock, reads: this.#group.reads, past, pool }, name, options);
@@ -393,8 +393,8 @@ export class Node implements NodeService {
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }> {
     mustBeName(name);
     const file = { bytes: 0, checksum: 0 };
-    const pieces = idempotencyKey === undefined ? chunks : checksummed(chunks, file);
-    return await this.member.uploads.restore(name, pieces, timeoutMs, unchangedSince, (store) => {
+    const parts = idempotencyKey === undefined ? chunks : checksummed(chunks, file);
+    return await this.member.uploads.restore(name, parts, timeoutMs, unchangedSince, (store) => {
       const request = ["upload", file.bytes, file.checksum, unchangedSince, ...isUndone ? ["undone"] : []];
       return this.#keyed.run(
         { database: name, idempotencyKey, request, timeoutMs },
@@ -469,7 +469,7 @@ export class Node implements NodeService {
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds,
   ): Promise<PeerMethods[M]["answer"]> {
-    this.member.sweeper.watch();
+    this.member.ticker.watch();
     return this.member.calls.atLeader(method, request, this.#deadline(timeoutMs));
   }
 

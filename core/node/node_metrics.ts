@@ -1,7 +1,7 @@
 import type { SqlPool } from "../executor/pool.ts";
 import type { Group } from "../group/group.ts";
 import type { StageTotals } from "../group/writes/commit_queue.ts";
-import type { Member } from "./member.ts";
+import type { NodeRuntime } from "./node_runtime.ts";
 import type { Metric } from "../service/cluster.ts";
 
 /** README.md says where the stages begin and end; `net/server/http/metrics.ts` has the first and the last of them. */
@@ -23,7 +23,7 @@ const counter = (name: string, help: string, value: number): Metric => ({
 });
 
 /** What the node tells Prometheus about itself; `net/server/http/metrics.ts` adds its requests and writes the text. */
-export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[] {
+export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): Metric[] {
   const { driver, known: { current: membership }, writes, options: { raft, log, store } } = group;
   const { reserve, transport: { traffic } } = options;
   return [
@@ -73,7 +73,7 @@ export function nodeMetrics({ group, options, pool, suspects }: Member): Metric[
     gauge(
       "refused_statements",
       "Statements that are refused for now because each has ended executors",
-      suspects.refused().length,
+      quarantine.refused().length,
     ),
     ...callMetrics(pool),
     ...timerMetrics(group),

@@ -54,14 +54,14 @@ class History {
   }
 
   /** What is asked of a node that loses power meanwhile is answered by nobody: the client hears a broken connection. */
-  #ask(id: number, answer: Promise<void>): void {
+  #ask(id: number, response: Promise<void>): void {
     const { node } = this.#cluster.member(id);
     const isGone = () => this.#cluster.node(id) !== node;
-    let isAnswered = false;
-    const settled = answer.finally(() => (isAnswered = true));
-    const lost = this.#cluster.until(() => isAnswered || isGone());
+    let isResponded = false;
+    const settled = response.finally(() => (isResponded = true));
+    const lost = this.#cluster.until(() => isResponded || isGone());
     const asked = Promise.race([settled, lost]).then(() => {
-      if (!isAnswered) this.#unknown++;
+      if (!isResponded) this.#unknown++;
     }).finally(() => this.#open.delete(asked));
     this.#open.add(asked);
   }

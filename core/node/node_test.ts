@@ -5,7 +5,7 @@ import { NodeError } from "../base/errors.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { WriteRequest } from "../service/sql.ts";
 import { encodePages } from "../pages/entry_body.ts";
-import { decodeAnswer, encodeRequest, type PeerHandlers, type PeerMethods } from "./calls/peer_calls.ts";
+import { decodeResponse, encodeRequest, type PeerHandlers, type PeerMethods } from "./calls/peer_calls.ts";
 
 const COUNT = "SELECT name, COUNT(*) FROM t GROUP BY name ORDER BY name";
 const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)";
@@ -74,9 +74,9 @@ Deno.test("Node: what the executor made for a lost leadership never answers a wr
     const after = cluster.write(1, "INSERT INTO t (id, name) VALUES (77, 'after') RETURNING id");
     await cluster.advance(50);
     writerGate.release();
-    const answer = await cluster.finish(after);
+    const response = await cluster.finish(after);
     ok(
-      new TextDecoder().decode(answer.fields.bytes).includes("77"),
+      new TextDecoder().decode(response.fields.bytes).includes("77"),
       "the answer is that of the write itself",
     );
     for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, COUNT), [["after", 1], ["before", 1]]);
@@ -109,16 +109,16 @@ Deno.test("Node: a leader that was replaced unawares answers nothing from its ol
     );
     strictEqual(metric(cluster.node(1), "is_leader"), 1, "the old leader does not know yet");
     await cluster.finish(cluster.write(2, "INSERT INTO t VALUES (1, 'new')"));
-    let answered = 0;
+    let responded = 0;
     const stale = ["SELECT COUNT(*) FROM t", "INSERT INTO t VALUES (NULL, 1, 2)"].map((sql) =>
-      cluster.write(1, sql, { timeoutMs: 30_000 }).then((answer) => {
-        answered++;
-        return new TextDecoder().decode(answer.fields.bytes);
+      cluster.write(1, sql, { timeoutMs: 30_000 }).then((response) => {
+        responded++;
+        return new TextDecoder().decode(response.fields.bytes);
       })
     );
     stale[1]!.catch(() => {});
     await cluster.advance(100);
-    strictEqual(answered, 0);
+    strictEqual(responded, 0);
     cluster.network.partition([1], [2, 3], false);
     ok((await cluster.finish(stale[0]!)).includes("[[1]]"), "asked again at the new leader");
     await rejects(cluster.finish(stale[1]!), { code: "sql_error" });
@@ -359,7 +359,7 @@ Deno.test("Node: pages of an upload that come out of order are refused, not misp
       method: M,
       request: PeerMethods[M]["request"],
     ): Promise<PeerMethods[M]["answer"]> =>
-      decodeAnswer<M>(
+      decodeResponse<M>(
         await cluster.finish(
           cluster.node(1).member.onCall({ id: 2 }, method, encodeRequest<M>(request, 10_000)),
         ),
@@ -490,7 +490,7 @@ Deno.test("Node: the stages of a write have the times it spent there, and nothin
     writerGate.release();
     await cluster.advance(100);
     cluster.network.partition([1], [2, 3], false);
-    const answers = await Promise.all([cluster.finish(first), cluster.finish(second)]);
+    const responses = await Promise.all([cluster.finish(first), cluster.finish(second)]);
     const spent = stages(leader);
     for (const [name, value] of Object.entries(before)) spent[name] = spent[name]! - value;
     strictEqual(spent["writes"], 2);
@@ -503,7 +503,7 @@ Deno.test("Node: the stages of a write have the times it spent there, and nothin
       ok(spent[name]! >= 0 && spent[name]! < 2 * 20, `nothing held up the ${name}: ${spent[name]}`);
     }
     ok(spent["network"]! >= 2 * 90, `both waited for the others: ${spent["network"]}`);
-    const waitedMs = answers.reduce((sum, { committedMs }) => sum + committedMs!, 0) - startMs -
+    const waitedMs = responses.reduce((sum, { committedMs }) => sum + committedMs!, 0) - startMs -
       (startMs + 20);
     const inAll = ["queue", "sqlite", "log", "fsync", "network"].reduce((sum, name) => sum + spent[name]!, 0);
     ok(Math.abs(inAll - waitedMs) < 1e-6, `${inAll} of ${waitedMs} ms`);
@@ -548,7 +548,7 @@ function stages(node: NodeCluster["members"][number]["node"]): Record<string, nu
 Deno.test("Node: a client's message is answered by the member it is for, or by whoever leads", async () => {
   const cluster = await NodeCluster.start(3);
   for (const { id, node } of cluster.members) {
-    node.answerPassed("echo", (body) => {
+    node.handleForwarded("echo", (body) => {
       if (body[0] === 1 && !node.leads()) throw new NodeError("not_leader", "Not here");
       return Promise.resolve(Uint8Array.of(id, ...body));
     });
@@ -556,11 +556,11 @@ Deno.test("Node: a client's message is answered by the member it is for, or by w
   const leader = mustHave(cluster.leader, "leader");
   const follower = mustHave(cluster.members.find(({ id }) => id !== leader.id), "follower");
   const pass = (to: number | "leader", ...body: number[]) =>
-    cluster.finish(follower.node.passOn(to, { protocol: "echo", body: Uint8Array.from(body) }, 5_000));
+    cluster.finish(follower.node.forward(to, { protocol: "echo", body: Uint8Array.from(body) }, 5_000));
   deepStrictEqual(await pass("leader", 1, 7), Uint8Array.of(leader.id, 1, 7));
   deepStrictEqual(await pass(follower.id, 2), Uint8Array.of(follower.id, 2));
   deepStrictEqual(await pass(leader.id, 3), Uint8Array.of(leader.id, 3));
-  const unknown = follower.node.passOn(leader.id, { protocol: "other", body: new Uint8Array(0) }, 5_000);
+  const unknown = follower.node.forward(leader.id, { protocol: "other", body: new Uint8Array(0) }, 5_000);
   await rejects(cluster.finish(unknown), /does not speak other/);
   await cluster.close();
 });

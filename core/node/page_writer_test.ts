@@ -6,7 +6,7 @@ import type { PageWriter } from "../service/pages.ts";
 
 const OPTIONS = { holder: "a program", holdMs: 600_000, timeoutMs: 10_000 };
 const ROWS = "SELECT a FROM t ORDER BY a";
-const SOUND = "PRAGMA integrity_check";
+const INTACT = "PRAGMA integrity_check";
 
 /** The whole file, as a member shows it. */
 async function fileOf(cluster: NodeCluster, id: NodeId, at?: number): Promise<Uint8Array> {
@@ -46,7 +46,7 @@ Deno.test("PageWriter: its commits are writes like others, for readers, the past
   await cluster.finish(cluster.write(2, "INSERT INTO u VALUES (4)", { idempotencyKey: "twice" }));
   for (const { id } of cluster.members) {
     deepStrictEqual(await cluster.rows(id, "SELECT a FROM t UNION ALL SELECT b FROM u"), [[1], [3], [4]]);
-    deepStrictEqual(await cluster.rows(id, SOUND), [["ok"]]);
+    deepStrictEqual(await cluster.rows(id, INTACT), [["ok"]]);
   }
   await cluster.close();
 });
@@ -115,6 +115,6 @@ Deno.test("PageWriter: short statements, whose sessions stay open, go on where i
   writer.close();
   await cluster.untilShort(1, "writes", () => cluster.finish(cluster.write(1, insert)));
   deepStrictEqual((await cluster.rows(1, "SELECT count(*) = max(a), a > 0 FROM t"))[0], [1, 1]);
-  deepStrictEqual(await cluster.rows(1, SOUND), [["ok"]]);
+  deepStrictEqual(await cluster.rows(1, INTACT), [["ok"]]);
   await cluster.close();
 });

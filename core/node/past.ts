@@ -11,7 +11,7 @@ import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { timeText } from "../base/time_text.ts";
 import type { DatabaseFile } from "../executor/diff_job.ts";
 import type { SqlPool } from "../executor/pool.ts";
-import type { ArchiveDuty } from "../group/archive_duty.ts";
+import type { ArchiveService } from "../group/archive_service.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
@@ -30,7 +30,7 @@ import { hiddenStates } from "./dropped_states.ts";
 export interface PastDeps
   extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive" | "log" | "changed"> {
   readonly clusterId: string;
-  readonly duty: Pick<ArchiveDuty, "status" | "foreignFiles">;
+  readonly duty: Pick<ArchiveService, "status" | "foreignFiles">;
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "unpack" | "pagesWithCode">;
   readonly uploads: Uploads;
@@ -116,7 +116,10 @@ export class Past {
     const database = store.find(name);
     if ("index" in asOf && asOf.index === database?.id && asOf.index === database.visibleFrom) {
       // The database was created empty, so this state needs no history.
-      return { ...this.#loggedState(name, NOTHING.openView()), shows: this.#loggedMoment(name, asOf.index) };
+      return {
+        ...this.#loggedState(name, NOTHING.openView()),
+        shows: this.#loggedPointInTime(name, asOf.index),
+      };
     }
     const found = await this.#openInLog(name, asOf, deadlineMs, (index) => reads.openView(name, index));
     if (!(found instanceof NodeError)) return this.#loggedState(name, found.pages);
@@ -129,7 +132,7 @@ export class Past {
     const { pageSize, pageCount } = restored;
     return {
       source: { file, pageSize, pageCount },
-      shows: archivedMoment(restored),
+      shows: archivedPointInTime(restored),
       close: () => disk.remove(file),
     };
   }
@@ -151,11 +154,11 @@ export class Past {
 
   #loggedState(name: string, view: View): PastState {
     const index = Math.max(view.index, view.namedAt);
-    return { source: view, shows: this.#loggedMoment(name, index), close: () => view.close() };
+    return { source: view, shows: this.#loggedPointInTime(name, index), close: () => view.close() };
   }
 
   /** Gives the time of the last change to this database, ignoring other entries up to the index. */
-  #loggedMoment(name: string, index: LogIndex): PastMoment {
+  #loggedPointInTime(name: string, index: LogIndex): PastMoment {
     const { store, log } = this.#deps;
     const database = store.findAt(name, index);
     const written = database?.feed.lastChange(index)?.index ??
@@ -186,7 +189,7 @@ export class Past {
     const showing = (shows: () => PastMoment): Storing<RestoreAsOfAnswer> => (store) =>
       store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfAnswer>;
     const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
-      const shows = this.#loggedMoment(from, pages.index);
+      const shows = this.#loggedPointInTime(from, pages.index);
       const chunks = fileChunks(pages);
       // An upload that is refused at once does not read them, and would leave the view open.
       return await uploads.restore(name, chunks, timeoutMs, replacing, showing(() => shows))
@@ -200,7 +203,7 @@ export class Past {
     return await uploads.restoreFile(
       name,
       async (path) => {
-        shows = archivedMoment(await this.#fetch(from, asOf, path, found));
+        shows = archivedPointInTime(await this.#fetch(from, asOf, path, found));
       },
       timeoutMs,
       replacing,
@@ -288,9 +291,9 @@ export class Past {
       changeIndexOf(database) <= restored.index;
     if (status === undefined || isPresent) return;
     const reachedMs = clock.wallMs() - status.behindMs;
-    const momentMs = "wallMs" in asOf ? asOf.wallMs : store.times.notBefore(asOf.index) ?? 0;
+    const timestampMs = "wallMs" in asOf ? asOf.wallMs : store.times.notBefore(asOf.index) ?? 0;
     if (
-      Math.min(momentMs, clock.wallMs()) <=
+      Math.min(timestampMs, clock.wallMs()) <=
         Math.max(reachedMs, restored.timeMs) + USUAL_INTERVALS * status.intervalMs
     ) return;
     throw new NodeError(
@@ -310,7 +313,7 @@ function tooManyFetches(database: string, count: number): NodeError {
   return new NodeError("queue_full", message, { limit: { name: "archiveFetchesMax", value } });
 }
 
-function archivedMoment({ index, timeMs, damaged }: RestoredDatabase): PastMoment {
+function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): PastMoment {
   return { index, wallMs: timeMs, source: "archive", damaged: [...damaged.keys()] };
 }
 

@@ -2,7 +2,7 @@ import { clusterHashOf } from "../archive/owners.ts";
 import { StoredFiles } from "../archive/restore_files.ts";
 import { archivedChanges } from "../archive/restore_history.ts";
 import type { Milliseconds } from "../base/ids.ts";
-import type { ArchiveDuty } from "../group/archive_duty.ts";
+import type { ArchiveService } from "../group/archive_service.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { isHiddenInLog } from "../group/reads/name_history.ts";
 import { notFound } from "../group/reads/read_path.ts";
@@ -12,7 +12,7 @@ import { hiddenStates } from "./dropped_states.ts";
 
 export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock" | "changed"> {
   readonly clusterId: string;
-  readonly duty: Pick<ArchiveDuty, "foreignFiles">;
+  readonly duty: Pick<ArchiveService, "foreignFiles">;
 }
 
 const STEP_MS_MIN = 1_000;
@@ -70,7 +70,7 @@ function loggedChanges(
 ): PastChange[] {
   const changes: PastChange[] = [];
   /** Page versions that are told already, by database: a rollback gives the name to another one. */
-  const told = new Map<Database, number>();
+  const reported = new Map<Database, number>();
   for (const endMs of steps) {
     const around = store.times.around(endMs);
     if (around === undefined) continue;
@@ -83,10 +83,10 @@ function loggedChanges(
     changes.push({
       index,
       wallMs: store.times.notBefore(index) ?? endMs,
-      bytes: (change.versionCount - (told.get(database) ?? 0)) * database.pageSize,
+      bytes: (change.versionCount - (reported.get(database) ?? 0)) * database.pageSize,
       source: "log",
     });
-    told.set(database, change.versionCount);
+    reported.set(database, change.versionCount);
   }
   return changes;
 }

@@ -9,7 +9,7 @@ import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";
 
-interface Moment {
+interface PointInTime {
   readonly index: number;
   readonly wallMs: number;
 }
@@ -19,7 +19,7 @@ class Bench {
   readonly store = new MemoryObjectStore();
   cluster!: NodeCluster;
   /** After the first row, the second one … */
-  readonly moments: Moment[] = [];
+  readonly moments: PointInTime[] = [];
 
   static async start(hasArchive = true): Promise<Bench> {
     const bench = new Bench();
@@ -63,8 +63,8 @@ class Bench {
     const { chunks } = await this.cluster.finish(
       this.cluster.node(2).backup(name, 10_000, "linearizable", asOf),
     );
-    const pieces = await this.cluster.finish(Array.fromAsync(chunks));
-    return await this.cluster.finish(new Blob(pieces as BlobPart[]).bytes());
+    const parts = await this.cluster.finish(Array.fromAsync(chunks));
+    return await this.cluster.finish(new Blob(parts as BlobPart[]).bytes());
   }
 
   async count(database: string): Promise<unknown> {
@@ -256,11 +256,11 @@ Deno.test("the indexes of another cluster's archive do not vouch for a moment th
 Deno.test("a branch of the present that has to be restored never comes from the archive", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader } = archiving;
-  const { reads, newEntries } = leader.member.group;
+  const { reads, featureGate } = leader.member.group;
   await archiving.write(TABLE);
   await archiving.settle();
   await archiving.write(addRows(1));
-  Object.defineProperty(newEntries, "areReadByAll", { value: false });
+  Object.defineProperty(featureGate, "areReadByAll", { value: false });
   const late = Promise.withResolvers<void>();
   const copied = reads.copied.bind(reads);
   reads.copied = () => {

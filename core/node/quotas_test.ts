@@ -34,7 +34,7 @@ function run(
   return cluster.finish(cluster.write(id, sql, { database, ...idempotencyKey }));
 }
 
-async function refusal(
+async function rejection(
   work: Promise<unknown>,
 ): Promise<{ code: ErrorCode; limit: unknown; error: NodeError }> {
   try {
@@ -56,7 +56,7 @@ Deno.test("a database at its size quota refuses what makes it larger; DELETE and
   await run(cluster, "full", fill(MIB / 2));
   await run(cluster, "full", "INSERT INTO t VALUES ('small')");
   for (const id of [1, 2]) {
-    const { code, limit, error } = await refusal(run(cluster, "full", fill(MIB / 2), id));
+    const { code, limit, error } = await rejection(run(cluster, "full", fill(MIB / 2), id));
     deepStrictEqual([code, limit], ["database_full", { name: "size_bytes", value: MIB }]);
     ok(error.message.includes(String(MIB)), error.message);
     await run(cluster, "other", fill(MIB));
@@ -64,15 +64,15 @@ Deno.test("a database at its size quota refuses what makes it larger; DELETE and
   deepStrictEqual(await cluster.rows(1, "SELECT length(v) FROM t", { database: "full" }), [[MIB / 2], [5]]);
   // Smaller than it is: what is there stays, and can be deleted.
   await setQuota(cluster, "full", { size: MIB / 8 });
-  await refusal(run(cluster, "full", fill(5_000)));
+  await rejection(run(cluster, "full", fill(5_000)));
   for (let i = 0; i < 200; i++) await run(cluster, "full", "DELETE FROM t WHERE v = 'none'", 1, `key ${i}`);
   // What it returns is kept with its key.
   const returning = "DELETE FROM t WHERE v = 'small' RETURNING hex(zeroblob(100000))";
-  strictEqual((await refusal(run(cluster, "full", returning, 1, "large"))).code, "database_full");
+  strictEqual((await rejection(run(cluster, "full", returning, 1, "large"))).code, "database_full");
   await run(cluster, "full", "DELETE FROM t");
   await run(cluster, "full", "VACUUM");
   await run(cluster, "full", fill(5_000));
-  const { limit } = await refusal(run(cluster, "full", fill(MIB / 8)));
+  const { limit } = await rejection(run(cluster, "full", fill(MIB / 8)));
   deepStrictEqual(limit, { name: "size_bytes", value: MIB / 8 });
   await cluster.close();
 });
@@ -89,11 +89,11 @@ Deno.test("a transaction over several requests and an upload cannot make a datab
     node.beginTransaction("full", { access: "write", timeoutMs: 1_000 }),
   );
   await cluster.finish(transaction.run({ sql: fill(2 * MIB), parameters: [] }, options));
-  const committed = await refusal(cluster.finish(transaction.commit(1_000)));
+  const committed = await rejection(cluster.finish(transaction.commit(1_000)));
   deepStrictEqual(committed.limit, { name: "size_bytes", value: MIB });
   strictEqual(transaction.isOpen, false);
   const { chunks } = await cluster.finish(node.backup("large", 10_000));
-  const uploaded = await refusal(cluster.finish(node.restore("full", chunks, 10_000)));
+  const uploaded = await rejection(cluster.finish(node.restore("full", chunks, 10_000)));
   deepStrictEqual([uploaded.code, uploaded.limit], ["database_full", { name: "size_bytes", value: MIB }]);
   deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: "full" }), [[0]]);
 
@@ -103,8 +103,8 @@ Deno.test("a transaction over several requests and an upload cannot make a datab
     yield new Uint8Array(100);
     await left;
   };
-  const first = refusal(node.restore("full", slow(), 10_000));
-  strictEqual((await refusal(cluster.finish(node.restore("full", slow(), 10_000)))).code, "queue_full");
+  const first = rejection(node.restore("full", slow(), 10_000));
+  strictEqual((await rejection(cluster.finish(node.restore("full", slow(), 10_000)))).code, "queue_full");
   leave();
   strictEqual((await cluster.finish(first)).code, "database_file_invalid");
   await cluster.close();
@@ -116,7 +116,7 @@ Deno.test("a branch has to fit the quota of its own name", async () => {
   await setQuota(cluster, "small", { size: 8_192 });
   const branch = (name: string) =>
     cluster.finish(cluster.node(1).branch("main", { name, timeoutMs: 10_000 }));
-  const { code, limit } = await refusal(branch("small"));
+  const { code, limit } = await rejection(branch("small"));
   deepStrictEqual([code, limit], ["database_full", { name: "size_bytes", value: 8_192 }]);
   await branch("other");
   await cluster.close();
@@ -129,10 +129,10 @@ Deno.test("a database with a rate of writes has no more, whoever leads; a neighb
   const mustBeHeld = async (): Promise<void> => {
     const { id } = cluster.leader as Member;
     const writes = Array.from({ length: 5 }, () => cluster.write(id, fill(1), { database: "busy" }));
-    const answers = await cluster.finish(Promise.allSettled(writes));
-    const refused = answers.filter(({ status }) => status === "rejected") as PromiseRejectedResult[];
-    strictEqual(refused.length, 3);
-    const { code, retry, details } = refused[0]!.reason as NodeError;
+    const responses = await cluster.finish(Promise.allSettled(writes));
+    const rejected = responses.filter(({ status }) => status === "rejected") as PromiseRejectedResult[];
+    strictEqual(rejected.length, 3);
+    const { code, retry, details } = rejected[0]!.reason as NodeError;
     deepStrictEqual([code, retry, details.limit], ["rate_limited", "safe", {
       name: "writes_per_second",
       value: 2,
@@ -163,8 +163,8 @@ Deno.test("quotas hold after a restart", async () => {
   await cluster.restart(1);
   await cluster.advance(1_000);
   const writes = [1, 2, 3].map(() => cluster.write(1, fill(1), { database: "busy" }));
-  const answers = await cluster.finish(Promise.allSettled(writes));
-  deepStrictEqual(answers.map(({ status }) => status), ["fulfilled", "rejected", "rejected"]);
+  const responses = await cluster.finish(Promise.allSettled(writes));
+  deepStrictEqual(responses.map(({ status }) => status), ["fulfilled", "rejected", "rejected"]);
   await cluster.close();
 });
 
@@ -172,7 +172,7 @@ Deno.test("a larger quota holds although the first attempt to read it failed, an
   const cluster = await NodeCluster.start(1);
   await setQuota(cluster, "full", { size: MIB / 4 });
   await run(cluster, "full", "CREATE TABLE t (v)");
-  await refusal(run(cluster, "full", fill(MIB / 2)));
+  await rejection(run(cluster, "full", fill(MIB / 2)));
   const { readerGate } = cluster.member(1);
   readerGate.hold();
   await setQuota(cluster, "full", { size: MIB });
@@ -192,10 +192,10 @@ Deno.test("a rollback applies the size quota to a chosen name, but not to the de
   const rollBack = (keepAs: string, target: { index: number } | { database: string } = { index }) =>
     cluster.finish(cluster.node(1).rollback("big", { target, keepAs, timeoutMs: 10_000 }));
   for (const keepAs of ["copy", "other-undone-20261220-101500"]) {
-    const { code, limit } = await refusal(rollBack(keepAs));
+    const { code, limit } = await rejection(rollBack(keepAs));
     deepStrictEqual([code, limit], ["database_full", { name: "size_bytes", value: MIB }]);
   }
-  strictEqual((await refusal(rollBack("small", { database: "small" }))).code, "database_full");
+  strictEqual((await rejection(rollBack("small", { database: "small" }))).code, "database_full");
   await rollBack("big-undone-20261220-101500");
   await cluster.close();
 });

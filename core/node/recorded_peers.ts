@@ -1,14 +1,14 @@
 import type { PeerAddress } from "../base/ports.ts";
 import { type NodeIdentity, writeNodeIdentity } from "../log/node_identity.ts";
-import type { MemberOptions } from "./member_options.ts";
+import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
 
 /** Keeps `node.json` true: where the other members are, for a start without a usable log, and which versions may open the folder. */
 export class RecordedPeers {
-  readonly #options: Pick<MemberOptions, "disk" | "events" | "addresses">;
+  readonly #options: Pick<NodeRuntimeOptions, "disk" | "events" | "addresses">;
   #identity: NodeIdentity;
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(options: Pick<MemberOptions, "disk" | "events" | "addresses" | "identity">) {
+  constructor(options: Pick<NodeRuntimeOptions, "disk" | "events" | "addresses" | "identity">) {
     this.#options = options;
     this.#identity = options.identity;
   }
@@ -26,12 +26,12 @@ export class RecordedPeers {
   }
 
   /** See `NodeIdentity`. Settles when the file says so. */
-  async setOwnTables(hasOwnTables: boolean): Promise<void> {
+  async setSystemTables(hasOwnTables: boolean): Promise<void> {
     if (hasOwnTables !== (this.#identity.hasOwnTables ?? false)) await this.#write({ hasOwnTables });
   }
 
   /** See `NodeIdentity`. Without the mark an older version still does not start: it only has a worse explanation. */
-  setNewEntries(hasNewEntries: boolean): void {
+  setGatedEntries(hasNewEntries: boolean): void {
     if (hasNewEntries === (this.#identity.hasNewEntries ?? false)) return;
     this.#write({ hasNewEntries }).catch((error) => {
       this.#options.events.event("format_not_recorded", { reason: String(error) });

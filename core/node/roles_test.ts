@@ -1,7 +1,7 @@
 /** Members of every role in clusters of whole nodes: what they receive, what they answer, who follows whom. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
-import { decodeAnswer, encodeRequest } from "./calls/peer_calls.ts";
+import { decodeResponse, encodeRequest } from "./calls/peer_calls.ts";
 import type { MemberChange } from "../service/cluster.ts";
 
 const TABLE = "CREATE TABLE t (x)";
@@ -284,13 +284,13 @@ Deno.test("Node: no member loses its vote while the others have no majority with
   const cluster = await NodeCluster.start(3);
   cluster.network.partition([2], [1, 3]);
   await cluster.advance(5_000);
-  const refused = {
+  const rejected = {
     code: "membership_change_refused",
     message: /nothing is heard from member 2; start them again, or remove them first/,
   };
   for (const id of [1, 3]) {
-    await rejects(cluster.finish(cluster.node(3).removeMember(id, 5_000)), refused);
-    await rejects(change(cluster, 1, id, { role: "stand_by" }), refused);
+    await rejects(cluster.finish(cluster.node(3).removeMember(id, 5_000)), rejected);
+    await rejects(change(cluster, 1, id, { role: "stand_by" }), rejected);
   }
   await cluster.finish(cluster.node(3).removeMember(2, 5_000));
   await cluster.finish(cluster.node(1).removeMember(3, 5_000));
@@ -363,7 +363,7 @@ Deno.test("Node: the cluster remembers the certificate that a new member has sho
   const newcomer = { raftAddress: "127.0.0.1:1", httpAddress: "127.0.0.1:2", certificateName: "said" };
   const request = encodeRequest<"join">(newcomer, 5_000);
   const joined = cluster.node(1).member.onCall({ id: 0, certificateName: "shown" }, "join", request);
-  const { membership } = decodeAnswer<"join">(await cluster.finish(joined));
+  const { membership } = decodeResponse<"join">(await cluster.finish(joined));
   deepStrictEqual(membership.members.map(({ certificateName }) => certificateName), [undefined, "shown"]);
   await cluster.close();
 });

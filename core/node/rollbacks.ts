@@ -3,7 +3,7 @@ import type { Clock } from "../base/ports.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
 import type { RollbackAnswer, RollbackOptions } from "../service/databases.ts";
-import { type KeyedChanges, momentOf } from "./keyed_changes.ts";
+import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
 export interface RollbackDeps {
@@ -22,7 +22,7 @@ export async function rollBack(
   const { target, keepAs, isNameGenerated, idempotencyKey, timeoutMs } = options;
   const request = [
     "rollback",
-    "database" in target ? target.database : momentOf(target),
+    "database" in target ? target.database : pointInTimeOf(target),
     isNameGenerated ? null : keepAs,
   ];
   const { index, shows, keptAs } = await deps.keyed.run(

@@ -170,8 +170,8 @@ Deno.test("a damaged page met on the main thread costs its instance and one quer
   const texts = [BY_ID, "SELECT id, v FROM t WHERE id = ?"] as const;
   const read = (sql: string, id: number) => cluster.rows(1, sql, { parameters: [id], level: "stale" });
   for (const sql of texts) await cluster.untilShort(1, "reads", () => read(sql, 1));
-  const damagedPage = 20;
-  cluster.member(1).disk.flipBit("db/main.db", damagedPage * 4096 + 77, 3);
+  const corruptPage = 20;
+  cluster.member(1).disk.flipBit("db/main.db", corruptPage * 4096 + 77, 3);
   const failed: number[] = [];
   for (let id = 1; id <= 40; id++) {
     await read(BY_ID, id).catch(({ code }) => failed.push(code === "data_damaged" ? id : -1));
@@ -243,7 +243,7 @@ Deno.test("four databases have a place on the main thread, and one a second may 
 
 /** Whether node 1 answers at once, and what. */
 function rowsNow(cluster: NodeCluster, options: Partial<QueryRequest>): unknown[][] | undefined {
-  const answer = cluster.node(1).query({
+  const response = cluster.node(1).query({
     database: "main",
     sql: BY_ID,
     parameters: [1],
@@ -253,11 +253,11 @@ function rowsNow(cluster: NodeCluster, options: Partial<QueryRequest>): unknown[
     rowShape: "arrays",
     ...options,
   });
-  if (answer instanceof Promise) {
-    answer.catch(() => {});
+  if (response instanceof Promise) {
+    response.catch(() => {});
     return undefined;
   }
-  return JSON.parse(`{${new TextDecoder().decode(answer.fields.bytes)}}`).rows;
+  return JSON.parse(`{${new TextDecoder().decode(response.fields.bytes)}}`).rows;
 }
 
 Deno.test("a short query that has nothing to wait for is answered in the same turn", async () => {

@@ -7,13 +7,13 @@ import { Log } from "../log/log.ts";
 const INSERT = "INSERT INTO t (v) VALUES (?)";
 const ALL = "SELECT id, v FROM t ORDER BY id";
 
-interface Answer {
+interface Response {
   readonly changes: number;
   readonly last_insert_rowid: number;
   readonly rows?: unknown[][];
 }
 
-type Run = (sql: string, parameters?: readonly (number | string)[]) => Promise<Answer>;
+type Run = (sql: string, parameters?: readonly (number | string)[]) => Promise<Response>;
 
 async function withTable(
   body: (cluster: NodeCluster, run: Run) => Promise<void>,
@@ -47,8 +47,8 @@ Deno.test("short writes that were run twice run on the main thread, and every no
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     for (let row = rows + 1; row <= rows + 50; row++) {
-      const answer = await run(INSERT, [`row ${row}`]);
-      deepStrictEqual([answer.changes, answer.last_insert_rowid], [1, row]);
+      const response = await run(INSERT, [`row ${row}`]);
+      deepStrictEqual([response.changes, response.last_insert_rowid], [1, row]);
     }
     strictEqual(shortWrites(cluster), 51);
     const expected = await cluster.rows(1, ALL);
@@ -208,8 +208,8 @@ Deno.test("a damaged page met by a write on the main thread is found by the exec
     const update = "UPDATE large SET v = 'small' WHERE id = ?";
     await cluster.untilShort(1, "writes", () => run(update, [1]));
     await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
-    const damagedPage = 20;
-    cluster.member(1).disk.flipBit("db/main.db", damagedPage * 4096 + 77, 3);
+    const corruptPage = 20;
+    cluster.member(1).disk.flipBit("db/main.db", corruptPage * 4096 + 77, 3);
     for (let id = 2; id <= 40; id++) {
       await run(update, [id]).catch(async ({ code }) => {
         strictEqual(code, "data_damaged");

@@ -23,7 +23,7 @@ function insert(cluster: NodeCluster, id: number, value: number, idempotencyKey?
 const executorsLost = (cluster: NodeCluster): number =>
   cluster.members.reduce((sum, { node }) => sum + metric(node, "executors_replaced_total"), 0);
 
-const refusedAt = (cluster: NodeCluster): number[] =>
+const rejectedAt = (cluster: NodeCluster): number[] =>
   cluster.members.map(({ node }) => metric(node, "refused_statements"));
 
 Deno.test("a query that has ended two executors, of any members, is refused by all of them, and status says so", async () => {
@@ -37,7 +37,7 @@ Deno.test("a query that has ended two executors, of any members, is refused by a
     deepStrictEqual(await query(id, 1), [[2]]);
   }
   await cluster.advance(100);
-  deepStrictEqual(refusedAt(cluster), [1, 1, 1]);
+  deepStrictEqual(rejectedAt(cluster), [1, 1, 1]);
   for (const id of [1, 2, 3]) {
     await rejects(query(id, DEADLY), { code: "engine_failed", message: /has ended 2 of .* for 5 min/ });
     deepStrictEqual(await query(id, 2), [[3]]);
@@ -74,17 +74,17 @@ Deno.test("a write that ends executors takes no other one along, and is refused 
 Deno.test("a statement of a transaction counts like any other; a refused one leaves the transaction open", async () => {
   const cluster = await started();
   const statement: Statement = { sql: INSERT, parameters: [DEADLY] };
-  const answer = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
+  const response = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
   const begin = () =>
     cluster.finish(cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 5_000 }));
   for (let times = 0; times < 2; times++) {
     const transaction = await begin();
-    await rejects(cluster.finish(transaction.run(statement, answer)), { code: "engine_failed" });
+    await rejects(cluster.finish(transaction.run(statement, response)), { code: "engine_failed" });
     strictEqual(transaction.isOpen, false);
   }
   const transaction = await begin();
-  await rejects(cluster.finish(transaction.run(statement, answer)), { message: /has ended 2 of/ });
-  await cluster.finish(transaction.run({ ...statement, parameters: [1] }, answer));
+  await rejects(cluster.finish(transaction.run(statement, response)), { message: /has ended 2 of/ });
+  await cluster.finish(transaction.run({ ...statement, parameters: [1] }, response));
   await cluster.finish(transaction.commit(5_000));
   await rejects(insert(cluster, 1, DEADLY), { message: /has ended 2 of/ });
   deepStrictEqual(await cluster.rows(1, "SELECT v FROM t"), [[1]]);
@@ -100,6 +100,6 @@ Deno.test("a member that was away learns which statements the others refuse", as
   await cluster.boot(3);
   await cluster.until(() => cluster.node(3).isReady());
   await cluster.advance(100);
-  deepStrictEqual(refusedAt(cluster), [1, 1, 1]);
+  deepStrictEqual(rejectedAt(cluster), [1, 1, 1]);
   await cluster.close();
 });

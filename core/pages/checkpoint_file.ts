@@ -9,7 +9,7 @@ import {
   nameOfDatabaseFile,
   writeCheckpointMeta,
 } from "./checkpoint_meta.ts";
-import { PageDamageError } from "./page_damage.ts";
+import { PageCorruptionError } from "./page_corruption.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
 
 /** Reads bytes of the log by position. */
@@ -154,7 +154,7 @@ class PageCopy {
     this.#log.readAt(position, page);
     const expected = this.#copy.checksums[i] as number;
     if (crc32(page) !== expected) {
-      throw new PageDamageError({ place: "log", position, pageNumber, at: this.#copy.index, expected });
+      throw new PageCorruptionError({ place: "log", position, pageNumber, at: this.#copy.index, expected });
     }
     this.#sums.writer.add(expected);
     this.#file.writeAt(page, (pageNumber - 1) * this.#copy.pageSize);

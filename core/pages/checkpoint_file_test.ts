@@ -8,7 +8,7 @@ import {
   metaFile,
   readCheckpointMeta,
 } from "./checkpoint_meta.ts";
-import { PageDamageError } from "./page_damage.ts";
+import { PageCorruptionError } from "./page_corruption.ts";
 import { encodeSumsHeader, PageSumReader, sumFile } from "./page_sums.ts";
 
 const PAGE = 512;
@@ -136,7 +136,7 @@ Deno.test("copyPages() refuses a page that is not what was written, and copies a
     },
   };
   await rejects(copyPages(disk, flipped, copy), (error) => {
-    if (!(error instanceof PageDamageError)) return false;
+    if (!(error instanceof PageCorruptionError)) return false;
     const expected = sumOf(102);
     deepStrictEqual(error.damage, { place: "log", position: 102, pageNumber: 2, at: INDEX, expected });
     return true;

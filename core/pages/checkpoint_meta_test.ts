@@ -5,12 +5,12 @@ import { decodeCheckpointMeta, encodeCheckpointMeta } from "./checkpoint_meta.ts
 const META = { databaseId: 3, pageSize: 512, pageCount: 4, index: 99, hasSums: true, copiedThrough: 120 };
 
 Deno.test("decodeCheckpointMeta() refuses a record with any byte changed", () => {
-  const sound = encodeCheckpointMeta(META);
-  deepStrictEqual(decodeCheckpointMeta(sound), META);
-  for (let at = 0; at < sound.length - 1; at++) {
-    const damaged = sound.slice();
-    damaged[at] = damaged[at]! ^ 1;
-    throws(() => decodeCheckpointMeta(damaged), `byte ${at}`);
+  const intact = encodeCheckpointMeta(META);
+  deepStrictEqual(decodeCheckpointMeta(intact), META);
+  for (let at = 0; at < intact.length - 1; at++) {
+    const corrupt = intact.slice();
+    corrupt[at] = corrupt[at]! ^ 1;
+    throws(() => decodeCheckpointMeta(corrupt), `byte ${at}`);
   }
 });
 

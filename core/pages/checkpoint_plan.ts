@@ -41,7 +41,7 @@ export function orderCheckpoint(database: Database, index: LogIndex): Checkpoint
 export function planCheckpoint({ versions, ...order }: CheckpointOrder): CheckpointCopy {
   const { index, record } = order;
   const pages = new PageIndex(record?.index, record?.pageCount);
-  for (const piece of versions) pages.add(piece, index);
+  for (const chunk of versions) pages.add(chunk, index);
   const pageCount = pages.pageCountAt(index);
   return {
     ...order,

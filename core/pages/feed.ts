@@ -9,8 +9,8 @@ export const Field = { index: 0, pageCount: 1, pageNumber: 2, position: 3, check
 export const FIELDS = 5;
 
 /** Versions kept together, and told at once: some milliseconds for whoever follows. */
-const PIECE_VERSIONS_MAX = 4_096;
-const PIECE_VERSIONS_MIN = 8;
+const CHUNK_VERSIONS_MAX = 4_096;
+const CHUNK_VERSIONS_MIN = 8;
 
 export interface PageVersions {
   readonly pageNumbers: Uint32Array;
@@ -25,7 +25,7 @@ export interface PageVersions {
  */
 export class Feed {
   /** All but the last are full. */
-  #pieces: Float64Array[] = [];
+  #chunks: Float64Array[] = [];
   /** Versions are numbered; this is the first one of the first piece. */
   #first = 0;
   #begin = 0;
@@ -51,27 +51,27 @@ export class Feed {
   append(index: LogIndex, pageCount: number, { pageNumbers, positions, checksums }: PageVersions): void {
     for (let i = 0; i < pageNumbers.length; i++) {
       const offset = this.#end++ - this.#first;
-      const at = offset % PIECE_VERSIONS_MAX * FIELDS;
-      const piece = this.#pieceFor(offset);
-      piece[at + Field.index] = index;
-      piece[at + Field.pageCount] = pageCount;
-      piece[at + Field.pageNumber] = pageNumbers[i] as number;
-      piece[at + Field.position] = positions[i] as number;
-      piece[at + Field.checksum] = checksums[i] as number;
+      const at = offset % CHUNK_VERSIONS_MAX * FIELDS;
+      const chunk = this.#chunkFor(offset);
+      chunk[at + Field.index] = index;
+      chunk[at + Field.pageCount] = pageCount;
+      chunk[at + Field.pageNumber] = pageNumbers[i] as number;
+      chunk[at + Field.position] = positions[i] as number;
+      chunk[at + Field.checksum] = checksums[i] as number;
     }
   }
 
   /** Small databases have small pieces. */
-  #pieceFor(offset: number): Float64Array {
-    const at = Math.floor(offset / PIECE_VERSIONS_MAX);
-    const piece = this.#pieces[at];
-    const length = (offset % PIECE_VERSIONS_MAX + 1) * FIELDS;
-    if (piece !== undefined && length <= piece.length) return piece;
+  #chunkFor(offset: number): Float64Array {
+    const at = Math.floor(offset / CHUNK_VERSIONS_MAX);
+    const chunk = this.#chunks[at];
+    const length = (offset % CHUNK_VERSIONS_MAX + 1) * FIELDS;
+    if (chunk !== undefined && length <= chunk.length) return chunk;
     const grown = new Float64Array(
-      Math.min(Math.max(2 * (piece?.length ?? 0), PIECE_VERSIONS_MIN * FIELDS), PIECE_VERSIONS_MAX * FIELDS),
+      Math.min(Math.max(2 * (chunk?.length ?? 0), CHUNK_VERSIONS_MIN * FIELDS), CHUNK_VERSIONS_MAX * FIELDS),
     );
-    if (piece !== undefined) grown.set(piece);
-    return this.#pieces[at] = grown;
+    if (chunk !== undefined) grown.set(chunk);
+    return this.#chunks[at] = grown;
   }
 
   publish(commitIndex: LogIndex): void {
@@ -81,7 +81,7 @@ export class Feed {
   /** Another leader's log does not have what came from `index` on. Nobody but the writer has read it. */
   dropFrom(index: LogIndex): void {
     this.#end = Math.max(this.#publishedEnd, this.#endOf(index - 1));
-    this.#pieces.length = Math.ceil((this.#end - this.#first) / PIECE_VERSIONS_MAX);
+    this.#chunks.length = Math.ceil((this.#end - this.#first) / CHUNK_VERSIONS_MAX);
   }
 
   /** The `.db` file holds everything up to `index`. */
@@ -89,32 +89,32 @@ export class Feed {
     this.#begin = this.#endOf(index);
     this.#publishedEnd = Math.max(this.#publishedEnd, this.#begin);
     const isEmpty = this.#begin === this.#end;
-    const pieces = isEmpty
-      ? this.#pieces.length
-      : Math.floor((this.#begin - this.#first) / PIECE_VERSIONS_MAX);
-    this.#pieces.splice(0, pieces);
-    this.#first = isEmpty ? this.#end : this.#first + pieces * PIECE_VERSIONS_MAX;
+    const chunks = isEmpty
+      ? this.#chunks.length
+      : Math.floor((this.#begin - this.#first) / CHUNK_VERSIONS_MAX);
+    this.#chunks.splice(0, chunks);
+    this.#first = isEmpty ? this.#end : this.#first + chunks * CHUNK_VERSIONS_MAX;
   }
 
   /** Versions that lie together, from number `from` on and before `end`; none when there are no such. */
   read(from: number, end: number): Float64Array {
     const offset = from - this.#first;
-    const piece = this.#pieces[Math.floor(offset / PIECE_VERSIONS_MAX)];
-    const start = offset % PIECE_VERSIONS_MAX;
-    const count = Math.min(Math.max(0, end - from), PIECE_VERSIONS_MAX - start);
-    return piece?.subarray(start * FIELDS, (start + count) * FIELDS) ?? new Float64Array(0);
+    const chunk = this.#chunks[Math.floor(offset / CHUNK_VERSIONS_MAX)];
+    const start = offset % CHUNK_VERSIONS_MAX;
+    const count = Math.min(Math.max(0, end - from), CHUNK_VERSIONS_MAX - start);
+    return chunk?.subarray(start * FIELDS, (start + count) * FIELDS) ?? new Float64Array(0);
   }
 
   /** Everything up to `index`. */
   through(index: LogIndex): Float64Array[] {
     const end = this.#endOf(index);
-    const pieces: Float64Array[] = [];
+    const chunks: Float64Array[] = [];
     for (let from = this.#begin; from < end;) {
-      const piece = this.read(from, end);
-      pieces.push(piece);
-      from += piece.length / FIELDS;
+      const chunk = this.read(from, end);
+      chunks.push(chunk);
+      from += chunk.length / FIELDS;
     }
-    return pieces;
+    return chunks;
   }
 
   /** The oldest bytes that are not in the file, in the log. */
@@ -163,8 +163,8 @@ export class Feed {
 
   #field(number: number, field: number): number {
     const offset = number - this.#first;
-    const piece = this.#pieces[Math.floor(offset / PIECE_VERSIONS_MAX)] as Float64Array;
-    return piece[offset % PIECE_VERSIONS_MAX * FIELDS + field] as number;
+    const chunk = this.#chunks[Math.floor(offset / CHUNK_VERSIONS_MAX)] as Float64Array;
+    return chunk[offset % CHUNK_VERSIONS_MAX * FIELDS + field] as number;
   }
 }
 

@@ -75,9 +75,9 @@ Deno.test("a transaction of any size is told in pieces", () => {
   bench.append([7], count);
   bench.publish();
   const cursor = new FeedCursor(bench.database, "published");
-  const pieces = cursor.readAll().map(({ versions }) => versions.length / FIELDS);
-  ok(pieces.length > 2 && Math.max(...pieces) < count / 2, `${pieces}`);
-  strictEqual(pieces.reduce((sum, length) => sum + length, 0), count + 1);
+  const chunks = cursor.readAll().map(({ versions }) => versions.length / FIELDS);
+  ok(chunks.length > 2 && Math.max(...chunks) < count / 2, `${chunks}`);
+  strictEqual(chunks.reduce((sum, length) => sum + length, 0), count + 1);
   const follower = new Follower(bench.database, "published");
   follower.follow();
   deepStrictEqual([follower.pages.locate(7, 2), follower.pages.locate(7, 3)], [undefined, 3_000_007]);

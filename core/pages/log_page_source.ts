@@ -4,7 +4,7 @@ import { crc32 } from "../codec/crc32.ts";
 import type { SegmentReader } from "../log/segment_reader.ts";
 import { nameOfDatabaseFile } from "./checkpoint_meta.ts";
 import type { DatabaseFile, FeedUpdate } from "./feed.ts";
-import { type DamagedPlace, type PageDamage, PageDamageError } from "./page_damage.ts";
+import { type CorruptPlace, type PageCorruption, PageCorruptionError } from "./page_corruption.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 import { PageSumReader } from "./page_sums.ts";
 
@@ -17,21 +17,21 @@ export class LogPageSource {
   readonly #segments: SegmentReader;
   #database: DatabaseFile;
   readonly #pages = new PageIndex();
-  readonly #onDamage: (damage: PageDamage) => void;
+  readonly #onCorruption: (corruption: PageCorruption) => void;
   #file: DiskFile | undefined;
   #sums: PageSumReader | undefined;
   /** Views set it; a writer stays at the tip. */
   at: LogIndex = Infinity;
 
-  /** @param onDamage hears of each damaged page before `readPage` throws */
+  /** @param onCorruption hears of each damaged page before `readPage` throws */
   constructor(
     disk: Disk,
     segments: SegmentReader,
     database: DatabaseFile,
-    onDamage: (damage: PageDamage) => void = () => {},
+    onCorruption: (corruption: PageCorruption) => void = () => {},
   ) {
     this.#disk = disk;
-    this.#onDamage = onDamage;
+    this.#onCorruption = onCorruption;
     this.#segments = segments;
     this.#database = database;
   }
@@ -68,7 +68,7 @@ export class LogPageSource {
     } else {
       const { position, checksum } = version;
       this.#segments.readAt(position, into);
-      if (crc32(into) !== checksum) this.#damaged(pageNumber, checksum, { place: "log", position });
+      if (crc32(into) !== checksum) this.#corrupt(pageNumber, checksum, { place: "log", position });
     }
     return true;
   }
@@ -94,13 +94,13 @@ export class LogPageSource {
     // What is kept of the checksums may be older than a repair.
     sums.close();
     const expected = sums.get(pageNumber);
-    if (expected !== sum) this.#damaged(pageNumber, expected, { place: "file", path });
+    if (expected !== sum) this.#corrupt(pageNumber, expected, { place: "file", path });
   }
 
-  #damaged(pageNumber: PageNumber, expected: number | undefined, place: DamagedPlace): never {
-    const damage: PageDamage = { ...place, pageNumber, at: this.at, expected };
-    this.#onDamage(damage);
-    throw new PageDamageError(damage);
+  #corrupt(pageNumber: PageNumber, expected: number | undefined, place: CorruptPlace): never {
+    const corruption: PageCorruption = { ...place, pageNumber, at: this.at, expected };
+    this.#onCorruption(corruption);
+    throw new PageCorruptionError(corruption);
   }
 
   #closeFile(): void {

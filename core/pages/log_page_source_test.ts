@@ -9,7 +9,7 @@ import { Database } from "./database.ts";
 import { decodeEntryBody, encodePages, framePositions, type PagesBody } from "./entry_body.ts";
 import { type DatabaseFile, FeedCursor } from "./feed.ts";
 import { LogPageSource } from "./log_page_source.ts";
-import { type PageDamage, PageDamageError } from "./page_damage.ts";
+import { type PageCorruption, PageCorruptionError } from "./page_corruption.ts";
 import { encodeSumsHeader } from "./page_sums.ts";
 
 const PAGE = 512;
@@ -25,7 +25,7 @@ class Bench {
   /** A file of three pages is its checkpoint. */
   readonly database = new Database(1, "main", PAGE, true, { index: 1, pageCount: 3 });
   readonly segments: SegmentReader;
-  readonly damage: PageDamage[] = [];
+  readonly damage: PageCorruption[] = [];
   cursor = new FeedCursor(this.database, "published");
 
   constructor(readonly disk: SimDisk, readonly log: Log) {
@@ -75,7 +75,7 @@ class Bench {
       this.disk,
       this.segments,
       described,
-      (damage) => this.damage.push(damage),
+      (corruption) => this.damage.push(corruption),
     );
     this.cursor = new FeedCursor(this.database, "published");
     this.follow(source, described);
@@ -161,7 +161,7 @@ function found(source: LogPageSource, count: number): unknown[] {
       source.readPage(i + 1, page);
       return page[PAGE - 1];
     } catch (error) {
-      if (error instanceof PageDamageError) return "damaged";
+      if (error instanceof PageCorruptionError) return "damaged";
       throw error;
     }
   });
@@ -191,8 +191,8 @@ Deno.test("LogPageSource finds a bit that changed in the .db file or in its chec
     source.at = 7;
     deepStrictEqual(found(source, 3), [1, "damaged", 3], path);
     strictEqual(bench.damage.length, 1);
-    const { expected, ...damage } = bench.damage[0]!;
-    deepStrictEqual(damage, { place: "file", path: "db/main.db", pageNumber: 2, at: 7 });
+    const { expected, ...corruption } = bench.damage[0]!;
+    deepStrictEqual(corruption, { place: "file", path: "db/main.db", pageNumber: 2, at: 7 });
     strictEqual(expected === crc32(new Uint8Array(PAGE).fill(2)), path === "db/main.db");
     bench.disk.flipBit(path, offset, 0);
     deepStrictEqual(found(source, 3), [1, 2, 3], "repaired, with the same source");

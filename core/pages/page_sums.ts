@@ -88,7 +88,7 @@ export class PageSumReader {
   #load(number: number): Block {
     if (this.#file === undefined && !this.#disk.exists(this.#path)) return NO_SUMS;
     this.#file ??= this.#disk.openFile(this.#path, "read");
-    const bytes = this.#takeRoom();
+    const bytes = this.#takeSpace();
     const read = this.#file.readAt(bytes, offsetOf(number * BLOCK_SUMS + 1));
     const block = { bytes, sums: new DataView(bytes.buffer), count: Math.floor(read / SUM_BYTES) };
     this.#blocks.set(number, block);
@@ -96,7 +96,7 @@ export class PageSumReader {
   }
 
   /** The memory of the oldest block when there are enough: making new costs as much as reading. */
-  #takeRoom(): Uint8Array<ArrayBuffer> {
+  #takeSpace(): Uint8Array<ArrayBuffer> {
     const [oldest] = this.#blocks;
     if (this.#blocks.size < BLOCKS_KEPT_MAX || oldest === undefined) return new Uint8Array(BLOCK_BYTES);
     this.#blocks.delete(oldest[0]);

@@ -21,14 +21,14 @@ async function write(disk: SimDisk, sums: Iterable<number>): Promise<void> {
 }
 
 Deno.test("decodeSumsHeader() refuses a header with any bit changed, and names a newer version", () => {
-  const sound = encodeSumsHeader(65_536);
-  strictEqual(decodeSumsHeader(sound), 65_536);
-  for (let bit = 0; bit < sound.length * 8; bit++) {
-    const damaged = sound.slice();
-    damaged[bit >> 3]! ^= 1 << (bit & 7);
-    throws(() => decodeSumsHeader(damaged), `bit ${bit}`);
+  const intact = encodeSumsHeader(65_536);
+  strictEqual(decodeSumsHeader(intact), 65_536);
+  for (let bit = 0; bit < intact.length * 8; bit++) {
+    const corrupt = intact.slice();
+    corrupt[bit >> 3]! ^= 1 << (bit & 7);
+    throws(() => decodeSumsHeader(corrupt), `bit ${bit}`);
   }
-  throws(() => decodeSumsHeader(sound.subarray(0, 15)));
+  throws(() => decodeSumsHeader(intact.subarray(0, 15)));
 });
 
 Deno.test("PageSumReader gives what PageSumWriter was given, over many blocks, and nothing beyond the end", async () => {

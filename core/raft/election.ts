@@ -6,7 +6,7 @@ import type { RaftState } from "./state.ts";
 export function admit(state: RaftState, message: Message): boolean {
   if (message.term > state.term) return admitNewer(state, message);
   if (message.term < state.term) {
-    answerOlder(state, message);
+    handleOlder(state, message);
     return false;
   }
   return true;
@@ -16,7 +16,7 @@ function admitNewer(state: RaftState, message: Message): boolean {
   switch (message.kind) {
     case "vote":
       // Whoever may hold a lease relies on it, also when leadership is handed over.
-      if (state.promise.isBinding || (!message.transfer && heardLeaderRecently(state))) return false;
+      if (state.promise.isBinding || (!message.transfer && hadRecentLeaderContact(state))) return false;
       // A dry run promises nothing, so it raises no term.
       if (!message.preVote) state.becomeFollower(message.term, 0);
       return true;
@@ -37,13 +37,13 @@ function admitNewer(state: RaftState, message: Message): boolean {
  * A removed or half-connected node must not depose a leader that the others hear (thesis, 4.2.3). A leader relies on
  * its own check of the quorum instead.
  */
-function heardLeaderRecently(state: RaftState): boolean {
+function hadRecentLeaderContact(state: RaftState): boolean {
   if (state.role === "leader") return true;
   return state.leaderId !== 0 && state.electionElapsed < state.options.electionTicks;
 }
 
 /** Some senders of an older term must learn of ours, or they would be stuck. */
-function answerOlder(state: RaftState, message: Message): void {
+function handleOlder(state: RaftState, message: Message): void {
   const { id, term, outbox } = state;
   const to = message.from;
   switch (message.kind) {

@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { type BenchStart, RaftBench } from "../../tests/support/raft_bench.ts";
+import { type BenchStart, RaftFixture } from "../../tests/support/raft_fixture.ts";
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import type { Message, VoteMessage } from "./message.ts";
 
@@ -27,8 +27,8 @@ const heartbeat = (from: number, term: number): Message => ({
 });
 
 /** What node 1 in term 4 answers: `[granted, term]`, or undefined for no answer. */
-function answer(message: VoteMessage, start: BenchStart = {}, before: Message[] = []): unknown {
-  const bench = new RaftBench({ term: 4, ...start });
+function respond(message: VoteMessage, start: BenchStart = {}, before: Message[] = []): unknown {
+  const bench = new RaftFixture({ term: 4, ...start });
   for (const each of before) bench.receive(each);
   bench.receive(message);
   bench.sync();
@@ -38,20 +38,20 @@ function answer(message: VoteMessage, start: BenchStart = {}, before: Message[] 
 
 Deno.test("onVote() grants to a log that is up to date: later last term first, then length", () => {
   const log = { terms: [2, 4] };
-  deepStrictEqual(answer(asks({ lastTerm: 4, lastIndex: 3 }), log), [true, 5]);
-  deepStrictEqual(answer(asks({ lastTerm: 4, lastIndex: 2 }), log), [false, 5]);
-  deepStrictEqual(answer(asks({ lastTerm: 5, lastIndex: 1 }), log), [true, 5]);
-  deepStrictEqual(answer(asks({ lastTerm: 3, lastIndex: 99 }), log), [false, 5]);
+  deepStrictEqual(respond(asks({ lastTerm: 4, lastIndex: 3 }), log), [true, 5]);
+  deepStrictEqual(respond(asks({ lastTerm: 4, lastIndex: 2 }), log), [false, 5]);
+  deepStrictEqual(respond(asks({ lastTerm: 5, lastIndex: 1 }), log), [true, 5]);
+  deepStrictEqual(respond(asks({ lastTerm: 3, lastIndex: 99 }), log), [false, 5]);
 });
 
 Deno.test("onVote() gives one vote a term, and the same one again when asked again", () => {
-  deepStrictEqual(answer(asks({ term: 4 }), { vote: 3 }), [false, 4]);
-  deepStrictEqual(answer(asks({ term: 4 }), { vote: 2 }), [true, 4]);
-  deepStrictEqual(answer(asks({ term: 4, from: 3 }), {}, [asks({ term: 4 })]), [true, 4]);
+  deepStrictEqual(respond(asks({ term: 4 }), { vote: 3 }), [false, 4]);
+  deepStrictEqual(respond(asks({ term: 4 }), { vote: 2 }), [true, 4]);
+  deepStrictEqual(respond(asks({ term: 4, from: 3 }), {}, [asks({ term: 4 })]), [true, 4]);
 });
 
 Deno.test("onVote() does not give a second vote of the term to another candidate", () => {
-  const bench = new RaftBench({ term: 4 });
+  const bench = new RaftFixture({ term: 4 });
   bench.receive(asks());
   bench.receive(asks({ from: 3 }));
   bench.sync();
@@ -59,7 +59,7 @@ Deno.test("onVote() does not give a second vote of the term to another candidate
 });
 
 Deno.test("onVote() of a pre-vote promises nothing: neither term nor vote changes", () => {
-  const bench = new RaftBench({ term: 4, vote: 3 });
+  const bench = new RaftFixture({ term: 4, vote: 3 });
   bench.receive(asks({ preVote: true }));
   bench.receive(asks({ preVote: true, from: 3, term: 9 }));
   // A grant names the term asked for.
@@ -72,19 +72,19 @@ Deno.test("onVote() of a pre-vote promises nothing: neither term nor vote change
 });
 
 Deno.test("admit() answers a pre-vote of an older term with the present one, a vote not at all", () => {
-  deepStrictEqual(answer(asks({ preVote: true, term: 3 })), [false, 4]);
-  deepStrictEqual(answer(asks({ term: 3 })), undefined);
+  deepStrictEqual(respond(asks({ preVote: true, term: 3 })), [false, 4]);
+  deepStrictEqual(respond(asks({ term: 3 })), undefined);
 });
 
 Deno.test("admit() ignores candidates while a leader is heard, unless the leader hands over", () => {
   const heard = [heartbeat(3, 4)];
-  deepStrictEqual(answer(asks(), {}, heard), undefined);
-  deepStrictEqual(answer(asks({ preVote: true }), {}, heard), undefined);
-  deepStrictEqual(answer(asks({ transfer: true }), {}, heard), [true, 5]);
+  deepStrictEqual(respond(asks(), {}, heard), undefined);
+  deepStrictEqual(respond(asks({ preVote: true }), {}, heard), undefined);
+  deepStrictEqual(respond(asks({ transfer: true }), {}, heard), [true, 5]);
 });
 
 Deno.test("admit() hears candidates again an election timeout after the leader, or when it is forgotten", () => {
-  const bench = new RaftBench({ term: 4 });
+  const bench = new RaftFixture({ term: 4 });
   bench.receive(heartbeat(3, 4));
   bench.tick(4);
   bench.receive(asks({ preVote: true }));
@@ -95,7 +95,7 @@ Deno.test("admit() hears candidates again an election timeout after the leader, 
 });
 
 Deno.test("admit(): a leader does not stand down for a candidate, it trusts its own check of the quorum", () => {
-  const bench = new RaftBench({ term: 4 });
+  const bench = new RaftFixture({ term: 4 });
   bench.lead();
   bench.receive(asks({ term: 9 }));
   deepStrictEqual([bench.status.role, bench.status.term], ["leader", 5]);
@@ -103,11 +103,11 @@ Deno.test("admit(): a leader does not stand down for a candidate, it trusts its 
 
 Deno.test("A learner votes: the candidate may know of a promotion it has not heard of", () => {
   const membership = membershipOf([2, 3], [1]);
-  deepStrictEqual(answer(asks(), { membership }), [true, 5]);
+  deepStrictEqual(respond(asks(), { membership }), [true, 5]);
 });
 
 Deno.test("A message of an older leader is answered with the present term, so that it stands down", () => {
-  const bench = new RaftBench({ term: 4 });
+  const bench = new RaftFixture({ term: 4 });
   bench.receive(heartbeat(3, 2));
   const [reply] = bench.sent("append_reply");
   deepStrictEqual([reply?.to, reply?.term, reply?.rejected], [3, 4, true]);
@@ -115,7 +115,7 @@ Deno.test("A message of an older leader is answered with the present term, so th
 });
 
 Deno.test("Two leaders of one term are reported and the second one ignored", () => {
-  const bench = new RaftBench({ term: 4 });
+  const bench = new RaftFixture({ term: 4 });
   bench.receive(heartbeat(3, 4));
   bench.receive(heartbeat(2, 4));
   strictEqual(bench.status.leader, 3);
@@ -124,7 +124,7 @@ Deno.test("Two leaders of one term are reported and the second one ignored", () 
 
 Deno.test("startCampaign(): election timeouts are drawn anew from T to 2T - 1", () => {
   const ticksUntilCampaign = (random: () => number) => {
-    const bench = new RaftBench({ random });
+    const bench = new RaftFixture({ random });
     const ticks: number[] = [];
     for (let tick = 1; tick <= 20; tick++) {
       bench.tick();
@@ -141,7 +141,7 @@ Deno.test("startCampaign(): election timeouts are drawn anew from T to 2T - 1", 
 
 Deno.test("startCampaign(): learners, strangers and nodes without a membership never campaign", () => {
   for (const membership of [membershipOf([2, 3], [1]), membershipOf([2, 3])]) {
-    const bench = new RaftBench({ membership });
+    const bench = new RaftFixture({ membership });
     bench.tick(20);
     bench.raft.campaign();
     bench.node.run();
@@ -150,7 +150,7 @@ Deno.test("startCampaign(): learners, strangers and nodes without a membership n
 });
 
 Deno.test("A voter whose removal is not committed still campaigns, without counting itself (thesis, 4.2.2)", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.acknowledge(2, 2);
   bench.raft.proposeMembership({ kind: "remove", id: 1 });
@@ -180,7 +180,7 @@ Deno.test("A voter whose removal is not committed still campaigns, without count
 });
 
 Deno.test("onVoteReply() counts only answers to the question that is open", () => {
-  const bench = new RaftBench({ membership: membershipOf([1, 2, 3, 4, 5]) });
+  const bench = new RaftFixture({ membership: membershipOf([1, 2, 3, 4, 5]) });
   bench.raft.campaign();
   bench.node.run();
   const reply = (from: number, term: number, preVote: boolean, granted = true) =>
@@ -203,7 +203,7 @@ Deno.test("onVoteReply() counts only answers to the question that is open", () =
 });
 
 Deno.test("A disk that does not end a sync keeps a node from campaigning", () => {
-  const bench = new RaftBench({ term: 4 });
+  const bench = new RaftFixture({ term: 4 });
   bench.receive(asks());
   bench.tick(20);
   strictEqual(bench.status.role, "follower");

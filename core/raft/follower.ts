@@ -197,8 +197,8 @@ export function onSnapshotInstalled(state: RaftState, metadata: SnapshotMetadata
 }
 
 export function onReadIndexReply(state: RaftState, message: ReadIndexReply): void {
-  if (message.from !== state.leaderId || !state.forwardedReads.answered(message.context)) return;
-  state.answerRead(message.context, message.index, message.rejected);
+  if (message.from !== state.leaderId || !state.forwardedReads.responded(message.context)) return;
+  state.respondToRead(message.context, message.index, message.rejected);
 }
 
 function reportFork(

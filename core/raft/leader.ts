@@ -3,7 +3,7 @@ import type { LogIndex, Milliseconds, NodeId, Term } from "../base/ids.ts";
 import { Lease } from "./lease.ts";
 import { encodeMembership, isJoint, isSpare, leaveJoint, type Membership } from "./membership.ts";
 import { type AppendReply, EntryType, type HeartbeatReply, type ReadIndexMessage } from "./message.ts";
-import { type ChangeRefusal, type MembershipChange, planChange } from "./plan_change.ts";
+import { type ChangeRejection, type MembershipChange, planChange } from "./plan_change.ts";
 import { Progress } from "./progress.ts";
 import { isOnlyVoter, quorumValue, quorumWith } from "./quorum.ts";
 import { ReadRounds, type WaitingRead } from "./read_index.ts";
@@ -11,7 +11,7 @@ import { isCommitNews, replicate, retryIndexFor, sendHeartbeat } from "./replica
 import type { RaftState } from "./state.ts";
 import { Uncommitted } from "./uncommitted.ts";
 
-export type ProposalRefusal =
+export type ProposalRejection =
   | "not_leader"
   /** Leadership is being handed over. */
   | "transferring"
@@ -22,7 +22,7 @@ export type ProposedChange =
   | { readonly index: LogIndex; readonly added: readonly NodeId[]; readonly refused: undefined }
   | {
     readonly refused:
-      | ChangeRefusal
+      | ChangeRejection
       | "not_leader"
       | "transferring"
       /** Nothing of this term is committed yet (Ongaro 2015: single-server changes need it). */
@@ -91,11 +91,11 @@ export class Leader {
 
   /** Nothing that waits on this leadership may be answered any more. */
   resign(): void {
-    this.#reads.rejectAll((read) => this.#answer(read, 0, true));
+    this.#reads.rejectAll((read) => this.#respond(read, 0, true));
     this.#state.outbox.event("stepped_down", { term: this.#state.term });
   }
 
-  propose(data: readonly Uint8Array[]): LogIndex | ProposalRefusal {
+  propose(data: readonly Uint8Array[]): LogIndex | ProposalRejection {
     if (this.transferTarget !== 0) return "transferring";
     if (!this.#uncommitted.accepts(data.reduce((sum, { length }) => sum + length, 0))) {
       return "uncommitted_full";
@@ -202,7 +202,7 @@ export class Leader {
 
   /** Serves a read once a quorum has shown, after this call, that nobody newer leads (thesis, 6.4). */
   read(read: WaitingRead): void {
-    if (!this.#reads.add(read)) this.#answer(read, 0, true);
+    if (!this.#reads.add(read)) this.#respond(read, 0, true);
   }
 
   /** An index at which a read may be served at once; undefined without a lease, but for the only voter. */
@@ -273,7 +273,9 @@ export class Leader {
     const { commitIndex } = this.#state;
     const reads = this.#reads;
     if (reads.hasGathered && this.#lease.holds) {
-      this.#state.leaseReadCount += reads.answerGathered((read) => this.#answer(read, commitIndex, false));
+      this.#state.leaseReadCount += reads.respondToGathered((read) =>
+        this.#respond(read, commitIndex, false)
+      );
       this.#renewalWanted = true;
     }
     const isRenewal = this.#renewalWanted && this.#lease.isAttemptDue;
@@ -364,13 +366,13 @@ export class Leader {
       state.membership,
       (id) => id === state.id ? this.#reads.newest : this.#progress.get(id)?.readRound ?? 0,
     );
-    this.#reads.confirmed(round, (read, index) => this.#answer(read, index, false));
+    this.#reads.confirmed(round, (read, index) => this.#respond(read, index, false));
   }
 
-  #answer(read: WaitingRead, index: LogIndex, rejected: boolean): void {
+  #respond(read: WaitingRead, index: LogIndex, rejected: boolean): void {
     const state = this.#state;
     const { context, from } = read;
-    if (from === state.id) state.answerRead(context, index, rejected);
+    if (from === state.id) state.respondToRead(context, index, rejected);
     else {
       state.outbox.sendNow({
         kind: "read_index_reply",

@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { type BenchStart, RaftBench } from "../../tests/support/raft_bench.ts";
+import { type BenchStart, RaftFixture } from "../../tests/support/raft_fixture.ts";
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import type { VoteMessage } from "./message.ts";
 import { checkRaftOptions } from "./options.ts";
@@ -9,7 +9,7 @@ const LEASE_MS = 200;
 const USED_MS = 180;
 
 /** A node with a clock of its own that stands still. */
-class LeaseBench extends RaftBench {
+class LeaseFixture extends RaftFixture {
   readonly clock: { nowMs: number };
 
   constructor(start: BenchStart = {}, ms = LEASE_MS, mayHavePromised = false) {
@@ -19,8 +19,8 @@ class LeaseBench extends RaftBench {
   }
 
   /** Leads, and its first entry is committed by node 2, in larger clusters by node 3, too. */
-  static leader(start: BenchStart = {}): LeaseBench {
-    const bench = new LeaseBench(start);
+  static leader(start: BenchStart = {}): LeaseFixture {
+    const bench = new LeaseFixture(start);
     bench.lead();
     for (const id of bench.raft.membership.voters.slice(1)) bench.acknowledge(id, bench.raft.lastIndex);
     bench.forget();
@@ -56,7 +56,7 @@ class LeaseBench extends RaftBench {
   }
 
   /** As the follower of node 2. */
-  hear(leaseMs: number, readRound = 1): void {
+  accept(leaseMs: number, readRound = 1): void {
     const { term } = this.status;
     this.receive({ kind: "heartbeat", from: 2, to: 1, term, commitIndex: 1, readRound, leaseMs });
   }
@@ -72,7 +72,7 @@ class LeaseBench extends RaftBench {
 }
 
 Deno.test("Lease: reads are answered at once until nine tenths of what was promised are over", () => {
-  const bench = LeaseBench.leader();
+  const bench = LeaseFixture.leader();
   strictEqual(bench.raft.readNow(), undefined);
   bench.read(1);
   deepStrictEqual(bench.asked(), [[1, LEASE_MS]]);
@@ -97,7 +97,7 @@ Deno.test("Lease: reads are answered at once until nine tenths of what was promi
 });
 
 Deno.test("Lease: who reads renews it before it ends, with one round; without reads there are none", () => {
-  const bench = LeaseBench.leader();
+  const bench = LeaseFixture.leader();
   bench.readInRound(1);
   bench.tick(3);
   deepStrictEqual(bench.asked(), [[1, 0], [1, 0], [1, 0]]);
@@ -118,7 +118,7 @@ Deno.test("Lease: who reads renews it before it ends, with one round; without re
 });
 
 Deno.test("Lease: a promise that is shorter than asked for, or none, confirms a read and gives no lease", () => {
-  const bench = LeaseBench.leader();
+  const bench = LeaseFixture.leader();
   bench.read(1);
   bench.heartbeatReply(2, 1, 0);
   bench.heartbeatReply(3, 1, LEASE_MS - 1);
@@ -127,7 +127,7 @@ Deno.test("Lease: a promise that is shorter than asked for, or none, confirms a 
 });
 
 Deno.test("Lease: an answer to an earlier round gives none", () => {
-  const bench = LeaseBench.leader();
+  const bench = LeaseFixture.leader();
   bench.readInRound(1);
   bench.pass(USED_MS);
   bench.read(2);
@@ -138,7 +138,7 @@ Deno.test("Lease: an answer to an earlier round gives none", () => {
 });
 
 Deno.test("Lease: two of the others have to promise in a cluster of five, and learners do not count", () => {
-  const bench = LeaseBench.leader({ membership: membershipOf([1, 2, 3, 4, 5], [6, 7]) });
+  const bench = LeaseFixture.leader({ membership: membershipOf([1, 2, 3, 4, 5], [6, 7]) });
   bench.readInRound(1, [2, 6, 7]);
   strictEqual(bench.hasLease, false);
   bench.heartbeatReply(5, 1, LEASE_MS);
@@ -146,7 +146,7 @@ Deno.test("Lease: two of the others have to promise in a cluster of five, and le
 });
 
 Deno.test("Lease: it stands on promises of the membership in force, of both majorities while it is joint", () => {
-  const bench = LeaseBench.leader({ membership: membershipOf([1, 2, 3], [4, 5]) });
+  const bench = LeaseFixture.leader({ membership: membershipOf([1, 2, 3], [4, 5]) });
   bench.readInRound(1, [2]);
   strictEqual(bench.hasLease, true);
   bench.raft.proposeMembership([{ kind: "promote", id: 4 }, { kind: "promote", id: 5 }, {
@@ -164,7 +164,7 @@ Deno.test("Lease: it stands on promises of the membership in force, of both majo
 });
 
 Deno.test("Lease: a leader that is removed has none, although a majority has promised", () => {
-  const bench = LeaseBench.leader();
+  const bench = LeaseFixture.leader();
   bench.readInRound(1, [2, 3]);
   bench.raft.proposeMembership({ kind: "remove", id: 1 });
   bench.node.run();
@@ -173,7 +173,7 @@ Deno.test("Lease: a leader that is removed has none, although a majority has pro
 });
 
 Deno.test("Lease: not before an entry of the term is committed, and never in a later term", () => {
-  const bench = new LeaseBench();
+  const bench = new LeaseFixture();
   bench.lead();
   bench.read(1);
   strictEqual(bench.sent("heartbeat").every(({ leaseMs }) => leaseMs === 0), true);
@@ -194,12 +194,12 @@ Deno.test("Lease: not before an entry of the term is committed, and never in a l
 });
 
 Deno.test("Lease: the only voter needs nobody's promise", () => {
-  const bench = LeaseBench.leader({ membership: membershipOf([1]) });
+  const bench = LeaseFixture.leader({ membership: membershipOf([1]) });
   strictEqual(bench.raft.readNow(), bench.raft.commitIndex);
 });
 
 Deno.test("Lease: a leader that hands over uses none, and waits until those who promised are free", () => {
-  const bench = LeaseBench.leader({ electionTicks: 20 });
+  const bench = LeaseFixture.leader({ electionTicks: 20 });
   bench.readInRound(1, [2, 3]);
   bench.pass(10);
   bench.raft.transferLeadership(2);
@@ -225,12 +225,12 @@ Deno.test("Lease: a leader that hands over uses none, and waits until those who 
 });
 
 Deno.test("Lease: without promises leadership is handed over at once; given up in time it costs no lease", () => {
-  const direct = LeaseBench.leader();
+  const direct = LeaseFixture.leader();
   direct.raft.transferLeadership(2);
   direct.node.run();
   strictEqual(direct.sent("timeout_now").length, 1);
 
-  const bench = LeaseBench.leader();
+  const bench = LeaseFixture.leader();
   bench.readInRound(1, [2, 3]);
   bench.raft.transferLeadership(2);
   // Node 2 takes itself out before it was told.
@@ -245,8 +245,8 @@ Deno.test("Lease: without promises leadership is handed over at once; given up i
 });
 
 Deno.test("LeasePromise: no vote, pre-vote or vote for a transfer is given, and no term is raised", () => {
-  const bench = new LeaseBench({ term: 3 });
-  bench.hear(LEASE_MS);
+  const bench = new LeaseFixture({ term: 3 });
+  bench.accept(LEASE_MS);
   deepStrictEqual(bench.sent("heartbeat_reply").map(({ leaseMs }) => leaseMs), [LEASE_MS]);
   // The connection to the leader is closed.
   bench.raft.forgetLeader();
@@ -260,8 +260,8 @@ Deno.test("LeasePromise: no vote, pre-vote or vote for a transfer is given, and 
 });
 
 Deno.test("LeasePromise: no campaign until it ends, then with the next tick", () => {
-  const bench = new LeaseBench({ term: 3 });
-  bench.hear(LEASE_MS);
+  const bench = new LeaseFixture({ term: 3 });
+  bench.accept(LEASE_MS);
   bench.raft.forgetLeader();
   bench.raft.campaign();
   bench.tick(30);
@@ -277,17 +277,17 @@ Deno.test("LeasePromise: no campaign until it ends, then with the next tick", ()
 });
 
 Deno.test("LeasePromise: it never ends earlier because a heartbeat asks for less", () => {
-  const bench = new LeaseBench({ term: 3 });
-  bench.hear(LEASE_MS);
-  bench.hear(0);
-  bench.hear(10);
+  const bench = new LeaseFixture({ term: 3 });
+  bench.accept(LEASE_MS);
+  bench.accept(0);
+  bench.accept(10);
   strictEqual(bench.raft.allFreeAfterMs, LEASE_MS);
 });
 
 Deno.test("LeasePromise: a member without leases promises nothing, one with them 500 ms at most", () => {
-  const off = new LeaseBench({ term: 3 }, 0);
-  off.hear(LEASE_MS);
-  const none = new RaftBench({ term: 3 });
+  const off = new LeaseFixture({ term: 3 }, 0);
+  off.accept(LEASE_MS);
+  const none = new RaftFixture({ term: 3 });
   none.receive({
     kind: "heartbeat",
     from: 2,
@@ -297,16 +297,16 @@ Deno.test("LeasePromise: a member without leases promises nothing, one with them
     readRound: 1,
     leaseMs: LEASE_MS,
   });
-  const on = new LeaseBench({ term: 3 });
-  on.hear(60_000);
+  const on = new LeaseFixture({ term: 3 });
+  on.accept(60_000);
   const promised = [off, none, on].map((bench) => bench.sent("heartbeat_reply")[0]?.leaseMs);
   deepStrictEqual(promised, [0, 0, 500]);
   deepStrictEqual([off, none, on].map(({ raft }) => raft.allFreeAfterMs), [0, 0, 500]);
 });
 
 Deno.test("LeasePromise: the leader it was made to frees its successor, nobody else does", () => {
-  const bench = new LeaseBench({ term: 3 });
-  bench.hear(LEASE_MS);
+  const bench = new LeaseFixture({ term: 3 });
+  bench.accept(LEASE_MS);
   bench.receive({ kind: "timeout_now", from: 3, to: 1, term: 3 });
   strictEqual(bench.status.role, "follower");
   bench.receive({ kind: "timeout_now", from: 2, to: 1, term: 3 });
@@ -314,10 +314,10 @@ Deno.test("LeasePromise: the leader it was made to frees its successor, nobody e
 });
 
 Deno.test("LeasePromise: after a start a member waits for what its earlier life may have promised", () => {
-  const bench = new LeaseBench({ term: 3 }, 0, true);
+  const bench = new LeaseFixture({ term: 3 }, 0, true);
   strictEqual(bench.vote(), undefined);
   strictEqual(bench.status.term, 3);
-  bench.hear(0);
+  bench.accept(0);
   // A leader of an older term could send this, too: who was promised something is not known.
   bench.receive({ kind: "timeout_now", from: 2, to: 1, term: 3 });
   bench.tick(30);
@@ -326,14 +326,14 @@ Deno.test("LeasePromise: after a start a member waits for what its earlier life 
   bench.tick();
   strictEqual(bench.status.role, "pre_candidate");
   // Nobody else could be elected without the only voter.
-  const alone = new LeaseBench({ membership: membershipOf([1]) }, LEASE_MS, true);
+  const alone = new LeaseFixture({ membership: membershipOf([1]) }, LEASE_MS, true);
   alone.lead();
   strictEqual(alone.status.role, "leader");
 });
 
 Deno.test("LeasePromise: who asks for a pre-vote asks again those who said nothing, since they may be bound", () => {
-  const asked = (bench: RaftBench) => bench.sent("vote").map(({ to, preVote }) => [to, preVote]);
-  const bench = new LeaseBench({ membership: membershipOf([1, 2, 3, 4]) });
+  const asked = (bench: RaftFixture) => bench.sent("vote").map(({ to, preVote }) => [to, preVote]);
+  const bench = new LeaseFixture({ membership: membershipOf([1, 2, 3, 4]) });
   bench.raft.campaign();
   bench.node.run();
   const term = bench.status.term + 1;
@@ -348,14 +348,14 @@ Deno.test("LeasePromise: who asks for a pre-vote asks again those who said nothi
   bench.tick();
   deepStrictEqual(asked(bench), []);
 
-  const without = new RaftBench();
+  const without = new RaftFixture();
   without.raft.campaign();
   without.tick();
   strictEqual(asked(without).length, 2);
 });
 
 Deno.test("checkRaftOptions() refuses leases that a restart does not wait for", () => {
-  const { options } = new LeaseBench().node;
+  const { options } = new LeaseFixture().node;
   const withLease = (ms: number) => ({
     ...options,
     lease: { ms, nowMs: () => 0, mayHavePromised: false },

@@ -35,8 +35,11 @@ Deno.test("encodeMembership() names format 2 only where a member has further add
   deepStrictEqual(spoken.members, [{ id: 1, ...addresses }]);
   deepStrictEqual(decodeMembership(encodeMembership(spoken, plain)), spoken);
   deepStrictEqual([format(plain, plain), format(spoken, plain), format(plain, spoken)], [1, 2, 2]);
-  const { otherAddress: _, wireAddress: _wire, ...silent } = addresses;
-  deepStrictEqual(plan(spoken, { kind: "set_addresses", id: 1, ...silent }).members, [{ id: 1, ...silent }]);
+  const { otherAddress: _, wireAddress: _wire, ...unresponsive } = addresses;
+  deepStrictEqual(plan(spoken, { kind: "set_addresses", id: 1, ...unresponsive }).members, [{
+    id: 1,
+    ...unresponsive,
+  }]);
   deepStrictEqual(
     plan(plain, { kind: "add", ...addresses }).members[1],
     { id: 2, ...addresses },
@@ -69,9 +72,9 @@ Deno.test("hasAddresses() looks at every address, those that may be missing incl
   for (const changed of ["raftAddress", "httpAddress", "wireAddress"] as const) {
     strictEqual(hasAddresses({ ...addresses, [changed]: "z:9" }, addresses), false, changed);
   }
-  const { wireAddress: _, ...silent } = addresses;
-  strictEqual(hasAddresses(silent, addresses), false);
-  strictEqual(hasAddresses(addresses, silent), false);
+  const { wireAddress: _, ...unresponsive } = addresses;
+  strictEqual(hasAddresses(unresponsive, addresses), false);
+  strictEqual(hasAddresses(addresses, unresponsive), false);
 });
 
 Deno.test("memberships of formats 1 and 2 as they lie in logs stay readable", () => {
@@ -87,10 +90,10 @@ Deno.test("memberships of formats 1 and 2 as they lie in logs stay readable", ()
 
 Deno.test("decodeMembership() refuses what it does not understand, or what contradicts itself", () => {
   const encode = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
-  const sound = membershipOf([1, 2], [3]);
+  const intact = membershipOf([1, 2], [3]);
   throws(() => decodeMembership(new Uint8Array([1, 2])), /not JSON/);
   throws(
-    () => decodeMembership(encode({ format: 5, membership: sound })),
+    () => decodeMembership(encode({ format: 5, membership: intact })),
     /format 5: this version knows 1, 2, 3, 4/,
   );
   const spoiled: [object, RegExp][] = [
@@ -101,17 +104,20 @@ Deno.test("decodeMembership() refuses what it does not understand, or what contr
     [{ standBys: [3] }, /member 3 has two roles/],
     [{ spares: [1] }, /member 1 has two roles/],
     [{ spares: [4] }, /ids in use/],
-    [{ members: [{ ...sound.members[0], weight: -1 }] }, /the weight of member 1 is -1/],
-    [{ members: [{ ...sound.members[0], failureDomain: "7" }] }, /the failure domain of member 1 is 7/],
-    [{ members: [{ ...sound.members[0], weight: "18446744073709551616" }] }, /the weight of member 1/],
+    [{ members: [{ ...intact.members[0], weight: -1 }] }, /the weight of member 1 is -1/],
+    [{ members: [{ ...intact.members[0], failureDomain: "7" }] }, /the failure domain of member 1 is 7/],
+    [{ members: [{ ...intact.members[0], weight: "18446744073709551616" }] }, /the weight of member 1/],
     [{ nextNodeId: 3 }, /nextNodeId/],
     [{ members: [] }, /ids in use/],
     [{ members: 7 }, /not a list/],
-    [{ members: [{ ...sound.members[0], wireAddress: 1 }] }, /wireAddress of member 1 is not a text/],
-    [{ members: [{ ...sound.members[0], certificateName: 1 }] }, /certificateName of member 1 is not a text/],
+    [{ members: [{ ...intact.members[0], wireAddress: 1 }] }, /wireAddress of member 1 is not a text/],
+    [
+      { members: [{ ...intact.members[0], certificateName: 1 }] },
+      /certificateName of member 1 is not a text/,
+    ],
     [{ removedCertificates: [1] }, /removedCertificates is not a list of texts/],
   ];
   for (const [change, message] of spoiled) {
-    throws(() => decodeMembership(encode({ format: 3, membership: { ...sound, ...change } })), message);
+    throws(() => decodeMembership(encode({ format: 3, membership: { ...intact, ...change } })), message);
   }
 });

@@ -1,5 +1,5 @@
 import { doesNotThrow, throws } from "node:assert/strict";
-import { BENCH_OPTIONS } from "../../tests/support/raft_bench.ts";
+import { BENCH_OPTIONS } from "../../tests/support/raft_fixture.ts";
 import { checkRaftOptions } from "./options.ts";
 
 Deno.test("checkRaftOptions() refuses values with which elections or replication could not work", () => {

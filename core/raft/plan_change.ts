@@ -39,7 +39,7 @@ export type MembershipChange =
   /** What is left out stays as it is. */
   | MemberTraits & { readonly kind: "set_traits"; readonly id: NodeId };
 
-export type ChangeRefusal =
+export type ChangeRejection =
   /** A joint configuration has to be left first. */
   | "change_pending"
   | "member_not_found"
@@ -59,7 +59,7 @@ export type PlannedChange =
     readonly added: readonly NodeId[];
     readonly refused: undefined;
   }
-  | { readonly membership: undefined; readonly refused: ChangeRefusal };
+  | { readonly membership: undefined; readonly refused: ChangeRejection };
 
 /**
  * The membership after one or several changes. Sets of voters that differ by one member always share a majority, so
@@ -96,7 +96,7 @@ class Draft {
     this.#nextNodeId = current.nextNodeId;
   }
 
-  apply(change: MembershipChange): ChangeRefusal | undefined {
+  apply(change: MembershipChange): ChangeRejection | undefined {
     if (change.kind === "add") return this.#add(change);
     const member = this.#members.get(change.id);
     if (member === undefined) return "member_not_found";
@@ -166,7 +166,7 @@ class Draft {
     return [...this.#roles].filter(([, each]) => each === role).map(([id]) => id).sort((a, b) => a - b);
   }
 
-  #add(change: MembershipChange & { readonly kind: "add" }): ChangeRefusal | undefined {
+  #add(change: MembershipChange & { readonly kind: "add" }): ChangeRejection | undefined {
     for (const id of change.replaces ?? []) {
       const refused = this.#remove(id);
       if (refused !== undefined) return refused;
@@ -180,14 +180,14 @@ class Draft {
     return undefined;
   }
 
-  #promote(id: NodeId): ChangeRefusal | undefined {
+  #promote(id: NodeId): ChangeRejection | undefined {
     const role = this.#roles.get(id);
     if (role !== "learner") return role === "voter" ? "already_voter" : "not_a_learner";
     this.#roles.set(id, "voter");
     return undefined;
   }
 
-  #remove(id: NodeId): ChangeRefusal | undefined {
+  #remove(id: NodeId): ChangeRejection | undefined {
     if (!this.#members.delete(id)) return "member_not_found";
     this.#roles.delete(id);
     return undefined;

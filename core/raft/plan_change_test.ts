@@ -73,33 +73,33 @@ Deno.test("planChange() replaces an earlier life of a machine at the same addres
 
 Deno.test("planChange() says why it refuses", () => {
   const current = membershipOf([1, 2], [3]);
-  const refusal = (change: MembershipChange | MembershipChange[], of = current) =>
+  const rejection = (change: MembershipChange | MembershipChange[], of = current) =>
     planChange(of, change).refused;
   const address = current.members[0]!.raftAddress;
-  strictEqual(refusal([]), "nothing_changes");
-  strictEqual(refusal({ kind: "promote", id: 1 }), "already_voter");
-  strictEqual(refusal({ kind: "promote", id: 9 }), "member_not_found");
-  strictEqual(refusal({ kind: "assign", id: 3, role: "learner" }), "nothing_changes");
-  strictEqual(refusal({ kind: "assign", id: 9, role: "spare" }), "member_not_found");
-  strictEqual(refusal({ kind: "set_traits", id: 9, weight: 1 }), "member_not_found");
+  strictEqual(rejection([]), "nothing_changes");
+  strictEqual(rejection({ kind: "promote", id: 1 }), "already_voter");
+  strictEqual(rejection({ kind: "promote", id: 9 }), "member_not_found");
+  strictEqual(rejection({ kind: "assign", id: 3, role: "learner" }), "nothing_changes");
+  strictEqual(rejection({ kind: "assign", id: 9, role: "spare" }), "member_not_found");
+  strictEqual(rejection({ kind: "set_traits", id: 9, weight: 1 }), "member_not_found");
   for (const [standBys, spares] of [[[3], []], [[], [3]]]) {
     strictEqual(
-      refusal({ kind: "promote", id: 3 }, membershipOf([1, 2], [], standBys, spares)),
+      rejection({ kind: "promote", id: 3 }, membershipOf([1, 2], [], standBys, spares)),
       "not_a_learner",
     );
   }
-  strictEqual(refusal({ kind: "remove", id: 9 }), "member_not_found");
+  strictEqual(rejection({ kind: "remove", id: 9 }), "member_not_found");
   strictEqual(
-    refusal([{ kind: "remove", id: 1 }, { kind: "assign", id: 2, role: "stand_by" }]),
+    rejection([{ kind: "remove", id: 1 }, { kind: "assign", id: 2, role: "stand_by" }]),
     "no_voter_left",
   );
-  strictEqual(refusal({ kind: "add", raftAddress: address, httpAddress: "" }), "address_taken");
+  strictEqual(rejection({ kind: "add", raftAddress: address, httpAddress: "" }), "address_taken");
   strictEqual(
-    refusal({ kind: "set_addresses", id: 2, raftAddress: address, httpAddress: "" }),
+    rejection({ kind: "set_addresses", id: 2, raftAddress: address, httpAddress: "" }),
     "address_taken",
   );
   const joint = plan(current, { kind: "promote", id: 3 }, { kind: "remove", id: 2 });
-  strictEqual(refusal({ kind: "remove", id: 1 }, joint), "change_pending");
+  strictEqual(rejection({ kind: "remove", id: 1 }, joint), "change_pending");
 });
 
 const anyChange = fc.oneof(

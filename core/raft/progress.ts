@@ -32,7 +32,7 @@ export class Progress {
   /** Until its first answer: when the leader began to send to it. */
   lastContactTick: number;
   /** How often it has answered this leader. */
-  answerCount = 0;
+  responseCount = 0;
   /** Newest read round it answered. */
   readRound = 0;
   /** When its newest promise counts from; see lease.ts. */
@@ -49,7 +49,7 @@ export class Progress {
 
   heard(tick: number): void {
     this.recentActive = true;
-    this.answerCount++;
+    this.responseCount++;
     this.lastContactTick = tick;
   }
 

@@ -76,16 +76,16 @@ Deno.test("Progress leaves the snapshot state when the log can go on, whichever 
 });
 
 Deno.test("Progress keeps match below next and never lowers match, whatever answers come", () => {
-  const answer = fc.oneof(
+  const response = fc.oneof(
     fc.record({ kind: fc.constant("accepted" as const), a: fc.nat(20), b: fc.nat(20) }),
     fc.record({ kind: fc.constant("rejected" as const), a: fc.nat(20), b: fc.nat(20) }),
     fc.record({ kind: fc.constant("sent" as const), a: fc.nat(3), b: fc.nat(9) }),
     fc.record({ kind: fc.constant("snapshot" as const), a: fc.nat(20), b: fc.nat(3) }),
     fc.record({ kind: fc.constant("probe" as const), a: fc.nat(20), b: fc.nat(3) }),
   );
-  fc.assert(fc.property(fc.integer({ min: 1, max: 20 }), fc.array(answer), (next, answers) => {
+  fc.assert(fc.property(fc.integer({ min: 1, max: 20 }), fc.array(response), (next, responses) => {
     const progress = newProgress(next);
-    for (const { kind, a, b } of answers) {
+    for (const { kind, a, b } of responses) {
       const before = progress.match;
       if (kind === "accepted") progress.accepted(a, b);
       if (kind === "rejected") progress.rejected(a, b);

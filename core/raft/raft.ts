@@ -3,7 +3,7 @@ import type { LogIndex, Milliseconds, NodeId, Term } from "../base/ids.ts";
 import { askAgain, onVotePersisted, onVoteReply, startCampaign } from "./candidate.ts";
 import { admit, onVote } from "./election.ts";
 import { onAppend, onHeartbeat, onReadIndexReply, onSnapshot, onSnapshotInstalled } from "./follower.ts";
-import type { ProposalRefusal, ProposedChange } from "./leader.ts";
+import type { ProposalRejection, ProposedChange } from "./leader.ts";
 import { encodeMembership, isVoter, type Membership } from "./membership.ts";
 import type { Message, SnapshotMetadata } from "./message.ts";
 import { checkRaftOptions, type RaftOptions } from "./options.ts";
@@ -20,7 +20,7 @@ export interface ProgressStatus {
   /** For how long it has been silent at least. A small number does not say that it is there: a new leader begins at 0. */
   readonly ticksSinceContact: number;
   /** How often it has answered in this term. */
-  readonly answerCount: number;
+  readonly responseCount: number;
 }
 
 export interface RaftStatus {
@@ -95,7 +95,7 @@ export class Raft {
     state.tickCount++;
     state.forwardedReads.expire(
       state.tickCount - state.options.electionTicks,
-      (context) => state.answerRead(context, 0, true),
+      (context) => state.respondToRead(context, 0, true),
     );
     if (state.leading !== undefined) return state.leading.tick();
     state.electionElapsed++;
@@ -131,7 +131,7 @@ export class Raft {
         return;
       case "read_index":
         if (state.leading !== undefined) state.leading.onReadIndex(message);
-        else this.#refuseRead(message.from, message.context);
+        else this.#rejectRead(message.from, message.context);
         return;
       case "read_index_reply":
         return onReadIndexReply(state, message);
@@ -146,7 +146,7 @@ export class Raft {
    */
   propose(
     ...data: readonly Uint8Array[]
-  ): { readonly index: LogIndex; readonly term: Term } | { readonly refused: ProposalRefusal } {
+  ): { readonly index: LogIndex; readonly term: Term } | { readonly refused: ProposalRejection } {
     const proposed = this.#state.leading?.propose(data) ?? "not_leader";
     return typeof proposed === "number" ? { index: proposed, term: this.#state.term } : { refused: proposed };
   }
@@ -164,8 +164,8 @@ export class Raft {
   readIndex(context: number, count = 1): void {
     const state = this.#state;
     if (state.leading !== undefined) return state.leading.read({ context, from: state.id, count });
-    if (state.leaderId === 0) return state.answerRead(context, 0, true);
-    if (!state.forwardedReads.add(context, state.tickCount)) return state.answerRead(context, 0, true);
+    if (state.leaderId === 0) return state.respondToRead(context, 0, true);
+    if (!state.forwardedReads.add(context, state.tickCount)) return state.respondToRead(context, 0, true);
     state.outbox.sendNow({
       kind: "read_index",
       from: state.id,
@@ -282,7 +282,7 @@ export class Raft {
         match: follower.match,
         next: follower.next,
         ticksSinceContact: tickCount - follower.lastContactTick,
-        answerCount: follower.answerCount,
+        responseCount: follower.responseCount,
       })),
     };
   }
@@ -296,7 +296,7 @@ export class Raft {
     return isVoter(this.#state.membership, this.#state.id);
   }
 
-  #refuseRead(to: NodeId, context: number): void {
+  #rejectRead(to: NodeId, context: number): void {
     const { id, term, outbox } = this.#state;
     outbox.sendNow({ kind: "read_index_reply", from: id, to, term, context, index: 0, rejected: true });
   }

@@ -61,11 +61,11 @@ export class ReadRounds {
   }
 
   /** The gathered reads need no round. Returns how many there were. */
-  answerGathered(answer: (read: WaitingRead) => void): number {
+  respondToGathered(respond: (read: WaitingRead) => void): number {
     const reads = this.#gathering;
     this.#gathering = [];
-    this.#answered(reads);
-    for (const read of reads) answer(read);
+    this.#responded(reads);
+    for (const read of reads) respond(read);
     return reads.length;
   }
 
@@ -77,12 +77,12 @@ export class ReadRounds {
   }
 
   /** A quorum has answered `round` and so every round before it. */
-  confirmed(round: number, answer: (read: WaitingRead, index: LogIndex) => void): void {
+  confirmed(round: number, respond: (read: WaitingRead, index: LogIndex) => void): void {
     let done = 0;
     for (const each of this.#rounds) {
       if (each.round > round) break;
-      for (const read of each.reads) answer(read, each.index);
-      this.#answered(each.reads);
+      for (const read of each.reads) respond(read, each.index);
+      this.#responded(each.reads);
       done++;
     }
     if (done > 0) this.#rounds.splice(0, done);
@@ -98,7 +98,7 @@ export class ReadRounds {
     this.#readCount = 0;
   }
 
-  #answered(reads: readonly WaitingRead[]): void {
+  #responded(reads: readonly WaitingRead[]): void {
     this.#waiting -= reads.length;
     for (const { count } of reads) this.#readCount -= count;
   }
@@ -117,7 +117,7 @@ export class ForwardedReads {
   }
 
   /** Returns false for a context that is not waited for. */
-  answered(context: number): boolean {
+  responded(context: number): boolean {
     return this.#sent.delete(context);
   }
 

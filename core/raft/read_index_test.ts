@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { RaftBench } from "../../tests/support/raft_bench.ts";
+import { RaftFixture } from "../../tests/support/raft_fixture.ts";
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import { ForwardedReads, ReadRounds, type WaitingRead } from "./read_index.ts";
 
@@ -7,30 +7,30 @@ const read = (context: number, from = 1): WaitingRead => ({ context, from, count
 
 Deno.test("ReadRounds: a read that comes while a round is under way waits for the next one", () => {
   const rounds = new ReadRounds();
-  const answered: [number, number][] = [];
-  const answer = ({ context }: WaitingRead, index: number) => answered.push([context, index]);
+  const responded: [number, number][] = [];
+  const response = ({ context }: WaitingRead, index: number) => responded.push([context, index]);
   rounds.add(read(1));
   rounds.add(read(2));
   rounds.begin(10);
   rounds.add(read(3));
-  rounds.confirmed(1, answer);
-  deepStrictEqual(answered, [[1, 10], [2, 10]]);
-  rounds.confirmed(1, answer);
-  strictEqual(answered.length, 2);
+  rounds.confirmed(1, response);
+  deepStrictEqual(responded, [[1, 10], [2, 10]]);
+  rounds.confirmed(1, response);
+  strictEqual(responded.length, 2);
   rounds.begin(12);
-  rounds.confirmed(2, answer);
-  deepStrictEqual(answered.at(-1), [3, 12]);
+  rounds.confirmed(2, response);
+  deepStrictEqual(responded.at(-1), [3, 12]);
 });
 
 Deno.test("ReadRounds: an answer to a round confirms all rounds before it", () => {
   const rounds = new ReadRounds();
-  const answered: number[] = [];
+  const responded: number[] = [];
   for (const context of [1, 2, 3]) {
     rounds.add(read(context));
     rounds.begin(context * 10);
   }
-  rounds.confirmed(2, (_, index) => answered.push(index));
-  deepStrictEqual(answered, [10, 20]);
+  rounds.confirmed(2, (_, index) => responded.push(index));
+  deepStrictEqual(responded, [10, 20]);
 });
 
 Deno.test("ReadRounds: a bounded number of rounds is under way", () => {
@@ -75,18 +75,18 @@ Deno.test("ForwardedReads: one answer to each, and none to what is forgotten", (
   const rejected: number[] = [];
   forwarded.add(1, 10);
   forwarded.add(2, 12);
-  strictEqual(forwarded.answered(1), true);
-  strictEqual(forwarded.answered(1), false);
+  strictEqual(forwarded.responded(1), true);
+  strictEqual(forwarded.responded(1), false);
   forwarded.add(3, 14);
   forwarded.expire(13, (context) => rejected.push(context));
   deepStrictEqual(rejected, [2]);
   forwarded.rejectAll((context) => rejected.push(context));
   deepStrictEqual(rejected, [2, 3]);
-  strictEqual(forwarded.answered(3), false);
+  strictEqual(forwarded.responded(3), false);
 });
 
 Deno.test("readIndex() of a leader waits until an entry of its own term is committed", () => {
-  const bench = new RaftBench({ terms: [1] });
+  const bench = new RaftFixture({ terms: [1] });
   bench.lead();
   bench.raft.readIndex(7);
   bench.node.run();
@@ -101,7 +101,7 @@ Deno.test("readIndex() of a leader waits until an entry of its own term is commi
 });
 
 Deno.test("readIndex(): a late heartbeat answer of an earlier round confirms nothing", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.acknowledge(2, 2);
   bench.raft.readIndex(1);
@@ -116,31 +116,31 @@ Deno.test("readIndex(): a late heartbeat answer of an earlier round confirms not
 });
 
 Deno.test("readIndex() of a follower: answers of a former leader do not count", () => {
-  const bench = new RaftBench({ term: 3 });
+  const bench = new RaftFixture({ term: 3 });
   const hears = (from: number, term: number) =>
     bench.receive({ kind: "heartbeat", from, to: 1, term, commitIndex: 0, readRound: 0, leaseMs: 0 });
-  const answers = (from: number, term: number, context: number) =>
+  const responses = (from: number, term: number, context: number) =>
     bench.receive({ kind: "read_index_reply", from, to: 1, term, context, index: 1, rejected: false });
   hears(2, 3);
   bench.raft.readIndex(1);
   bench.node.run();
   deepStrictEqual(bench.sent("read_index").map(({ to, context }) => [to, context]), [[2, 1]]);
   hears(3, 4);
-  answers(2, 3, 1);
-  answers(2, 4, 1);
+  responses(2, 3, 1);
+  responses(2, 4, 1);
   deepStrictEqual(bench.reads, [{ context: 1, index: 0, rejected: true }]);
   bench.raft.readIndex(2);
-  answers(3, 4, 2);
+  responses(3, 4, 2);
   deepStrictEqual(bench.reads.at(-1), { context: 2, index: 1, rejected: false });
 });
 
 Deno.test("readIndex() is refused without a leader, when nobody answers, and when leadership is lost", () => {
-  const alone = new RaftBench();
+  const alone = new RaftFixture();
   alone.raft.readIndex(1);
   alone.node.run();
   deepStrictEqual(alone.reads, [{ context: 1, index: 0, rejected: true }]);
 
-  const follower = new RaftBench({ term: 3 });
+  const follower = new RaftFixture({ term: 3 });
   const heartbeat = {
     kind: "heartbeat",
     from: 2,
@@ -158,7 +158,7 @@ Deno.test("readIndex() is refused without a leader, when nobody answers, and whe
   }
   deepStrictEqual(follower.reads, [{ context: 1, index: 0, rejected: true }]);
 
-  const leader = new RaftBench();
+  const leader = new RaftFixture();
   leader.lead();
   leader.raft.readIndex(1);
   leader.receive({ ...heartbeat, term: 9 });
@@ -166,7 +166,7 @@ Deno.test("readIndex() is refused without a leader, when nobody answers, and whe
 });
 
 Deno.test("readIndex() of a lone voter needs nobody", () => {
-  const bench = new RaftBench({ membership: membershipOf([1]) });
+  const bench = new RaftFixture({ membership: membershipOf([1]) });
   bench.raft.campaign();
   bench.sync();
   bench.sync();
@@ -175,12 +175,12 @@ Deno.test("readIndex() of a lone voter needs nobody", () => {
   deepStrictEqual(bench.reads, [{ context: 1, index: 2, rejected: false }]);
 });
 
-const to = (bench: RaftBench) =>
+const to = (bench: RaftFixture) =>
   bench.sent("heartbeat").map((heartbeat) => [heartbeat.to, heartbeat.readRound]);
 
 /** A leader whose followers 2 and 3 keep up; it has just asked one of them on account of many reads. */
-function askedOne(): { bench: RaftBench; asked: number; other: number } {
-  const bench = new RaftBench();
+function askedOne(): { bench: RaftFixture; asked: number; other: number } {
+  const bench = new RaftFixture();
   bench.lead();
   for (const id of [2, 3]) bench.acknowledge(id, 2);
   bench.forget();
@@ -190,7 +190,7 @@ function askedOne(): { bench: RaftBench; asked: number; other: number } {
   return { bench, asked: heartbeat!.to, other: 5 - heartbeat!.to };
 }
 
-function ask(bench: RaftBench, context: number, count: number): void {
+function ask(bench: RaftFixture, context: number, count: number): void {
   bench.raft.readIndex(context, count);
   bench.node.run();
 }
@@ -242,7 +242,7 @@ Deno.test("a member that was asked and is gone does not hold up reads", () => {
 });
 
 Deno.test("Raft: the only voter reads at once, but not before an entry of its term is committed", () => {
-  const bench = new RaftBench({ membership: membershipOf([1]), terms: [1] });
+  const bench = new RaftFixture({ membership: membershipOf([1]), terms: [1] });
   strictEqual(bench.raft.readNow(), undefined);
   bench.raft.campaign();
   bench.node.run();
@@ -251,7 +251,7 @@ Deno.test("Raft: the only voter reads at once, but not before an entry of its te
   bench.sync();
   bench.sync();
   deepStrictEqual([bench.status.role, bench.raft.readNow()], ["leader", bench.raft.lastIndex]);
-  const three = new RaftBench();
+  const three = new RaftFixture();
   three.lead();
   three.acknowledge(2, three.raft.lastIndex);
   strictEqual(three.raft.readNow(), undefined);

@@ -1,12 +1,12 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { RaftBench } from "../../tests/support/raft_bench.ts";
+import { RaftFixture } from "../../tests/support/raft_fixture.ts";
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import type { LogIndex, NodeId } from "../base/ids.ts";
 import { encodeMembership } from "./membership.ts";
 import type { MembershipChange } from "./plan_change.ts";
 
 /** Node 1 leads, its log is durable, and voter 2 has acknowledged it; others when named. */
-function lead(bench: RaftBench, others: readonly NodeId[] = [2]): RaftBench {
+function lead(bench: RaftFixture, others: readonly NodeId[] = [2]): RaftFixture {
   bench.raft.campaign();
   bench.node.run();
   for (const preVote of [true, false]) {
@@ -21,7 +21,7 @@ function lead(bench: RaftBench, others: readonly NodeId[] = [2]): RaftBench {
   return bench;
 }
 
-function acknowledge(bench: RaftBench, index: LogIndex, from: readonly NodeId[]): void {
+function acknowledge(bench: RaftFixture, index: LogIndex, from: readonly NodeId[]): void {
   bench.sync();
   const { term } = bench.status;
   for (const id of from) {
@@ -38,23 +38,23 @@ function acknowledge(bench: RaftBench, index: LogIndex, from: readonly NodeId[])
   }
 }
 
-function change(bench: RaftBench, ...changes: MembershipChange[]): void {
+function change(bench: RaftFixture, ...changes: MembershipChange[]): void {
   strictEqual(bench.raft.proposeMembership(changes).refused, undefined);
   bench.node.run();
 }
 
-function write(bench: RaftBench): void {
+function write(bench: RaftFixture): void {
   bench.raft.propose(new Uint8Array(10));
   bench.node.run();
 }
 
 /** To whom appends and snapshots went since the last look. */
-function fed(bench: RaftBench): NodeId[] {
+function fed(bench: RaftFixture): NodeId[] {
   return [...new Set([...bench.sent("append"), ...bench.sent("snapshot")].map(({ to }) => to))];
 }
 
 Deno.test("a spare is sent heartbeats and nothing else, whatever it answers, and no commit waits for it", () => {
-  const bench = lead(new RaftBench({ membership: membershipOf([1, 2], [], [3], [4]) }), [2, 3]);
+  const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [3], [4]) }), [2, 3]);
   write(bench);
   deepStrictEqual(fed(bench), [2, 3]);
   bench.tick();
@@ -78,7 +78,7 @@ Deno.test("a spare is sent heartbeats and nothing else, whatever it answers, and
 });
 
 Deno.test("neither answers of spares nor of stand-bys keep a leader without its voters", () => {
-  const bench = lead(new RaftBench({ membership: membershipOf([1, 2], [], [3], [4]) }));
+  const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [3], [4]) }));
   for (let tick = 0; tick < 10; tick++) {
     for (const from of [3, 4]) {
       bench.receive({
@@ -96,7 +96,7 @@ Deno.test("neither answers of spares nor of stand-bys keep a leader without its 
 });
 
 Deno.test("the entry that makes a member a spare is the last one that it is sent", () => {
-  const bench = lead(new RaftBench(), [2, 3]);
+  const bench = lead(new RaftFixture(), [2, 3]);
   change(bench, { kind: "assign", id: 3, role: "spare" });
   const last = bench.sent("append").filter(({ to }) => to === 3);
   deepStrictEqual(last.map(({ entries }) => entries.at(-1)?.index), [bench.raft.lastIndex]);
@@ -110,14 +110,14 @@ Deno.test("the entry that makes a member a spare is the last one that it is sent
 });
 
 Deno.test("a member that does not keep up becomes a spare without another word", () => {
-  const bench = lead(new RaftBench());
+  const bench = lead(new RaftFixture());
   bench.raft.reportUnreachable(3);
   change(bench, { kind: "assign", id: 3, role: "spare" });
   deepStrictEqual(fed(bench), [2]);
 });
 
 Deno.test("a voter that becomes a spare with another change at once is needed until the joint configuration is left", () => {
-  const bench = lead(new RaftBench({ membership: membershipOf([1, 2, 3], [4]) }), [2, 3, 4]);
+  const bench = lead(new RaftFixture({ membership: membershipOf([1, 2, 3], [4]) }), [2, 3, 4]);
   change(bench, { kind: "promote", id: 4 }, { kind: "assign", id: 3, role: "spare" });
   fed(bench);
   // Node 4 replaces 3 in the new majority; in the old one 2 alone is not enough without node 1's disk.
@@ -131,7 +131,7 @@ Deno.test("a voter that becomes a spare with another change at once is needed un
 
 for (const role of ["stand_by", "learner"] as const) {
   Deno.test(`a spare that becomes a ${role} is sent the log`, () => {
-    const bench = lead(new RaftBench({ membership: membershipOf([1, 2], [], [], [4]) }));
+    const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [], [4]) }));
     change(bench, { kind: "assign", id: 4, role });
     deepStrictEqual(fed(bench), [2, 4]);
     strictEqual(bench.status.progress.find(({ id }) => id === 4)?.state, "probe");
@@ -142,7 +142,7 @@ for (const role of ["stand_by", "learner"] as const) {
 }
 
 Deno.test("a leader that is made a spare commits that and goes", () => {
-  const bench = lead(new RaftBench(), [2, 3]);
+  const bench = lead(new RaftFixture(), [2, 3]);
   change(bench, { kind: "assign", id: 1, role: "spare" });
   acknowledge(bench, bench.raft.lastIndex, [2, 3]);
   bench.node.run();
@@ -153,15 +153,15 @@ Deno.test("a leader that is made a spare commits that and goes", () => {
 });
 
 Deno.test("a spare is announced no snapshot where the log is gone, and is announced one with its next role", () => {
-  const bench = lead(new RaftBench({ membership: membershipOf([1, 2], [], [], [4]), terms: [1, 1, 1] }));
+  const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [], [4]), terms: [1, 1, 1] }));
   const { node, raft } = bench;
   node.compact(node.baseAt(bench.status.commitIndex, encodeMembership));
   const { term } = bench.status;
-  const answer = () =>
+  const respond = () =>
     bench.receive({ kind: "heartbeat_reply", from: 4, to: 1, term, readRound: 0, leaseMs: 0 });
   for (let i = 0; i < 3; i++) {
     bench.tick();
-    answer();
+    respond();
     write(bench);
     acknowledge(bench, raft.lastIndex, [2]);
   }

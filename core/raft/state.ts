@@ -144,10 +144,10 @@ export class RaftState {
 
   /** Each attempt at a read belongs to one leader in one term. */
   rejectForwardedReads(): void {
-    this.forwardedReads.rejectAll((context) => this.answerRead(context, 0, true));
+    this.forwardedReads.rejectAll((context) => this.respondToRead(context, 0, true));
   }
 
-  answerRead(context: number, index: LogIndex, rejected: boolean): void {
+  respondToRead(context: number, index: LogIndex, rejected: boolean): void {
     this.outbox.readState({ context, index, rejected });
   }
 

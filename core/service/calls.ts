@@ -146,8 +146,8 @@ const NODE: Members<NodeService> = {
   changeMember: CHANGES,
   transferLeadership: CHANGES,
   takeOverArchive: CHANGES,
-  passOn: CHANGES,
-  answerPassed: { takes: { at: 1, kind: FUNCTION } },
+  forward: CHANGES,
+  handleForwarded: { takes: { at: 1, kind: FUNCTION } },
 };
 
 export const NODE_KIND: ObjectKind = { members: NODE };

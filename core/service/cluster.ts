@@ -1,4 +1,4 @@
-import type { RefusedStatement } from "../executor/suspects.ts";
+import type { RefusedStatement } from "../executor/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
 import type { MemberAddresses, MemberPreferences, MemberTraits } from "../raft/membership.ts";
 
@@ -36,9 +36,9 @@ export interface Cluster {
    * Has a client's message answered by the member that holds the client's state, or by whoever leads; here, when that is this
    * node. An answerer that refuses with `not_leader` has done nothing: the next leader is asked.
    */
-  passOn(to: NodeId | "leader", message: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array>;
+  forward(to: NodeId | "leader", message: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array>;
   /** Answers what members pass on, for one protocol. */
-  answerPassed(protocol: string, answer: AnswerPassed): void | Promise<void>;
+  handleForwarded(protocol: string, response: ForwardedHandler): void | Promise<void>;
 }
 
 export interface MemberStatus extends MemberAddresses {
@@ -180,9 +180,9 @@ export interface TrafficReport {
 
 /** A message that a client sent to one member and another one has to answer. */
 export interface PassedMessage {
-  /** As given to `answerPassed`. */
+  /** As given to `handleForwarded`. */
   readonly protocol: string;
   readonly body: Uint8Array;
 }
 
-export type AnswerPassed = (body: Uint8Array, timeoutMs: Milliseconds) => Promise<Uint8Array>;
+export type ForwardedHandler = (body: Uint8Array, timeoutMs: Milliseconds) => Promise<Uint8Array>;

@@ -1,7 +1,7 @@
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { NameRange } from "../base/name_range.ts";
 import type { CancelSignal } from "../base/ports.ts";
-import type { AnswerFormat, EncodedFields } from "../sql/values.ts";
+import type { EncodedFields, ResultFormat } from "../sql/values.ts";
 import type { AsOf } from "./sql.ts";
 
 /** Databases as a whole: which there are, and their files. */
@@ -74,7 +74,7 @@ export interface Databases {
    */
   changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]>;
   /** What has changed from another database, or another moment, to this one: the schema, and rows by their keys. */
-  diff(name: string, options: DiffOptions): Promise<DiffAnswer>;
+  diff(name: string, options: DiffOptions): Promise<DiffResponse>;
   /** Brings the `.db` file of this node up to date. */
   checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer>;
 }
@@ -142,14 +142,14 @@ export interface DiffOptions {
   /** Of each table, in `fields`. */
   readonly rowsMax: number;
   /** `json` or `msgpack`. */
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   /** Until the answer, and again for each piece of the rest. */
   readonly timeoutMs: Milliseconds;
   readonly signal?: CancelSignal | undefined;
   readonly tokenId?: string | undefined;
 }
 
-export interface DiffAnswer {
+export interface DiffResponse {
   readonly from: PastMoment;
   readonly to: PastMoment;
   /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */

@@ -13,7 +13,7 @@ type Message =
   | { readonly kind: "node"; readonly node: Reference }
   | CallMessage
   | { readonly kind: "stop"; readonly id: number }
-  | AnswerMessage;
+  | ResponseMessage;
 
 interface CallMessage {
   readonly kind: "call";
@@ -25,7 +25,7 @@ interface CallMessage {
   readonly stoppedBy: number;
 }
 
-interface AnswerMessage {
+interface ResponseMessage {
   readonly kind: "answer";
   readonly id: number;
   readonly answer?: unknown;
@@ -76,15 +76,15 @@ export function serveNode(node: NodeService, pipe: MessagePipe, clock: Pick<Cloc
   const held = { object: node as unknown as Held["object"], kind: NODE_KIND };
   const reference = channel.hold(held);
   let known = "";
-  const tell = (): void => {
+  const report = (): void => {
     if (channel.isClosed) return;
     const state = stateOf(held);
     const text = JSON.stringify(state, (_, value) => typeof value === "bigint" ? String(value) : value);
     if (text !== known) pipe.send({ kind: "node", node: { ...reference, state } });
     known = text;
-    clock.after(STATE_MS, tell);
+    clock.after(STATE_MS, report);
   };
-  tell();
+  report();
 }
 
 /** The node that the process at the other end of the pipe serves. */
@@ -144,7 +144,7 @@ class ObjectChannel {
         this.#running.get(message.id)?.abort();
         return;
       case "answer":
-        this.#onAnswer(message);
+        this.#onResponse(message);
     }
   }
 
@@ -175,7 +175,7 @@ class ObjectChannel {
   async #ask(remote: Remote, name: string, call: Call, given: readonly unknown[]): Promise<unknown> {
     if (remote.end !== undefined) throw remote.end;
     if (this.#isClosed) throw new NodeError("stopping", `Cannot call ${name}: the other process has ended`);
-    if (name !== remote.kind.end) this.#mustHaveRoom(name, this.#waiting.size, call.takes);
+    if (name !== remote.kind.end) this.#requireFreeSpace(name, this.#waiting.size, call.takes);
     const id = ++this.#lastCall;
     const stoppedBy = given.findIndex((one) => signalOf(one) !== undefined);
     const signal = signalOf(given[stoppedBy]);
@@ -197,7 +197,7 @@ class ObjectChannel {
     return await answer;
   }
 
-  #onAnswer({ id, answer, error, state }: AnswerMessage): void {
+  #onResponse({ id, answer, error, state }: ResponseMessage): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) return;
     this.#waiting.delete(id);
@@ -214,10 +214,10 @@ class ObjectChannel {
   async #run({ id, object: objectId, name, given, stoppedBy }: CallMessage): Promise<void> {
     const held = this.#held.get(objectId);
     const stop = stoppedBy < 0 ? undefined : new AbortController();
-    let result: Pick<AnswerMessage, "answer" | "error">;
+    let result: Pick<ResponseMessage, "answer" | "error">;
     try {
       const { object, kind, call } = callOf(held, name);
-      if (name !== kind.end) this.#mustHaveRoom(name, this.#running.size, call.gives);
+      if (name !== kind.end) this.#requireFreeSpace(name, this.#running.size, call.gives);
       this.#running.set(id, stop);
       const taken = (this.#unpack(given, call.takes) as unknown[]).map((one, at) =>
         // Lists have null in place of undefined. No argument is null.
@@ -240,16 +240,16 @@ class ObjectChannel {
   }
 
   /** @throws NodeError queue_full */
-  #mustHaveRoom(name: string, callCount: number, place: Place | undefined): void {
-    const refuse = (what: string): never => {
+  #requireFreeSpace(name: string, callCount: number, place: Place | undefined): void {
+    const fail = (what: string): never => {
       throw new NodeError("queue_full", `Cannot call ${name}: ${what}; try again later`);
     };
-    if (callCount >= LIMITS.channelCallsMax) refuse(`${callCount} calls are under way`);
+    if (callCount >= LIMITS.channelCallsMax) fail(`${callCount} calls are under way`);
     if (this.#pipe.waitingBytes > LIMITS.channelBytesMax) {
-      refuse(`the other process has not taken ${this.#pipe.waitingBytes} bytes yet`);
+      fail(`the other process has not taken ${this.#pipe.waitingBytes} bytes yet`);
     }
     if (place !== undefined && this.#held.size >= LIMITS.channelObjectsMax) {
-      refuse(`the other process uses ${this.#held.size} transactions, views and streams`);
+      fail(`the other process uses ${this.#held.size} transactions, views and streams`);
     }
   }
 

@@ -10,7 +10,7 @@ import type { Node } from "../node/node.ts";
 import { nodeOver, serveNode } from "./node_channel.ts";
 import type { NodeService } from "./node_service.ts";
 
-const ANSWER = { timeoutMs: 5_000, format: "json", rowShape: "arrays" } as const;
+const RESPONSE = { timeoutMs: 5_000, format: "json", rowShape: "arrays" } as const;
 const ONCE = { after: () => () => {} };
 
 /** One end of a pipe within this process. What is sent crosses it as bytes, in a later turn. */
@@ -26,9 +26,9 @@ class PipeEnd implements MessagePipe {
   }
 
   send(message: object): void {
-    const pieces = encodeFrame(message).map((piece) => piece.slice());
+    const parts = encodeFrame(message).map((part) => part.slice());
     queueMicrotask(() => {
-      for (const piece of pieces) this.other?.reader.push(piece);
+      for (const part of parts) this.other?.reader.push(part);
     });
   }
 
@@ -66,17 +66,17 @@ function textOf({ fields }: { fields: { bytes: Uint8Array } }): string {
 }
 
 function statement(sql: string, ...parameters: (number | bigint | Uint8Array)[]) {
-  return { ...ANSWER, database: "main", kind: "execute", statements: [{ sql, parameters }] } as const;
+  return { ...RESPONSE, database: "main", kind: "execute", statements: [{ sql, parameters }] } as const;
 }
 
 function query(sql: string, level: "linearizable" | "stale" = "linearizable") {
-  return { ...ANSWER, database: "main", sql, parameters: [], level } as const;
+  return { ...RESPONSE, database: "main", sql, parameters: [], level } as const;
 }
 
 Deno.test("a node in another process reads, writes and holds transactions as here", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote } = await usedFromElsewhere(cluster.node(1));
-  const finish = <T>(answer: T | Promise<T>) => cluster.finish(answer);
+  const finish = <T>(response: T | Promise<T>) => cluster.finish(response);
   deepStrictEqual([remote.nodeId, remote.isReady(), remote.runsHere("write"), remote.traits()], [
     1,
     true,
@@ -92,7 +92,7 @@ Deno.test("a node in another process reads, writes and holds transactions as her
   });
 
   const transaction = await finish(remote.beginTransaction("main", { access: "write", timeoutMs: 1_000 }));
-  const run = { ...ANSWER, needsWriter: true };
+  const run = { ...RESPONSE, needsWriter: true };
   await finish(transaction.run({ sql: "DELETE FROM t", parameters: [] }, run));
   match(textOf(await finish(remote.query(query("SELECT count(*) FROM t")))), /\[\[2\]\]/);
   ok(transaction.isOpen);
@@ -114,7 +114,7 @@ Deno.test("a transaction that the node has ended says why, as often as its clien
   await cluster.finish(other);
   const messages: string[] = [];
   for (let time = 0; time < 2; time++) {
-    const late = transaction.run({ sql: "SELECT 1", parameters: [] }, ANSWER);
+    const late = transaction.run({ sql: "SELECT 1", parameters: [] }, RESPONSE);
     await rejects(cluster.finish(late), (error: NodeError) => messages.push(error.message) > 0);
   }
   equal(messages[0], messages[1]);
@@ -136,20 +136,20 @@ Deno.test("backups and uploads cross the pipe piece by piece, and end where thei
     sentCount++;
     send(message);
   };
-  const pieces: Uint8Array[] = [];
+  const parts: Uint8Array[] = [];
   for await (const chunk of chunks) {
-    pieces.push(chunk);
+    parts.push(chunk);
     // None is sent before it is asked for.
-    equal(sentCount, pieces.length);
+    equal(sentCount, parts.length);
   }
-  ok(pieces.length > 4);
-  equal(pieces.reduce((sum, { length }) => sum + length, 0), bytes);
+  ok(parts.length > 4);
+  equal(parts.reduce((sum, { length }) => sum + length, 0), bytes);
 
   const { pages, pageSize } = await cluster.finish(
     remote.restore(
       "copy",
       (async function* () {
-        yield* pieces;
+        yield* parts;
       })(),
       5_000,
     ),
@@ -213,10 +213,10 @@ Deno.test("a call from another process is stopped by a message", async () => {
 Deno.test("who uses a node from another process answers what members pass on", async () => {
   const cluster = await NodeCluster.start(2);
   const { remote } = await usedFromElsewhere(cluster.node(1));
-  await remote.answerPassed("echo", (body) => Promise.resolve(body.map((byte) => byte + 1)));
+  await remote.handleForwarded("echo", (body) => Promise.resolve(body.map((byte) => byte + 1)));
   await cluster.advance(10);
   const message = { protocol: "echo", body: Uint8Array.of(1, 2) };
-  deepStrictEqual([...await cluster.finish(cluster.node(2).passOn(1, message, 1_000))], [2, 3]);
+  deepStrictEqual([...await cluster.finish(cluster.node(2).forward(1, message, 1_000))], [2, 3]);
   await cluster.close();
 });
 

@@ -3,9 +3,9 @@ import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { ActiveStatement, ActivityState, CancelOutcome } from "../executor/active_statement.ts";
 import type {
-  AnswerFormat,
   ClientState,
   EncodedFields,
+  ResultFormat,
   RowShape,
   SqlParameters,
   Statement,
@@ -17,7 +17,7 @@ export type { ActivityState, CancelOutcome };
 export interface Sql {
   /** Answers in the same turn where there is nothing to wait for: the query is short, and its state is here and confirmed. */
   query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer>;
-  write(request: WriteRequest): Promise<WriteAnswer>;
+  write(request: WriteRequest): Promise<WriteResponse>;
   /** What became of the write with an idempotency key. Any member says it. */
   writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome>;
   /** Begins a transaction where its access needs it, whichever member is asked. Whoever begins one ends it: `commit` or `rollback`. */
@@ -57,7 +57,7 @@ export interface QueryRequest {
   readonly asOf?: AsOf | undefined;
   /** For waiting and running together. */
   readonly timeoutMs: Milliseconds;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   readonly signal?: CancelSignal | undefined;
   /** Id of the client's token, for `activity`. */
@@ -99,11 +99,11 @@ export interface WriteRequest {
   /** Id of the client's token, for `activity`. */
   readonly tokenId?: string | undefined;
   readonly timeoutMs: Milliseconds;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
 }
 
-export interface WriteAnswer {
+export interface WriteResponse {
   /** `execute`: `changes`, `last_insert_rowid` and, with RETURNING, `columns`, `types`, `rows`. `batch`: `results`. */
   readonly fields: EncodedFields;
   readonly index: LogIndex;
@@ -156,7 +156,7 @@ export interface TransactionRunOptions {
   readonly needsWriter?: boolean | undefined;
   /** The same as `QueryRequest.isDescribed`. */
   readonly isDescribed?: boolean | undefined;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   readonly timeoutMs: Milliseconds;
   /** Stops the statement with `cancelled`. SQLite then rolls the transaction back if the statement had begun to write. */

@@ -19,35 +19,35 @@ async function check(engine: EngineName, ...made: string[]): Promise<void> {
 }
 
 async function checkFile(engine: EngineName, bytes: Uint8Array, made: readonly string[] = []): Promise<void> {
-  const folder = Deno.makeTempDirSync();
+  const directory = Deno.makeTempDirSync();
   try {
-    Deno.writeFileSync(`${folder}/upload.db`, bytes);
-    const elsewhere = new DatabaseSync(`${folder}/upload.db`);
+    Deno.writeFileSync(`${directory}/upload.db`, bytes);
+    const elsewhere = new DatabaseSync(`${directory}/upload.db`);
     for (const sql of made) elsewhere.exec(sql);
     elsewhere.close();
     await checkDatabaseFile("upload.db", {
       engineFor: enginesOf(engine),
-      disk: new DenoDisk(folder),
+      disk: new DenoDisk(directory),
       clock: new ManualClock(),
       random: new SeededRandom(1),
     });
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }
 
-const OWN_TABLE = "CREATE TABLE walraft_idempotency(key TEXT PRIMARY KEY, request_hash BLOB NOT NULL, " +
+const SYSTEM_TABLE = "CREATE TABLE walraft_idempotency(key TEXT PRIMARY KEY, request_hash BLOB NOT NULL, " +
   "answer BLOB NOT NULL, created_at_ms INTEGER NOT NULL) WITHOUT ROWID";
 
 for (const engine of ENGINE_NAMES) {
   Deno.test(`${engine}: an uploaded file may have walraft's own tables, also of a later version, but no other table of keys`, async () => {
     await check(engine);
-    await check(engine, OWN_TABLE);
+    await check(engine, SYSTEM_TABLE);
     const database = await SqlDatabase.open();
     await checkFile(engine, withLaterTables(database.pages.toFile(database.pages.tip)));
     const invalid = { code: "database_file_invalid", message: /belongs to walraft/ };
     const forgets = "AFTER INSERT ON walraft_idempotency BEGIN DELETE FROM walraft_idempotency; END";
-    await rejects(check(engine, OWN_TABLE, `CREATE TRIGGER harmless ${forgets}`), invalid);
+    await rejects(check(engine, SYSTEM_TABLE, `CREATE TRIGGER harmless ${forgets}`), invalid);
     for (
       const made of [
         "VIEW Walraft_idempotency AS SELECT 1",

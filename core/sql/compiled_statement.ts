@@ -1,4 +1,4 @@
-import type { ResultColumn } from "./answers/answer_writer.ts";
+import type { ResultColumn } from "./results/result_writer.ts";
 import type { ColumnOrigin, EngineStatement } from "./engine.ts";
 import type { StatementFacts } from "./policy/statement_policy.ts";
 

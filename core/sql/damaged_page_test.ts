@@ -3,23 +3,23 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { pageIndexOf } from "../../tests/support/page_index_of.ts";
 import { SimDisk, type SimOperation } from "../../tests/support/sim_disk.ts";
-import { StoreBench } from "../../tests/support/store_bench.ts";
+import { StoreFixture } from "../../tests/support/store_fixture.ts";
 import { crc32 } from "../codec/crc32.ts";
 import { readCheckpointMeta } from "../pages/checkpoint_meta.ts";
-import type { MessageFromExecutor, PageDamaged } from "../executor/messages.ts";
-import { unpackAnswers } from "../executor/packed_answers.ts";
+import type { CorruptPageReport, MessageFromExecutor } from "../executor/messages.ts";
+import { unpackResponses } from "../executor/packed_results.ts";
 import { SqlPool } from "../executor/pool.ts";
-import { Suspects } from "../executor/suspects.ts";
+import { Quarantine } from "../executor/quarantine.ts";
 import { SlowStatements } from "../executor/slow_statements.ts";
 
 const PAGE = 4_096;
 const COUNT = "SELECT count(*), sum(length(v)) FROM t";
 const SCAN = "SELECT id FROM t WHERE v = x'00'";
-const DAMAGED = { code: "data_damaged", retry: "safe" };
+const CORRUPT = { code: "data_damaged", retry: "safe" };
 
 /** A table of about 100 pages. */
-async function fill(disk: SimDisk): Promise<StoreBench> {
-  const bench = await StoreBench.open(disk, PAGE);
+async function fill(disk: SimDisk): Promise<StoreFixture> {
+  const bench = await StoreFixture.open(disk, PAGE);
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
   await bench.write(
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) " +
@@ -30,15 +30,15 @@ async function fill(disk: SimDisk): Promise<StoreBench> {
 }
 
 /** The same in the `.db` file, opened anew: nothing is cached. */
-async function fillFile(): Promise<StoreBench> {
+async function fillFile(): Promise<StoreFixture> {
   const bench = await fill(new SimDisk({ seed: 1 }));
   await bench.checkpoint();
   await bench.close();
-  return await StoreBench.open(bench.disk, PAGE);
+  return await StoreFixture.open(bench.disk, PAGE);
 }
 
 /** File and offset of a byte that the newest version of a page has in the log. */
-function placeInLog(bench: StoreBench, pageNumber: number, offset: number): [string, number] {
+function placeInLog(bench: StoreFixture, pageNumber: number, offset: number): [string, number] {
   const position = pageIndexOf(bench.database).locate(pageNumber, Infinity);
   ok(position !== undefined);
   const segment = bench.log.segments().list.findLast(({ startPosition }) => startPosition <= position)!;
@@ -48,27 +48,27 @@ function placeInLog(bench: StoreBench, pageNumber: number, offset: number): [str
 Deno.test("a query that needs a damaged page of the .db file fails with data_damaged and reports it; the others go on", async () => {
   const bench = await fillFile();
   const view = bench.openView();
-  const sound = bench.disk.contentOf("db/main.db").slice(49 * PAGE, 50 * PAGE);
+  const intact = bench.disk.contentOf("db/main.db").slice(49 * PAGE, 50 * PAGE);
   bench.disk.flipBit("db/main.db", 49 * PAGE + 100, 3);
-  await rejects(bench.read(view, SCAN), DAMAGED);
-  deepStrictEqual(bench.takeDamage(), [
-    { place: "file", path: "db/main.db", pageNumber: 50, at: view.index, expected: crc32(sound) },
+  await rejects(bench.read(view, SCAN), CORRUPT);
+  deepStrictEqual(bench.takeCorruption(), [
+    { place: "file", path: "db/main.db", pageNumber: 50, at: view.index, expected: crc32(intact) },
   ]);
   deepStrictEqual((await bench.read(view, "SELECT max(id) FROM t")).rows, [[100]]);
-  await rejects(bench.read(view, SCAN), DAMAGED);
-  strictEqual(bench.takeDamage().length, 1);
+  await rejects(bench.read(view, SCAN), CORRUPT);
+  strictEqual(bench.takeCorruption().length, 1);
   bench.disk.flipBit("db/main.db", 49 * PAGE + 100, 3);
   deepStrictEqual((await bench.read(view, SCAN)).rows, [], "repaired");
-  deepStrictEqual(bench.takeDamage(), []);
+  deepStrictEqual(bench.takeCorruption(), []);
 });
 
 Deno.test("a query that needs a damaged page of the log fails in the same way", async () => {
   const filled = await fill(new SimDisk({ seed: 1 }));
-  const bench = await StoreBench.open(filled.disk, PAGE);
+  const bench = await StoreFixture.open(filled.disk, PAGE);
   const view = bench.openView();
   bench.disk.flipBit(...placeInLog(bench, 50, 4_095), 0);
-  await rejects(bench.read(view, SCAN), DAMAGED);
-  const [damage] = bench.takeDamage();
+  await rejects(bench.read(view, SCAN), CORRUPT);
+  const [damage] = bench.takeCorruption();
   deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["log", 50, view.index]);
 });
 
@@ -77,7 +77,7 @@ for (const pageNumber of [1, 50]) {
     const bench = await fillFile();
     bench.disk.flipBit("db/main.db", (pageNumber - 1) * PAGE + 200, 1);
     const tip = bench.log.lastIndex();
-    const { answers, bodies, diedAt } = await bench.write(
+    const { responses, bodies, diedAt } = await bench.write(
       "INSERT INTO t VALUES (1000, 'before')",
       "UPDATE t SET v = 'new' WHERE length(v) = 3000",
       "INSERT INTO t VALUES (1001, 'after')",
@@ -85,14 +85,14 @@ for (const pageNumber of [1, 50]) {
     strictEqual(diedAt, pageNumber === 1 ? -1 : 1);
     strictEqual(bodies.length, 0);
     strictEqual(bench.log.lastIndex(), tip);
-    const culprit = unpackAnswers(answers)[1]!;
+    const culprit = unpackResponses(responses)[1]!;
     strictEqual(culprit.ok ? undefined : culprit.error.code, "data_damaged");
-    const [damage] = bench.takeDamage();
+    const [damage] = bench.takeCorruption();
     deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["file", pageNumber, Infinity]);
 
     bench.disk.flipBit("db/main.db", (pageNumber - 1) * PAGE + 200, 1);
     const again = await bench.write("INSERT INTO t VALUES (1000, 'after the repair')");
-    deepStrictEqual([again.diedAt, unpackAnswers(again.answers)[0]!.ok], [undefined, true]);
+    deepStrictEqual([again.diedAt, unpackResponses(again.responses)[0]!.ok], [undefined, true]);
     await bench.commit();
     deepStrictEqual((await bench.read(bench.openView(), COUNT)).rows, [[101, 300_016]]);
   });
@@ -105,8 +105,8 @@ Deno.test("a checkpoint that meets a damaged page of the log records nothing, an
   await bench.commit();
   const place = placeInLog(bench, 80, 17);
   bench.disk.flipBit(...place, 7);
-  await rejects(bench.checkpoint(), DAMAGED);
-  const [damage] = bench.takeDamage();
+  await rejects(bench.checkpoint(), CORRUPT);
+  const [damage] = bench.takeCorruption();
   const index = bench.store.publishedIndex;
   deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["log", 80, index]);
   deepStrictEqual(readCheckpointMeta(bench.disk, "main"), { ...before, copiedThrough: index });
@@ -125,7 +125,7 @@ Deno.test("a checkpoint that a full disk ends is no reason to end the process", 
   deepStrictEqual((await bench.read(bench.openView(), COUNT)).rows, [[100, 300_000]]);
   bench.disk.capacityBytes = Infinity;
   await bench.checkpoint();
-  const reopened = await StoreBench.open(bench.disk, PAGE);
+  const reopened = await StoreFixture.open(bench.disk, PAGE);
   deepStrictEqual((await reopened.read(reopened.openView(), COUNT)).rows, [[100, 300_000]]);
 });
 
@@ -145,7 +145,7 @@ Deno.test("a power failure at any operation of a checkpoint leaves all data read
   const operations: SimOperation[] = [];
   await bench.close();
   const whole = bench.disk.clone(1);
-  const counted = await StoreBench.open(whole, PAGE);
+  const counted = await StoreFixture.open(whole, PAGE);
   whole.onOperation = (operation) => operations.push(operation);
   await counted.checkpoint();
   const first = operations[0]!.number;
@@ -156,11 +156,11 @@ Deno.test("a power failure at any operation of a checkpoint leaves all data read
   ok(chosen.length > 20, `${chosen.length} operations`);
   for (const { number } of chosen) {
     const disk = bench.disk.clone(number);
-    const crashing = await StoreBench.open(disk, PAGE);
+    const crashing = await StoreFixture.open(disk, PAGE);
     disk.crashAtOperation(disk.operationCount + 1 + number - first);
     await rejects(crashing.checkpoint());
     disk.crash();
-    const reopened = await StoreBench.open(disk, PAGE);
+    const reopened = await StoreFixture.open(disk, PAGE);
     for (const repeat of ["after the crash", "after the repeat"]) {
       const view = reopened.openView();
       deepStrictEqual(await reopened.read(view, COUNT), expected, `${repeat}, operation ${number}`);
@@ -169,12 +169,12 @@ Deno.test("a power failure at any operation of a checkpoint leaves all data read
       await reopened.checkpoint();
       strictEqual(reopened.database.checkpoint.hasSums, true);
     }
-    deepStrictEqual(reopened.takeDamage(), []);
+    deepStrictEqual(reopened.takeCorruption(), []);
   }
 });
 
 Deno.test("SqlPool hands the report of a damaged page on", () => {
-  const reports: PageDamaged[] = [];
+  const reports: CorruptPageReport[] = [];
   const executors: ((message: MessageFromExecutor) => void)[] = [];
   const pool = new SqlPool({
     executorCount: 2,
@@ -182,19 +182,19 @@ Deno.test("SqlPool hands the report of a damaged page on", () => {
     clock: new ManualClock(),
     events: { event: () => {} },
     slow: new SlowStatements({ clock: new ManualClock(), events: { event: () => {} } }),
-    suspects: new Suspects({ clock: new ManualClock(), events: { event: () => {} }, tell: () => {} }),
+    quarantine: new Quarantine({ clock: new ManualClock(), events: { event: () => {} }, tell: () => {} }),
     start: ({ onMessage }) => {
       executors.push(onMessage);
       return { post: () => {}, stopJob: () => {}, giveWay: () => {}, terminate: () => {} };
     },
     segments: () => ({ version: 1, list: [] }),
     onFatal: (message) => ok(false, message),
-    onPageDamaged: (report) => reports.push(report),
+    onCorruptPage: (report) => reports.push(report),
   });
   const damage = { place: "file", path: "db/main.db", pageNumber: 3, at: 9, expected: 1 } as const;
   const report = { kind: "page_damaged", groupId: 0, databaseId: 2, damage } as const;
   pool.warm();
-  for (const answer of executors) answer(report);
+  for (const respond of executors) respond(report);
   deepStrictEqual(reports, [report]);
   pool.stop();
 });

@@ -94,12 +94,12 @@ export class SqliteError extends Error {
 export type EngineFileKind = "database" | "wal" | "journal" | "temporary";
 
 /** What a file's `read` answers instead of a number of bytes: SQLite sees an I/O error, and the connection goes on. */
-export const READ_REFUSED = -1;
+export const READ_REJECTED = -1;
 
 /** An open file. Every method may throw: SQLite then sees an I/O error and `EngineConnection.failure` keeps what was thrown. */
 export interface EngineFile {
   /**
-   * Fills `into` from `offset`; returns the bytes found, or READ_REFUSED. The caller sets the rest to zero.
+   * Fills `into` from `offset`; returns the bytes found, or READ_REJECTED. The caller sets the rest to zero.
    * `into` is memory of the engine: valid during the call only.
    */
   read(into: Uint8Array, offset: number): number;

@@ -1,24 +1,24 @@
 import { isCall } from "../base/call_statement.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Random } from "../base/ports.ts";
-import { type AnswerFormats, AnswerWriters } from "./answers/answer_formats.ts";
+import { type ResultFormats, ResultWriters } from "./results/result_formats.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 import type { AddedFunctions, EngineModule } from "./engine.ts";
 import type { ViewSource } from "./page_source.ts";
 import { bindParameters } from "./parameters.ts";
-import { type AnswerTarget, type ResultLimits, writeRows } from "./answers/result_encoder.ts";
+import { type ResponseTarget, type ResultLimits, writeRows } from "./results/result_encoder.ts";
 import {
-  PROCEDURE_ANSWER,
+  PROCEDURE_RESPONSE,
   type ProcedureContext,
   type ProcedureOptions,
   Procedures,
 } from "./procedures/procedures.ts";
 import { isShortText } from "./policy/short_program.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "./session_limits.ts";
-import { readOnlyError, refused } from "./sql_errors.ts";
+import { readOnlyError, rejected } from "./sql_errors.ts";
 import { type CancelFlag, SqlSession } from "./sql_session.ts";
 import { describeStatement } from "./statement_description.ts";
-import type { AnswerFormat, EncodedFields, RowShape, SqlParameters, Statement } from "./values.ts";
+import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "./values.ts";
 import { ViewFiles } from "./view_files.ts";
 
 export interface ReaderSessionOptions extends ProcedureOptions {
@@ -27,7 +27,7 @@ export interface ReaderSessionOptions extends ProcedureOptions {
   readonly random: Random;
   readonly cancel: CancelFlag;
   readonly limits?: Partial<SessionLimits>;
-  readonly formats?: AnswerFormats | undefined;
+  readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface QueryJob {
   readonly viewIndex: LogIndex;
   /** On the session's clock. */
   readonly deadlineMs: Milliseconds;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   /** Run it only if this is still the schema. */
   readonly schemaCookie?: number | undefined;
@@ -51,7 +51,7 @@ export interface QueryJob {
 export class ReaderSession {
   readonly #session: SqlSession;
   readonly #files: ViewFiles;
-  readonly #writers: AnswerWriters;
+  readonly #writers: ResultWriters;
   readonly #resultLimits: ResultLimits;
   readonly #procedures: Procedures;
   /** Of the schema that SQLite has loaded. */
@@ -72,7 +72,7 @@ export class ReaderSession {
     options: ProcedureOptions & Pick<ReaderSessionOptions, "formats">,
   ) {
     this.#procedures = new Procedures(session, options);
-    this.#writers = new AnswerWriters(options.formats);
+    this.#writers = new ResultWriters(options.formats);
     this.#session = session;
     this.#files = files;
     files.shouldStop = () => session.shouldStop();
@@ -104,7 +104,7 @@ export class ReaderSession {
       this.#moveTo(job.viewIndex);
       const schemaCookie = this.#files.schemaCookie();
       if (job.schemaCookie !== undefined && job.schemaCookie !== schemaCookie) {
-        throw refused("the schema has changed");
+        throw rejected("the schema has changed");
       }
       this.#loadSchema(schemaCookie);
       const fields = this.#session.withDeadline(
@@ -120,9 +120,9 @@ export class ReaderSession {
     });
   }
 
-  #call({ sql, parameters }: Statement, target: AnswerTarget): EncodedFields {
-    const answer = this.#procedures.call(sql, parameters, this.#procedureContext);
-    return this.#session.use(PROCEDURE_ANSWER, (compiled) => this.#run(compiled, answer, target));
+  #call({ sql, parameters }: Statement, target: ResponseTarget): EncodedFields {
+    const response = this.#procedures.call(sql, parameters, this.#procedureContext);
+    return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#run(compiled, response, target));
   }
 
   readonly #procedureContext: ProcedureContext = {
@@ -173,11 +173,11 @@ export class ReaderSession {
     this.#schemaCookie = schemaCookie;
   }
 
-  #target({ format, rowShape }: QueryJob): AnswerTarget {
+  #target({ format, rowShape }: QueryJob): ResponseTarget {
     return { writer: this.#writers.get(format, rowShape), format, limits: this.#resultLimits };
   }
 
-  #run(compiled: CompiledStatement, parameters: SqlParameters, target: AnswerTarget): EncodedFields {
+  #run(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
     if (!compiled.isReadOnly) throw readOnlyError();
     const { engine } = compiled;
     bindParameters(engine, parameters);

@@ -64,7 +64,7 @@ for (const engine of ENGINE_NAMES) {
         return (error as NodeError).code;
       }
     };
-    const answers: [sql: string, atFirst: unknown, later: unknown][] = [
+    const responses: [sql: string, atFirst: unknown, later: unknown][] = [
       ["SELECT * FROM t UNION ALL SELECT * FROM wide", "sql_error", [[1, 2]]],
       ["SELECT a FROM t UNION ALL SELECT * FROM t", [[1], [1]], "sql_error"],
       ["SELECT * FROM t ORDER BY 2", "sql_error", [[1, 2]]],
@@ -72,12 +72,12 @@ for (const engine of ENGINE_NAMES) {
       ["PRAGMA foreign_key_list(new)", [], [[0, 0, "t", "a", null, "NO ACTION", "NO ACTION", "NONE"]]],
       ["EXPLAIN SELECT * FROM t ORDER BY 2 LIMIT 0", "sql_error", "rows"],
     ];
-    for (const [sql, atFirst, later] of answers) {
+    for (const [sql, atFirst, later] of responses) {
       // A transaction stays open from the second query at a view on.
       for (const index of [1, 1, 2, 2, 1, 2]) {
-        const answer = ask(sql, index);
+        const response = ask(sql, index);
         const expected = index === 1 ? atFirst : later;
-        assert.deepEqual(expected === "rows" && Array.isArray(answer) ? "rows" : answer, expected, sql);
+        assert.deepEqual(expected === "rows" && Array.isArray(response) ? "rows" : response, expected, sql);
       }
     }
   });
@@ -137,11 +137,11 @@ Deno.test("formats and row shapes", async () => {
       format: "msgpack",
       rowShape,
     });
-    const answer = decode(Uint8Array.of(0x80 | fields.count, ...fields.bytes)) as { rows: unknown[] };
+    const response = decode(Uint8Array.of(0x80 | fields.count, ...fields.bytes)) as { rows: unknown[] };
     const expected = rowShape === "arrays"
       ? [2.5, Uint8Array.of(1), 1, null, 1]
       : { id: 2.5, v: Uint8Array.of(1), id_2: 1, n: null, r: 1 };
-    assert.deepEqual(answer.rows[1], expected);
+    assert.deepEqual(response.rows[1], expected);
   }
 });
 

@@ -73,7 +73,7 @@ export function readOnlyError(): NodeError {
   return new NodeError("read_only", "Cannot run the statement as a query: it writes; use execute or batch");
 }
 
-export function refused(reason: string): NodeError {
+export function rejected(reason: string): NodeError {
   return new NodeError("statement_refused", `Cannot run the statement: ${reason}`);
 }
 

@@ -21,7 +21,7 @@ import { canBeDeeperThan, expressionDepth } from "./policy/expression_depth.ts";
 import { bindParameters } from "./parameters.ts";
 import { settledPragma } from "./policy/pragma_policy.ts";
 import type { SessionLimits } from "./session_limits.ts";
-import { isQuotedTextOfSchema, missingFunction, refused, toSqlError } from "./sql_errors.ts";
+import { isQuotedTextOfSchema, missingFunction, rejected, toSqlError } from "./sql_errors.ts";
 import { StatementCache } from "./statement_cache.ts";
 import { StatementPolicy } from "./policy/statement_policy.ts";
 import type { TemporarySpace } from "./temporary_file.ts";
@@ -164,7 +164,7 @@ export class SqlSession {
     this.#checkText(sql);
     const isShort = sql.length <= LIMITS.cachedStatementLengthMax;
     const { statement, rest } = this.#prepare(settledPragma(sql) ?? sql, isShort);
-    if (statement === undefined) throw refused("the text holds no statement");
+    if (statement === undefined) throw rejected("the text holds no statement");
     const compiled = new CompiledStatement(
       statement,
       sql,
@@ -174,7 +174,7 @@ export class SqlSession {
     );
     if (withoutBlank(rest) === "") return compiled;
     statement.finalize();
-    throw refused("the text holds several statements; send them as the statements of one batch");
+    throw rejected("the text holds several statements; send them as the statements of one batch");
   }
 
   /**
@@ -217,7 +217,7 @@ export class SqlSession {
 
   #checkText(sql: string): void {
     if (sql.includes("\0")) {
-      throw refused("the text holds a NUL character, at which SQLite would stop reading");
+      throw rejected("the text holds a NUL character, at which SQLite would stop reading");
     }
     const depthMax = this.#options.limits.expressionDepthMax;
     if (!canBeDeeperThan(depthMax, sql.length) || expressionDepth(sql, depthMax) <= depthMax) return;

@@ -1,7 +1,7 @@
 import { isCall, parseCall } from "../base/call_statement.ts";
-import type { ResultColumn } from "./answers/answer_writer.ts";
+import type { ResultColumn } from "./results/result_writer.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
-import type { AnswerTarget } from "./answers/result_encoder.ts";
+import type { ResponseTarget } from "./results/result_encoder.ts";
 import type { SqlSession } from "./sql_session.ts";
 import type { EncodedFields } from "./values.ts";
 
@@ -20,7 +20,7 @@ const UTF8 = new TextEncoder();
  * | `parameter` | with its prefix, NULL for `?` | NULL |
  * | `column` | | declared type, NULL without one |
  */
-export function describeStatement(session: SqlSession, sql: string, target: AnswerTarget): EncodedFields {
+export function describeStatement(session: SqlSession, sql: string, target: ResponseTarget): EncodedFields {
   if (!isCall(sql)) return session.use(sql, (compiled) => describe(compiled, compiled.isReadOnly, target));
   // It takes what its argument takes. Only its module knows whether it writes.
   const argument = parseCall(sql)?.argument ?? "()";
@@ -28,7 +28,7 @@ export function describeStatement(session: SqlSession, sql: string, target: Answ
   return session.use(row, (compiled) => describe(compiled, false, target));
 }
 
-function describe(compiled: CompiledStatement, isReadOnly: boolean, target: AnswerTarget): EncodedFields {
+function describe(compiled: CompiledStatement, isReadOnly: boolean, target: ResponseTarget): EncodedFields {
   const { writer, format } = target;
   const { engine } = compiled;
   const text = (value: string | undefined): void => {

@@ -39,7 +39,7 @@ export interface TableChanges {
 }
 
 /** `json`, `msgpack`, or the name of a format that a protocol has registered. */
-export type AnswerFormat = string;
+export type ResultFormat = string;
 /** Of the formats of the API; others have one shape. */
 export type RowShape = "arrays" | "objects";
 
@@ -48,7 +48,7 @@ export type RowShape = "arrays" | "objects";
  * values without the map around them: others can be added.
  */
 export interface EncodedFields {
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   /** Number of keys in `bytes`, in the formats of the API. */
   readonly count: number;
   readonly bytes: Uint8Array;

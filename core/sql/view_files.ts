@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { presentAsView } from "../pages/database_header.ts";
-import { type EngineFile, type EngineFileKind, type EngineFileSystem, READ_REFUSED } from "./engine.ts";
+import { type EngineFile, type EngineFileKind, type EngineFileSystem, READ_REJECTED } from "./engine.ts";
 import type { ViewSource } from "./page_source.ts";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
 
@@ -77,7 +77,7 @@ class ViewDatabaseFile implements EngineFile {
   }
 
   read(into: Uint8Array, offset: number): number {
-    if (this.shouldStop()) return READ_REFUSED;
+    if (this.shouldStop()) return READ_REJECTED;
     const pageNumber = Math.floor(offset / this.#pageSize) + 1;
     if (pageNumber > this.#pageCount) return 0;
     const start = offset % this.#pageSize;

@@ -102,17 +102,17 @@ function nativeRows(native: DatabaseSync, sql: string): unknown[][] {
 
 /** Opens the bytes as a file in native SQLite; the file is gone afterwards. */
 function withNativeFile<T>(bytes: Uint8Array, use: (native: DatabaseSync) => T): T {
-  const folder = Deno.makeTempDirSync();
+  const directory = Deno.makeTempDirSync();
   try {
-    Deno.writeFileSync(`${folder}/copy.db`, bytes);
-    const native = new DatabaseSync(`${folder}/copy.db`);
+    Deno.writeFileSync(`${directory}/copy.db`, bytes);
+    const native = new DatabaseSync(`${directory}/copy.db`);
     try {
       return use(native);
     } finally {
       native.close();
     }
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }
 

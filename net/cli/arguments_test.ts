@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { options, parse, refuses } from "../../tests/support/parsed_line.ts";
+import { mustReject, options, parse } from "../../tests/support/parsed_line.ts";
 import type { ParsedCommand } from "./arguments.ts";
 import { COMMANDS } from "./commands.ts";
 import { SERVE } from "./node/serve.ts";
@@ -29,7 +29,7 @@ Deno.test("parseCommandLine() gives serve its defaults: a lone node needs --data
     failureDomain: undefined,
     allowOldMembers: false,
     exitWithParent: false,
-    isOlderFolder: false,
+    isOlderDirectory: false,
     warnings: [],
     token: undefined,
     clusterSecrets: [],
@@ -55,7 +55,7 @@ Deno.test("parseCommandLine() gives serve its defaults: a lone node needs --data
     logLevel: "info",
     logFormat: "text",
   });
-  refuses(/Missing option --data DIR \(or WALRAFT_DATA, or "data" in the config file\)/, "serve");
+  mustReject(/Missing option --data DIR \(or WALRAFT_DATA, or "data" in the config file\)/, "serve");
 });
 
 Deno.test("parseCommandLine() understands every flag of serve", () => {
@@ -78,7 +78,7 @@ Deno.test("parseCommandLine() understands every flag of serve", () => {
     [all.retainMs, all.logBytes, all.checkpointAgeMs, all.checkpointBytes],
     [86_400_000, 268_435_456, 30_000, 2_097_152],
   );
-  refuses(/--bootstrap with --join/, "serve --data d --bootstrap --join a:1");
+  mustReject(/--bootstrap with --join/, "serve --data d --bootstrap --join a:1");
 });
 
 Deno.test("parseCommandLine(): only a lone node founds a cluster without being told", () => {
@@ -101,7 +101,7 @@ Deno.test("parseCommandLine() opens further protocols, beyond this machine only 
   const line = { protocol: "line", host: "10.0.0.1", port: 8888, advertised: "10.0.0.1:8888" };
   const tls = "--tls-cert a --tls-key b";
   assert.deepEqual(listeners(`--listen line=10.0.0.1:8888 --token t ${tls}`), [line]);
-  const refused: [RegExp, string][] = [
+  const rejected: [RegExp, string][] = [
     [/line=10\.0\.0\.1:8888: .*give `serve` a --token,/, `--listen line=10.0.0.1:8888 ${tls}`],
     [
       /line=10\.0\.0\.1:8888: .*read on the way; .*--tls-cert and --tls-key /,
@@ -124,7 +124,7 @@ Deno.test("parseCommandLine() opens further protocols, beyond this machine only 
     [/must be PROTOCOL=HOST:PORT/, "--listen 127.0.0.1:9001"],
     [/once for each protocol/, "--listen dqlite=127.0.0.1:9001 dqlite=127.0.0.1:9002"],
   ];
-  for (const [message, line] of refused) refuses(message, `serve --data d ${line}`);
+  for (const [message, line] of rejected) mustReject(message, `serve --data d ${line}`);
 });
 
 Deno.test("parseCommandLine() counts the ports of further protocols from those of the first node", () => {
@@ -132,13 +132,13 @@ Deno.test("parseCommandLine() counts the ports of further protocols from those o
     [...options(CLUSTER, "cluster --data d --listen dqlite=127.0.0.1:9001").listen],
     [["dqlite", { host: "127.0.0.1", port: 9001 }]],
   );
-  const refused: [RegExp, string][] = [
+  const rejected: [RegExp, string][] = [
     [/--raft-port 7001 with --listen dqlite 7003: the ports of 3 nodes overlap/, "dqlite=127.0.0.1:7003"],
     [/65534 for --listen: 3 nodes need ports up to 65536/, "dqlite=127.0.0.1:65534"],
     [/serves this machine only/, "dqlite=0.0.0.0:9001"],
     [/with --insecure dqlite/, "dqlite=127.0.0.1:9001 --token t"],
   ];
-  for (const [message, listen] of refused) refuses(message, `cluster --data d --listen ${listen}`);
+  for (const [message, listen] of rejected) mustReject(message, `cluster --data d --listen ${listen}`);
 });
 
 Deno.test("parseCommandLine() prefers flag, then environment, then file, then default", () => {
@@ -171,17 +171,17 @@ Deno.test("parseCommandLine() names what is wrong in the config file", () => {
     "array.json": "[]",
     "broken.json": "{",
   };
-  refuses(/Unknown key "dta" in the config file unknown.json$/, "serve --config unknown.json", {}, files);
-  refuses(/"http_port".*did you mean "http-port"\?/, "serve --config snake.json", {}, files);
-  refuses(
+  mustReject(/Unknown key "dta" in the config file unknown.json$/, "serve --config unknown.json", {}, files);
+  mustReject(/"http_port".*did you mean "http-port"\?/, "serve --config snake.json", {}, files);
+  mustReject(
     /"soon" for "heartbeat-ms" in the config file: it must be a whole number/,
     "serve --config kind.json",
     {},
     files,
   );
-  refuses(/one JSON object/, "serve --config array.json", {}, files);
-  refuses(/Cannot parse the config file broken.json/, "serve --config broken.json", {}, files);
-  refuses(
+  mustReject(/one JSON object/, "serve --config array.json", {}, files);
+  mustReject(/Cannot parse the config file broken.json/, "serve --config broken.json", {}, files);
+  mustReject(
     /Cannot read the config file none.json: No such file/,
     "serve",
     { WALRAFT_CONFIG: "none.json" },
@@ -202,14 +202,14 @@ Deno.test("parseCommandLine() takes secrets from files and never repeats them", 
     "stronger",
   );
   assert.equal(options(STATUS, "status --token-file t", {}, files).token, "from-file");
-  refuses(
+  mustReject(
     /--token with --token-file: give the secret once/,
     "serve --data d --token x --token-file t",
     {},
     files,
   );
-  refuses(/empty for --token-file: it must hold/, "serve --data d --token-file empty", {}, files);
-  refuses(
+  mustReject(/empty for --token-file: it must hold/, "serve --data d --token-file empty", {}, files);
+  mustReject(
     /Cannot read none for --cluster-secret-file/,
     "serve --data d --cluster-secret-file none",
     {},
@@ -228,26 +228,29 @@ Deno.test("parseCommandLine() takes several cluster secrets while they are chang
     options(SERVE, `serve --data d ${line}`, environment, files).clusterSecrets;
   assert.deepEqual(secrets("--cluster-secret-file s"), [next, old]);
   assert.deepEqual(secrets("", { WALRAFT_CLUSTER_SECRET: `${next} ${old}` }), [next, old]);
-  refuses(/secret of 5 characters/, "serve --data d --cluster-secret-file wrong", {}, files);
-  refuses(/without spaces/, "serve --data d --token-file s", {}, files);
+  mustReject(/secret of 5 characters/, "serve --data d --cluster-secret-file wrong", {}, files);
+  mustReject(/without spaces/, "serve --data d --token-file s", {}, files);
 });
 
 Deno.test("parseCommandLine() refuses to be reachable without secrets or address", () => {
-  refuses(/Cannot listen on 0.0.0.0:4001 without --token/, "serve --data d --http 0.0.0.0:4001");
-  refuses(/Cannot listen on 10.0.0.1:7001 without --cluster-secret/, "serve --data d --raft 10.0.0.1:7001");
+  mustReject(/Cannot listen on 0.0.0.0:4001 without --token/, "serve --data d --http 0.0.0.0:4001");
+  mustReject(
+    /Cannot listen on 10.0.0.1:7001 without --cluster-secret/,
+    "serve --data d --raft 10.0.0.1:7001",
+  );
   const { raftTls, bootstrap } = options(SERVE, "serve --data d --raft 10.0.0.1:7001 --raft-tls tls");
   const files = { certificate: "tls/cert.pem", key: "tls/key.pem", authority: "tls/ca.pem" };
   assert.deepEqual([raftTls, bootstrap], [files, false]);
-  refuses(
+  mustReject(
     /Cannot listen on \[::\]:4001 without --advertise-http/,
     "serve --data d --http [::]:4001 --token t",
   );
-  refuses(
+  mustReject(
     /"0.0.0.0:1" for --advertise-raft: nobody can connect/,
     "serve --data d --advertise-raft 0.0.0.0:1",
   );
   const open = "serve --data d --http 0.0.0.0:4001 --advertise-http db1:4001 --token t";
-  refuses(
+  mustReject(
     /http=0\.0\.0\.0:4001: .*--tls-key \(see `walraft certs --help`\), or accept it with --insecure http/,
     open,
   );
@@ -259,18 +262,18 @@ Deno.test("parseCommandLine() lets clients in from everywhere where they speak T
   const open = `serve --data d --http 10.0.0.1:4001 --token t --listen dqlite=10.0.0.1:9001 ${files}`;
   const tls = { certificate: "c", key: "k", authority: "a" };
   assert.deepEqual(options(SERVE, `${open} --tls-ca a`, {}, { a: "" }).tls, tls);
-  refuses(/Cannot read certs\/ca\.pem for WALRAFT_TLS_CA/, open, { WALRAFT_TLS_CA: "certs/ca.pem" });
-  refuses(
+  mustReject(/Cannot read certs\/ca\.pem for WALRAFT_TLS_CA/, open, { WALRAFT_TLS_CA: "certs/ca.pem" });
+  mustReject(
     /dqlite=10\.0\.0\.1:9001: .*everything; give `serve` the authority of its clients with --tls-ca,/,
     open,
   );
-  refuses(/without --token/, `serve --data d --http 10.0.0.1:4001 ${files}`);
-  refuses(/both --tls-cert and --tls-key/, "serve --data d --tls-cert c");
+  mustReject(/without --token/, `serve --data d --http 10.0.0.1:4001 ${files}`);
+  mustReject(/both --tls-cert and --tls-key/, "serve --data d --tls-cert c");
 });
 
 Deno.test("parseCommandLine() refuses a cluster secret that can be guessed, and says how to make one", () => {
   for (const command of ["serve", "cluster"]) {
-    refuses(
+    mustReject(
       /secret of 31 characters: .*openssl rand -hex 32.* above the old one/,
       `${command} --data d --cluster-secret ${SECRET.slice(1)}`,
     );
@@ -285,26 +288,26 @@ Deno.test("parseCommandLine() takes origins as browsers send them", () => {
   for (
     const wrong of ["*", "app.example", "https://app.example/", "https://App.example", "http://a:80", "null"]
   ) {
-    refuses(/for --cors-origin: it must be an origin/, `serve --data d --cors-origin ${wrong}`);
+    mustReject(/for --cors-origin: it must be an origin/, `serve --data d --cors-origin ${wrong}`);
   }
 });
 
 Deno.test("parseCommandLine() checks values", () => {
-  refuses(/"4001" for --http: it must be HOST:PORT/, "serve --data d --http 4001");
-  refuses(/"a:70000"/, "serve --data d --join a:70000");
-  refuses(/"x" for --readers: it must be a whole number from 1 to 256/, "serve --data d --readers x");
-  refuses(/"loud" for WALRAFT_LOG_LEVEL: it must be one of debug, info, warn, error/, "serve --data d", {
+  mustReject(/"4001" for --http: it must be HOST:PORT/, "serve --data d --http 4001");
+  mustReject(/"a:70000"/, "serve --data d --join a:70000");
+  mustReject(/"x" for --readers: it must be a whole number from 1 to 256/, "serve --data d --readers x");
+  mustReject(/"loud" for WALRAFT_LOG_LEVEL: it must be one of debug, info, warn, error/, "serve --data d", {
     WALRAFT_LOG_LEVEL: "loud",
   });
-  refuses(
+  mustReject(
     /"maybe" for --create-databases: it must be true or false/,
     "serve --data d --create-databases maybe",
   );
-  refuses(/at least twice the heartbeat/, "serve --data d --heartbeat-ms 600");
-  refuses(/half of the timeout at most/, "serve --data d --lease-ms 400 --election-timeout-ms 700");
-  refuses(/501/, "cluster --data d --lease-ms 501");
-  refuses(/ports of 3 nodes overlap/, "cluster --data d --raft-port 4002");
-  refuses(/need ports up to 65537/, "cluster --data d --http-port 65535");
+  mustReject(/at least twice the heartbeat/, "serve --data d --heartbeat-ms 600");
+  mustReject(/half of the timeout at most/, "serve --data d --lease-ms 400 --election-timeout-ms 700");
+  mustReject(/501/, "cluster --data d --lease-ms 501");
+  mustReject(/ports of 3 nodes overlap/, "cluster --data d --raft-port 4002");
+  mustReject(/need ports up to 65537/, "cluster --data d --http-port 65535");
 });
 
 Deno.test("parseCommandLine() takes durations and sizes with their units, from everywhere", () => {
@@ -316,25 +319,25 @@ Deno.test("parseCommandLine() takes durations and sizes with their units, from e
     files,
   );
   assert.deepEqual(found.flags, ["--retain=7d", "--log-bytes=128MiB", "--checkpoint-age=90m"]);
-  refuses(
+  mustReject(
     /^Cannot use "24" for --retain: it must be a duration from 0 to 3650d with its unit \(ms, s, m, h, d\), such as 30s or 24h$/,
     "serve --data d --retain 24",
   );
-  refuses(
+  mustReject(
     /Cannot use 24 for "retain" in the config file: it must be a duration/,
     "serve --config bare.json",
     {},
     files,
   );
-  refuses(
+  mustReject(
     /"500ms" for --checkpoint-age: it must be a duration from 1s to 30d/,
     "serve --data d --checkpoint-age 500ms",
   );
-  refuses(
+  mustReject(
     /^Cannot use "1GB" for --log-bytes: it must be a size from 16MiB to 1TiB, in bytes or with its unit \(KiB, MiB, GiB, TiB\), such as 256MiB$/,
     "serve --data d --log-bytes 1GB",
   );
-  refuses(/"15MiB" for WALRAFT_LOG_BYTES/, "serve --data d", { WALRAFT_LOG_BYTES: "15MiB" });
+  mustReject(/"15MiB" for WALRAFT_LOG_BYTES/, "serve --data d", { WALRAFT_LOG_BYTES: "15MiB" });
 });
 
 Deno.test("parseCommandLine() understands cluster, shell, status, load and demo", () => {
@@ -406,14 +409,14 @@ Deno.test("parseCommandLine() prints help and version", () => {
 });
 
 Deno.test("parseCommandLine() explains what it does not understand", () => {
-  refuses(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
-  refuses(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
-  refuses(/missing required argument 'file': walraft load \[url\] <database> <file>$/, "load a:1 b");
-  refuses(/a workbook: call it x\.csv and add --spreadsheet/, "export shop x.xlsx --table t");
-  refuses(/a SQLite file: walraft backup shop x\.db makes one/, "export shop x.db");
-  refuses(/too many arguments: "b" is not expected/, "status a:1 b");
-  refuses(/^Usage: walraft/, "");
-  refuses(/option '--data <DIR>' argument missing/, "serve --data");
+  mustReject(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
+  mustReject(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
+  mustReject(/missing required argument 'file': walraft load \[url\] <database> <file>$/, "load a:1 b");
+  mustReject(/a workbook: call it x\.csv and add --spreadsheet/, "export shop x.xlsx --table t");
+  mustReject(/a SQLite file: walraft backup shop x\.db makes one/, "export shop x.db");
+  mustReject(/too many arguments: "b" is not expected/, "status a:1 b");
+  mustReject(/^Usage: walraft/, "");
+  mustReject(/option '--data <DIR>' argument missing/, "serve --data");
 });
 
 Deno.test("parseCommandLine(): a node says what it joins as, and only when it joins", () => {
@@ -421,10 +424,10 @@ Deno.test("parseCommandLine(): a node says what it joins as, and only when it jo
   const { role, weight, failureDomain } = options(SERVE, line);
   assert.deepEqual([role, weight, failureDomain], ["spare", 7, 2]);
   assert.equal(options(SERVE, "serve --data d --weight 9007199254740991").weight, 2 ** 53 - 1);
-  refuses(/Cannot use --role without --join/, "serve --data d --role stand_by");
-  refuses(/Cannot use --role without --join/, "serve --data d --bootstrap --role voter");
-  refuses(/--role/, "serve --data d --join h:1 --role learner");
-  refuses(/--weight/, "serve --data d --weight -1");
+  mustReject(/Cannot use --role without --join/, "serve --data d --role stand_by");
+  mustReject(/Cannot use --role without --join/, "serve --data d --bootstrap --role voter");
+  mustReject(/--role/, "serve --data d --join h:1 --role learner");
+  mustReject(/--weight/, "serve --data d --weight -1");
 });
 
 Deno.test("parseCommandLine() takes the URL first, from --url or WALRAFT_URL, for every command", () => {
@@ -456,10 +459,10 @@ Deno.test("parseCommandLine(): member needs an id and something to do", () => {
   assert.equal(options(MEMBER, "member 3 --remove").change, undefined);
   const before = options(MEMBER, "member 3 --remove http://a:1");
   assert.deepEqual([before.change, before.urls], [undefined, ["http://a:1"]]);
-  refuses(/missing required argument 'id'/, "member");
-  refuses(/Nothing to do for member 3/, "member 3");
-  refuses(/Cannot use --remove with --role/, "member 3 --remove --weight 1");
+  mustReject(/missing required argument 'id'/, "member");
+  mustReject(/Nothing to do for member 3/, "member 3");
+  mustReject(/Cannot use --remove with --role/, "member 3 --remove --weight 1");
   for (const id of ["0", "x", "1.5", "9999999999999999"]) {
-    refuses(/a member is named by its number/, `member ${id} --weight 1`);
+    mustReject(/a member is named by its number/, `member ${id} --weight 1`);
   }
 });

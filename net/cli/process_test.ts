@@ -21,14 +21,14 @@ async function withProgram(
     start: (args: readonly string[], environment?: Record<string, string>) => Deno.ChildProcess,
   ) => Promise<void>,
 ): Promise<void> {
-  const folder = await Deno.makeTempDir();
-  await Deno.writeTextFile(`${folder}/program.ts`, PROGRAM);
+  const directory = await Deno.makeTempDir();
+  await Deno.writeTextFile(`${directory}/program.ts`, PROGRAM);
   const config = new URL("../../deno.json", import.meta.url).pathname;
   const nodes = new URL("../../tests/support/fake_node.ts", import.meta.url).pathname;
   try {
     await run((args, environment = {}) =>
       new Deno.Command(Deno.execPath(), {
-        args: ["run", ...PERMISSIONS, "--quiet", "--config", config, `${folder}/program.ts`, ...args],
+        args: ["run", ...PERMISSIONS, "--quiet", "--config", config, `${directory}/program.ts`, ...args],
         env: { ...environment, WALRAFT_SELF_COMMAND: JSON.stringify([Deno.execPath(), "run", "-A", nodes]) },
         stdin: "piped",
         stdout: "piped",
@@ -37,7 +37,7 @@ async function withProgram(
       }).spawn()
     );
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 

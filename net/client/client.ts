@@ -181,8 +181,8 @@ export class Client {
     const ifNotExists = options.ifNotExists ?? false;
     try {
       const repeat = ifNotExists ? "always" : "if_refused";
-      const answer = await this.#change("POST", "/v1/databases", { name }, options, repeat);
-      return { created: true, index: Number(answer.index ?? 0) };
+      const response = await this.#change("POST", "/v1/databases", { name }, options, repeat);
+      return { created: true, index: Number(response.index ?? 0) };
     } catch (error) {
       if (!ifNotExists || !isWalraftError(error, "database_exists")) throw error;
       return { created: false, index: this.#runner.seenIndex };
@@ -192,8 +192,8 @@ export class Client {
   async dropDatabase(name: string, options: CallOptions = {}): Promise<{ index: number }> {
     checkOptions("dropDatabase", options);
     const path = `/v1/databases/${encodeURIComponent(name)}`;
-    const answer = await this.#change("DELETE", path, undefined, options);
-    return { index: Number(answer.index ?? 0) };
+    const response = await this.#change("DELETE", path, undefined, options);
+    return { index: Number(response.index ?? 0) };
   }
 
   /**
@@ -225,9 +225,9 @@ export class Client {
     const first = await this.cluster(options);
     const timeoutMs = Math.min(ASK_MS_MAX, options.timeoutMs ?? this.#defaults.timeoutMs);
     const own = { ...options, timeoutMs };
-    const answers = await askMembers(first, (address) => this.#only(address).cluster(own));
-    const cluster = newestView(first, answers);
-    const trouble = findTrouble(cluster, answers, this.#topology.urls.join());
+    const responses = await askMembers(first, (address) => this.#only(address).cluster(own));
+    const cluster = newestView(first, responses);
+    const trouble = findTrouble(cluster, responses, this.#topology.urls.join());
     if (cluster.leaderId !== undefined) return { cluster, trouble };
     // Who cannot list the databases for want of a leader says why there is none.
     const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
@@ -255,8 +255,8 @@ export class Client {
     checkOptions("addMember", member);
     const addresses = { raft_address: member.raftAddress, http_address: member.httpAddress };
     const body = { ...addresses, ...toMemberChangeBody(member) };
-    const answer = await this.#change("POST", "/v1/cluster/members", body, options);
-    return { id: Number(answer.id) };
+    const response = await this.#change("POST", "/v1/cluster/members", body, options);
+    return { id: Number(response.id) };
   }
 
   /**
@@ -276,8 +276,8 @@ export class Client {
   /** Hands leadership over; without `to`, to a voter chosen by weight and failure domain. */
   async transfer(to?: number, options: CallOptions = {}): Promise<{ leaderId: number }> {
     const body = to === undefined ? {} : { to };
-    const answer = await this.#change("POST", "/v1/cluster/transfer", body, options);
-    return { leaderId: Number(answer.leader_id) };
+    const response = await this.#change("POST", "/v1/cluster/transfer", body, options);
+    return { leaderId: Number(response.leader_id) };
   }
 
   /**
@@ -300,10 +300,13 @@ export class Client {
   }
 
   /** Creates a token. The answer is the only place where it is ever shown. */
-  async createToken(wish: NewToken, options: CallOptions = {}): Promise<{ id: string; token: string }> {
-    checkOptions("createToken", wish);
-    const answer = await this.#change("POST", "/v1/tokens", toNewTokenBody(wish), options);
-    return { id: String(answer.id), token: String(answer.token) };
+  async createToken(
+    tokenRequest: NewToken,
+    options: CallOptions = {},
+  ): Promise<{ id: string; token: string }> {
+    checkOptions("createToken", tokenRequest);
+    const response = await this.#change("POST", "/v1/tokens", toNewTokenBody(tokenRequest), options);
+    return { id: String(response.id), token: String(response.token) };
   }
 
   /** All tokens, without what makes them secret. */

@@ -168,8 +168,8 @@ Deno.test("a client refuses to mix two clusters, and the second one does nothing
 
     const together = connect(urls, { ...options, database: "main" });
     const outcomes = await Promise.allSettled([1, 2].map(() => together.query("SELECT 1", [], stale)));
-    const [refused] = outcomes.flatMap((outcome) => outcome.status === "rejected" ? [outcome.reason] : []);
-    assert.match(String(refused), /belongs to cluster .*, and the nodes that answered before to cluster/);
+    const [rejected] = outcomes.flatMap((outcome) => outcome.status === "rejected" ? [outcome.reason] : []);
+    assert.match(String(rejected), /belongs to cluster .*, and the nodes that answered before to cluster/);
   } finally {
     for (const fixture of fixtures) await fixture.close();
   }

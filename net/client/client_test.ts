@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import {
   answer,
-  clusterAnswer,
+  clusterResponse,
   failure,
   type Script,
   ScriptedNode,
@@ -12,16 +12,16 @@ import { sql } from "./values/sql_tag.ts";
 import { isWalraftError } from "./walraft_error.ts";
 
 const ROWS = { columns: ["id", "name"], types: ["INTEGER", "TEXT"], rows: [[1, "a"], [2, "b"]] };
-const queryAnswer = (fields: object = {}) =>
+const queryResponse = (fields: object = {}) =>
   answer({ ...ROWS, index: 7, level: "linearizable", age_ms: 0, time_ms: 1, ...fields });
-const writeAnswer = (fields: object = {}) =>
+const writeResponse = (fields: object = {}) =>
   answer({ changes: 1, last_insert_rowid: 5, index: 9, time_ms: 2, ...fields });
 
 /** A node that answers every call of one client in the plainest way. */
 const plainScript: Script = (request, node) => {
-  if (request.path === "/v1/cluster") return clusterAnswer([node], node);
-  if (request.path.endsWith("/query")) return queryAnswer();
-  if (request.path.endsWith("/execute")) return writeAnswer();
+  if (request.path === "/v1/cluster") return clusterResponse([node], node);
+  if (request.path.endsWith("/query")) return queryResponse();
+  if (request.path.endsWith("/execute")) return writeResponse();
   return failure("not_found", {}, 404);
 };
 
@@ -69,9 +69,9 @@ Deno.test("connect() with a database gives the database, and names with odd char
 
 Deno.test("values make the round trip: bigint, blobs, infinities, text with NUL", async () => {
   const echo: Script = (request, node) => {
-    if (request.path === "/v1/cluster") return clusterAnswer([node], node);
+    if (request.path === "/v1/cluster") return clusterResponse([node], node);
     const params = request.json?.params as unknown[];
-    return queryAnswer({ columns: params.map((_, i) => `c${i}`), types: [], rows: [params] });
+    return queryResponse({ columns: params.map((_, i) => `c${i}`), types: [], rows: [params] });
   };
   await withNode(echo, async (_node, client) => {
     const values = [2n ** 62n, -(2n ** 63n), new Uint8Array([0, 255]), -Infinity, "a\0b", null, 1.5, -0];
@@ -127,8 +127,8 @@ Deno.test("options that older nodes do not know are sent only when they are used
 Deno.test("execute() with RETURNING and a large rowid", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster"
-      ? clusterAnswer([node], node)
-      : writeAnswer({ ...ROWS, last_insert_rowid: { int64: "9223372036854775807" }, replayed: true });
+      ? clusterResponse([node], node)
+      : writeResponse({ ...ROWS, last_insert_rowid: { int64: "9223372036854775807" }, replayed: true });
   await withNode(script, async (_node, client) => {
     const result = await client.database("main").execute("INSERT … RETURNING id, name");
     assert.equal(result.lastInsertRowid, 2n ** 63n - 1n);
@@ -139,7 +139,7 @@ Deno.test("execute() with RETURNING and a large rowid", async () => {
 
 Deno.test("batch() sends all statements and gives one result each", async () => {
   const script: Script = (request, node) =>
-    request.path === "/v1/cluster" ? clusterAnswer([node], node) : answer({
+    request.path === "/v1/cluster" ? clusterResponse([node], node) : answer({
       results: [{ changes: 1, last_insert_rowid: 1 }, { changes: 0, last_insert_rowid: 1, ...ROWS }],
       index: 12,
       time_ms: 1,
@@ -198,7 +198,7 @@ Deno.test("asOf asks for a moment of the past: an index, a time, or a Date", asy
 Deno.test("checkpoint() is passive unless told otherwise and goes to the leader", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster"
-      ? clusterAnswer([node], node)
+      ? clusterResponse([node], node)
       : answer({ checkpoint_index: 12, complete: request.path.includes("mode=full") });
   await withNode(script, async (node, client) => {
     const db = client.database("main");
@@ -240,7 +240,7 @@ Deno.test("level index reads at the highest index the client has seen", async ()
 Deno.test("errors keep code, status, details and retry of the node", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster"
-      ? clusterAnswer([node], node)
+      ? clusterResponse([node], node)
       : failure("constraint_failed", { sqlite_code: 2067, statement_index: 1 }, 409);
   await withNode(script, async (node, client) => {
     await assert.rejects(client.database("main").batch(["SELECT 1"]), (error) => {
@@ -269,7 +269,7 @@ Deno.test("databases and members are listed and changed", async () => {
   const script: Script = (request, node) => {
     switch (`${request.method} ${request.path.replace(/\?timeout_ms=30000$/, "")}`) {
       case "GET /v1/cluster":
-        return clusterAnswer([node], node);
+        return clusterResponse([node], node);
       case "GET /v1/databases":
         return answer({ databases: [description] });
       case "GET /v1/databases/main":
@@ -353,22 +353,22 @@ Deno.test("backup() gives errors to the reader and ends when cancelled or aborte
 
 Deno.test("restore() sends bytes, streams and repeatable streams", async () => {
   const file = crypto.getRandomValues(new Uint8Array(20_000));
-  let refusals = 0;
+  let rejections = 0;
   const script: Script = (request, node) => {
-    if (request.path === "/v1/cluster") return clusterAnswer([node], node);
-    return refusals-- > 0 ? failure("no_leader") : answer({ index: 20, pages: 5, page_size: 4096 });
+    if (request.path === "/v1/cluster") return clusterResponse([node], node);
+    return rejections-- > 0 ? failure("no_leader") : answer({ index: 20, pages: 5, page_size: 4096 });
   };
   await withNode(script, async (node, client) => {
     const db = client.database("main");
     const stream = () => new Blob([file]).stream();
     assert.deepEqual(await db.restore(file), { index: 20, pages: 5 });
     assert.deepEqual(await db.restore(stream()), { index: 20, pages: 5 });
-    refusals = 1;
+    rejections = 1;
     assert.deepEqual(await db.restore(stream), { index: 20, pages: 5 });
     const sent = node.seen("/v1/databases/main");
     assert.equal(sent.length, 4);
     for (const request of sent) assert.deepEqual(request.bytes, file);
-    refusals = 1;
+    rejections = 1;
     await assert.rejects(
       db.restore(stream()),
       (error) => isWalraftError(error, "no_leader"),
@@ -437,11 +437,11 @@ Deno.test("isWalraftError() knows errors of another copy of the package", async 
 });
 
 Deno.test("connect() refuses options and URLs that cannot work", () => {
-  const refused = (run: () => unknown) =>
+  const rejected = (run: () => unknown) =>
     assert.throws(run, (error) => isWalraftError(error, "invalid_argument"));
-  refused(() => connect([]));
-  refused(() => connect("ftp://a"));
-  refused(() => connect("a", { timeoutMs: 0 }));
-  refused(() => connect("a", { attemptsMax: Number.NaN }));
-  refused(() => connect("a").database(""));
+  rejected(() => connect([]));
+  rejected(() => connect("ftp://a"));
+  rejected(() => connect("a", { timeoutMs: 0 }));
+  rejected(() => connect("a", { attemptsMax: Number.NaN }));
+  rejected(() => connect("a").database(""));
 });

@@ -5,7 +5,7 @@ import type {
   SqlValue as CoreValue,
 } from "../../core/sql/values.ts";
 import type { ReadLevel as CoreReadLevel } from "../../core/service/sql.ts";
-import type { AnswerBody } from "../server/api/answer_schemas.ts";
+import type { ResponseBody } from "../server/api/response_schemas.ts";
 import {
   type ActivityEntry,
   type AsOf,
@@ -65,34 +65,34 @@ type InJson<Name> = Name extends `${infer First}${infer Rest}`
   : Name;
 
 /** The client needs no zod, so its types stand by themselves: they have the fields of the answers, and the same closed lists. */
-export function answersOfNodes(): void {
-  type Member = AnswerBody<"Cluster">["members"][number];
-  type Busy = AnswerBody<"Activity">["activity"][number];
-  type Load = AnswerBody<"Traffic">["members"][number];
-  same<InJson<keyof DatabaseInfo>, keyof AnswerBody<"Database">>();
-  same<InJson<keyof ClusterInfo>, keyof AnswerBody<"Cluster">>();
-  same<ClusterInfo["role"], AnswerBody<"Cluster">["role"]>();
+export function responsesOfNodes(): void {
+  type Member = ResponseBody<"Cluster">["members"][number];
+  type Busy = ResponseBody<"Activity">["activity"][number];
+  type Load = ResponseBody<"Traffic">["members"][number];
+  same<InJson<keyof DatabaseInfo>, keyof ResponseBody<"Database">>();
+  same<InJson<keyof ClusterInfo>, keyof ResponseBody<"Cluster">>();
+  same<ClusterInfo["role"], ResponseBody<"Cluster">["role"]>();
   same<InJson<keyof MemberInfo>, keyof Member>();
   same<MemberInfo["role"], Member["role"]>();
   same<MemberInfo["trouble"] | null, Member["trouble"] | undefined>();
   same<InJson<keyof ActivityEntry>, keyof Busy>();
   same<Pick<ActivityEntry, "kind" | "state">, Readonly<Pick<Busy, "kind" | "state">>>();
-  same<CancelOutcome, AnswerBody<"CancelAnswer">["outcome"]>();
-  same<InJson<keyof Traffic>, keyof AnswerBody<"Traffic">>();
+  same<CancelOutcome, ResponseBody<"CancelAnswer">["outcome"]>();
+  same<InJson<keyof Traffic>, keyof ResponseBody<"Traffic">>();
   same<InJson<keyof MemberTraffic>, keyof Load>();
   same<InJson<keyof CallSeries>, keyof Load["reads"]>();
-  type Restored = AnswerBody<"RestoreAsOfAnswer">;
+  type Restored = ResponseBody<"RestoreAsOfAnswer">;
   same<InJson<keyof RestoreAsOfResult> | "page_size", keyof Restored>();
   same<keyof RestoreAsOfResult["shows"], keyof Restored["shows"]>();
-  same<InJson<keyof RollbackResult>, keyof AnswerBody<"RollbackAnswer">>();
-  same<keyof PastChange, keyof AnswerBody<"History">["changes"][number]>();
+  same<InJson<keyof RollbackResult>, keyof ResponseBody<"RollbackAnswer">>();
+  same<keyof PastChange, keyof ResponseBody<"History">["changes"][number]>();
   same<PastSource, Restored["shows"]["source"]>();
-  same<DatabaseTraffic, Readonly<AnswerBody<"Traffic">["databases"][number]>>();
-  same<InJson<keyof Me>, keyof AnswerBody<"Me">>();
-  same<Me["role"], AnswerBody<"Me">["role"]>();
-  same<Grant, Readonly<AnswerBody<"Me">["grants"][number]>>();
-  same<InJson<keyof TokenInfo>, keyof AnswerBody<"Token">>();
-  same<InJson<keyof DatabaseQuota>, keyof AnswerBody<"Quota">>();
+  same<DatabaseTraffic, Readonly<ResponseBody<"Traffic">["databases"][number]>>();
+  same<InJson<keyof Me>, keyof ResponseBody<"Me">>();
+  same<Me["role"], ResponseBody<"Me">["role"]>();
+  same<Grant, Readonly<ResponseBody<"Me">["grants"][number]>>();
+  same<InJson<keyof TokenInfo>, keyof ResponseBody<"Token">>();
+  same<InJson<keyof DatabaseQuota>, keyof ResponseBody<"Quota">>();
 }
 
 /** Never called: its body is the test. */

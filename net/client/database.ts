@@ -3,8 +3,8 @@ import { downloadStream } from "./calls/bounded_body.ts";
 import {
   mayRead,
   type SqlText,
-  toMoment,
   toNodeTimeoutMs,
+  toPointInTime,
   toStatement,
   vacuums,
 } from "./values/call_arguments.ts";
@@ -154,8 +154,8 @@ export class Database {
   ): Promise<QueryResult<Row>> {
     checkOptions("query", options);
     const statement = toStatementJson(toStatement(text, params), "params");
-    const moment = options.asOf === undefined ? undefined : toMoment(options.asOf);
-    const level = options.level ?? (moment === undefined ? this.#defaults.level : "as_of");
+    const pointInTime = options.asOf === undefined ? undefined : toPointInTime(options.asOf);
+    const level = options.level ?? (pointInTime === undefined ? this.#defaults.level : "as_of");
     const index = options.index ?? (level === "index" ? this.#runner.seenIndex : undefined);
     const fields = {
       ...statement,
@@ -163,9 +163,9 @@ export class Database {
       ...(level === undefined ? {} : { level }),
       ...(index === undefined ? {} : { index }),
       ...(options.maxAgeMs === undefined ? {} : { max_age_ms: Math.round(options.maxAgeMs) }),
-      ...(moment === undefined ? {} : { as_of: moment }),
+      ...(pointInTime === undefined ? {} : { as_of: pointInTime }),
     };
-    const answer = await this.#runner.run({
+    const response = await this.#runner.run({
       method: "POST",
       path: `${this.#path}/query`,
       body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeTimeoutMs(remainingMs) }),
@@ -177,13 +177,13 @@ export class Database {
       signal: options.signal,
     });
     return {
-      rows: toRows<Row>(answer, options),
-      columns: toColumns(answer),
-      types: (answer.types ?? []) as (string | null)[],
-      index: toNumber(answer.index),
-      level: (answer.level ?? level ?? "linearizable") as ReadLevel,
-      ageMs: typeof answer.age_ms === "number" ? answer.age_ms : undefined,
-      timeMs: toNumber(answer.time_ms),
+      rows: toRows<Row>(response, options),
+      columns: toColumns(response),
+      types: (response.types ?? []) as (string | null)[],
+      index: toNumber(response.index),
+      level: (response.level ?? level ?? "linearizable") as ReadLevel,
+      ageMs: typeof response.age_ms === "number" ? response.age_ms : undefined,
+      timeMs: toNumber(response.time_ms),
     };
   }
 
@@ -203,13 +203,13 @@ export class Database {
     options: WriteOptions = {},
   ): Promise<ExecuteResult<Row>> {
     const body = toStatementJson(toStatement(text, params), "params");
-    const answer = await this.#write("execute", body, options);
+    const response = await this.#write("execute", body, options);
     return {
-      ...toStatementResult<Row>(answer, options),
-      index: toNumber(answer.index),
-      replayed: answer.replayed === true,
-      timeMs: toNumber(answer.time_ms),
-      ...toWriteFacts(answer),
+      ...toStatementResult<Row>(response, options),
+      index: toNumber(response.index),
+      replayed: response.replayed === true,
+      timeMs: toNumber(response.time_ms),
+      ...toWriteFacts(response),
     };
   }
 
@@ -247,13 +247,13 @@ export class Database {
       // Older nodes do not know the field.
       ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
     };
-    const answer = await this.#write("batch", body, options);
+    const response = await this.#write("batch", body, options);
     return {
-      results: ((answer.results ?? []) as Json[]).map((result) => toStatementResult<Row>(result, options)),
-      index: toNumber(answer.index),
-      replayed: answer.replayed === true,
-      timeMs: toNumber(answer.time_ms),
-      ...toWriteFacts(answer),
+      results: ((response.results ?? []) as Json[]).map((result) => toStatementResult<Row>(result, options)),
+      index: toNumber(response.index),
+      replayed: response.replayed === true,
+      timeMs: toNumber(response.time_ms),
+      ...toWriteFacts(response),
     };
   }
 
@@ -318,7 +318,7 @@ export class Database {
   ): Promise<WriteOutcome<Row>> {
     checkOptions("outcome", options);
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
-    const answer = await this.#runner.run({
+    const response = await this.#runner.run({
       method: "GET",
       path: `${this.#path}/outcome?timeout_ms=${toNodeTimeoutMs(timeoutMs)}`,
       marksReals: options.integers === "bigint",
@@ -329,14 +329,14 @@ export class Database {
       timeoutMs,
       signal: options.signal,
     });
-    const { outcome: state, results = [answer] } = answer as { outcome: string; results?: Json[] };
+    const { outcome: state, results = [response] } = response as { outcome: string; results?: Json[] };
     switch (state) {
       case "committed": {
         const read = results.map((result) => toStatementResult<Row>(result, options));
-        return { state, results: read, index: toNumber(answer.index) };
+        return { state, results: read, index: toNumber(response.index) };
       }
       case "failed":
-        return { state, error: toWalraftError(200, answer) as WalraftError };
+        return { state, error: toWalraftError(200, response) as WalraftError };
       default:
         return { state: state === "waiting" ? "waiting" : "not_done" };
     }
@@ -415,8 +415,8 @@ export class Database {
   #backupPath({ level, asOf }: BackupOptions, timeoutMs: number): string {
     // Older nodes do not know the further parameters.
     const isStale = level === "stale" ? "&level=stale" : "";
-    const moment = asOf === undefined ? "" : `&as_of=${encodeURIComponent(toMoment(asOf))}`;
-    return `${this.#path}/backup?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${isStale}${moment}`;
+    const pointInTime = asOf === undefined ? "" : `&as_of=${encodeURIComponent(toPointInTime(asOf))}`;
+    return `${this.#path}/backup?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${isStale}${pointInTime}`;
   }
 
   /**
@@ -428,7 +428,7 @@ export class Database {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
     checkOptions("checkpoint", options);
     const mode = options.mode ?? "passive";
-    const answer = await this.#runner.run({
+    const response = await this.#runner.run({
       method: "POST",
       path: `${this.#path}/checkpoint?mode=${encodeURIComponent(mode)}&timeout_ms=${
         toNodeTimeoutMs(timeoutMs)
@@ -439,7 +439,7 @@ export class Database {
       timeoutMs,
       signal: options.signal,
     });
-    return { checkpointIndex: toNumber(answer.checkpoint_index), complete: answer.complete === true };
+    return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
   /** Statements and transactions that run or wait, on all members, with who waits for whom. Longest first. */
@@ -452,8 +452,8 @@ export class Database {
    * again by itself.
    */
   async cancel(id: string, options: CallOptions = {}): Promise<CancelOutcome> {
-    const answer = await this.#ask("DELETE", `${this.#path}/activity/${encodeURIComponent(id)}`, options);
-    return answer.outcome as CancelOutcome;
+    const response = await this.#ask("DELETE", `${this.#path}/activity/${encodeURIComponent(id)}`, options);
+    return response.outcome as CancelOutcome;
   }
 
   /** Any node can answer. */
@@ -486,7 +486,7 @@ export class Database {
     const { timeoutMs = TRANSFER_MS_DEFAULT, ifUnchangedSince: since } = options;
     const condition = since === undefined ? "" : `&if_unchanged_since=${since}`;
     const mark = options.undone === true ? "&undone=true" : "";
-    const answer = await this.#runner.run({
+    const response = await this.#runner.run({
       method: "PUT",
       path: `${this.#path}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${condition}${mark}`,
       body: () => typeof source === "function" ? source() : source,
@@ -498,7 +498,7 @@ export class Database {
       timeoutMs,
       signal: options.signal,
     });
-    return { index: toNumber(answer.index), pages: toNumber(answer.pages) };
+    return { index: toNumber(response.index), pages: toNumber(response.pages) };
   }
 
   /**
@@ -508,7 +508,9 @@ export class Database {
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
     checkOptions("restoreAsOf", options);
     const { from, replace = false, ...rest } = options;
-    return toRestoreAsOfResult(await this.#make("restore", { as_of: toMoment(asOf), from, replace }, rest));
+    return toRestoreAsOfResult(
+      await this.#make("restore", { as_of: toPointInTime(asOf), from, replace }, rest),
+    );
   }
 
   /**
@@ -518,10 +520,10 @@ export class Database {
   async branch(name: string, options: BranchOptions = {}): Promise<BranchResult> {
     checkOptions("branch", options);
     const { asOf, ...rest } = options;
-    const moment = asOf === undefined ? undefined : toMoment(asOf);
+    const pointInTime = asOf === undefined ? undefined : toPointInTime(asOf);
     const hasKey = asOf === undefined && this.#defaults.idempotencyKeys;
     const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
-    const made = toRestoreAsOfResult(await this.#make("branches", { name, as_of: moment }, rest, key));
+    const made = toRestoreAsOfResult(await this.#make("branches", { name, as_of: pointInTime }, rest, key));
     return { ...made, database: new Database(name, this.#runner, this.#defaults) };
   }
 
@@ -532,8 +534,8 @@ export class Database {
   async rollback(options: RollbackOptions): Promise<RollbackResult> {
     checkOptions("rollback", options);
     const { asOf, to, keepAs, ...rest } = options;
-    const moment = asOf === undefined ? undefined : toMoment(asOf);
-    return toRollbackResult(await this.#make("rollback", { as_of: moment, to, keep_as: keepAs }, rest));
+    const pointInTime = asOf === undefined ? undefined : toPointInTime(asOf);
+    return toRollbackResult(await this.#make("rollback", { as_of: pointInTime, to, keep_as: keepAs }, rest));
   }
 
   async #make(route: string, request: Json, options: CallOptions, key?: string): Promise<Json> {
@@ -571,7 +573,9 @@ export class Database {
    */
   async history(options: HistoryOptions = {}): Promise<PastChange[]> {
     checkOptions("history", options);
-    const until = options.until === undefined ? "" : `?until=${encodeURIComponent(toMoment(options.until))}`;
+    const until = options.until === undefined
+      ? ""
+      : `?until=${encodeURIComponent(toPointInTime(options.until))}`;
     return toPastChanges(await this.#ask("GET", `${this.#path}/history${until}`, options));
   }
 }

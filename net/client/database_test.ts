@@ -100,8 +100,8 @@ Deno.test("migrate() goes on where a program died, also when nobody heard the an
   await using node = new SqliteNode();
   const serve = node.script;
   node.script = async (request, self) => {
-    const answer = await serve(request, self);
-    return request.path.endsWith("/batch") ? new Response("", { status: 502 }) : answer;
+    const response = await serve(request, self);
+    return request.path.endsWith("/batch") ? new Response("", { status: 502 }) : response;
   };
   const dying = connect(node.url, { database: "main", attemptsMax: 1 });
   await assert.rejects(dying.migrate(MIGRATIONS), (error) => isWalraftError(error) && error.mayHaveCommitted);

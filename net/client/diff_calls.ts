@@ -2,7 +2,7 @@
 import type { Call, Json } from "./calls/attempt.ts";
 import { downloadStream } from "./calls/bounded_body.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
-import { toMoment, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { toNodeTimeoutMs, toPointInTime } from "./values/call_arguments.ts";
 import {
   type Diff,
   type DiffAllOptions,
@@ -36,8 +36,8 @@ export async function diffAll(runner: CallRunner, path: string, options: DiffAll
 
 function toCall(path: string, options: DiffOptions): Call {
   const { from, fromAsOf, asOf, table, limit, timeoutMs = DIFF_MS_DEFAULT, signal } = options;
-  const [before, after] = [fromAsOf, asOf].map((moment) =>
-    moment === undefined ? undefined : toMoment(moment)
+  const [before, after] = [fromAsOf, asOf].map((pointInTime) =>
+    pointInTime === undefined ? undefined : toPointInTime(pointInTime)
   );
   const fields = { from, from_as_of: before, as_of: after, table, limit };
   return {

@@ -68,7 +68,7 @@ export async function eachDatabase<Result>(
   const errors: Error[] = [];
   let next = 0;
   let isStopped = false;
-  const goOn = async (): Promise<void> => {
+  const proceed = async (): Promise<void> => {
     while (!isStopped && next < names.length) {
       const database = names[next++] as string;
       try {
@@ -85,7 +85,7 @@ export async function eachDatabase<Result>(
       if (call.signal?.aborted) isStopped = true;
     }
   };
-  await Promise.all(Array.from({ length: concurrency }, goOn));
+  await Promise.all(Array.from({ length: concurrency }, proceed));
   call.signal?.throwIfAborted();
   if (errors.length > 0) throw failure(verb, errors, names.length - next);
 }

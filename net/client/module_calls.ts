@@ -2,7 +2,7 @@
 import type { CallRunner } from "./calls/call_runner.ts";
 import type { DatabaseDefaults } from "./database.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
-import { toMoment, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { toNodeTimeoutMs, toPointInTime } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import { pack, unpack } from "../common/packed_json.ts";
 import type { QueryOptions, WriteOptions } from "./values/row_types.ts";
@@ -87,7 +87,7 @@ export function databaseCalls<Deployed>(
   return moduleCalls(async (procedure, input) => {
     const key = makesKey ? runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
     const name = [module, procedure].map(encodeURIComponent).join("/");
-    const answer = await runner.run({
+    const response = await runner.run({
       method: "POST",
       path: `${path}/call/${name}?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${level}`,
       body: () => input,
@@ -98,7 +98,7 @@ export function databaseCalls<Deployed>(
       timeoutMs,
       signal,
     });
-    return answer as unknown as CallAnswer;
+    return response as unknown as CallAnswer;
   }, options);
 }
 
@@ -108,7 +108,7 @@ function levelOf({ level, index, maxAgeMs, asOf }: ModuleCallOptions, { seenInde
     level,
     index: index ?? (level === "index" ? seenIndex : undefined),
     max_age_ms: maxAgeMs === undefined ? undefined : Math.round(maxAgeMs),
-    as_of: asOf === undefined ? undefined : toMoment(asOf),
+    as_of: asOf === undefined ? undefined : toPointInTime(asOf),
   };
   return Object.entries(fields).filter(([, value]) => value !== undefined)
     .map(([name, value]) => `&${name}=${encodeURIComponent(value!)}`).join("");

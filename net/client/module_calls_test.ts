@@ -33,7 +33,7 @@ interface Fixture {
   /** Paths that were asked, with the port of the node. */
   readonly asked: string[];
   /** Stands between the client and a node. */
-  between: (answer: Response) => Response;
+  between: (response: Response) => Response;
 }
 
 async function open(size: number): Promise<Fixture> {
@@ -46,13 +46,13 @@ async function open(size: number): Promise<Fixture> {
     const extensions = [new HranaHttp(hrana, "0")];
     apps.set(`${8_000 + id}`, createApp({ clock, version: "test", extensions, access }));
   }
-  const fixture = { cluster, asked: [] as string[], between: (answer: Response) => answer };
+  const fixture = { cluster, asked: [] as string[], between: (response: Response) => response };
   const runtime: Runtime = {
     fetch: async (url, init) => {
       const { port, pathname } = new URL(url);
       if (pathname.startsWith("/v1/databases/")) fixture.asked.push(port + pathname);
-      const answer = await fetchFrom(apps.get(port)!)(url, init);
-      return pathname.includes("/call/") ? fixture.between(answer) : answer;
+      const response = await fetchFrom(apps.get(port)!)(url, init);
+      return pathname.includes("/call/") ? fixture.between(response) : response;
     },
     nowMs: () => clock.nowMs(),
     startTimer: (ms, callback) => clock.after(ms, callback),
@@ -114,8 +114,8 @@ Deno.test("a call whose answer is lost is repeated and happens once", async () =
   const fixture = await open(1);
   const { db, cluster } = fixture;
   let isLost = false;
-  fixture.between = (answer) => {
-    if (isLost) return answer;
+  fixture.between = (response) => {
+    if (isLost) return response;
     isLost = true;
     throw new TypeError("connection reset");
   };

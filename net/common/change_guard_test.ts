@@ -68,7 +68,7 @@ Deno.test("meansEveryRow agrees with what SQLite does to a table, for drawn stat
     '"where"',
     "(SELECT max(id) FROM t WHERE id > 0)",
   ];
-  let refused = 0;
+  let rejected = 0;
   for (let run = 0; run < 300; run++) {
     const tables = pick(["", "WITH old AS (SELECT 1 AS id WHERE true)", "WITH replace AS (SELECT 2)"]);
     const change = pick([
@@ -82,7 +82,7 @@ Deno.test("meansEveryRow agrees with what SQLite does to a table, for drawn stat
     const changed = database.prepare(sql).all().length ||
       Number(database.prepare("SELECT changes() AS n").get()?.n);
     assert.equal(meansEveryRow(sql), changed === 3, sql);
-    refused += changed === 3 ? 1 : 0;
+    rejected += changed === 3 ? 1 : 0;
   }
-  assert.ok(refused > 50 && refused < 250, `${refused} of 300 meant every row`);
+  assert.ok(rejected > 50 && rejected < 250, `${rejected} of 300 meant every row`);
 });

@@ -45,9 +45,9 @@ export function errorPlace(sql: string, message: string, offsetBytes?: number): 
   if (offsetBytes !== undefined) return toCharacters(sql, offsetBytes);
   if (/incomplete input/.test(message)) return sql.trimEnd().length;
   for (const pattern of NAMED) {
-    const piece = pattern.exec(message)?.[1];
-    if (piece === undefined) continue;
-    const places = findPieces(sql, piece);
+    const chunk = pattern.exec(message)?.[1];
+    if (chunk === undefined) continue;
+    const places = findChunks(sql, chunk);
     return places.length === 1 ? places[0] : undefined;
   }
   return undefined;
@@ -59,14 +59,14 @@ function toCharacters(sql: string, offsetBytes: number): number {
 }
 
 /** Positions at which the piece stands as a whole word. */
-function findPieces(sql: string, piece: string): number[] {
+function findChunks(sql: string, chunk: string): number[] {
   const places: number[] = [];
   const lower = sql.toLowerCase();
-  const wanted = piece.toLowerCase();
+  const wanted = chunk.toLowerCase();
   const isWordEnd = (at: number) => !/[\w$]/.test(sql[at] ?? " ");
   for (let at = lower.indexOf(wanted); at >= 0; at = lower.indexOf(wanted, at + 1)) {
-    const startsWord = !/^[\w$]/.test(piece) || isWordEnd(at - 1);
-    const endsWord = !/[\w$]$/.test(piece) || isWordEnd(at + piece.length);
+    const startsWord = !/^[\w$]/.test(chunk) || isWordEnd(at - 1);
+    const endsWord = !/[\w$]$/.test(chunk) || isWordEnd(at + chunk.length);
     if (startsWord && endsWord) places.push(at);
   }
   return places;

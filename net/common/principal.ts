@@ -1,11 +1,11 @@
-import { BUILT_IN_RIGHTS } from "../../core/base/call_statement.ts";
+import { BUILT_IN_PERMISSIONS } from "../../core/base/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 
 /** Each allows what the one before it does. `schema` creates, drops and replaces the database itself, too. */
-export const RIGHTS = ["read", "write", "schema"] as const;
-export type Right = typeof RIGHTS[number];
+export const PERMISSIONS = ["read", "write", "schema"] as const;
+export type Right = typeof PERMISSIONS[number];
 
 export interface Grant {
   /** A name, or a pattern in which `*` stands for any text. */
@@ -41,18 +41,18 @@ export const ADMIN: Principal = { id: "admin", role: "admin", grants: [] };
 export function may({ role, grants }: Principal, right: Right, database: string): boolean {
   if (role === "admin") return true;
   if (database === SETTINGS_DATABASE) return false;
-  const needed = RIGHTS.indexOf(right);
+  const needed = PERMISSIONS.indexOf(right);
   return grants.some((grant) => rankOf(grant) >= needed && matches(grant.database, database));
 }
 
 /** Place of its right in `RIGHTS`; -1 for `call`. */
 export function rankOf({ right }: Pick<Grant, "right">): number {
-  return (RIGHTS as readonly string[]).indexOf(right);
+  return (PERMISSIONS as readonly string[]).indexOf(right);
 }
 
 /** Whether the principal may run the procedures of a module, those that write too. */
 export function mayCall(principal: Principal, module: string, database: string): boolean {
-  const needed = BUILT_IN_RIGHTS.get(module);
+  const needed = BUILT_IN_PERMISSIONS.get(module);
   if (may(principal, needed ?? "write", database)) return true;
   return needed !== "schema" &&
     callsOf(principal, database).some(({ modules }) => modules?.includes(module) ?? needed === undefined);
@@ -69,7 +69,7 @@ function callsOf({ grants }: Principal, database: string): readonly Grant[] {
 }
 
 /** @throws NodeError forbidden; whether there is such a database is not said */
-export function mustMay(principal: Principal, right: Right, database: string): void {
+export function requirePermission(principal: Principal, right: Right, database: string): void {
   if (may(principal, right, database)) return;
   throw forbidden(`${WORDS[right]} database ${database}`, `the right to ${right}`);
 }

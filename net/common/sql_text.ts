@@ -134,8 +134,8 @@ export class StatementScanner {
   }
 
   /** Throws StatementTooLongError when a statement does not end. */
-  push(piece: string): StatementText[] {
-    this.#text += piece;
+  push(chunk: string): StatementText[] {
+    this.#text += chunk;
     const statements: StatementText[] = [];
     for (let next = this.next(false); next !== undefined; next = this.next(false)) statements.push(next);
     this.#dropConsumed();
@@ -246,9 +246,9 @@ export class StatementScanner {
   #keepFrom(start: number): void {
     this.#countLinesTo(start);
     if (this.#keptLength === 0) this.#keptLine = this.#line;
-    const piece = this.#text.slice(start, this.#position);
-    this.#kept.push(piece);
-    this.#keptLength += piece.length;
+    const chunk = this.#text.slice(start, this.#position);
+    this.#kept.push(chunk);
+    this.#keptLength += chunk.length;
     this.#draft.start = 0;
   }
 

@@ -100,7 +100,7 @@ Deno.test("statementsOf() counts parameters as SQLite numbers them", () => {
 });
 
 Deno.test("statementsOf() agrees with SQLite about where statements of random texts end", () => {
-  const piece = fc.constantFrom(
+  const chunk = fc.constantFrom(
     "SELECT",
     " ",
     "1",
@@ -119,8 +119,8 @@ Deno.test("statementsOf() agrees with SQLite about where statements of random te
   );
   const db = new DatabaseSync(":memory:");
   fc.assert(
-    fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
-      const sql = pieces.join("");
+    fc.property(fc.array(chunk, { maxLength: 12 }), (chunks) => {
+      const sql = chunks.join("");
       for (const { text } of statementsOf(sql)) {
         try {
           // Native SQLite compiles the first statement only, and says nothing about a text without one.
@@ -224,7 +224,7 @@ Deno.test("StatementScanner bounds the length of a statement", () => {
   assert.throws(() => splitter.push("'" + "x".repeat(101)), StatementTooLongError);
 });
 
-const PIECES = [
+const CHUNKS = [
   "INSERT INTO t (a) VALUES ('x;''y')",
   'INSERT INTO t (a) VALUES ("a" || \'"\')'.replace('"a"', "'b'"),
   "INSERT INTO t (a) SELECT CASE WHEN count(*) > 2 THEN ';' ELSE 'END;' END FROM t",
@@ -237,7 +237,7 @@ const PIECES = [
 ];
 const SEPARATORS = [";", " ;\n", ";;", "; -- ; '\n", ";/* ' ; */", "\n;\t"];
 
-const script = fc.array(fc.tuple(fc.constantFrom(...PIECES), fc.constantFrom(...SEPARATORS)), {
+const script = fc.array(fc.tuple(fc.constantFrom(...CHUNKS), fc.constantFrom(...SEPARATORS)), {
   maxLength: 12,
 });
 
@@ -272,12 +272,12 @@ Deno.test("StatementScanner gives native SQLite the statements the script was ma
     fc.property(script, (parts) => {
       const cut = scanned(parts.map(([text, separator]) => text + separator).join(""));
       assert.equal(cut.length, parts.length);
-      const [whole, pieces] = [openDatabase(), openDatabase()];
+      const [whole, chunks] = [openDatabase(), openDatabase()];
       tryEach(whole, parts.map(([text]) => text));
-      tryEach(pieces, cut);
-      assert.deepEqual(dump(pieces), dump(whole));
+      tryEach(chunks, cut);
+      assert.deepEqual(dump(chunks), dump(whole));
       whole.close();
-      pieces.close();
+      chunks.close();
     }),
     { seed: 1, numRuns: 100 },
   );

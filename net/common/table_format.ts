@@ -63,8 +63,8 @@ export function pad(text: string, width: number, right: boolean): string {
 function fitWidths(widths: readonly number[], columns: number | undefined): number[] {
   const fitted = widths.map((width) => Math.min(width, CELL_WIDTH_MAX));
   if (columns === undefined) return fitted;
-  const room = Math.max(columns - 2 * (fitted.length - 1), fitted.length);
-  for (let excess = sum(fitted) - room; excess > 0; excess = sum(fitted) - room) {
+  const capacity = Math.max(columns - 2 * (fitted.length - 1), fitted.length);
+  for (let excess = sum(fitted) - capacity; excess > 0; excess = sum(fitted) - capacity) {
     const widest = fitted.reduce((a, b) => Math.max(a, b), 0);
     const next = fitted.filter((width) => width < widest).reduce((a, b) => Math.max(a, b), CELL_WIDTH_MIN);
     const count = fitted.filter((width) => width === widest).length;

@@ -9,12 +9,12 @@ import { EnterForm } from "./enter_form.tsx";
 import { ConnectionNote } from "./frame/connection_note.tsx";
 import { CreateDialog } from "./frame/create_dialog.tsx";
 import { DatabasePicker } from "./frame/database_picker.tsx";
-import { wordMoment } from "./frame/moment.ts";
-import { MomentField } from "./frame/moment_field.tsx";
+import { describePointInTime } from "./frame/point_in_time.ts";
+import { PointInTimeField } from "./frame/point_in_time_field.tsx";
 import { TopBar } from "./frame/top_bar.tsx";
 import { useDatabases } from "./frame/use_databases.ts";
 import { MessageList } from "./parts/message_list.tsx";
-import { tellError } from "./parts/messages.ts";
+import { showError } from "./parts/messages.ts";
 import { go, usePlace, type ViewName, VIEWS } from "./place.ts";
 import { clientFor, keepToken, keptToken, type ViewProps, watchFor } from "./session.ts";
 import { SqlView } from "./sql/sql_view.tsx";
@@ -53,13 +53,13 @@ export function App() {
   const watch = useMemo(() => watchFor(token), [token]);
   const client = useMemo(() => clientFor(token, watch), [token, watch]);
   useEffect(() => watch.start(), [watch]);
-  const refusal = useWatchedBy(watch, (watched) => watched.refusal);
+  const rejection = useWatchedBy(watch, (watched) => watched.refusal);
   const enter = (next: string | undefined) => {
     keepToken(next);
     setToken(next);
   };
-  if (refusal !== undefined) {
-    return <EnterForm key={token} refusal={token === undefined ? "" : refusal.message} onEnter={enter} />;
+  if (rejection !== undefined) {
+    return <EnterForm key={token} refusal={token === undefined ? "" : rejection.message} onEnter={enter} />;
   }
   return (
     <WatchContext.Provider value={watch}>
@@ -74,7 +74,7 @@ function useMe(client: ViewProps["client"], isConnected: boolean): Me | undefine
   const [me, setMe] = useState<Me>();
   useEffect(() => {
     if (!isConnected) return;
-    client.me().then(setMe, (error) => tellError("Cannot ask what this token may do", error));
+    client.me().then(setMe, (error) => showError("Cannot ask what this token may do", error));
   }, [client, isConnected]);
   return me;
 }
@@ -98,7 +98,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   const isConnected = useConnected();
   const me = useMe(client, isConnected);
   const [databases, reload] = useDatabases(client, isConnected);
-  const [chosenMoment, setMoment] = useState<ViewProps["moment"]>();
+  const [chosenPointInTime, setPointInTime] = useState<ViewProps["moment"]>();
   const [isCreating, setIsCreating] = useState(false);
   const place = usePlace();
   useTitle(place.database, me && titlesFor(me.role)[place.view]);
@@ -114,7 +114,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   const view = views.includes(place.view) ? place.view : "cluster";
   const database = place.database ?? databases[0]?.name;
   // The timeline has all moments.
-  const moment = view === "timeline" ? undefined : chosenMoment;
+  const moment = view === "timeline" ? undefined : chosenPointInTime;
   const choose = (name: string | undefined) => go({ view, database: name, rest: [] });
   const created = (name: string) => {
     reload();
@@ -139,21 +139,26 @@ function Console({ client, onLeave }: ConsoleProps) {
               onChoose={choose}
               onCreate={mayCreate(me) ? () => setIsCreating(true) : undefined}
             />
-            {database === undefined || view === "timeline"
-              ? null
-              : <MomentField client={client} database={database} moment={moment} onChange={setMoment} />}
+            {database === undefined || view === "timeline" ? null : (
+              <PointInTimeField
+                client={client}
+                database={database}
+                moment={moment}
+                onChange={setPointInTime}
+              />
+            )}
           </>
         )}
       </TopBar>
       <ConnectionNote />
-      {moment === undefined ? null : <PastNote moment={moment} onBack={() => setMoment(undefined)} />}
+      {moment === undefined ? null : <PastNote moment={moment} onBack={() => setPointInTime(undefined)} />}
       <main>
         {/* The views write to main when there is no database yet: what they show stays when it appears. */}
         <View
           key={database ?? "main"}
           {...{ client, database, moment, me }}
           onDatabasesChanged={reload}
-          onMomentChanged={setMoment}
+          onPointInTimeChanged={setPointInTime}
         />
       </main>
       {isCreating
@@ -171,7 +176,8 @@ function mayCreate({ role, grants }: Me): boolean {
 function PastNote({ moment, onBack }: { readonly moment: string | number; readonly onBack: () => void }) {
   return (
     <div class="note" role="status">
-      Databases are shown as they were at {wordMoment(moment, new Date())}. Nothing can be changed there.{" "}
+      Databases are shown as they were at{" "}
+      {describePointInTime(moment, new Date())}. Nothing can be changed there.{" "}
       <button type="button" class="link" onClick={onBack}>Back to now</button>
     </div>
   );

@@ -19,7 +19,7 @@ export interface ViewProps {
   /** Asks again which databases there are: call it after one was created, dropped or replaced. */
   readonly onDatabasesChanged: () => void;
   /** Chooses `moment` for all views. */
-  readonly onMomentChanged: (moment: ViewProps["moment"]) => void;
+  readonly onPointInTimeChanged: (pointInTime: ViewProps["moment"]) => void;
 }
 
 export function hasRight(me: Me, right: Right, database: string): boolean {

@@ -25,8 +25,8 @@ Deno.test("fetchFrom() rejects at once when its signal aborts, and tells the app
     signal.addEventListener("abort", () => (heard = true));
     return new Promise(() => {});
   });
-  const answer = fetch("http://localhost/", { signal: controller.signal });
+  const response = fetch("http://localhost/", { signal: controller.signal });
   controller.abort(new Error("enough"));
-  await rejects(answer, /enough/);
+  await rejects(response, /enough/);
   strictEqual(heard, true);
 });

@@ -3,7 +3,7 @@ import type { ErrorCode } from "../../core/base/errors.ts";
 import { fromErrorRecord } from "../../core/base/errors.ts";
 import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
-import { CALL_BODY_BYTES_MAX, decodeAnswer, encodeRequest } from "./wire/call_codec.ts";
+import { CALL_BODY_BYTES_MAX, decodeResponse, encodeRequest } from "./wire/call_codec.ts";
 import type { Frame } from "./wire/frame.ts";
 import type { SendQueue } from "./send_queue.ts";
 
@@ -49,7 +49,7 @@ export class CallClient {
       const text = `${what}: the body has ${body.byteLength} bytes, the limit is ${CALL_BODY_BYTES_MAX}`;
       return Promise.reject(new NodeError("body_too_large", text, { limit }));
     }
-    if (this.#pending.size >= callsMax || !queue.hasRoom(body.byteLength, "bulk")) {
+    if (this.#pending.size >= callsMax || !queue.hasSpace(body.byteLength, "bulk")) {
       const text =
         `${what}: ${this.#pending.size} calls and ${queue.bytes} bytes wait already; try again later`;
       return Promise.reject(new NodeError("queue_full", text));
@@ -75,10 +75,10 @@ export class CallClient {
    * @throws WireError
    */
   onFrame(frame: Frame): void {
-    const answer = decodeAnswer(frame);
-    const pending = this.#take(answer.id);
-    if (answer.kind === "response") pending?.resolve(answer.body);
-    else pending?.reject(fromErrorRecord(answer.error));
+    const response = decodeResponse(frame);
+    const pending = this.#take(response.id);
+    if (response.kind === "response") pending?.resolve(response.body);
+    else pending?.reject(fromErrorRecord(response.error));
   }
 
   /**

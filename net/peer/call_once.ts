@@ -1,7 +1,7 @@
 import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
-import { HandshakeRefused } from "./wire/handshake.ts";
+import { HandshakeRejected } from "./wire/handshake.ts";
 import { PEER_BOUNDS } from "./bounds.ts";
 import { CallClient } from "./call_client.ts";
 import { type CloseReason, Connection } from "./connection.ts";
@@ -97,7 +97,7 @@ async function open(
 }
 
 function codeOf(error: unknown): ErrorCode {
-  if (!(error instanceof HandshakeRefused)) return "no_leader";
+  if (!(error instanceof HandshakeRejected)) return "no_leader";
   return error.code === "secret" ? "unauthorized" : "bad_request";
 }
 

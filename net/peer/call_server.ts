@@ -41,24 +41,24 @@ export class CallServer {
     }
     this.#calls += 1;
     this.#bytes += bytes;
-    void this.#serve(request).then((answer) => {
+    void this.#serve(request).then((response) => {
       this.#calls -= 1;
       this.#bytes -= bytes;
-      this.#send(answer);
+      this.#send(response);
     });
   }
 
   async #serve({ id, method, body }: CallRequest): Promise<EncodedFrame> {
-    let answer: Uint8Array;
+    let response: Uint8Array;
     try {
-      answer = await this.#options.serve(method, body);
+      response = await this.#options.serve(method, body);
     } catch (error) {
       return encodeFailure(id, toErrorRecord(error));
     }
-    if (answer.byteLength > CALL_BODY_BYTES_MAX) {
-      return encodeFailure(id, answerTooLarge(method, answer.byteLength));
+    if (response.byteLength > CALL_BODY_BYTES_MAX) {
+      return encodeFailure(id, handleTooLarge(method, response.byteLength));
     }
-    return encodeResponse(id, answer);
+    return encodeResponse(id, response);
   }
 
   #send(frame: EncodedFrame): void {
@@ -67,7 +67,7 @@ export class CallServer {
 }
 
 /** The call was served, and what it did stands: no code that promises that nothing happened will do. */
-function answerTooLarge(method: string, bytes: number): ErrorRecord {
+function handleTooLarge(method: string, bytes: number): ErrorRecord {
   return {
     code: "commit_unknown",
     message:

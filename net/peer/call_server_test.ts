@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
-import { CALL_BODY_BYTES_MAX, type CallAnswer, decodeAnswer, encodeRequest } from "./wire/call_codec.ts";
+import { CALL_BODY_BYTES_MAX, type CallAnswer, decodeResponse, encodeRequest } from "./wire/call_codec.ts";
 import { frameBytes } from "./wire/frame.ts";
 import { readFrames } from "./wire/frame_reader.ts";
 import { CallServer } from "./call_server.ts";
@@ -8,13 +8,13 @@ import { CallServer } from "./call_server.ts";
 const FRAME_MAX = 30_000_000;
 
 function newServer(serve: (method: string, body: Uint8Array) => Promise<Uint8Array>) {
-  const answers: CallAnswer[] = [];
+  const responses: CallAnswer[] = [];
   const state = { overflows: 0, accepts: true };
   const server = new CallServer({
     serve,
     send: (frame) => {
       if (state.accepts) {
-        answers.push(decodeAnswer(mustHave(readFrames(frameBytes(frame), FRAME_MAX)[0], "frame")));
+        responses.push(decodeResponse(mustHave(readFrames(frameBytes(frame), FRAME_MAX)[0], "frame")));
       }
       return state.accepts;
     },
@@ -27,8 +27,8 @@ function newServer(serve: (method: string, body: Uint8Array) => Promise<Uint8Arr
     for (const received of readFrames(frame, FRAME_MAX)) server.onFrame(received);
   };
   const codes = () =>
-    answers.map((answer) => [answer.id, answer.kind === "failure" ? answer.error.code : "ok"]);
-  return { request, answers, codes, state };
+    responses.map((response) => [response.id, response.kind === "failure" ? response.error.code : "ok"]);
+  return { request, responses, codes, state };
 }
 
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));

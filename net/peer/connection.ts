@@ -55,7 +55,7 @@ export class Connection {
   /** Until a byte is received looks are more frequent. */
   #isDoubted = false;
   /** Looks since a byte was received, and since the unfinished frame is the same. */
-  #silentLooks = 0;
+  #unresponsiveLooks = 0;
   #unfinishedLooks = 0;
 
   constructor(options: ConnectionOptions) {
@@ -117,9 +117,9 @@ export class Connection {
     try {
       while (!this.#isClosed && !queue.isEmpty) {
         for (const gathered of this.#gatherer.gather(queue.take(WRITE_BYTES_MAX))) {
-          for (const piece of this.#sealer?.seal(gathered) ?? [gathered]) {
-            await writeAll(socket, piece);
-            traffic.sentBytes += piece.byteLength;
+          for (const chunk of this.#sealer?.seal(gathered) ?? [gathered]) {
+            await writeAll(socket, chunk);
+            traffic.sentBytes += chunk.byteLength;
           }
         }
         // A closed connection has cleared its queue, which may serve the next connection by now.
@@ -148,7 +148,7 @@ export class Connection {
 
   #onBytes(count: number): void {
     if (this.#isClosed) return;
-    this.#silentLooks = 0;
+    this.#unresponsiveLooks = 0;
     this.#isDoubted = false;
     this.#options.traffic.receivedBytes += count;
     try {
@@ -177,12 +177,12 @@ export class Connection {
   #look(): void {
     if (this.#isClosed) return;
     const { isDialler, timing } = this.#options;
-    this.#silentLooks += 1;
+    this.#unresponsiveLooks += 1;
     this.#unfinishedLooks = this.#reader.isMidFrame ? this.#unfinishedLooks + 1 : 0;
-    if (this.#silentLooks > timing.silentLooksMax) {
+    if (this.#unresponsiveLooks > timing.unresponsiveLooksMax) {
       this.close({
         kind: "silent",
-        text: `Nothing was received in ${this.#silentLooks} looks`,
+        text: `Nothing was received in ${this.#unresponsiveLooks} looks`,
       });
     } else if (this.#unfinishedLooks > timing.unfinishedLooksMax) {
       const text = `A frame was not finished in ${timing.unfinishedLooksMax * timing.pingMs} ms`;

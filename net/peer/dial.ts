@@ -1,5 +1,5 @@
 import type { Clock } from "../../core/base/ports.ts";
-import { DiallerHandshake, type DiallerOptions, HandshakeRefused, type Opening } from "./wire/handshake.ts";
+import { DiallerHandshake, type DiallerOptions, HandshakeRejected, type Opening } from "./wire/handshake.ts";
 import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
 import { parseAddress } from "./address.ts";
 import type { TransportContext } from "./context.ts";
@@ -59,7 +59,7 @@ export async function dialOpened(
   { address, secrets, tls, clock, timing, signal, ...wanted }: DialOptions,
 ): Promise<Opened> {
   const proofs = [tls, ...secrets].filter((proof) => proof !== undefined);
-  let refused: unknown;
+  let rejected: unknown;
   for (const proof of proofs.length > 0 ? proofs : [undefined]) {
     const tcp = await dial(address, clock, timing, signal);
     const close = () => closeSocket(tcp);
@@ -74,11 +74,11 @@ export async function dialOpened(
         opening: await openConnection(secured.socket, handshake, clock, timing),
       };
     } catch (error) {
-      if (!(error instanceof HandshakeRefused) || error.code !== "secret") throw error;
-      refused = error;
+      if (!(error instanceof HandshakeRejected) || error.code !== "secret") throw error;
+      rejected = error;
     } finally {
       signal.removeEventListener("abort", close);
     }
   }
-  throw refused;
+  throw rejected;
 }

@@ -1,6 +1,6 @@
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Frame } from "./wire/frame.ts";
-import { HandshakeRefused } from "./wire/handshake.ts";
+import { HandshakeRejected } from "./wire/handshake.ts";
 import type { Channel } from "./wire/hello.ts";
 import { type CloseReason, Connection } from "./connection.ts";
 import type { TransportContext } from "./context.ts";
@@ -39,7 +39,7 @@ export class DialledChannel {
   /** Attempts that failed in a row; short-lived connections count as failed. */
   #failures = 0;
   /** The last trouble told: the same one is not told again until a connection stood. */
-  #toldTrouble = "";
+  #reportedTrouble = "";
   #hasOtherSecret = false;
 
   /** Dials at once. */
@@ -110,7 +110,7 @@ export class DialledChannel {
 
   #onOpen({ socket, opening: { version, keys } }: Opened): void {
     const { peer, channel, queue, clock, timing, traffic, events, onFrame, onUp } = this.#options;
-    this.#toldTrouble = "";
+    this.#reportedTrouble = "";
     this.#hasOtherSecret = false;
     events.event("peer_connected", { peer: peer.id, channel });
     const onClosed = (reason: CloseReason) => this.#onClosed(reason);
@@ -133,12 +133,12 @@ export class DialledChannel {
 
   #onFailed(error: unknown): void {
     const { peer, channel, events } = this.#options;
-    this.#hasOtherSecret = error instanceof HandshakeRefused && error.code === "secret";
+    this.#hasOtherSecret = error instanceof HandshakeRejected && error.code === "secret";
     const text = error instanceof Error ? error.message : String(error);
-    if (text !== this.#toldTrouble) {
-      this.#toldTrouble = text;
+    if (text !== this.#reportedTrouble) {
+      this.#reportedTrouble = text;
       const facts = { peer: peer.id, channel, address: peer.raftAddress, text };
-      if (error instanceof HandshakeRefused) {
+      if (error instanceof HandshakeRejected) {
         events.event("peer_refused", { ...facts, code: error.code, byPeer: error.byPeer });
       } else events.event("peer_unreachable", facts);
     }

@@ -20,11 +20,11 @@ export class Gatherer {
     if (only !== undefined && only.bodies.length === 0) return [only.head];
     this.#buffer ??= new Uint8Array(BUFFER_BYTES);
     const buffer = this.#buffer;
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     let start = 0;
     let end = 0;
     const cut = () => {
-      if (end > start) pieces.push(buffer.subarray(start, end));
+      if (end > start) chunks.push(buffer.subarray(start, end));
       start = end;
     };
     const add = (bytes: Uint8Array) => {
@@ -34,7 +34,7 @@ export class Gatherer {
         end += bytes.byteLength;
       } else {
         cut();
-        pieces.push(bytes);
+        chunks.push(bytes);
       }
     };
     for (const frame of frames) {
@@ -42,6 +42,6 @@ export class Gatherer {
       for (const body of frame.bodies) add(body);
     }
     cut();
-    return pieces;
+    return chunks;
   }
 }

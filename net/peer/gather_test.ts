@@ -8,22 +8,22 @@ const sample = (...bodyBytes: number[]) =>
     new Uint8Array(5).fill(1),
     bodyBytes.map((bytes) => new Uint8Array(bytes).fill(bytes)),
   );
-const join = (pieces: readonly Uint8Array[]) => pieces.flatMap((piece) => [...piece]);
+const join = (chunks: readonly Uint8Array[]) => chunks.flatMap((chunk) => [...chunk]);
 
 Deno.test("Gatherer turns small frames into one write", () => {
   const frames = [sample(10), sample(), sample(4_096, 4_096), sample(100)];
-  const pieces = new Gatherer().gather(frames);
-  equal(pieces.length, 1);
-  deepEqual(join(pieces), frames.flatMap((frame) => [...frameBytes(frame)]));
+  const chunks = new Gatherer().gather(frames);
+  equal(chunks.length, 1);
+  deepEqual(join(chunks), frames.flatMap((frame) => [...frameBytes(frame)]));
 });
 
 Deno.test("Gatherer writes large bodies from where they lie", () => {
   const frame = sample(100, 50_000, 10, 60_000);
   const frames = [sample(10), frame, sample(10)];
-  const pieces = new Gatherer().gather(frames);
-  equal(pieces.length, 5);
-  ok(pieces[1] === frame.bodies[1] && pieces[3] === frame.bodies[3]);
-  deepEqual(join(pieces), frames.flatMap((each) => [...frameBytes(each)]));
+  const chunks = new Gatherer().gather(frames);
+  equal(chunks.length, 5);
+  ok(chunks[1] === frame.bodies[1] && chunks[3] === frame.bodies[3]);
+  deepEqual(join(chunks), frames.flatMap((each) => [...frameBytes(each)]));
 });
 
 Deno.test("Gatherer goes on past a full buffer", () => {

@@ -1,6 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
-import { HandshakeRefused, ListenerHandshake, type Opening } from "./wire/handshake.ts";
+import { HandshakeRejected, ListenerHandshake, type Opening } from "./wire/handshake.ts";
 import { listen } from "../common/tcp/listen.ts";
 import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
 import { type Placed, Places } from "../common/tcp/places.ts";
@@ -14,8 +14,8 @@ const ACCEPT_PAUSE_MS = 100;
 /** Pause after one socket was closed for another: those that wait are heard before more of them have to go. */
 const CROWDED_PAUSE_MS = 1;
 /** The same trouble with strangers is told at most this often: they must not fill the log. */
-const TELL_MS = 1_000;
-const TELL_REFUSAL_MS = 60_000;
+const REPORT_MS = 1_000;
+const REPORT_REJECTION_MS = 60_000;
 
 export interface ListenerOptions {
   readonly context: TransportContext;
@@ -39,8 +39,8 @@ export class Listener {
   #isClosed = false;
   #isCrowded = false;
   #endPause = () => {};
-  #toldMs = -Infinity;
-  #toldRefusalMs = -Infinity;
+  #reportedMs = -Infinity;
+  #reportedRejectionMs = -Infinity;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -76,7 +76,7 @@ export class Listener {
         socket = await listener.accept();
       } catch (error) {
         const text = error instanceof Error ? error.message : String(error);
-        if (!this.#isClosed) this.#tell("peer_accept_failed", { text });
+        if (!this.#isClosed) this.#report("peer_accept_failed", { text });
         await this.#pause(ACCEPT_PAUSE_MS);
         continue;
       }
@@ -95,10 +95,10 @@ export class Listener {
       closeSocket(socket);
       this.#isCrowded = true;
       if (!this.#isClosed) {
-        this.#tell("peer_listener_full", { unopened: this.#unopened.taken, opened: openedCount() });
+        this.#report("peer_listener_full", { unopened: this.#unopened.taken, opened: openedCount() });
       }
     };
-    if (openedCount() >= bounds.connectionsMax || !this.#unopened.makeRoomFor(hostname)) return close();
+    if (openedCount() >= bounds.connectionsMax || !this.#unopened.makeSpaceFor(hostname)) return close();
     const unopened: Unopened = {
       tcp: socket,
       close,
@@ -124,7 +124,7 @@ export class Listener {
       unopened.handshake = new ListenerHandshake({ identity, allowOldMembers, ...accepted });
       opening = await openConnection(socket, unopened.handshake, clock, timing);
     } catch (error) {
-      if (!this.#isClosed) this.#tellFailed(error, tcp.remoteAddr.hostname);
+      if (!this.#isClosed) this.#reportFailed(error, tcp.remoteAddr.hostname);
       return;
     }
     if (this.#isClosed) closeSocket(socket);
@@ -142,24 +142,24 @@ export class Listener {
     });
   }
 
-  #tellFailed(error: unknown, from: string): void {
+  #reportFailed(error: unknown, from: string): void {
     const { clock, events, tls, secrets } = this.#options.context;
     const text = error instanceof Error ? error.message : String(error);
-    const code = error instanceof HandshakeRefused ? error.code : undefined;
+    const code = error instanceof HandshakeRejected ? error.code : undefined;
     // A dialler may have another secret to show, where members have secrets.
     const isFinal = code === "secret" && (tls !== undefined || secrets.length === 0);
     // News for operators, but whoever is refused may try again and again.
-    if (isFinal && clock.nowMs() - this.#toldRefusalMs >= TELL_REFUSAL_MS) {
-      this.#toldRefusalMs = clock.nowMs();
+    if (isFinal && clock.nowMs() - this.#reportedRejectionMs >= REPORT_REJECTION_MS) {
+      this.#reportedRejectionMs = clock.nowMs();
       events.event("access_refused", { from, text });
-    } else this.#tell("peer_not_accepted", { ...(code === undefined ? {} : { code }), text });
+    } else this.#report("peer_not_accepted", { ...(code === undefined ? {} : { code }), text });
   }
 
-  #tell(name: string, facts: Record<string, unknown>): void {
+  #report(name: string, facts: Record<string, unknown>): void {
     const { clock, events } = this.#options.context;
     const nowMs = clock.nowMs();
-    if (nowMs - this.#toldMs < TELL_MS) return;
-    this.#toldMs = nowMs;
+    if (nowMs - this.#reportedMs < REPORT_MS) return;
+    this.#reportedMs = nowMs;
     events.event(name, facts);
   }
 }

@@ -4,9 +4,9 @@ import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { BegunStream, type ByteStream } from "../common/tcp/byte_stream.ts";
 import { CredentialFiles, type TlsOptions } from "../common/tcp/credentials.ts";
-import { refusalOf, shakeHands } from "../common/tcp/server_tls.ts";
+import { rejectionOf, shakeHands } from "../common/tcp/server_tls.ts";
 import { EncryptedSocket, TlsStream } from "../common/tcp/tls_stream.ts";
-import { HandshakeRefused, type ListenerOptions, type ShownCertificate } from "./wire/handshake.ts";
+import { HandshakeRejected, type ListenerOptions, type ShownCertificate } from "./wire/handshake.ts";
 import { CertificateOwners } from "./certificate_owners.ts";
 import { isOfServer } from "./server_usage.ts";
 import { BEGIN_BYTES, beginsTls } from "./socket.ts";
@@ -84,7 +84,7 @@ export class MemberTls {
     }).catch((error) => {
       if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") throw error;
       const text = "Cannot speak TLS with the other side: it does not; start all members with --raft-tls";
-      throw new HandshakeRefused("secret", text, true);
+      throw new HandshakeRejected("secret", text, true);
     });
     return this.#secured(encrypted, stream, stream.authorized, authority);
   }
@@ -101,7 +101,7 @@ export class MemberTls {
     const secureContext = createSecureContext({ ...pem, minVersion: OPTIONS.minVersion });
     const encrypted = new EncryptedSocket(begunStream);
     const stream = await shakeHands(encrypted, { ...OPTIONS, secureContext });
-    const isTrusted = refusalOf(stream) === undefined;
+    const isTrusted = rejectionOf(stream) === undefined;
     return { ...this.#secured(encrypted, stream, isTrusted, authority), secrets: [] };
   }
 

@@ -20,9 +20,9 @@ async function connect(
   await harness.start(1, new Recorder(), one);
   await harness.start(2, new Recorder(), two);
   harness.connect(1, [2]);
-  const told = () => harness.events.find(({ name }) => names.includes(name));
-  await harness.until("member 1 has tried to connect", () => told() !== undefined);
-  const event = told();
+  const reported = () => harness.events.find(({ name }) => names.includes(name));
+  await harness.until("member 1 has tried to connect", () => reported() !== undefined);
+  const event = reported();
   await harness.close();
   return event?.name === "peer_connected" ? "connected" : `${event?.facts.text}`;
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "../../core/base/ports.ts";
 import { FrameReader } from "./wire/frame_reader.ts";
 import { frameBytes } from "./wire/frame.ts";
-import { type Handshake, HandshakeRefused, type Opening } from "./wire/handshake.ts";
+import { type Handshake, HandshakeRejected, type Opening } from "./wire/handshake.ts";
 import { HELLO_FRAME_BYTES_MAX } from "./wire/hello.ts";
 import { WireError } from "./wire/wire_error.ts";
 import { type ByteStream, closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
@@ -29,12 +29,12 @@ export async function openConnection(
     return await exchange(socket, handshake);
   } catch (error) {
     cancel();
-    const refusal = toRefusal(error);
+    const rejection = toRejection(error);
     // Waited for, so that a refused socket counts as unopened until it is gone.
-    if (refusal === undefined || refusal.byPeer || isLate) closeSocket(socket);
-    else await writeLast(socket, frameBytes(refusal.frame()), clock, timing.lingerMs);
+    if (rejection === undefined || rejection.byPeer || isLate) closeSocket(socket);
+    else await writeLast(socket, frameBytes(rejection.frame()), clock, timing.lingerMs);
     if (isLate) throw new Error(`The opening took longer than ${timing.openMs} ms`, { cause: error });
-    throw refusal ?? error;
+    throw rejection ?? error;
   } finally {
     cancel();
   }
@@ -50,7 +50,7 @@ async function exchange(socket: ByteStream, handshake: Handshake): Promise<Openi
     if (count === null) throw new Error("The other side closed the connection during the opening");
     if (!reader.isMidFrame && beginsTls(space.subarray(0, count))) {
       const text = "Cannot accept TLS: this member was started without --raft-tls; start all members with it";
-      throw new HandshakeRefused("secret", text, false);
+      throw new HandshakeRejected("secret", text, false);
     }
     const frames = reader.received(count);
     const frame = frames[0];
@@ -65,7 +65,7 @@ async function exchange(socket: ByteStream, handshake: Handshake): Promise<Openi
   }
 }
 
-function toRefusal(error: unknown): HandshakeRefused | undefined {
-  if (error instanceof HandshakeRefused) return error;
-  return error instanceof WireError ? new HandshakeRefused("protocol", error.message, false) : undefined;
+function toRejection(error: unknown): HandshakeRejected | undefined {
+  if (error instanceof HandshakeRejected) return error;
+  return error instanceof WireError ? new HandshakeRejected("protocol", error.message, false) : undefined;
 }

@@ -22,7 +22,7 @@ export class PeerLink {
   readonly #call: DialledChannel;
   #isClosed = false;
   /** When `onUnreachable` was last said. */
-  #toldUnreachableMs = -Infinity;
+  #reportedUnreachableMs = -Infinity;
 
   /** Dials at once. */
   constructor(address: PeerAddress, context: TransportContext) {
@@ -39,9 +39,9 @@ export class PeerLink {
       onQueued: () => this.#call.flush(),
     });
     this.#raft = this.#channel("raft", this.#raftQueue, {
-      onFrame: refuseFrame,
+      onFrame: rejectFrame,
       onUp: (version) => context.member?.onConnected(address.id, version),
-      onDown: () => this.#tellUnreachable(),
+      onDown: () => this.#reportUnreachable(),
     });
     this.#call = this.#channel("call", this.#callQueue, {
       onFrame: (frame) => this.#calls.onFrame(frame),
@@ -68,14 +68,14 @@ export class PeerLink {
   send(message: Message): void {
     const lane: Lane = message.kind === "append" || message.kind === "snapshot" ? "bulk" : "urgent";
     const { version } = this.#raft;
-    if (version === undefined || !this.#raftQueue.hasRoom(messageBytes(message), lane)) {
-      this.#tellUnreachable();
+    if (version === undefined || !this.#raftQueue.hasSpace(messageBytes(message), lane)) {
+      this.#reportUnreachable();
       return;
     }
     const frame = encodeMessage(message, version);
     const slot = message.kind === "heartbeat" ? { slot: "heartbeat" } : {};
     if (this.#raftQueue.push({ frame, lane, ...slot })) this.#raft.flush();
-    else this.#tellUnreachable();
+    else this.#reportUnreachable();
   }
 
   call(method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array> {
@@ -115,11 +115,11 @@ export class PeerLink {
   }
 
   /** Said in a task of its own: the core that is sending right now must not be entered from below. */
-  #tellUnreachable(): void {
+  #reportUnreachable(): void {
     const { clock, timing, member } = this.#context;
     const nowMs = clock.nowMs();
-    if (this.#isClosed || nowMs - this.#toldUnreachableMs < timing.unreachableMs) return;
-    this.#toldUnreachableMs = nowMs;
+    if (this.#isClosed || nowMs - this.#reportedUnreachableMs < timing.unreachableMs) return;
+    this.#reportedUnreachableMs = nowMs;
     queueMicrotask(() => {
       if (!this.#isClosed) member?.onUnreachable(this.address.id);
     });
@@ -127,6 +127,6 @@ export class PeerLink {
 }
 
 /** Messages go one way on channel `raft`: from who dialled. */
-function refuseFrame(frame: Frame): void {
+function rejectFrame(frame: Frame): void {
   throw new WireError(`Cannot accept a frame of kind ${frame.kind} from the listening side of channel raft`);
 }

@@ -40,7 +40,7 @@ export class SendQueue {
   }
 
   /** Whether a frame of this size fits now; asked first where encoding costs something. */
-  hasRoom(byteLength: number, lane: Lane): boolean {
+  hasSpace(byteLength: number, lane: Lane): boolean {
     const max = lane === "bulk" ? this.#bytesMax - this.#reserveBytes : this.#bytesMax;
     return this.bytes + byteLength <= max;
   }
@@ -50,7 +50,7 @@ export class SendQueue {
     const lane = this.#lanes[item.lane];
     const replaced = item.slot === undefined ? undefined : lane.bySlot(item.slot);
     const added = item.frame.byteLength - (replaced?.frame.byteLength ?? 0);
-    if (!this.hasRoom(added, item.lane)) return false;
+    if (!this.hasSpace(added, item.lane)) return false;
     lane.push(item);
     this.#waitingBytes += added;
     return true;

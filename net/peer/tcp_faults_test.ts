@@ -214,9 +214,9 @@ withMember(
     for (const bytes of nonsense) {
       const puppet = await Puppet.dial(port);
       await puppet.writeBytes(bytes).catch(() => {});
-      const answer = await puppet.frame();
+      const response = await puppet.frame();
       // Bytes still on their way to a closed socket may reset it before the refusal is read.
-      if (bytes.byteLength < 1_000) equal(answer?.kind, FrameKind.refuse);
+      if (bytes.byteLength < 1_000) equal(response?.kind, FrameKind.refuse);
       puppet.close();
     }
   },
@@ -244,7 +244,7 @@ withMember(
         puppet.close();
       }
     };
-    const strangers = Array.from({ length: 12 }, stranger);
+    const unauthenticated = Array.from({ length: 12 }, stranger);
     await harness.until("the listener is full", () => harness.eventsNamed("peer_listener_full").length > 0);
     for (let index = 1; index <= 5; index++) {
       const member = await settle(harness, Puppet.open(port, 2, 1, "raft"));
@@ -253,7 +253,7 @@ withMember(
       member.close();
     }
     await harness.transports.get(1)?.close();
-    await Promise.all(strangers);
+    await Promise.all(unauthenticated);
   },
   { bounds: { unopenedConnectionsMax: 8 } },
 );

@@ -38,10 +38,10 @@ for (const { title, one, two, code } of MISMATCHES) {
     const transport = await harness.start(1, new Recorder(), one);
     await harness.start(2, heard, two);
     harness.connect(1, [2]);
-    const refusals = () => harness.eventsNamed("peer_refused");
-    await harness.until("both channels are refused", () => refusals().length === 2);
+    const rejections = () => harness.eventsNamed("peer_refused");
+    await harness.until("both channels are refused", () => rejections().length === 2);
     await harness.until("time passes", () => harness.clock.nowMs() > 20_000, 250);
-    deepEqual(refusals().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [[code, "call"], [
+    deepEqual(rejections().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [[code, "call"], [
       code,
       "raft",
     ]]);
@@ -221,8 +221,11 @@ withHarness(
     harness.connect(1, [2]);
     await harness.until("no member gets in", () => harness.eventsNamed("peer_unreachable").length === 2);
     const options = { clock, random: TEST_RANDOM, timeoutMs: 5_000 };
-    const answer = await settle(harness, callOnce(harness.addressOf(2), "who", new Uint8Array([4]), options));
-    deepEqual([...answer], [4]);
+    const response = await settle(
+      harness,
+      callOnce(harness.addressOf(2), "who", new Uint8Array([4]), options),
+    );
+    deepEqual([...response], [4]);
     two.become({ clusterId: "blue", nodeId: 2, raftAddress: harness.addressOf(2) }, heard);
     await harness.until("messages arrive", () => {
       one.send(heartbeat(1, 2, 1));
@@ -259,11 +262,11 @@ withHarness("TcpTransport keeps many large calls and messages apart", async (har
   const bodies = [10, 1_000_000, 0, 3_000_000, 65_536].map((bytes, fill) => new Uint8Array(bytes).fill(fill));
   const calls = bodies.map((body) => one.call(2, "echo", body, 60_000));
   for (let index = 0; index < 20; index++) one.send(append(1, 2, index, 100_000));
-  const answers = await settle(harness, Promise.all(calls));
+  const responses = await settle(harness, Promise.all(calls));
   for (const [position, body] of bodies.entries()) {
-    const answer = mustHave(answers[position], "answer");
-    equal(answer.byteLength, body.byteLength);
-    ok(answer.every((byte) => byte === position));
+    const response = mustHave(responses[position], "answer");
+    equal(response.byteLength, body.byteLength);
+    ok(response.every((byte) => byte === position));
   }
   await harness.until("all appends arrive", () => heardByTwo.messages.filter(isAppend).length === 20);
 });

@@ -12,7 +12,7 @@ export interface PeerTiming {
    * Looks in a row without a received byte after which a connection is dead. Looks, not milliseconds: a pause of this
    * process counts as one, and is not held against the other side.
    */
-  readonly silentLooksMax: number;
+  readonly unresponsiveLooksMax: number;
   /** Looks in a row during which one frame stays unfinished: a length that was damaged, or a peer that stalls us. */
   readonly unfinishedLooksMax: number;
   /** First and longest wait between attempts to connect. */
@@ -30,7 +30,7 @@ export const PEER_TIMING: PeerTiming = {
   openMs: 5_000,
   pingMs: 1_000,
   doubtMs: 150,
-  silentLooksMax: 5,
+  unresponsiveLooksMax: 5,
   unfinishedLooksMax: 60,
   backoffMsMin: 50,
   backoffMsMax: 2_000,

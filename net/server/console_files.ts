@@ -46,20 +46,20 @@ async function readBundled(): Promise<Page | undefined> {
 /** From source there is no bundle yet. Takes a third of a second. */
 async function bundlePage(): Promise<Page> {
   const entry = fileURLToPath(new URL("../console/main.tsx", import.meta.url));
-  const folder = await Deno.makeTempDir({ prefix: "walraft-console-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });
   try {
     const { success, stderr } = await new Deno.Command(Deno.execPath(), {
-      args: ["bundle", "--quiet", "--platform=browser", "--minify", "--outdir", folder, entry],
+      args: ["bundle", "--quiet", "--platform=browser", "--minify", "--outdir", directory, entry],
       cwd: fileURLToPath(new URL("../console/", import.meta.url)),
       env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
       stdin: "null",
     }).output();
     if (!success) throw new Error(`Cannot bundle ${entry}: ${new TextDecoder().decode(stderr).trim()}`);
     return {
-      script: await Deno.readFile(`${folder}/main.js`),
-      style: await Deno.readFile(`${folder}/main.css`),
+      script: await Deno.readFile(`${directory}/main.js`),
+      style: await Deno.readFile(`${directory}/main.css`),
     };
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }

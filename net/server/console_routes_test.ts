@@ -34,17 +34,17 @@ Deno.test("ConsolePages bundles script and style from source, and leaves other p
 
 Deno.test("ConsolePages sends a file as the browser takes it, and not again while it is the same", async () => {
   const encodings = ["gzip", "br, GZIP;q=0.5", "gzip;q=0", "identity", ""];
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     encodings.map((names) => get("/console/console.css", { "accept-encoding": names })),
   );
-  deepEqual(answers.map((answer) => header(answer, "content-encoding")), [
+  deepEqual(responses.map((result) => header(result, "content-encoding")), [
     "gzip",
     "gzip",
     undefined,
     undefined,
     undefined,
   ]);
-  const tag = header(answers[0], "etag") ?? "";
+  const tag = header(responses[0], "etag") ?? "";
   const statusOf = async (known: string) =>
     (await get("/console/console.css", { "if-none-match": known }))?.status;
   deepEqual([await statusOf(tag), await statusOf('W/"other"')], [304, 200]);

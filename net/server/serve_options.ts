@@ -72,13 +72,13 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   /** Stop when standard input ends. */
   readonly exitWithParent: boolean;
   /** Version 0.1 made the data folder, which goes on as before. */
-  readonly isOlderFolder: boolean;
+  readonly isOlderDirectory: boolean;
   readonly warnings: readonly StartWarning[];
 }
 
 /** Its presence says so, once another version has started there. */
-export const OLDER_FOLDER_MARK = "options-as-in-0.1";
-export const OLDER_FOLDER_TEXT =
+export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
+export const OLDER_DIRECTORY_TEXT =
   `Version 0.1 of walraft made this data folder. So the node goes on with options that later versions refuse, and
 logs old_folder_accepted at each start. When that is mended, delete this file: the node then insists on safe options.
 `;

@@ -26,8 +26,8 @@ import { SQL_ADDITIONS } from "./sql_additions.ts";
 import { announcedAddresses, isOwnAddress } from "./advertised_addresses.ts";
 import { openArchive } from "./open_archive.ts";
 import {
-  OLDER_FOLDER_MARK,
-  OLDER_FOLDER_TEXT,
+  OLDER_DIRECTORY_MARK,
+  OLDER_DIRECTORY_TEXT,
   type ProtocolListener,
   type ServeOptions,
 } from "./serve_options.ts";
@@ -110,7 +110,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   for (const { event, facts } of options.warnings) events.event(event, facts);
   const archive = await openArchive(options, { clock, random });
   const lock = DataDirLock.take(options.dataDirectory);
-  if (options.isOlderFolder) markOlderFolder(options.dataDirectory);
+  if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
   const metrics = new HttpMetrics(clock.delays);
   const jobWaits = new JobWaits(clock);
@@ -159,7 +159,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     new Server({ ...shared, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
   const url = `${tls === undefined ? "http" : "https"}://${addresses.httpAddress}`;
-  tellStarted(events, version, url, addresses.raftAddress, protocols, options);
+  logStarted(events, version, url, addresses.raftAddress, protocols, options);
   return {
     app: appFor(new Access(node, { clock, random, links: access.links })),
     events,
@@ -199,10 +199,10 @@ function forPages(
 }
 
 /** What this version writes there would make it pass for one of its own. */
-function markOlderFolder(folder: string): void {
-  const path = `${folder}/${OLDER_FOLDER_MARK}`;
+function markOlderDirectory(directory: string): void {
+  const path = `${directory}/${OLDER_DIRECTORY_MARK}`;
   try {
-    if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_FOLDER_TEXT, { mode: 0o600 });
+    if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_DIRECTORY_TEXT, { mode: 0o600 });
   } catch {
     // The disk is full: the node serves reads, and the next start may insist on safe options.
   }
@@ -232,7 +232,7 @@ async function openMemberTls(
   return new MemberTls({ files, origins, clock, events });
 }
 
-function tellStarted(
+function logStarted(
   events: ConsoleEvents,
   version: string,
   url: string,
@@ -323,7 +323,7 @@ async function nodeOptions(
     startExecutor: executorProcesses({
       program: entry,
       countMax: executorCountMax(readerCount + 1),
-      dataFolder: options.dataDirectory,
+      dataDirectory: options.dataDirectory,
       limits: { cacheKib },
       engine,
       engineFiles: engineFiles(),

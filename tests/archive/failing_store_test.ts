@@ -8,7 +8,7 @@ import { isMinioMissing, Minio } from "../support/minio.ts";
 
 type Fault = "none" | "slow" | "503" | "full" | "cut after the body";
 
-const refusal = (status: string, code: string): Uint8Array => {
+const rejection = (status: string, code: string): Uint8Array => {
   const body = `<Error><Code>${code}</Code><Message>${code}</Message></Error>`;
   return new TextEncoder().encode(
     `HTTP/1.1 ${status}\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n${body}`,
@@ -60,8 +60,8 @@ class FaultyWay implements Disposable {
           if (fault !== "none") this.struckCount++;
           if (fault === "cut after the body") throw new Error("cut");
           if (fault === "slow") await sleep(1_500);
-          if (fault === "503") return refusal("503 Service Unavailable", "SlowDown");
-          return fault === "full" ? refusal("507 Insufficient Storage", "XMinioStorageFull") : bytes;
+          if (fault === "503") return rejection("503 Service Unavailable", "SlowDown");
+          return fault === "full" ? rejection("507 Insufficient Storage", "XMinioStorageFull") : bytes;
         }),
       ]);
     } catch {

@@ -12,7 +12,7 @@ import {
   namesIn,
   restore,
   storeAt,
-  temporaryFolder,
+  temporaryDirectory,
 } from "./restore_command.ts";
 
 interface Place {
@@ -23,9 +23,9 @@ interface Place {
 }
 
 async function checkImport({ url, replica, environment }: Place): Promise<void> {
-  using folder = temporaryFolder();
+  using directory = temporaryDirectory();
   const replicate = async (path: string, value: string): Promise<void> => {
-    const file = `${folder.path}/${path.replace("/", "-")}`;
+    const file = `${directory.path}/${path.replace("/", "-")}`;
     using database = new DatabaseSync(file);
     database.exec("PRAGMA journal_mode = WAL; CREATE TABLE IF NOT EXISTS item (value)");
     database.prepare("INSERT INTO item VALUES (?)").run(value);
@@ -54,8 +54,8 @@ async function checkImport({ url, replica, environment }: Place): Promise<void> 
   deepStrictEqual(rows, [{ name: "item" }]);
   await addItem(client, "shop.db", "third");
   await archived(client, store);
-  await litestream(["restore", "-o", `${folder.path}/newest.db`, replica("shop.db")], environment);
-  using newest = new DatabaseSync(`${folder.path}/newest.db`);
+  await litestream(["restore", "-o", `${directory.path}/newest.db`, replica("shop.db")], environment);
+  using newest = new DatabaseSync(`${directory.path}/newest.db`);
   strictEqual(
     newest.prepare("SELECT group_concat(value) AS all_ FROM item").get()?.all_,
     "first,second,third",
@@ -66,10 +66,10 @@ Deno.test({
   name: "restore takes Litestream's archives from a folder",
   ignore: isLitestreamMissing,
   async fn() {
-    using folder = temporaryFolder();
+    using directory = temporaryDirectory();
     await checkImport({
-      url: folder.path,
-      replica: (path) => `file://${folder.path}/${path}`,
+      url: directory.path,
+      replica: (path) => `file://${directory.path}/${path}`,
       environment: {},
     });
   },

@@ -21,13 +21,13 @@ interface Place {
 }
 
 /** A moment, and an entry that the archive had then. */
-interface Moment {
+interface PointInTime {
   readonly time: string;
   readonly index: number;
 }
 
 const CLIENTS = 3;
-const MOMENTS = 3;
+const POINTS_IN_TIME = 3;
 
 /** Writes whatever comes until it is aborted; a leader that dies takes some writes along. */
 async function load(cluster: ProcessCluster, signal: AbortSignal): Promise<void> {
@@ -44,7 +44,7 @@ async function load(cluster: ProcessCluster, signal: AbortSignal): Promise<void>
 }
 
 /** Waits until the archive has what was written before, and names the moment. */
-async function nextMoment(cluster: ProcessCluster, store: ObjectStore): Promise<Moment> {
+async function nextRunTime(cluster: ProcessCluster, store: ObjectStore): Promise<PointInTime> {
   const leader = await cluster.leader();
   const { body } = await leader.execute("INSERT INTO item (value) VALUES ('a moment')");
   const isArchived = async () => ((await findNewest(store, "main")).header?.index ?? 0) >= body.index;
@@ -68,9 +68,9 @@ async function checkRestores(place: Place): Promise<void> {
   await first.execute("CREATE TABLE item (id INTEGER PRIMARY KEY, value)");
   const stop = new AbortController();
   const writing = load(cluster, stop.signal);
-  const moments: Moment[] = [];
-  for (let i = 0; i < MOMENTS; i++) {
-    moments.push(await nextMoment(cluster, place.store));
+  const pointsInTime: PointInTime[] = [];
+  for (let i = 0; i < POINTS_IN_TIME; i++) {
+    pointsInTime.push(await nextRunTime(cluster, place.store));
     if (i > 0) continue;
     await first.kill();
     await cluster.leader();
@@ -78,10 +78,10 @@ async function checkRestores(place: Place): Promise<void> {
     await cluster.ready();
   }
   // Litestream knows no moment behind the last file.
-  await nextMoment(cluster, place.store);
+  await nextRunTime(cluster, place.store);
   stop.abort();
   await writing;
-  for (const [i, { time, index }] of moments.entries()) {
+  for (const [i, { time, index }] of pointsInTime.entries()) {
     const restored = await restore(place, `${cluster.folder}/${i}.db`, "-timestamp", time);
     const restoredIndex = new DataView(restored.buffer).getUint32(24);
     ok(restoredIndex >= index, `${time} shows entry ${restoredIndex}, which is older than ${index}`);
@@ -101,12 +101,17 @@ Deno.test({
   name: "litestream restores three moments of a cluster from a folder, over the death of its leader",
   ignore: isLitestreamMissing,
   async fn() {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-archive-" });
+    const directory = await Deno.makeTempDir({ prefix: "walraft-archive-" });
     try {
-      const replica = `file://${folder}/main`;
-      await checkRestores({ archive: folder, replica, store: openStore(folder, DEPS), environment: {} });
+      const replica = `file://${directory}/main`;
+      await checkRestores({
+        archive: directory,
+        replica,
+        store: openStore(directory, DEPS),
+        environment: {},
+      });
     } finally {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
     }
   },
 });

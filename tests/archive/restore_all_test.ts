@@ -19,7 +19,7 @@ import {
   namesIn,
   restore,
   storeAt,
-  temporaryFolder,
+  temporaryDirectory,
 } from "./restore_command.ts";
 
 const TOKEN = "the-token-of-the-admin-of-both-clusters";
@@ -103,8 +103,8 @@ Deno.test({
 });
 
 Deno.test("restore from the folder of an archive", async (test) => {
-  using folder = temporaryFolder();
-  const url = `${folder.path}/archive`;
+  using directory = temporaryDirectory();
+  const url = `${directory.path}/archive`;
   const store = storeAt(url);
   let earlier: string;
   {
@@ -124,7 +124,7 @@ Deno.test("restore from the folder of an archive", async (test) => {
   const objects = await namesIn(store);
 
   await test.step("a copy leaves the archive alone", async () => {
-    await using copy = await ProcessCluster.start(1, archiveFlags(`${folder.path}/other`));
+    await using copy = await ProcessCluster.start(1, archiveFlags(`${directory.path}/other`));
     const client = clientOf(copy);
     const one = await restore(copy, ["single", `${url}/a`]);
     match(one.out, /^single: restored as of 20/, one.err);
@@ -137,9 +137,9 @@ Deno.test("restore from the folder of an archive", async (test) => {
     for (const name of ["a", "b", "gone"]) deepStrictEqual(await items(client, name), ["first"]);
     deepStrictEqual(await client.tokens(), [], "a revoked token stays revoked");
 
-    const refused = await restore(copy, ["--all", url]);
-    strictEqual(refused.code, 1);
-    match(refused.err, /a: Cannot restore a: it exists[^]*Not restored: a, b\./);
+    const rejected = await restore(copy, ["--all", url]);
+    strictEqual(rejected.code, 1);
+    match(rejected.err, /a: Cannot restore a: it exists[^]*Not restored: a, b\./);
     deepStrictEqual(await items(client, "a"), ["first"]);
     await client.dropDatabase("late");
     await addItem(client, "late", "by an application");
@@ -165,11 +165,11 @@ Deno.test("restore from the folder of an archive", async (test) => {
     await store.put(newest, [new Uint8Array(200)], Date.now());
     await store.remove(objects.filter((name) => name.startsWith("late/")));
     await store.put(fileName("late", { level: 0, first: 2, last: 2 }), [new Uint8Array(200)], Date.now());
-    const damaged = await namesIn(store);
+    const corrupt = await namesIn(store);
 
     const failed = await restore(cluster, ["--all", url, "--skip", "b"]);
     match(failed.err, /Not restored: late\./);
-    deepStrictEqual(await namesIn(store), damaged);
+    deepStrictEqual(await namesIn(store), corrupt);
 
     const { code, out, err } = await restore(cluster, ["--all", url, "--skip", "late"]);
     match(out, /b: restored .* later changes are missing[^]*The cluster continues the archive/);
@@ -184,20 +184,23 @@ Deno.test("restore from the folder of an archive", async (test) => {
 });
 
 Deno.test("a cluster that is made by recover continues the archive", async () => {
-  using folder = temporaryFolder();
-  const store = storeAt(folder.path);
-  await using cluster = await ProcessCluster.start(2, archiveFlags(folder.path));
+  using directory = temporaryDirectory();
+  const store = storeAt(directory.path);
+  await using cluster = await ProcessCluster.start(2, archiveFlags(directory.path));
   await addItem(clientOf(cluster), "shop", "before");
   await archived(clientOf(cluster), store);
   const leader = await cluster.leader();
   for (const node of cluster.nodes) await node.kill();
-  strictEqual(await runCommandLine(["recover", "--data", leader.dataFolder, "--yes"], capturedContext()), 0);
+  strictEqual(
+    await runCommandLine(["recover", "--data", leader.dataDirectory, "--yes"], capturedContext()),
+    0,
+  );
   leader.start();
   await cluster.ready();
   const client = clientOf(cluster);
   await addItem(client, "shop", "after");
   await archived(client, store);
   strictEqual((await readOwner(store))?.number, 2);
-  strictEqual((await restore(cluster, ["copy", `${folder.path}/shop`])).err, "");
+  strictEqual((await restore(cluster, ["copy", `${directory.path}/shop`])).err, "");
   deepStrictEqual(await items(client, "copy"), ["before", "after"]);
 });

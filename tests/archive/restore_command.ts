@@ -72,7 +72,7 @@ export async function addItem(client: Client, database: string, value: string): 
   ]);
 }
 
-export function temporaryFolder(): { readonly path: string } & Disposable {
+export function temporaryDirectory(): { readonly path: string } & Disposable {
   const path = Deno.makeTempDirSync({ prefix: "walraft-archive-" });
   return { path, [Symbol.dispose]: () => Deno.removeSync(path, { recursive: true }) };
 }

@@ -6,7 +6,7 @@ import { runCommandLine } from "../../net/cli/command_line.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import { isLitestreamMissing, litestream } from "../support/litestream.ts";
-import { addItem, archived, clientOf, storeAt, temporaryFolder } from "./restore_command.ts";
+import { addItem, archived, clientOf, storeAt, temporaryDirectory } from "./restore_command.ts";
 
 async function run(cluster: ProcessCluster, command: string): Promise<string> {
   const context = capturedContext({});
@@ -19,25 +19,25 @@ Deno.test({
     "take-archive resumes archiving after a copy wrote first, and litestream restores the original's rows",
   ignore: isLitestreamMissing,
   async fn() {
-    using archive = temporaryFolder();
+    using archive = temporaryDirectory();
     const store = storeAt(archive.path);
     await using cluster = await ProcessCluster.start(1, ["--archive", archive.path, "--archive-every", "1s"]);
     const node = cluster.nodes[0]!;
-    const original = `${node.dataFolder}-original`;
+    const original = `${node.dataDirectory}-original`;
     await addItem(clientOf(cluster), "shop", "both");
     match(await run(cluster, "take-archive"), /already archiving to .*\. Nothing was changed/);
     await node.stop();
 
-    Deno.renameSync(node.dataFolder, original);
-    cpSync(original, node.dataFolder, { recursive: true });
+    Deno.renameSync(node.dataDirectory, original);
+    cpSync(original, node.dataDirectory, { recursive: true });
     node.start();
     await cluster.ready();
     await addItem(clientOf(cluster), "shop", "copy");
     await archived(clientOf(cluster), store);
     await node.stop();
 
-    Deno.removeSync(node.dataFolder, { recursive: true });
-    Deno.renameSync(original, node.dataFolder);
+    Deno.removeSync(node.dataDirectory, { recursive: true });
+    Deno.renameSync(original, node.dataDirectory);
     node.start();
     await cluster.ready();
     await addItem(clientOf(cluster), "shop", "original");

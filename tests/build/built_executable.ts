@@ -10,7 +10,7 @@ const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".spli
 export interface BuiltExecutable {
   readonly path: string;
   /** Where it runs; empty at the start. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
   /** The whole environment of its processes. */
   readonly env: Readonly<Record<string, string>>;
   /** A process of the executable; output is piped, input is empty. */
@@ -22,39 +22,39 @@ export async function withBuiltExecutable(
   body: (executable: BuiltExecutable) => Promise<void>,
   entryPath = `${REPOSITORY_ROOT}main.ts`,
 ): Promise<void> {
-  const folder = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-executable-" }));
+  const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-executable-" }));
   try {
-    const path = `${folder}/dist/walraft`;
+    const path = `${directory}/dist/walraft`;
     // The level costs nothing but size, and a test reads the file once.
     await buildExecutable({ entryPath, outputPath: path, target: ownTarget(), compressionLevel: 1 });
-    const workFolder = `${folder}/empty`;
-    await Deno.mkdir(workFolder);
-    const env = { PATH: await toolFolder(`${folder}/tools`), XDG_CACHE_HOME: `${folder}/cache` };
+    const workDirectory = `${directory}/empty`;
+    await Deno.mkdir(workDirectory);
+    const env = { PATH: await toolDirectory(`${directory}/tools`), XDG_CACHE_HOME: `${directory}/cache` };
     const command = (args: readonly string[], more: Readonly<Record<string, string>> = {}) =>
       new Deno.Command(path, {
         args: [...args],
-        cwd: workFolder,
+        cwd: workDirectory,
         env: { ...env, ...more },
         clearEnv: true,
         stdin: "null",
         stdout: "piped",
         stderr: "piped",
       });
-    await body({ path, workFolder, env, command });
+    await body({ path, workDirectory, env, command });
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
 /** A folder of links to the tools and to nothing else, to be the whole PATH. */
-export async function toolFolder(folder: string, tools: readonly string[] = TOOLS): Promise<string> {
-  await Deno.mkdir(folder, { recursive: true });
+export async function toolDirectory(directory: string, tools: readonly string[] = TOOLS): Promise<string> {
+  await Deno.mkdir(directory, { recursive: true });
   for (const tool of tools) {
     const path = (Deno.env.get("PATH") ?? "").split(":").map((each) => `${each}/${tool}`).find(isFile);
     assert.ok(path !== undefined, `Cannot run this test: ${tool} is not on PATH`);
-    await Deno.symlink(path, `${folder}/${tool}`);
+    await Deno.symlink(path, `${directory}/${tool}`);
   }
-  return folder;
+  return directory;
 }
 
 function isFile(path: string): boolean {

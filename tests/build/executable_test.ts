@@ -42,7 +42,7 @@ async function call(url: string, path: string, sql: string): Promise<{ rows?: un
 
 /** With nothing but the executable: neither a registry, nor the package of which the module imports. */
 async function deployOrders(executable: BuiltExecutable, url: string): Promise<void> {
-  const file = `${executable.workFolder}/orders.ts`;
+  const file = `${executable.workDirectory}/orders.ts`;
   await Deno.copyFile(new URL("../support/orders.ts", import.meta.url), file);
   const registry = { NPM_CONFIG_REGISTRY: "http://registry.invalid" };
   const { stdout, stderr } = await executable.command(["deploy", url, file, "--database", "main"], registry)
@@ -53,7 +53,7 @@ async function deployOrders(executable: BuiltExecutable, url: string): Promise<v
 
 /** The code for archives is loaded only when it is needed. */
 async function restoreNotes(executable: BuiltExecutable, url: string): Promise<void> {
-  const level = `${executable.workFolder}/notes/ltx/0`;
+  const level = `${executable.workDirectory}/notes/ltx/0`;
   await Deno.mkdir(level, { recursive: true });
   const file = new URL("../formats/archive/litestream_0.5.14/1.ltx", import.meta.url);
   await Deno.copyFile(file, `${level}/0000000000000001-0000000000000001.ltx`);
@@ -76,7 +76,7 @@ Deno.test("the executable runs in an empty folder on a machine without Deno", as
         assert.equal(text.decode(stdout), `walraft ${await programVersion(import.meta.url)}\n`, run);
         assert.equal(code, 0, run);
       }
-      assert.deepEqual([...Deno.readDirSync(executable.workFolder)], []);
+      assert.deepEqual([...Deno.readDirSync(executable.workDirectory)], []);
     });
 
     await test.step("serve: a lone node needs nothing but --data", async () => {
@@ -121,18 +121,18 @@ Deno.test("the executable runs in an empty folder on a machine without Deno", as
 });
 
 Deno.test("an executable for another platform holds Deno for that one, signed as Macs demand", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-macos-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-macos-" });
   try {
-    const outputPath = `${folder}/walraft`;
+    const outputPath = `${directory}/walraft`;
     await buildExecutable({ entryPath: ENTRY, outputPath, target: "macos-arm64", compressionLevel: 1 });
     const script =
       `tail -c +$(sed -n 's/^payload_offset=//p;/^$/q' walraft) walraft | gzip -dc | tar -xof - deno`;
-    const { success } = await new Deno.Command("sh", { args: ["-c", script], cwd: folder }).output();
+    const { success } = await new Deno.Command("sh", { args: ["-c", script], cwd: directory }).output();
     assert.ok(success);
-    const { processor, isSigned } = readMachO(await Deno.readFile(`${folder}/deno`));
+    const { processor, isSigned } = readMachO(await Deno.readFile(`${directory}/deno`));
     assert.deepEqual({ processor, isSigned }, { processor: ARM64, isSigned: true });
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -1,7 +1,7 @@
 /** A user who has only Node and npm, for the installation tests. */
 import assert from "node:assert/strict";
 import denoJson from "../../deno.json" with { type: "json" };
-import { toolFolder } from "./built_executable.ts";
+import { toolDirectory } from "./built_executable.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
 /** For npm, git and shells. */
@@ -22,23 +22,25 @@ export class NewUser {
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
 
-  constructor(folder: string, env: Readonly<Record<string, string>>) {
-    this.folder = folder;
+  constructor(directory: string, env: Readonly<Record<string, string>>) {
+    this.folder = directory;
     this.env = env;
   }
 
   static async create(): Promise<NewUser> {
-    const folder = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-install-" }));
-    const tools = await toolFolder(`${folder}/tools`, ["node"]);
+    const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-install-" }));
+    const tools = await toolDirectory(`${directory}/tools`, ["node"]);
     const npm = await run("sh", ["-c", "command -v npm"], { env: Deno.env.toObject() });
-    const npmFolder = (await Deno.realPath(npm.out.trim())).replace(/[^/]*$/, "");
-    for (const name of ["npm", "npx"]) await Deno.symlink(`${npmFolder}${name}-cli.js`, `${tools}/${name}`);
-    const home = `${folder}/home`;
+    const npmDirectory = (await Deno.realPath(npm.out.trim())).replace(/[^/]*$/, "");
+    for (const name of ["npm", "npx"]) {
+      await Deno.symlink(`${npmDirectory}${name}-cli.js`, `${tools}/${name}`);
+    }
+    const home = `${directory}/home`;
     await Deno.mkdir(home);
     const config = await run("npm", ["config", "get", "userconfig"], { env: Deno.env.toObject() });
     await Deno.symlink(config.out.trim(), `${home}/.npmrc`);
     const kept = Object.entries(Deno.env.toObject()).filter(([name]) => !OF_THIS_USER.test(name));
-    return new NewUser(folder, {
+    return new NewUser(directory, {
       ...Object.fromEntries(kept),
       PATH: `${tools}:${SYSTEM_PATH}`,
       HOME: home,

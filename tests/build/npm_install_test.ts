@@ -41,7 +41,7 @@ Deno.test(
     });
     await test.step("standard input and exit codes pass through", () => passThrough(user, walraft));
     await test.step("the demo shows a page, and loses its leader at a key", () => demo(user, walraft));
-    await test.step("where it cannot run, one sentence says what to do", () => refusals(user, walraft));
+    await test.step("where it cannot run, one sentence says what to do", () => rejections(user, walraft));
     await test.step("a first run that cannot build says why", () => failedBuilds(user, walraft, copy));
   },
 );
@@ -73,7 +73,7 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
 }
 
 /** What a new machine may lack: another operating system and another Linux are put in place of the real one. */
-async function refusals(user: NewUser, walraft: string): Promise<void> {
+async function rejections(user: NewUser, walraft: string): Promise<void> {
   const home = `${user.folder}/second-home`;
   await Deno.mkdir(home);
   const env = { ...user.env, HOME: home, npm_config_offline: "true", npm_config_cache: `${home}/.npm` };
@@ -127,7 +127,7 @@ async function startNode(user: NewUser, walraft: string, data: string, more: rea
     stderr: "null",
   }).spawn();
   await until(
-    () => fetch(`${url}/readyz`).then((answer) => answer.text().then(() => answer.ok), () => false),
+    () => fetch(`${url}/readyz`).then((response) => response.text().then(() => response.ok), () => false),
     () => url,
   );
   return { node, url };

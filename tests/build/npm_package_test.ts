@@ -78,27 +78,29 @@ Deno.test({
   fn: async (test) => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
     const url = cluster.nodes[0]?.url as string;
-    const folder = await Deno.makeTempDir({ prefix: "walraft-npm-" });
+    const directory = await Deno.makeTempDir({ prefix: "walraft-npm-" });
     try {
-      await Deno.writeTextFile(`${folder}/package.json`, `{ "private": true, "type": "module" }`);
-      const path = await buildPackage(folder);
-      await run("npm", ["install", "--offline", "--no-audit", "--no-fund", path], folder);
-      const { version } = JSON.parse(await Deno.readTextFile(`${folder}/node_modules/walraft/package.json`));
+      await Deno.writeTextFile(`${directory}/package.json`, `{ "private": true, "type": "module" }`);
+      const path = await buildPackage(directory);
+      await run("npm", ["install", "--offline", "--no-audit", "--no-fund", path], directory);
+      const { version } = JSON.parse(
+        await Deno.readTextFile(`${directory}/node_modules/walraft/package.json`),
+      );
       assert.equal(version, await programVersion(import.meta.url));
-      assert.equal(path, `${folder}/walraft-${version}.tgz`);
+      assert.equal(path, `${directory}/walraft-${version}.tgz`);
 
       await test.step("tsc takes programs that use it", async () => {
         const [, example = ""] = /^```ts\n(.*?)^```/ms.exec(await Deno.readTextFile(README)) ?? [];
         for (const [name, program] of Object.entries({ example, more: MORE })) {
-          await Deno.writeTextFile(`${folder}/${name}.ts`, program.replaceAll(README_URL, url));
+          await Deno.writeTextFile(`${directory}/${name}.ts`, program.replaceAll(README_URL, url));
         }
         const options =
           "--ignoreConfig --strict --target es2022 --module nodenext --rewriteRelativeImportExtensions";
-        await run(Deno.execPath(), [...TSC, ...options.split(" "), "more.ts"], folder);
+        await run(Deno.execPath(), [...TSC, ...options.split(" "), "more.ts"], directory);
       });
 
       await test.step("Node runs them against a real node", async () => {
-        assert.equal(await run("node", ["more.js"], folder), PRINTED);
+        assert.equal(await run("node", ["more.js"], directory), PRINTED);
       });
 
       await test.step("the program of the page about procedures works as it stands", async () => {
@@ -106,25 +108,28 @@ Deno.test({
         const names = ["orders", "program", "orders.test"];
         for (const [i, [, text = ""]] of [...blocks].entries()) {
           const ofOneNode = text.replaceAll(README_URL, url).replaceAll(/, "http:[^"]*:400[23]"/g, "");
-          await Deno.writeTextFile(`${folder}/${names[i]}.ts`, ofOneNode);
+          await Deno.writeTextFile(`${directory}/${names[i]}.ts`, ofOneNode);
         }
         const options =
           "--ignoreConfig --strict --target es2022 --module nodenext --rewriteRelativeImportExtensions";
-        await run(Deno.execPath(), [...TSC, ...options.split(" "), "program.ts"], folder);
-        assert.equal((await runCommand("deploy", url, `${folder}/orders.ts`, "--database", "shop")).err, "");
+        await run(Deno.execPath(), [...TSC, ...options.split(" "), "program.ts"], directory);
+        assert.equal(
+          (await runCommand("deploy", url, `${directory}/orders.ts`, "--database", "shop")).err,
+          "",
+        );
         await connect(url, { database: "shop" }).execute("INSERT INTO item VALUES (7, 2)");
         const mail = "Here a mail would go out for item 7\n";
         for (const left of [1, 0]) {
-          assert.equal(await run("node", ["program.js"], folder), `${left} left\n${mail}`);
+          assert.equal(await run("node", ["program.js"], directory), `${left} left\n${mail}`);
         }
-        await assert.rejects(run("node", ["program.js"], folder), /orders\.buy failed: Sold out/);
-        await run(Deno.execPath(), ["test", "-A", "--no-check", "--no-lock", "orders.test.ts"], folder);
+        await assert.rejects(run("node", ["program.js"], directory), /orders\.buy failed: Sold out/);
+        await run(Deno.execPath(), ["test", "-A", "--no-check", "--no-lock", "orders.test.ts"], directory);
       });
 
       await test.step("Deno runs a program that is a member itself, and it ends after close()", async () => {
-        await Deno.writeTextFile(`${folder}/member.ts`, MEMBER);
-        const args = ["run", "-A", "--check", "member.ts", `${folder}/data`, String(freePorts(1))];
-        assert.equal(await run(Deno.execPath(), args, folder), "5\n");
+        await Deno.writeTextFile(`${directory}/member.ts`, MEMBER);
+        const args = ["run", "-A", "--check", "member.ts", `${directory}/data`, String(freePorts(1))];
+        assert.equal(await run(Deno.execPath(), args, directory), "5\n");
       });
 
       await test.step({
@@ -132,25 +137,25 @@ Deno.test({
         ignore: browser === undefined,
         fn: async () => {
           const bundle = ["bundle", "--no-lock", "--platform", "browser", "--output", "bundle.js", "more.js"];
-          await run(Deno.execPath(), bundle, folder);
-          assert.equal(await printedByPage(browser as string, folder, url), PRINTED);
+          await run(Deno.execPath(), bundle, directory);
+          assert.equal(await printedByPage(browser as string, directory, url), PRINTED);
         },
       });
     } finally {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
     }
   },
 });
 
 /** Opens PAGE in a browser and gives what it prints. Its calls pass through the server of the page: it has one origin. */
-async function printedByPage(browser: string, folder: string, url: string): Promise<string> {
+async function printedByPage(browser: string, directory: string, url: string): Promise<string> {
   const printed = Promise.withResolvers<string>();
   const serve = async (request: Request): Promise<Response> => {
     const { origin, pathname, search } = new URL(request.url);
     const { method, headers, body } = request;
     if (pathname === "/") return new Response(PAGE, { headers: { "content-type": "text/html" } });
     if (pathname === "/bundle.js") {
-      const bundle = await Deno.readTextFile(`${folder}/bundle.js`);
+      const bundle = await Deno.readTextFile(`${directory}/bundle.js`);
       const text = bundle.replaceAll(`"${url}", {`, `"${origin}", { discover: false,`);
       return new Response(text, { headers: { "content-type": "text/javascript" } });
     }
@@ -171,7 +176,7 @@ async function printedByPage(browser: string, folder: string, url: string): Prom
       "--remote-debugging-pipe",
       // Chromium refuses its sandbox to root.
       ...(Deno.uid() === 0 ? ["--no-sandbox"] : []),
-      `--user-data-dir=${folder}/profile`,
+      `--user-data-dir=${directory}/profile`,
       `http://127.0.0.1:${server.addr.port}/`,
     ],
     stdin: "piped",

@@ -11,11 +11,11 @@ const IMPORT = `import { connect } from "walraft"; import { local } from "walraf
 
 /** Installs Node and npm from the registry. @returns the user's PATH with them in front */
 async function installNpm(user: NewUser, version: string): Promise<string> {
-  const folder = `${user.folder}/npm-${version}`;
-  await Deno.mkdir(folder);
+  const directory = `${user.folder}/npm-${version}`;
+  await Deno.mkdir(directory);
   const packages = [`npm@${version}`, `node@npm:${NODE}`];
-  await user.run("npm", ["install", "--ignore-scripts", "--prefix", folder, ...packages], folder);
-  return `${folder}/node_modules/.bin:${user.env.PATH}`;
+  await user.run("npm", ["install", "--ignore-scripts", "--prefix", directory, ...packages], directory);
+  return `${directory}/node_modules/.bin:${user.env.PATH}`;
 }
 
 async function installEachWay(test: Deno.TestContext, npm: string): Promise<void> {

@@ -108,9 +108,9 @@ export class ConsolePage {
   }
 
   /** Downloads of this page go into the folder from now on. */
-  async saveInto(folder: string): Promise<void> {
+  async saveInto(directory: string): Promise<void> {
     const session = await this.page.createCDPSession();
-    await session.send("Page.setDownloadBehavior", { behavior: "allow", downloadPath: folder });
+    await session.send("Page.setDownloadBehavior", { behavior: "allow", downloadPath: directory });
   }
 
   /** Waits until the page shows this text. */

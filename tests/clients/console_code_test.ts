@@ -27,17 +27,17 @@ export default procedures({
 class Desk {
   readonly folder: string;
 
-  constructor(folder: string) {
-    this.folder = folder;
+  constructor(directory: string) {
+    this.folder = directory;
   }
 
   static async open(): Promise<Desk> {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-console-" });
+    const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });
     const command = [Deno.execPath(), "run", ...PERMISSIONS, PRESENT_PROGRAM].map((word) => `'${word}'`);
-    await Deno.writeTextFile(`${folder}/walraft`, `#!/bin/sh\nexec ${command.join(" ")} "$@"\n`, {
+    await Deno.writeTextFile(`${directory}/walraft`, `#!/bin/sh\nexec ${command.join(" ")} "$@"\n`, {
       mode: 0o755,
     });
-    return new Desk(folder);
+    return new Desk(directory);
   }
 
   async run(lines: string): Promise<void> {

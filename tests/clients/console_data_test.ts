@@ -194,18 +194,18 @@ Deno.test({
     });
 
     await test.step("what fits the filters becomes a file", async () => {
-      const folder = await Deno.makeTempDir({ prefix: "walraft-console-" });
+      const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });
       try {
         const session = await page.page.createCDPSession();
         const browserContextId = page.page.browserContext().id as string;
-        const behavior = { behavior: "allow", downloadPath: folder, browserContextId } as const;
+        const behavior = { behavior: "allow", downloadPath: directory, browserContextId } as const;
         await session.send("Browser.setDownloadBehavior", behavior);
         await page.click("Export…");
         await page.click("Export", "dialog");
         await page.see("Saved 12 rows as person.csv");
-        match(await readSaved(`${folder}/person.csv`), /^id,name,age\n129,person 129,39\n/);
+        match(await readSaved(`${directory}/person.csv`), /^id,name,age\n129,person 129,39\n/);
       } finally {
-        await Deno.remove(folder, { recursive: true });
+        await Deno.remove(directory, { recursive: true });
       }
     });
 

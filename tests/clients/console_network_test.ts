@@ -9,7 +9,7 @@ const TOKEN = "the-first-admin";
 /** In the page: a call with a token; the text of the answer, or that there is none. */
 const ASK = (url: string, token: string) =>
   fetch(url, { headers: { authorization: `Bearer ${token}` } }).then(
-    (answer) => answer.text(),
+    (response) => response.text(),
     () => "refused",
   );
 
@@ -61,20 +61,20 @@ Deno.test({
     deepEqual(upload, [200, file.length]);
 
     const { path } = await main.backupLink();
-    const folder = await Deno.makeTempDir({ prefix: "walraft-download-" });
+    const directory = await Deno.makeTempDir({ prefix: "walraft-download-" });
     const devtools = await page.createCDPSession();
     await devtools.send("Browser.setDownloadBehavior", {
       behavior: "allow",
       browserContextId: page.browserContext().id!,
-      downloadPath: folder,
+      downloadPath: directory,
     });
     await page.evaluate(FOLLOW, second!.url + path);
     await eventually("the file is there", async () => {
-      deepEqual(await Deno.readFile(`${folder}/main.db`), file);
+      deepEqual(await Deno.readFile(`${directory}/main.db`), file);
       return true;
     });
     match(page.url(), /\/console\//, "the page stays");
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
 
     await first!.kill();
     match(await page.evaluate(ASK, `${second!.url}/v1/databases/copy`, TOKEN), /"name":"copy"/);

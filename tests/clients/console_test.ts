@@ -131,14 +131,14 @@ Deno.test({
   fn: async () => {
     await using cluster = await startCluster();
     await using browser = await ConsoleBrowser.start();
-    const folder = await Deno.makeTempDir({ prefix: "walraft-console-test-" });
+    const directory = await Deno.makeTempDir({ prefix: "walraft-console-test-" });
     try {
       const database = clientOf(cluster).database("shop");
       await database.batch(["CREATE TABLE item (name)", "INSERT INTO item VALUES ('old')"]);
       const page = await browser.open(`${cluster.nodes[0]!.url}/console/#/access/shop`);
       await page.fill("Token", TOKEN);
       await page.click("Enter");
-      await page.saveInto(folder);
+      await page.saveInto(directory);
       // Fields for times know whole seconds.
       const second = Math.ceil(Date.now() / 1_000) * 1_000;
       await eventually("the second is over", () => Promise.resolve(Date.now() > second));
@@ -149,7 +149,7 @@ Deno.test({
       await page.see("Databases are shown as they were");
       await page.miss("Upload a SQLite file");
       await page.click("Download shop.db");
-      const path = `${folder}/shop.db`;
+      const path = `${directory}/shop.db`;
       await eventually("the file is there", () => Deno.stat(path).then(({ size }) => size > 0, () => false));
 
       await page.click("Back to now");
@@ -162,7 +162,7 @@ Deno.test({
       deepEqual((await database.query("SELECT name FROM item")).rows, [{ name: "old" }]);
       deepEqual(page.faults, []);
     } finally {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
     }
   },
 });

@@ -1,7 +1,7 @@
 /** The console's timeline of a database, in a browser. */
 import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
 import { connect, type Database, type Grant } from "../../net/client/mod.ts";
-import { toLocalInput } from "../../net/console/frame/moment.ts";
+import { toLocalInput } from "../../net/console/frame/point_in_time.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { deployment } from "../support/module_text.ts";
 import { ConsoleBrowser, type ConsolePage, hasBrowser } from "./console_browser.ts";

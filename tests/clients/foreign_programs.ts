@@ -24,10 +24,10 @@ export async function hasProgram(program: string, debianPackage: string): Promis
 }
 
 /** A folder that is there as long as the tests of the file run. */
-async function folderOfTests(prefix: string): Promise<string> {
-  const folder = await Deno.makeTempDir({ prefix });
-  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
-  return folder;
+async function directoryOfTests(prefix: string): Promise<string> {
+  const directory = await Deno.makeTempDir({ prefix });
+  addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
+  return directory;
 }
 
 /** Name, group and version. */
@@ -38,12 +38,12 @@ export const JDBC_DRIVERS = [
 
 /** @returns the path of a Java library from Maven Central; undefined, with the reason printed, where it cannot be had */
 export async function installJar(group: string, name: string, version: string): Promise<string | undefined> {
-  const folder = await folderOfTests("walraft-jar-");
+  const directory = await directoryOfTests("walraft-jar-");
   const artifact = `-Dartifact=${group}:${name}:${version}`;
   try {
     await run("java", "--version");
-    await run("mvn", "-q", "-B", "dependency:copy", artifact, `-DoutputDirectory=${folder}`);
-    return `${folder}/${name}-${version}.jar`;
+    await run("mvn", "-q", "-B", "dependency:copy", artifact, `-DoutputDirectory=${directory}`);
+    return `${directory}/${name}-${version}.jar`;
   } catch (error) {
     console.error(`SKIPPED: ${name} needs java and mvn, and Maven Central: ${String(error).slice(0, 300)}`);
     return undefined;
@@ -52,10 +52,10 @@ export async function installJar(group: string, name: string, version: string): 
 
 /** @returns a Python that has the packages; undefined, with the reason printed, where they cannot be installed */
 export async function installPython(...packages: readonly string[]): Promise<string | undefined> {
-  const folder = await folderOfTests("walraft-python-");
-  const python = `${folder}/bin/python`;
+  const directory = await directoryOfTests("walraft-python-");
+  const python = `${directory}/bin/python`;
   try {
-    await run("python3", "-m", "venv", folder);
+    await run("python3", "-m", "venv", directory);
     await run(python, "-m", "pip", "install", "--quiet", ...packages);
     return python;
   } catch (error) {

@@ -58,14 +58,14 @@ Deno.test("libSQL's protocol says the same in JSON and in Protocol Buffers, over
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes;
   const url = `${node!.url}/v1/databases/main/`;
-  const answers: [string, unknown[]][] = [];
+  const responses: [string, unknown[]][] = [];
   for (const version of [2, 3] as const) {
     const http = openHttp(url, undefined, undefined, undefined, version);
     const socket = openWs(url.replace("http", "ws"), undefined, version);
     for (const [name, client] of [["HTTP", http], ["WebSocket", socket]] as const) {
       strictEqual(await client.getVersion(), version, `${name} speaks version ${version}`);
       const heard = await use(client.openStream(), version === 3);
-      answers.push([`${name} ${version}`, heard.slice(0, 8)]);
+      responses.push([`${name} ${version}`, heard.slice(0, 8)]);
       if (version === 3) {
         deepStrictEqual(heard.slice(8), heard.slice(4, 8), "a cursor says what a batch says");
       }
@@ -74,6 +74,6 @@ Deno.test("libSQL's protocol says the same in JSON and in Protocol Buffers, over
     http.close();
     socket.close();
   }
-  const [[, expected] = []] = answers;
-  for (const [name, heard] of answers) deepStrictEqual(heard, expected, name);
+  const [[, expected] = []] = responses;
+  for (const [name, heard] of responses) deepStrictEqual(heard, expected, name);
 });

@@ -66,16 +66,16 @@ async function useClient(client: Client): Promise<void> {
 async function mustNotBlock(client: Client): Promise<void> {
   const count = "SELECT count(*) AS n FROM book";
   for (
-    const [changed, isRefused] of [["author SET born = 1930", false], [
+    const [changed, isRejected] of [["author SET born = 1930", false], [
       "book SET author = NULL",
       true,
     ]] as const
   ) {
     const tx = await client.transaction("deferred");
-    await tx.execute(isRefused ? "SELECT author FROM book" : count);
+    await tx.execute(isRejected ? "SELECT author FROM book" : count);
     await client.execute(`UPDATE ${changed}`);
     const write = tx.execute("DELETE FROM book WHERE title = 'none'");
-    if (isRefused) await rejects(write, codeOf("SQLITE_BUSY_SNAPSHOT"));
+    if (isRejected) await rejects(write, codeOf("SQLITE_BUSY_SNAPSHOT"));
     else await write.then(() => tx.commit());
     tx.close();
   }
@@ -87,27 +87,27 @@ async function mustNotBlock(client: Client): Promise<void> {
 }
 
 async function useDrizzle(url: string): Promise<void> {
-  const folder = await Deno.makeTempDir();
-  await Deno.mkdir(`${folder}/meta`);
+  const directory = await Deno.makeTempDir();
+  await Deno.mkdir(`${directory}/meta`);
   const entries = [{ idx: 0, version: "6", when: 1, tag: "0000_first", breakpoints: true }];
   await Deno.writeTextFile(
-    `${folder}/meta/_journal.json`,
+    `${directory}/meta/_journal.json`,
     JSON.stringify({ version: "7", dialect: "sqlite", entries }),
   );
   await Deno.writeTextFile(
-    `${folder}/0000_first.sql`,
+    `${directory}/0000_first.sql`,
     "CREATE TABLE city (id INTEGER PRIMARY KEY, name TEXT NOT NULL);",
   );
   const city = sqliteTable("city", { id: integer("id").primaryKey(), name: text("name").notNull() });
   const db = drizzle({ connection: { url } });
   // The second time there is nothing to do.
-  for (let times = 0; times < 2; times++) await migrate(db, { migrationsFolder: folder });
+  for (let times = 0; times < 2; times++) await migrate(db, { migrationsDirectory: directory });
   deepStrictEqual(await db.insert(city).values({ name: "Oslo" }).returning(), [{ id: 1, name: "Oslo" }]);
   await db.transaction(async (tx) => {
     await tx.update(city).set({ name: "Bergen" }).where(eq(city.id, 1));
     deepStrictEqual(await tx.select().from(city), [{ id: 1, name: "Bergen" }]);
   });
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 }
 
 async function useKysely(url: string): Promise<void> {
@@ -145,17 +145,17 @@ async function useDBeaverRequests(url: string): Promise<void> {
     const response = await fetch(url, { method: "POST", headers, body: JSON.stringify({ statements }) });
     return [response.status, await response.text()];
   };
-  const answer = (columns: string, rows: string, written: number): string =>
+  const respond = (columns: string, rows: string, written: number): string =>
     `{"results":{"columns":[${columns}]${columns === "" ? "" : ',"types":[null,null]'},"rows":[${rows}],` +
     `"rows_read":0,"rows_written":${written},"query_duration_ms":0}}`;
-  const select = answer('"n","b"', '[9007199254740993,{"base64":"AQI="}]', 0);
+  const select = respond('"n","b"', '[9007199254740993,{"base64":"AQI="}]', 0);
   deepStrictEqual(await send("SELECT 9007199254740993 AS n, x'0102' AS b"), [200, `[${select}]`]);
   deepStrictEqual(
     await send("CREATE TABLE t (a, b)", { q: "INSERT INTO t VALUES (?, ?)", params: ["x", 1.5] }, {
       q: "SELECT a AS a, :b AS b FROM t WHERE b = 1.5",
       params: { b: { base64: "AQI=" } },
     }),
-    [200, `[${answer("", "", 0)},${answer("", "", 1)},${answer('"a","b"', '["x",{"base64":"AQI="}]', 0)}]`],
+    [200, `[${respond("", "", 0)},${respond("", "", 1)},${respond('"a","b"', '["x",{"base64":"AQI="}]', 0)}]`],
   );
   deepStrictEqual(await send("DELETE FROM t", "SELEC"), [
     400,

@@ -110,7 +110,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
       const list = `SHOW DATABASES LIKE 'new${at}'`;
       const [created] = await connection.query(`CREATE DATABASE new${at}; ${list}`);
       const [dropped] = await connection.query(`DROP DATABASE new${at}; ${list}`);
-      const counts = [created, dropped].map((answers) => (answers as unknown[][])[1]!.length);
+      const counts = [created, dropped].map((responses) => (responses as unknown[][])[1]!.length);
       deepStrictEqual(counts, [1, 0], `attempt ${at}`);
     }
     await connection.end();

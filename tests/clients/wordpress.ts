@@ -34,22 +34,22 @@ function configuration(mysqlPort: number, log: string): string {
 
 /** @returns the folder of WordPress; undefined, with the reason printed, where it cannot be had */
 export async function installWordPress(): Promise<string | undefined> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-wordpress-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-wordpress-" });
   try {
     await run("php", "-r", "exit(extension_loaded('mysqli') ? 0 : 1);");
     await run(
       "sh",
       "-c",
       'cd "$0" && { apt-get download "$@" || { apt-get update && apt-get download "$@"; }; } && for i in *.deb; do dpkg -x "$i" .; done',
-      folder,
+      directory,
       ...PACKAGES,
     );
-    return folder;
+    return directory;
   } catch (error) {
     console.error(
       `SKIPPED: WordPress needs php-cli, php-mysql and Debian's archive: ${String(error).slice(0, 300)}`,
     );
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
     return undefined;
   }
 }
@@ -62,8 +62,8 @@ export class WordPress implements AsyncDisposable {
   readonly #cookies = new Map<string, string>();
   #nonce = "";
 
-  constructor(folder: string, port: number, log: string, server: Deno.ChildProcess) {
-    this.folder = folder;
+  constructor(directory: string, port: number, log: string, server: Deno.ChildProcess) {
+    this.folder = directory;
     this.url = `http://127.0.0.1:${port}`;
     this.#log = log;
     this.#server = server;
@@ -71,9 +71,9 @@ export class WordPress implements AsyncDisposable {
 
   /** @param installed the folder of {@link installWordPress} */
   static async start(installed: string, mysqlPort: number): Promise<WordPress> {
-    const folder = `${installed}/usr/share/wordpress`;
+    const directory = `${installed}/usr/share/wordpress`;
     const log = `${installed}/errors.log`;
-    await Deno.writeTextFile(`${folder}/wp-config.php`, configuration(mysqlPort, log));
+    await Deno.writeTextFile(`${directory}/wp-config.php`, configuration(mysqlPort, log));
     const port = freePorts(1);
     const server = new Deno.Command("php", {
       args: [
@@ -84,12 +84,12 @@ export class WordPress implements AsyncDisposable {
         "-S",
         `127.0.0.1:${port}`,
         "-t",
-        folder,
+        directory,
       ],
       stdout: "null",
       stderr: "null",
     }).spawn();
-    const wordPress = new WordPress(folder, port, log, server);
+    const wordPress = new WordPress(directory, port, log, server);
     await eventually("PHP answers", async () => (await wordPress.page("/readme.html")).includes("WordPress"));
     return wordPress;
   }

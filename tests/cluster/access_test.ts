@@ -24,7 +24,7 @@ Deno.test("a customer's key opens its own database on every node, over HTTP and 
     const client = connect(url, { token, discover: false });
     deepStrictEqual((await client.databases()).map(({ name }) => name), ["shop"]);
     deepStrictEqual((await client.database("shop").query("SELECT * FROM item")).rows, []);
-    const refused = [
+    const rejected = [
       () => client.database("shop").execute("INSERT INTO item VALUES ('pen')"),
       () => client.database("blog").query("SELECT * FROM post"),
       () => client.tokens(),
@@ -35,7 +35,7 @@ Deno.test("a customer's key opens its own database on every node, over HTTP and 
         }),
       () => client.database("blog").transaction((t) => t.query("SELECT * FROM post")),
     ];
-    for (const [at, call] of refused.entries()) {
+    for (const [at, call] of rejected.entries()) {
       const code = await call().then(
         () => "done",
         (error) => isWalraftError(error) ? error.code : String(error),
@@ -71,13 +71,13 @@ Deno.test("a key that may only call a module's procedures does so on every node,
     const db = connect(url, { token, discover: false, database: "shop" });
     equal(await db.module("items").add!("pen"), "pen");
     equal(await db.transaction((tx) => tx.module("items").add!("ink")), "ink");
-    const refused = [
+    const rejected = [
       () => db.module("others").add!("pen"),
       () => db.query("SELECT * FROM item"),
       () => db.execute("DELETE FROM item"),
       () => db.transaction((tx) => tx.query("SELECT * FROM item")),
     ];
-    for (const call of refused) await rejects(call(), (error) => isWalraftError(error, "forbidden"));
+    for (const call of rejected) await rejects(call(), (error) => isWalraftError(error, "forbidden"));
   }
   equal((await shop.query("SELECT * FROM item")).rows.length, 6);
   match((await walraft(["token", "list", urls[1]!], { env })).stdout, /call items in shop/);

@@ -36,7 +36,7 @@ Deno.test("who holds up others is found and cancelled from any node, and nothing
   await one.execute("INSERT INTO t VALUES ('before')");
   const stopped = rejects(three.query(ENDLESS, [], { level: "stale" }), { code: "cancelled" });
 
-  const { promise: isCancelled, resolve: goOn } = Promise.withResolvers<void>();
+  const { promise: isCancelled, resolve: proceed } = Promise.withResolvers<void>();
   let runs = 0;
   const long = one.transaction(async (tx) => {
     runs++;
@@ -53,7 +53,7 @@ Deno.test("who holds up others is found and cancelled from any node, and nothing
 
   strictEqual(await two.cancel(id), "cancelled");
   strictEqual((await write).changes, 1);
-  goOn();
+  proceed();
   await heard;
   strictEqual(runs, 1, "a client does not repeat what was cancelled");
   deepStrictEqual((await two.query("SELECT name FROM t")).rows, [{ name: "after" }]);

@@ -63,8 +63,8 @@ async function fill(node: NodeProcess): Promise<void> {
     const body = { statements: statements.map((sql) => ({ sql })) };
     // The table of the keys is in the backup too.
     const headers = { "idempotency-key": "filled" };
-    const answer = await node.request("POST", `/v1/databases/${database}/batch`, body, headers);
-    strictEqual(answer.status, 200, JSON.stringify(answer.body));
+    const response = await node.request("POST", `/v1/databases/${database}/batch`, body, headers);
+    strictEqual(response.status, 200, JSON.stringify(response.body));
   };
   await write(
     "main",

@@ -22,9 +22,9 @@ Deno.test("members let in each other's pages, and a client sees what its token a
         "access-control-request-method": "PUT",
         "access-control-request-headers": "authorization",
       };
-      const answer = await fetch(`${url}/v1/databases/shop`, { method: "OPTIONS", headers });
-      await answer.body?.cancel();
-      return answer.status === 204 && answer.headers.get("access-control-allow-origin") === origin;
+      const response = await fetch(`${url}/v1/databases/shop`, { method: "OPTIONS", headers });
+      await response.body?.cancel();
+      return response.status === 204 && response.headers.get("access-control-allow-origin") === origin;
     };
     for (const url of urls) {
       equal(await isLetIn(url, `http://localhost:${first!.httpPort}`), true);
@@ -58,12 +58,12 @@ Deno.test("members let in each other's pages, and a client sees what its token a
 
   await test.step("a link made by one member works once, on another one, without a token", async () => {
     const { path } = await connect(urls[0]!, { token, discover: false }).database("shop").backupLink();
-    const answer = await fetch(urls[1]! + path);
-    deepStrictEqual([answer.status, answer.headers.get("content-disposition")], [
+    const response = await fetch(urls[1]! + path);
+    deepStrictEqual([response.status, response.headers.get("content-disposition")], [
       200,
       'attachment; filename="shop.db"',
     ]);
-    match(new TextDecoder().decode(await answer.bytes()), /^SQLite format 3/);
+    match(new TextDecoder().decode(await response.bytes()), /^SQLite format 3/);
     for (const url of urls) {
       const again = await fetch(url + path);
       equal(again.status, 404);
@@ -73,15 +73,15 @@ Deno.test("members let in each other's pages, and a client sees what its token a
 });
 
 Deno.test("while a cluster is upgraded, members of 0.2 are named as silent, and others say what they cannot", async (test) => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-older-" });
-  const missing = await writeOlderProgram(RELEASES[2]!, folder);
+  const directory = await Deno.makeTempDir({ prefix: "walraft-older-" });
+  const missing = await writeOlderProgram(RELEASES[2]!, directory);
   await test.step({
     name: missing ?? "with one member of 0.2",
     ignore: missing !== undefined,
     fn: async () => {
       await using cluster = await ProcessCluster.start(2, ["--exit-with-parent"]);
       const older = cluster.addNode();
-      older.program = `${folder}/main.ts`;
+      older.program = `${directory}/main.ts`;
       older.start();
       await cluster.ready();
       const client = connect([older.url, cluster.nodes[0]!.url]);
@@ -96,5 +96,5 @@ Deno.test("while a cluster is upgraded, members of 0.2 are named as silent, and 
       deepStrictEqual((await client.health()).trouble, []);
     },
   });
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 });

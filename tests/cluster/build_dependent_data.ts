@@ -35,9 +35,9 @@ export async function run(
   headers: HeadersInit = {},
 ): Promise<{ readonly rows: unknown[][]; readonly replayed?: boolean }> {
   const action = /^(SELECT|PRAGMA)/.test(sql) ? "query" : "execute";
-  const answer = await node.request("POST", `/v1/databases/${database}/${action}`, { sql }, headers);
-  if (answer.status !== 200) fail(`${node.name}: ${sql}: ${JSON.stringify(answer.body)}`);
-  return answer.body;
+  const response = await node.request("POST", `/v1/databases/${database}/${action}`, { sql }, headers);
+  if (response.status !== 200) fail(`${node.name}: ${sql}: ${JSON.stringify(response.body)}`);
+  return response.body;
 }
 
 export async function createComputed(node: NodeProcess, database = "computed"): Promise<void> {

@@ -12,7 +12,7 @@ import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 const MIB = 1024 * 1024;
 const CLIENTS = 40;
 /** 50 MiB, which no client reads: 2 GB for all of them. */
-const LONG_ANSWER = `SELECT hex(zeroblob(${25 * MIB}))`;
+const LONG_RESPONSE = `SELECT hex(zeroblob(${25 * MIB}))`;
 /** A value that just fits into a body: 640 MB for all clients. */
 const LARGE = "x".repeat(LIMITS.requestBodyBytesMax - 1_000);
 /** The budgets of `ClientMemory`, some of whose bytes exist two or three times for a moment. */
@@ -54,9 +54,9 @@ Deno.test("what clients send and do not take costs a node no more than its budge
   };
   const stmt = { sql: "SELECT length(?)", args: [{ type: "text", value: LARGE }] };
   const pipeline = (stmt: object) => ({ requests: [{ type: "execute", stmt }] });
-  await check("http: answers", post("query", { sql: LONG_ANSWER }));
+  await check("http: answers", post("query", { sql: LONG_RESPONSE }));
   await check("http: requests", post("query", { sql: stmt.sql, params: [LARGE] }));
-  await check("libsql: answers", post("v3/pipeline", pipeline({ sql: LONG_ANSWER })));
+  await check("libsql: answers", post("v3/pipeline", pipeline({ sql: LONG_RESPONSE })));
   await check("libsql: requests", post("v3/pipeline", pipeline(stmt)));
   await check("libsql: requests over a WebSocket", async (node) => {
     const socket = new WebSocket(`${node.url.replace("http", "ws")}/v1/databases/main/`, "hrana3");
@@ -70,20 +70,20 @@ Deno.test("what clients send and do not take costs a node no more than its budge
   });
   await check("line: answers", async () => {
     const socket = await Deno.connect({ hostname: "127.0.0.1", port: ports.line });
-    await sendAll(socket, encoder.encode(`Query: ${LONG_ANSWER};\r\n\r\n`));
+    await sendAll(socket, encoder.encode(`Query: ${LONG_RESPONSE};\r\n\r\n`));
     return socket;
   });
   await check("dqlite: answers", async () => {
     const client = await WireClient.connect(ports.dqlite);
     await client.ask({ kind: "open", name: "main", flags: 0, vfs: "" });
-    const query = { kind: "query_sql", schema: 0, databaseId: 0, sql: LONG_ANSWER } as const;
+    const query = { kind: "query_sql", schema: 0, databaseId: 0, sql: LONG_RESPONSE } as const;
     await client.send({ ...query, parameters: tupleOf([]) });
     return client;
   });
   await check("mysql: answers", async () => {
     const client = await PacketClient.connect(ports.mysql);
     await client.logIn("anyone");
-    await client.send(commandOf(Command.query, encoder.encode(LONG_ANSWER)));
+    await client.send(commandOf(Command.query, encoder.encode(LONG_RESPONSE)));
     return client;
   });
   await check("mysql: values sent ahead of their statement", async () => {
@@ -91,9 +91,9 @@ Deno.test("what clients send and do not take costs a node no more than its budge
     await client.logIn("anyone");
     await client.prepare("SELECT length(?)");
     // For the first parameter of statement 1.
-    const piece = new Uint8Array(10 * MIB);
-    piece[0] = 1;
-    for (let count = 0; count < 5; count++) await client.send(commandOf(Command.sendLongData, piece));
+    const chunk = new Uint8Array(10 * MIB);
+    chunk[0] = 1;
+    for (let count = 0; count < 5; count++) await client.send(commandOf(Command.sendLongData, chunk));
     return client;
   });
   await check("pages: requests", () => {

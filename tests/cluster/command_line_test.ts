@@ -57,13 +57,13 @@ function isAlive(processId: number): boolean {
 }
 
 Deno.test("the command line, as a newcomer uses it", async (test) => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const port = freePorts(6);
   const args = [
     "--nodes",
     "3",
     "--data",
-    `${folder}/data`,
+    `${directory}/data`,
     "--http-port",
     `${port}`,
     "--raft-port",
@@ -81,12 +81,12 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
     ]);
     strictEqual(created.code, 0, created.stderr);
     await Deno.writeTextFile(
-      `${folder}/notes.sql`,
+      `${directory}/notes.sql`,
       "INSERT INTO note (text)\n  VALUES ('from a file; really');\n",
     );
     const piped = await walraft(["shell", second, "--mode", "csv"], {
       input:
-        `INSERT INTO note (text) VALUES ('piped');\n.read ${folder}/notes.sql\n.tables\nSELECT * FROM note ORDER BY id;\n`,
+        `INSERT INTO note (text) VALUES ('piped');\n.read ${directory}/notes.sql\n.tables\nSELECT * FROM note ORDER BY id;\n`,
     });
     strictEqual(piped.code, 0, piped.stderr);
     match(piped.stdout, /note/);
@@ -97,9 +97,9 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
   });
 
   await test.step("shell: .backup writes a file that native SQLite would open", async () => {
-    const backup = await walraft(["shell", url], { input: `.backup ${folder}/copy.db\n` });
+    const backup = await walraft(["shell", url], { input: `.backup ${directory}/copy.db\n` });
     strictEqual(backup.code, 0, backup.stderr);
-    const magic = new TextDecoder().decode((await Deno.readFile(`${folder}/copy.db`)).subarray(0, 15));
+    const magic = new TextDecoder().decode((await Deno.readFile(`${directory}/copy.db`)).subarray(0, 15));
     strictEqual(magic, "SQLite format 3");
   });
 
@@ -125,31 +125,31 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
   });
 
   await test.step("flags also come from the environment and from a file, in that order", async () => {
-    await Deno.writeTextFile(`${folder}/config.json`, JSON.stringify({ mode: "json", url }));
-    const env = { WALRAFT_CONFIG: `${folder}/config.json`, WALRAFT_MODE: "line" };
+    await Deno.writeTextFile(`${directory}/config.json`, JSON.stringify({ mode: "json", url }));
+    const env = { WALRAFT_CONFIG: `${directory}/config.json`, WALRAFT_MODE: "line" };
     const command = ["shell", "-c", "SELECT 1", "--timeout-ms", "2000"];
     const { code, stderr } = await walraft(command, { env });
     // The cluster is stopped: that the URL of the file is tried shows that the file was read.
     strictEqual(code, 1, stderr);
     match(stderr, new RegExp(`${port}`));
-    await Deno.writeTextFile(`${folder}/config.json`, '{"no-such-flag":1}');
+    await Deno.writeTextFile(`${directory}/config.json`, '{"no-such-flag":1}');
     const unknown = await walraft(command, { env });
     strictEqual(unknown.code, 2);
     match(unknown.stderr, /no-such-flag/);
   });
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 });
 
 Deno.test("serve refuses to start where it could start no processes, and says what to add", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const port = freePorts(2);
   const addresses = ["--http", `127.0.0.1:${port}`, "--raft", `127.0.0.1:${port + 1}`];
   const { code, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-RWNE", PRESENT_PROGRAM, "serve", "--data", `${folder}/d`, ...addresses],
+    args: ["run", "-RWNE", PRESENT_PROGRAM, "serve", "--data", `${directory}/d`, ...addresses],
     stdin: "null",
     signal: AbortSignal.timeout(30_000),
   }).output();
   strictEqual(code, 1);
   match(new TextDecoder().decode(stderr), /^walraft serve: Cannot run SQL .* `deno run --allow-run`$/m);
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 });

@@ -33,8 +33,8 @@ async function backupsAtOneIndex(cluster: ProcessCluster, database: string): Pro
 function readContent(path: string): DatabaseContent {
   const native = new DatabaseSync(path, { readOnly: true });
   try {
-    const [sound] = native.prepare("PRAGMA integrity_check").all();
-    strictEqual(Object.values(sound ?? {})[0], "ok", `integrity of ${path}`);
+    const [intact] = native.prepare("PRAGMA integrity_check").all();
+    strictEqual(Object.values(intact ?? {})[0], "ok", `integrity of ${path}`);
     const rows = native.prepare('SELECT grp AS "group", place, value FROM item').all();
     const counters = native.prepare("SELECT name, n FROM counter").all();
     const total = native.prepare("SELECT sum(amount) AS total FROM account").get();
@@ -74,8 +74,8 @@ export async function checkCluster(cluster: ProcessCluster, model: CrashModel): 
     const problems = model.compare(database, readContent(path));
     if (problems.length > 0) fail(problems.join("\n"));
     for (const node of cluster.nodes) {
-      const [sound] = await queryNode(node, database, "PRAGMA integrity_check");
-      strictEqual(sound?.[0], "ok", `${database} on ${node.name}: ${sound}`);
+      const [intact] = await queryNode(node, database, "PRAGMA integrity_check");
+      strictEqual(intact?.[0], "ok", `${database} on ${node.name}: ${intact}`);
     }
   }
 }

@@ -17,17 +17,17 @@ import {
 export const DATABASES = ["red", "green", "blue"] as const;
 
 /** What both kinds of write answer with, as far as it is looked at here. */
-interface Answer {
+interface Response {
   readonly rows: string;
   readonly replayed: boolean;
 }
 
 interface Written {
   readonly outcome: Outcome;
-  readonly answer: Answer | undefined;
+  readonly answer: Response | undefined;
 }
 
-type Send = (options: WriteOptions) => Promise<Answer>;
+type Send = (options: WriteOptions) => Promise<Response>;
 
 interface KeyedCall {
   readonly send: Send;
@@ -90,7 +90,7 @@ export class CrashConnection {
     else if (draw < 0.4) await this.#insert(database, keyed);
     else if (draw < 0.55) await this.#increment(database, keyed);
     else if (draw < 0.75) await this.#batch(database, keyed);
-    else if (draw < 0.8) await this.#refusedBatch(database);
+    else if (draw < 0.8) await this.#rejectedBatch(database);
     else if (draw < 0.87) await this.#repeat();
     else if (draw < 0.94) await this.#readCounter(database.name);
     else await this.#readGroup();
@@ -122,7 +122,7 @@ export class CrashConnection {
   }
 
   /** Its last statement breaks a constraint: nothing of it may be there. */
-  async #refusedBatch(database: Database): Promise<void> {
+  async #rejectedBatch(database: Database): Promise<void> {
     const { model, signal } = this.#options;
     const group = model.newGroup(database.name, 2);
     const statements = [...insertStatements(group), { sql: "INSERT INTO account VALUES (1, 1)" }];
@@ -245,7 +245,7 @@ export class CrashConnection {
     return { outcome: "done", answer };
   }
 
-  async #untilDefinite(send: Send, idempotencyKey: string): Promise<Answer> {
+  async #untilDefinite(send: Send, idempotencyKey: string): Promise<Response> {
     const { signal } = this.#options;
     const untilMs = performance.now() + DEFINITE_MS_MAX;
     for (;;) {
@@ -268,7 +268,7 @@ export class CrashConnection {
     database: string,
     name: CounterName,
     outcome: Outcome,
-    answer: Answer | undefined,
+    answer: Response | undefined,
     before: number,
   ): void {
     const returned = answer === undefined
@@ -306,7 +306,7 @@ function incrementStatement(name: CounterName): SqlStatement {
 }
 
 function executing(database: Database, { sql, params }: SqlStatement): Send {
-  return async (options) => toAnswer([await database.execute(sql, params, options)]);
+  return async (options) => toResponse([await database.execute(sql, params, options)]);
 }
 
 function batching(database: Database, statements: readonly SqlStatement[]): Send {
@@ -316,6 +316,6 @@ function batching(database: Database, statements: readonly SqlStatement[]): Send
   };
 }
 
-function toAnswer([result]: [ExecuteResult]): Answer {
+function toResponse([result]: [ExecuteResult]): Response {
   return { rows: JSON.stringify(result.rows), replayed: result.replayed };
 }

@@ -162,7 +162,7 @@ export class CrashFaults {
 
   async #killVoter(plan: RoundPlan, [leader, ...others]: readonly NodeProcess[]): Promise<void> {
     const first = leader as NodeProcess;
-    const watches = others.map((node) => new FolderWatch(`${node.dataFolder}/raft`, node));
+    const watches = others.map((node) => new DirectoryWatch(`${node.dataDirectory}/raft`, node));
     try {
       await this.#kill(first);
       // Votes come within milliseconds; where they were there before the watch, the election is over by now.
@@ -202,7 +202,7 @@ export class CrashFaults {
   }
 
   async #checkpointBegins(node: NodeProcess): Promise<void> {
-    const watch = new FolderWatch(`${node.dataFolder}/db`, node);
+    const watch = new DirectoryWatch(`${node.dataDirectory}/db`, node);
     try {
       await this.#load.moreAcknowledged(CHECKPOINT_WRITES_MAX, watch.changed);
     } finally {
@@ -236,12 +236,12 @@ export class CrashFaults {
 }
 
 /** Notices the first change of a file in a folder, at any depth. */
-class FolderWatch {
+class DirectoryWatch {
   readonly changed: Promise<NodeProcess>;
   readonly #watcher: Deno.FsWatcher;
 
-  constructor(folder: string, node: NodeProcess) {
-    this.#watcher = Deno.watchFs(folder);
+  constructor(directory: string, node: NodeProcess) {
+    this.#watcher = Deno.watchFs(directory);
     this.changed = this.#first(node);
   }
 

@@ -90,7 +90,7 @@ Deno.test("long code is sent once for many databases, and short code each time",
 });
 
 Deno.test("deploy refuses a file that cannot work, and says why", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-deploy-test-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-deploy-test-" });
   const files = {
     "files.ts": [
       `import { readFileSync } from "node:fs"; import { gone } from "left-pad";
@@ -102,11 +102,11 @@ Deno.test("deploy refuses a file that cannot work, and says why", async () => {
   } as const;
   try {
     for (const [name, [text, words]] of Object.entries(files)) {
-      await Deno.writeTextFile(`${folder}/${name}`, text);
+      await Deno.writeTextFile(`${directory}/${name}`, text);
       const { code, err } = await runCommand(
         "deploy",
         "http://127.0.0.1:1",
-        `${folder}/${name}`,
+        `${directory}/${name}`,
         "--database",
         "shop",
       );
@@ -115,6 +115,6 @@ Deno.test("deploy refuses a file that cannot work, and says why", async () => {
     }
     assert.match((await runCommand("deploy", ORDERS)).err, /say to which database, such as --database shop/);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });

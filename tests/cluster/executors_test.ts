@@ -18,7 +18,7 @@ async function count(node: NodeProcess, database: string): Promise<unknown> {
 }
 
 function executorsOf(node: NodeProcess): number[] {
-  const numbers = new Uint32Array(Deno.readFileSync(`${node.dataFolder}/executors`).buffer);
+  const numbers = new Uint32Array(Deno.readFileSync(`${node.dataDirectory}/executors`).buffer);
   return [...numbers].filter((id, at) => at % 2 === 1 && id !== 0);
 }
 
@@ -106,11 +106,11 @@ Deno.test("a statement that ends executors harms no other, and all members refus
   })();
   const innocents = cluster.nodes.map(async (node) => {
     for (let i = 0; !isOver; i++) {
-      const answers = await Promise.all([
+      const responses = await Promise.all([
         query(node, [i % 100, 1], 30_000),
         ask(node, "main", "execute", { sql: `INSERT INTO t SELECT ${COMPARE}`, params: [i % 100, 1] }),
       ]);
-      for (const { status, body } of answers) strictEqual(status, 200, JSON.stringify(body));
+      for (const { status, body } of responses) strictEqual(status, 200, JSON.stringify(body));
     }
   });
   await Promise.all([persistent, ...innocents]);

@@ -168,12 +168,12 @@ Deno.test("five nodes go on when two are killed, and refuse honestly when three 
   const [third, ...rest] = cluster.running;
   await third!.kill();
   await Promise.all(rest.map(async (node) => {
-    const refused = await node.request("POST", "/v1/databases/main/execute", {
+    const rejected = await node.request("POST", "/v1/databases/main/execute", {
       sql: "INSERT INTO t (v) VALUES ('minority')",
       timeout_ms: 1_500,
     });
-    ok(refused.status === 503 || refused.status === 504, JSON.stringify(refused.body));
-    ok(["no_leader", "not_leader", "commit_unknown", "no_quorum"].includes(refused.body.error.code));
+    ok(rejected.status === 503 || rejected.status === 504, JSON.stringify(rejected.body));
+    ok(["no_leader", "not_leader", "commit_unknown", "no_quorum"].includes(rejected.body.error.code));
     const read = await node.query("SELECT count(*) FROM t", { timeout_ms: 1_500 });
     strictEqual(read.status, 503, JSON.stringify(read.body));
     const stale = await node.query("SELECT count(*) FROM t", { level: "stale" });

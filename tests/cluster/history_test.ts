@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { type AsOf, connect, type Database, isWalraftError } from "../../net/client/mod.ts";
 import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
-interface Moment {
+interface PointInTime {
   readonly index: number;
   /** Not before the write, and before the next one. */
   readonly time: Date;
@@ -21,22 +21,22 @@ async function tickOfClock(): Promise<Date> {
   return time;
 }
 
-async function writeHistory(database: Database): Promise<Moment[]> {
+async function writeHistory(database: Database): Promise<PointInTime[]> {
   await database.execute("CREATE TABLE log (id INTEGER PRIMARY KEY, note TEXT)");
-  const moments: Moment[] = [];
+  const pointsInTime: PointInTime[] = [];
   for (let rows = 1; rows <= 4; rows++) {
     const { index } = await database.execute("INSERT INTO log (note) VALUES (?)", ["x".repeat(rows * 1_000)]);
-    moments.push({ index, time: await tickOfClock(), rows });
+    pointsInTime.push({ index, time: await tickOfClock(), rows });
   }
-  return moments;
+  return pointsInTime;
 }
 
 async function countAsOf(
   database: Database,
   asOf: AsOf,
 ): Promise<{ rows: unknown; index: number; level: string }> {
-  const answer = await database.query<{ n: number }>("SELECT count(*) AS n FROM log", [], { asOf });
-  return { rows: answer.rows[0]?.n, index: answer.index, level: answer.level };
+  const response = await database.query<{ n: number }>("SELECT count(*) AS n FROM log", [], { asOf });
+  return { rows: response.rows[0]?.n, index: response.index, level: response.level };
 }
 
 function hasNoHistory(error: unknown): boolean {
@@ -49,19 +49,22 @@ Deno.test("the past is read on every node, by index and by time, until a full ch
   await using cluster = await ProcessCluster.start(3, ["--retain", "1h"]);
   const leader = await cluster.leader();
   const [follower, other] = await cluster.followers() as [NodeProcess, NodeProcess];
-  const moments = await writeHistory(at(leader));
-  const [first, second] = moments as [Moment, Moment];
-  const last = moments.at(-1)!;
+  const pointsInTime = await writeHistory(at(leader));
+  const [first, second] = pointsInTime as [PointInTime, PointInTime];
+  const last = pointsInTime.at(-1)!;
 
   await test.step("each moment shows what had been written, on leader and followers", async () => {
     for (const node of cluster.nodes) {
       const database = at(node);
-      for (const [i, { index, time, rows }] of moments.entries()) {
+      for (const [i, { index, time, rows }] of pointsInTime.entries()) {
         deepStrictEqual(await countAsOf(database, index), { rows, index, level: "as_of" }, node.name);
         for (const asOf of [time, time.toISOString()]) {
           const shown = await countAsOf(database, asOf);
           strictEqual(shown.rows, rows, `${node.name} as of ${time.toISOString()}`);
-          ok(shown.index >= index && shown.index < (moments[i + 1]?.index ?? Infinity), `${shown.index}`);
+          ok(
+            shown.index >= index && shown.index < (pointsInTime[i + 1]?.index ?? Infinity),
+            `${shown.index}`,
+          );
         }
       }
     }

@@ -33,26 +33,26 @@ async function print(words: readonly string[]): Promise<string> {
 }
 
 /** Does what the commands at the top of the manifest do; a shell tells what their words are. */
-async function createSecrets(manifest: string, folder: string): Promise<void> {
+async function createSecrets(manifest: string, directory: string): Promise<void> {
   for (const [, command] of manifest.matchAll(/^# +(kubectl create secret .*)$/gm)) {
     const script = `kubectl() { printf '%s\\n' "$@"; }; ${command}`;
     const { stdout } = await new Deno.Command("sh", { args: ["-c", script] }).output();
     const [, , , name, ...files] = new TextDecoder().decode(stdout).trim().split("\n");
-    await Deno.mkdir(`${folder}/${name}`, { recursive: true });
+    await Deno.mkdir(`${directory}/${name}`, { recursive: true });
     for (const file of files) {
       const [, key, source] = /^--from-file=([^=]+)=(.*)$/.exec(file) ?? assert.fail(file);
-      await Deno.copyFile(source!, `${folder}/${name}/${key}`);
+      await Deno.copyFile(source!, `${directory}/${name}/${key}`);
     }
   }
 }
 
 /** Lays the files of secrets where the pod has them, below `folder`. */
-async function mountSecrets({ volumes }: PodSpec, secrets: string, folder: string): Promise<void> {
+async function mountSecrets({ volumes }: PodSpec, secrets: string, directory: string): Promise<void> {
   for (const { name, secret: { secretName, items } } of volumes) {
     const keys = [...Deno.readDirSync(`${secrets}/${secretName}`)].map((file) => file.name);
     for (const { key, path } of items ?? keys.map((each) => ({ key: each, path: each }))) {
-      await Deno.mkdir(`${folder}/${name}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
-      await Deno.copyFile(`${secrets}/${secretName}/${key}`, `${folder}/${name}/${path}`);
+      await Deno.mkdir(`${directory}/${name}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
+      await Deno.copyFile(`${secrets}/${secretName}/${key}`, `${directory}/${name}/${path}`);
     }
   }
 }
@@ -63,30 +63,30 @@ function expand(text: string, variables: Readonly<Record<string, string>>): stri
 }
 
 /** What pod `i` is told, with an address of this machine for its name, and folders for its volumes. */
-function argumentsOf(spec: PodSpec, i: number, folder: string): string[] {
+function argumentsOf(spec: PodSpec, i: number, directory: string): string[] {
   const [{ args, volumeMounts }] = spec.containers;
   return args.map((arg) => {
     const text = expand(arg, { POD_NAME: `walraft-${i}`, NAMESPACE: "shop" })
       .replace("=0.0.0.0:", `=127.0.0.${i + 2}:`)
       .replace(/walraft-(\d)\.walraft\.shop\.svc/g, (_, n) => `127.0.0.${Number(n) + 2}`);
     const mount = volumeMounts.find(({ mountPath }) => text.includes(`=${mountPath}/`));
-    const place = mount?.name === "data" ? `${folder}/data-${i}` : `${folder}/${mount?.name}`;
+    const place = mount?.name === "data" ? `${directory}/data-${i}` : `${directory}/${mount?.name}`;
     return mount === undefined ? text : text.replace(mount.mountPath, place);
   });
 }
 
-async function foundCluster(folder: string, words: readonly string[], authority?: string): Promise<void> {
+async function foundCluster(directory: string, words: readonly string[], authority?: string): Promise<void> {
   const [http, raft] = [freePorts(1), freePorts(1)];
   const ports = ["--http", `0.0.0.0:${http}`, "--raft", `0.0.0.0:${raft}`];
   const manifest = await print(["service", "--kubernetes", ...ports, ...words]);
-  await createSecrets(manifest, `${folder}/secrets`);
+  await createSecrets(manifest, `${directory}/secrets`);
   const { spec: { replicas, template } } = parseAllDocuments(manifest).map((document) => document.toJS())
     .find(({ kind }) => kind === "StatefulSet");
   const spec: PodSpec = template.spec;
-  await mountSecrets(spec, `${folder}/secrets`, folder);
+  await mountSecrets(spec, `${directory}/secrets`, directory);
   const [program = "", ...own] = selfCommand({}, Deno.execPath(), PRESENT_PROGRAM);
   const pods = Array.from({ length: replicas }, (_, i) => {
-    const args = [...own, ...argumentsOf(spec, i, folder), "--exit-with-parent"];
+    const args = [...own, ...argumentsOf(spec, i, directory), "--exit-with-parent"];
     return new Deno.Command(program, { args, stdin: "piped", stdout: "null", stderr: "null" }).spawn();
   });
   using client = Deno.createHttpClient(authority === undefined ? {} : { caCerts: [authority] });
@@ -96,7 +96,10 @@ async function foundCluster(folder: string, words: readonly string[], authority?
     const start = Date.now();
     for (const url of urls) {
       const isReady = () =>
-        fetch(url + path, { client }).then((answer) => answer.text().then(() => answer.ok), () => false);
+        fetch(url + path, { client }).then(
+          (response) => response.text().then(() => response.ok),
+          () => false,
+        );
       while (!await isReady()) {
         assert.ok(Date.now() - start < READY_MS_MAX, `${url} is not ready`);
         await new Promise((resolve) => setTimeout(resolve, 50));
@@ -117,18 +120,18 @@ Deno.test(
   "the pods of the manifest found one cluster",
   { ignore: Deno.build.os !== "linux" },
   async (test) => {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
+    const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
     const [token, secret, certificates] = [
-      `${folder}/token`,
-      `${folder}/it's a secret`,
-      `${folder}/certificates`,
+      `${directory}/token`,
+      `${directory}/it's a secret`,
+      `${directory}/certificates`,
     ];
     await Deno.writeTextFile(token, TOKEN);
     await Deno.writeTextFile(secret, "s".repeat(32));
     try {
       await test.step("with a secret", () => {
         const words = ["--token-file", token, "--cluster-secret-file", secret, "--insecure", "http"];
-        return foundCluster(`${folder}/1`, words);
+        return foundCluster(`${directory}/1`, words);
       });
       await test.step("with certificates", async () => {
         for (const i of [0, 1, 2]) {
@@ -141,10 +144,10 @@ Deno.test(
           ]);
         }
         const authority = await Deno.readTextFile(`${certificates}/ca.pem`);
-        await foundCluster(`${folder}/2`, ["--token-file", token, "--raft-tls", certificates], authority);
+        await foundCluster(`${directory}/2`, ["--token-file", token, "--raft-tls", certificates], authority);
       });
     } finally {
-      await Deno.remove(folder, { recursive: true });
+      await Deno.remove(directory, { recursive: true });
     }
   },
 );

@@ -1,13 +1,13 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { LIMITS } from "../../core/base/limits.ts";
-import { eventually, type JsonAnswer, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
+import { eventually, type JsonResponse, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const EXECUTE = "/v1/databases/main/execute";
 const QUERY = "/v1/databases/main/query";
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 
 /** A body as it is, with the type of JSON. */
-async function post(node: NodeProcess, path: string, body: string): Promise<JsonAnswer> {
+async function post(node: NodeProcess, path: string, body: string): Promise<JsonResponse> {
   const response = await fetch(node.url + path, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -38,10 +38,10 @@ Deno.test("bad input gets a clear error and costs nothing else", async (test) =>
       ['{"sql":"SELECT 1","timeout_ms":-1}', "timeout_ms"],
     ];
     for (const [body, field] of table) {
-      const { status, body: answer } = await post(node, QUERY, body);
-      deepStrictEqual([status, answer.error.code], [400, "bad_request"], body);
+      const { status, body: result } = await post(node, QUERY, body);
+      deepStrictEqual([status, result.error.code], [400, "bad_request"], body);
       if (field !== undefined) {
-        ok(String(answer.error.field).startsWith(field), `${body}: ${answer.error.field}`);
+        ok(String(result.error.field).startsWith(field), `${body}: ${result.error.field}`);
       }
     }
     await stillServes(node);
@@ -113,8 +113,8 @@ Deno.test("with a token, nothing but the health checks answers without it, and i
   await eventually("the node is ready", async () => (await node.request("GET", "/readyz")).status === 200);
   strictEqual((await node.request("GET", "/livez")).status, 200);
   for (const authorization of ["", "Bearer wrong", token]) {
-    const refused = await node.execute("SELECT 1", [], { authorization });
-    deepStrictEqual([refused.status, refused.body.error.code], [401, "unauthorized"]);
+    const rejected = await node.execute("SELECT 1", [], { authorization });
+    deepStrictEqual([rejected.status, rejected.body.error.code], [401, "unauthorized"]);
   }
   strictEqual((await fetch(`${node.url}/metrics`)).status, 401);
   const asked = await fetch(`${node.url}/v1/databases/main/query`, {
@@ -161,16 +161,19 @@ Deno.test("idle connections cost a node neither its files nor its clients", asyn
   node.filesMax = 256;
   node.start();
   await cluster.ready();
-  const strangers: Deno.TcpConn[] = [];
-  while (strangers.length < 400) {
-    strangers.push(await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort }));
-    if (strangers.length % 50 !== 0) continue;
+  const unauthenticated: Deno.TcpConn[] = [];
+  while (unauthenticated.length < 400) {
+    unauthenticated.push(await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort }));
+    if (unauthenticated.length % 50 !== 0) continue;
     // What needs files: a database of its own, its pages, the log.
-    strictEqual((await node.request("POST", "/v1/databases", { name: `d${strangers.length}` })).status, 201);
+    strictEqual(
+      (await node.request("POST", "/v1/databases", { name: `d${unauthenticated.length}` })).status,
+      201,
+    );
     strictEqual((await node.request("POST", "/v1/databases/main/checkpoint")).status, 200);
     await stillServes(node);
   }
-  for (const stranger of strangers) stranger.close();
+  for (const stranger of unauthenticated) stranger.close();
   strictEqual(node.endedByItself, false);
 });
 
@@ -183,13 +186,13 @@ Deno.test("a WebSocket whose client has not said hello may hold little memory", 
   const key = btoa("sixteen bytes ok");
   const handshake = [...head, "sec-websocket-version: 13", `sec-websocket-key: ${key}`, "", ""].join("\r\n");
   await connection.write(new TextEncoder().encode(handshake));
-  const answer = new Uint8Array(1_000);
-  const length = await connection.read(answer);
-  match(new TextDecoder().decode(answer.subarray(0, length ?? 0)), /^HTTP\/1.1 101 /);
+  const result = new Uint8Array(1_000);
+  const length = await connection.read(result);
+  match(new TextDecoder().decode(result.subarray(0, length ?? 0)), /^HTTP\/1.1 101 /);
   // The beginning of a message of 16 MB, which never ends.
   await connection.write(Uint8Array.of(0x82, 0x80 | 127, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0, 0, 0, 0));
-  const piece = new Uint8Array(LIMITS.hranaHelloBytesMax);
-  for (let i = 0; i < 3; i++) await connection.write(piece);
+  const chunk = new Uint8Array(LIMITS.hranaHelloBytesMax);
+  for (let i = 0; i < 3; i++) await connection.write(chunk);
   const { readable } = connection;
   match(await new Response(readable).text(), /too large to come before the answer to hello$/);
 });

@@ -2,7 +2,7 @@ import { deepStrictEqual, equal, match } from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";
 import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
-interface Answer {
+interface Response {
   readonly status: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
@@ -25,15 +25,15 @@ async function start(
 }
 
 /** What `printf TEXT | nc -N 127.0.0.1 PORT` prints: the client ends its side at once. */
-async function nc(port: number | undefined, text: string): Promise<Answer[]> {
+async function nc(port: number | undefined, text: string): Promise<Response[]> {
   using socket = await Deno.connect({ port: port ?? 0 });
   const bytes = new TextEncoder().encode(text);
   for (let at = 0; at < bytes.length;) at += await socket.write(bytes.subarray(at));
   await socket.closeWrite();
-  return await Array.fromAsync(answersOf(socket));
+  return await Array.fromAsync(responsesOf(socket));
 }
 
-async function* answersOf(socket: Deno.TcpConn): AsyncGenerator<Answer> {
+async function* responsesOf(socket: Deno.TcpConn): AsyncGenerator<Response> {
   let text = "";
   for await (const chunk of socket.readable.pipeThrough(new TextDecoderStream())) {
     text += chunk;
@@ -58,7 +58,7 @@ Deno.test("netcat reads and writes on any node: many requests at once, the end o
   const token = "Authorization: Bearer secret\n";
   const port = ports.get(follower!);
 
-  const answers = await nc(
+  const responses = await nc(
     port,
     `Query: SELECT 1;\n${token}\n` +
       "Query: SELECT 1;\n\n" +
@@ -69,7 +69,7 @@ Deno.test("netcat reads and writes on any node: many requests at once, the end o
       `Query: SELECT *\n  FROM note\nFormat: json\n${token}\n` +
       "Query: DELETE FROM note\n",
   );
-  deepStrictEqual(answers.map(({ status, body }) => [status, body]), [
+  deepStrictEqual(responses.map(({ status, body }) => [status, body]), [
     ["200 OK", "1\n1\n"],
     [
       "401 unauthorized",
@@ -82,17 +82,17 @@ Deno.test("netcat reads and writes on any node: many requests at once, the end o
     [
       "200 OK",
       `{"columns":["id","text"],"types":["INTEGER","TEXT"],"rows":[[1,"it's"]],"index":${
-        answers[6]?.headers["commitCount"]
+        responses[6]?.headers["commitCount"]
       }}\n`,
     ],
     ["400 bad_request", "Cannot serve the request: it has no end; an empty line must follow it\n"],
   ]);
 
-  const [refused, ...others] = await nc(
+  const [rejected, ...others] = await nc(
     port,
     `Query: SELECT '${"long".repeat(1_000_000)}'\n\nQuery: SELECT 1\n\n`,
   );
-  deepStrictEqual([refused?.status, others], ["413 body_too_large", []]);
+  deepStrictEqual([rejected?.status, others], ["413 body_too_large", []]);
 
   // Without a majority nobody could say what is newest; what this client has written is on the other node all the same.
   const [insert] = await nc(port, `Query: INSERT INTO note VALUES (7, 'mine')\n${token}\n`);
@@ -124,7 +124,7 @@ Deno.test("requests in lines that a killed leader interrupts are answered in ord
     await socket.closeWrite();
     const failed: number[] = [];
     let at = 0;
-    for await (const { status, headers, body } of answersOf(socket)) {
+    for await (const { status, headers, body } of responsesOf(socket)) {
       const i = left[at++]!;
       if (status === "200 OK") {
         equal(body, `i\n${i}\n`, "the answer is that of the request");

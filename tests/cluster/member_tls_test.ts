@@ -23,10 +23,10 @@ async function restartEach(cluster: ProcessCluster, optionsOf: (node: NodeProces
 }
 
 Deno.test("a cluster goes over from its secret to certificates, and keeps others out with them", async (test) => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
-  const authority = `${folder}/certs`;
+  const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
+  const authority = `${directory}/certs`;
   const tls = (node: NodeProcess) => ["--raft-tls", `${authority}/${node.name}`];
-  await using cluster = new ProcessCluster(folder, SECRET);
+  await using cluster = new ProcessCluster(directory, SECRET);
   for (let i = 0; i < 3; i++) {
     const node = cluster.addNode();
     await makeCertificate(authority, node.name);
@@ -40,7 +40,7 @@ Deno.test("a cluster goes over from its secret to certificates, and keeps others
 
   await test.step("a node with a certificate of another authority", async () => {
     const stranger = cluster.addNode();
-    stranger.extra.splice(0, Infinity, "--raft-tls", await makeCertificate(`${folder}/other`, "stranger"));
+    stranger.extra.splice(0, Infinity, "--raft-tls", await makeCertificate(`${directory}/other`, "stranger"));
     stranger.start();
     const { code, output } = await stranger.ended();
     strictEqual(code, 1);
@@ -55,7 +55,7 @@ Deno.test("a cluster goes over from its secret to certificates, and keeps others
     });
     three.start();
     match((await three.ended()).output, /was removed from the cluster/);
-    await Deno.remove(three.dataFolder, { recursive: true });
+    await Deno.remove(three.dataDirectory, { recursive: true });
     three.restartAsJoiner(two);
     match((await three.ended()).output, /the member with the certificate node-3 was removed/);
     three.extra.splice(0, Infinity, "--raft-tls", await makeCertificate(authority, "node-3b"));

@@ -173,15 +173,15 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     const other = cluster.running.find((node) => node !== leader)!;
     await using writer = new Writer(other, acknowledged);
     await writer.writes(20);
-    const answer = await other.request("DELETE", `/v1/cluster/members/${id}`);
-    strictEqual(answer.status, 200, JSON.stringify(answer.body));
+    const response = await other.request("DELETE", `/v1/cluster/members/${id}`);
+    strictEqual(response.status, 200, JSON.stringify(response.body));
     await leader.kill();
     await writer.writes(20);
     await writer.stop();
     strictEqual((await members(other)).length, 2);
 
     // It comes back with an empty folder, as a new member under a new id.
-    await Deno.remove(leader.dataFolder, { recursive: true });
+    await Deno.remove(leader.dataDirectory, { recursive: true });
     leader.restartAsJoiner(other);
     await cluster.ready();
     const back = await knownMember(cluster, leader);
@@ -194,7 +194,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     const old = await knownMember(cluster, lost);
     await using writer = new Writer(await cluster.leader(), acknowledged);
     await lost.kill();
-    await Deno.remove(lost.dataFolder, { recursive: true });
+    await Deno.remove(lost.dataDirectory, { recursive: true });
     await writer.writes(20);
     lost.restartAsJoiner(await cluster.leader());
     await cluster.ready();
@@ -228,7 +228,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
   });
 });
 
-async function refused(node: NodeProcess): Promise<{ code: number; output: string }> {
+async function rejected(node: NodeProcess): Promise<{ code: number; output: string }> {
   node.start();
   return await node.ended();
 }
@@ -243,14 +243,14 @@ Deno.test("a node that must not start says why and ends", async (test) => {
   await cluster.ready();
 
   await test.step("a second process on the same data folder", async () => {
-    const { code, output } = await refused(new NodeProcess("twin", first.dataFolder, [], []));
+    const { code, output } = await rejected(new NodeProcess("twin", first.dataDirectory, [], []));
     notStrictEqual(code, 0);
     match(output, /data folder .* uses it; stop that process/);
   });
 
   await test.step("another address than loopback without a token", async () => {
     const open = new NodeProcess("open", `${cluster.folder}/open`, [], ["--http", "0.0.0.0:0"]);
-    const { code, output } = await refused(open);
+    const { code, output } = await rejected(open);
     strictEqual(code, 2, output);
     match(output, /without --token/);
   });
@@ -258,7 +258,7 @@ Deno.test("a node that must not start says why and ends", async (test) => {
   await test.step("a wrong cluster secret is not let in, and the cluster goes on without it", async () => {
     const wrong = cluster.addNode();
     wrong.extra.splice(0, 2, "--cluster-secret", WRONG_SECRET);
-    const { code, output } = await refused(wrong);
+    const { code, output } = await rejected(wrong);
     strictEqual(code, 1, output);
     match(output, /secret/);
     ok(!output.includes(WRONG_SECRET) && !output.includes(SECRET), "secrets are not printed");
@@ -292,7 +292,7 @@ Deno.test("a node that must not start says why and ends", async (test) => {
   await test.step("a node without a secret is not let in either", async () => {
     const without = cluster.addNode();
     without.extra.splice(0, 2);
-    const { code, output } = await refused(without);
+    const { code, output } = await rejected(without);
     strictEqual(code, 1, output);
     match(output, /secret/);
     strictEqual((await members(first)).length, 1);

@@ -5,14 +5,14 @@ import { ProcessPipe } from "../../core/host/process_pipe.ts";
 import { nodeOver } from "../../core/service/node_channel.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 
-const ANSWER = { timeoutMs: 10_000, format: "json", rowShape: "arrays" } as const;
+const RESPONSE = { timeoutMs: 10_000, format: "json", rowShape: "arrays" } as const;
 
 async function write(node: NodeService, sql: string): Promise<void> {
-  await node.write({ ...ANSWER, database: "main", kind: "execute", statements: [{ sql, parameters: [] }] });
+  await node.write({ ...RESPONSE, database: "main", kind: "execute", statements: [{ sql, parameters: [] }] });
 }
 
 async function read(node: NodeService, sql: string): Promise<string> {
-  const query = { ...ANSWER, database: "main", sql, parameters: [], level: "linearizable" } as const;
+  const query = { ...RESPONSE, database: "main", sql, parameters: [], level: "linearizable" } as const;
   return new TextDecoder().decode((await node.query(query)).fields.bytes);
 }
 
@@ -21,9 +21,9 @@ const SCENARIOS: Readonly<Record<string, (node: NodeService) => Promise<unknown>
     await write(node, "CREATE TABLE t (a)");
     await Promise.all(Array.from({ length: 100 }, (_, i) => write(node, `INSERT INTO t VALUES (${i})`)));
     const transaction = await node.beginTransaction("main", { access: "deferred", timeoutMs: 1_000 });
-    await transaction.run({ sql: "SELECT count(*) FROM t", parameters: [] }, ANSWER);
+    await transaction.run({ sql: "SELECT count(*) FROM t", parameters: [] }, RESPONSE);
     await transaction.run({ sql: "DELETE FROM t WHERE a > ?", parameters: [9] }, {
-      ...ANSWER,
+      ...RESPONSE,
       needsWriter: true,
     });
     await transaction.commit(1_000);
@@ -45,13 +45,13 @@ const SCENARIOS: Readonly<Record<string, (node: NodeService) => Promise<unknown>
     const transaction = await node.beginTransaction("main", { access: "write", timeoutMs: 1_000 });
     await transaction.run(
       { sql: "INSERT INTO t VALUES ('lost')", parameters: [] },
-      { ...ANSWER, needsWriter: true },
+      { ...RESPONSE, needsWriter: true },
     );
     Deno.kill(Deno.pid, "SIGKILL");
   },
   async outlives(node) {
     await write(node, "INSERT INTO t VALUES ('here')");
-    const waiting = node.passOn(1, { protocol: "never", body: new Uint8Array() }, 60_000);
+    const waiting = node.forward(1, { protocol: "never", body: new Uint8Array() }, 60_000);
     await rejects(waiting, { code: "commit_unknown" });
     await rejects(read(node, "SELECT 1"), { code: "stopping" });
   },

@@ -22,17 +22,17 @@ function start(
 }
 
 /** The time of the node passes as that of the process does. */
-async function inRealTime<T>(cluster: NodeCluster, answer: Promise<T>): Promise<T> {
+async function inRealTime<T>(cluster: NodeCluster, response: Promise<T>): Promise<T> {
   let isSettled = false;
   const settle = (): void => void (isSettled = true);
-  answer.then(settle, settle);
+  response.then(settle, settle);
   for (let nowMs = performance.now(); !isSettled;) {
     await new Promise((resolve) => setTimeout(resolve, 1));
     const passedMs = Math.floor(performance.now() - nowMs);
     nowMs += passedMs;
     if (passedMs > 0) await cluster.advance(passedMs, passedMs);
   }
-  return await answer;
+  return await response;
 }
 
 Deno.test("another process uses a node over its input and output, and either outlives the other", async () => {
@@ -47,7 +47,7 @@ Deno.test("another process uses a node over its input and output, and either out
   deepStrictEqual(await cluster.rows(1, "SELECT a FROM t WHERE typeof(a) = 'text'"), [["next"]]);
 
   const asked = Promise.withResolvers<void>();
-  cluster.node(1).answerPassed("never", () => {
+  cluster.node(1).handleForwarded("never", () => {
     asked.resolve();
     return new Promise(() => {});
   });

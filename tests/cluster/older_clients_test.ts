@@ -78,21 +78,21 @@ Deno.test("clients of older versions work with present nodes", async (test) => {
   first.start();
   await cluster.ready();
   for (const commit of commits) {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-client-" });
-    const missing = await writeOlderProgram(commit, folder);
+    const directory = await Deno.makeTempDir({ prefix: "walraft-client-" });
+    const missing = await writeOlderProgram(commit, directory);
     await test.step({
       name: missing === undefined ? commit.slice(0, 7) : `${commit}: skipped without the history: ${missing}`,
       ignore: missing !== undefined,
       fn: async () => {
-        await useClient(await import(`${folder}/net/client/mod.ts`), cluster.nodes.map(({ url }) => url));
-        const wire = `${folder}/net/client/wire.ts`;
+        await useClient(await import(`${directory}/net/client/mod.ts`), cluster.nodes.map(({ url }) => url));
+        const wire = `${directory}/net/client/wire.ts`;
         if (await Deno.stat(wire).catch(() => undefined)) {
           await useWireClient(await import(wire), `127.0.0.1:${port}`);
           await connect(first.url).dropDatabase("wire");
         }
       },
     });
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 
@@ -138,7 +138,7 @@ Deno.test("a folder of version 0.1 goes on with the options it was started with"
       equal((await node.request("GET", "/v1/cluster", undefined, forwarded)).status, 200);
       await node.stop();
       await mustWarn(node);
-      Deno.removeSync(`${node.dataFolder}/options-as-in-0.1`);
+      Deno.removeSync(`${node.dataDirectory}/options-as-in-0.1`);
       node.start();
       equal((await node.ended()).code, 2, "without the mark the node insists");
     },

@@ -26,14 +26,14 @@ const REPOSITORY = new URL("../..", import.meta.url).pathname;
  */
 export async function writeOlderProgram(
   commit: string,
-  folder: string,
+  directory: string,
   paths: readonly string[] = PROGRAM,
 ): Promise<string | undefined> {
-  const archive = `${folder}/program.tar`;
+  const archive = `${directory}/program.tar`;
   const isMissing = await run("git", ["cat-file", "-e", commit]) !== undefined;
   const reason = (isMissing ? await run("git", ["fetch", "--depth=1", "origin", commit]) : undefined) ??
     await run("git", ["archive", "--output", archive, commit, "--", ...paths]) ??
-    await run("tar", ["-xf", archive, "-C", folder]);
+    await run("tar", ["-xf", archive, "-C", directory]);
   if (reason !== undefined && Deno.env.has("CI")) {
     fail(`CI needs the history, and ${commit} is missing: ${reason}`);
   }

@@ -23,17 +23,17 @@ Deno.test("whatever a procedure does, the node goes on, and the next call works 
   await ask(node, "execute", "CREATE TABLE t (v)");
   strictEqual((await ask(node, "execute", "CALL modules.deploy(?)", { params: [MODULE] })).status, 200);
   let count = 0;
-  const goesOn = async (): Promise<void> => {
+  const continues = async (): Promise<void> => {
     strictEqual((await ask(node, "execute", "CALL m.add()")).status, 200);
     count++;
     const { body } = await ask(node, "query", "CALL m.count()");
     strictEqual(body.rows[0][0], `${count}`);
   };
-  await goesOn();
+  await continues();
   const ends = async (kind: "execute" | "query", sql: string, code: RegExp, timeout_ms = 10_000) => {
     const { body } = await ask(node, kind, sql, { timeout_ms });
     match(body.error?.code, code, sql);
-    await goesOn();
+    await continues();
   };
   await ends("execute", "CALL m.loop()", /^statement_timeout$/);
   await ends("execute", "CALL m.memory()", /^procedure_failed$/);

@@ -7,7 +7,7 @@ import { freePorts } from "../support/free_ports.ts";
 export const PRESENT_PROGRAM = new URL("../../main.ts", import.meta.url).pathname;
 const CONDITION_MS_MAX = 60_000;
 
-export interface JsonAnswer {
+export interface JsonResponse {
   readonly status: number;
   // deno-lint-ignore no-explicit-any walraft/no-any -- answers of a foreign process, looked at field by field in tests
   readonly body: any;
@@ -16,7 +16,7 @@ export interface JsonAnswer {
 /** One `walraft serve`. Ports are chosen once and kept over restarts. */
 export class NodeProcess {
   readonly name: string;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** May be changed before a start. */
   httpPort: number;
   raftPort: number;
@@ -37,9 +37,9 @@ export class NodeProcess {
   #hasEnded = false;
   #output: Promise<string> = Promise.resolve("");
 
-  constructor(name: string, dataFolder: string, firstStart: readonly string[], extra: readonly string[]) {
+  constructor(name: string, dataDirectory: string, firstStart: readonly string[], extra: readonly string[]) {
     this.name = name;
-    this.dataFolder = dataFolder;
+    this.dataDirectory = dataDirectory;
     this.#firstStart = firstStart;
     this.extra = [...extra];
     this.httpPort = freePorts(2);
@@ -95,7 +95,7 @@ export class NodeProcess {
         this.program,
         "serve",
         "--data",
-        this.dataFolder,
+        this.dataDirectory,
         "--http",
         `127.0.0.1:${this.httpPort}`,
         "--raft",
@@ -176,7 +176,7 @@ export class NodeProcess {
     path: string,
     body?: unknown,
     headers: HeadersInit = {},
-  ): Promise<JsonAnswer> {
+  ): Promise<JsonResponse> {
     const raw = body instanceof Uint8Array;
     using client = this.authority === undefined
       ? undefined
@@ -195,11 +195,11 @@ export class NodeProcess {
     return { status: response.status, body: text.startsWith("{") ? JSON.parse(text) : text };
   }
 
-  execute(sql: string, params: unknown = [], headers: HeadersInit = {}): Promise<JsonAnswer> {
+  execute(sql: string, params: unknown = [], headers: HeadersInit = {}): Promise<JsonResponse> {
     return this.request("POST", "/v1/databases/main/execute", { sql, params }, headers);
   }
 
-  query(sql: string, options: Record<string, unknown> = {}): Promise<JsonAnswer> {
+  query(sql: string, options: Record<string, unknown> = {}): Promise<JsonResponse> {
     return this.request("POST", "/v1/databases/main/query", { sql, ...options });
   }
 
@@ -219,8 +219,8 @@ export class ProcessCluster {
   readonly #extra: readonly string[];
   readonly #program: string;
 
-  constructor(folder: string, extra: readonly string[], program = PRESENT_PROGRAM) {
-    this.folder = folder;
+  constructor(directory: string, extra: readonly string[], program = PRESENT_PROGRAM) {
+    this.folder = directory;
     this.#extra = extra;
     this.#program = program;
   }
@@ -237,8 +237,8 @@ export class ProcessCluster {
     program = PRESENT_PROGRAM,
     environment: Readonly<Record<string, string>> = {},
   ): Promise<ProcessCluster> {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
-    const cluster = new ProcessCluster(folder, extra, program);
+    const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
+    const cluster = new ProcessCluster(directory, extra, program);
     cluster.environment = environment;
     for (let i = 0; i < size; i++) cluster.addNode();
     for (const node of cluster.nodes) node.start();

@@ -69,8 +69,8 @@ Deno.test("what fails after it was queued is told on every node; what cannot be 
       );
     strictEqual((await execute({})).body.error.field, "queued");
     strictEqual((await execute({ dry_run: true }, { "idempotency-key": "k" })).body.error.field, "queued");
-    const answer = await execute({ guard: true }, { "idempotency-key": "k" });
-    strictEqual(answer.body.error.code, "statement_refused");
+    const response = await execute({ guard: true }, { "idempotency-key": "k" });
+    strictEqual(response.body.error.code, "statement_refused");
     const queued = await execute({}, { "idempotency-key": `k-${node.name}` });
     deepStrictEqual([queued.status, queued.body.queued], [202, true]);
   }

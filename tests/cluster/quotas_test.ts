@@ -2,7 +2,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { WireCluster } from "../dqlite/wire_cluster.ts";
-import { eventually, type JsonAnswer, type NodeProcess } from "./process_cluster.ts";
+import { eventually, type JsonResponse, type NodeProcess } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const KIB_200 = "INSERT INTO t VALUES (zeroblob(204800))";
@@ -19,15 +19,15 @@ function execute(
   database: string,
   sql: string,
   headers: HeadersInit = {},
-): Promise<JsonAnswer> {
+): Promise<JsonResponse> {
   return node.request("POST", `/v1/databases/${database}/execute`, { sql }, headers);
 }
 
-function query(node: NodeProcess, database: string, sql: string, timeoutMs = 10_000): Promise<JsonAnswer> {
+function query(node: NodeProcess, database: string, sql: string, timeoutMs = 10_000): Promise<JsonResponse> {
   return node.request("POST", `/v1/databases/${database}/query`, { sql, timeout_ms: timeoutMs });
 }
 
-function mustBeDone({ status, body }: JsonAnswer): void {
+function mustBeDone({ status, body }: JsonResponse): void {
   strictEqual(status, 200, JSON.stringify(body));
 }
 
@@ -103,16 +103,16 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
       });
     for (const node of cluster.nodes) {
       // However slow this machine is, they do not take one second each.
-      const answers = await Promise.all(Array.from({ length: 30 }, () => write(node)));
-      const bodies = await Promise.all(answers.map((answer) => answer.json()));
-      const at = answers.findIndex(({ status }) => status === 429);
+      const responses = await Promise.all(Array.from({ length: 30 }, () => write(node)));
+      const bodies = await Promise.all(responses.map((response) => response.json()));
+      const at = responses.findIndex(({ status }) => status === 429);
       ok(at >= 0, JSON.stringify(bodies));
       const { code, retry, limit } = bodies[at].error;
       deepStrictEqual([code, retry, limit], ["rate_limited", "safe", {
         name: "writes_per_second",
         value: 1,
       }]);
-      strictEqual(answers[at]!.headers.get("retry-after"), "1");
+      strictEqual(responses[at]!.headers.get("retry-after"), "1");
       const reads = Array.from({ length: 30 }, () => query(node, "greedy", "SELECT count(*) FROM t"));
       (await Promise.all(reads)).forEach(mustBeDone);
     }

@@ -3,7 +3,7 @@ import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.
 import { walraft } from "./run_walraft.ts";
 
 async function recover(node: NodeProcess, ...flags: string[]): Promise<{ code: number; printed: string }> {
-  const { code, stdout, stderr } = await walraft(["recover", "--data", node.dataFolder, ...flags]);
+  const { code, stdout, stderr } = await walraft(["recover", "--data", node.dataDirectory, ...flags]);
   return { code, printed: stdout + stderr };
 }
 
@@ -15,11 +15,11 @@ Deno.test("One member of a lost cluster becomes a new one, which the old members
   const { cluster_id: oldId, node_id: id } = (await second.request("GET", "/v1/cluster")).body;
   await Promise.all(cluster.nodes.map((node) => node.kill()));
 
-  const told = await recover(second);
-  strictEqual(told.code, 1, told.printed);
-  match(told.printed, /database +main: complete/);
-  match(told.printed, new RegExp(`cut off +member 1 at 127.0.0.1:${first.raftPort}`));
-  match(told.printed, /Nothing was changed/);
+  const reported = await recover(second);
+  strictEqual(reported.code, 1, reported.printed);
+  match(reported.printed, /database +main: complete/);
+  match(reported.printed, new RegExp(`cut off +member 1 at 127.0.0.1:${first.raftPort}`));
+  match(reported.printed, /Nothing was changed/);
   const done = await recover(second, "--yes");
   strictEqual(done.code, 0, done.printed);
 
@@ -34,7 +34,7 @@ Deno.test("One member of a lost cluster becomes a new one, which the old members
     "the old member has tried",
     async () => (await first.request("GET", "/v1/cluster")).status === 200,
   );
-  await Deno.remove(third.dataFolder, { recursive: true });
+  await Deno.remove(third.dataDirectory, { recursive: true });
   third.restartAsJoiner(second);
   await eventually(
     "the third machine is ready",

@@ -43,13 +43,13 @@ Deno.test("a table that others refer to is rebuilt through any member, and no ro
     strictEqual(await childRows(db), 3, "a batch that says so");
 
     const lossy = statements.map((sql) => sql.replace("FROM `parent`", "FROM `parent` WHERE id = 1"));
-    const isRefused = (error: unknown) => {
+    const isRejected = (error: unknown) => {
       ok(isWalraftError(error, "constraint_failed"), String(error));
       match(error.message, /rows of child \(1\) refer to rows that it has removed/);
       return true;
     };
-    await rejects(db.batch(lossy, { foreignKeys: "off" }), isRefused);
-    await rejects(db.migrate([FAMILY, REBUILD, lossy], { foreignKeys: "off" }), isRefused);
+    await rejects(db.batch(lossy, { foreignKeys: "off" }), isRejected);
+    await rejects(db.migrate([FAMILY, REBUILD, lossy], { foreignKeys: "off" }), isRejected);
     await db.batch(lossy, { foreignKeys: "unchecked" });
     strictEqual(await childRows(db), 3);
 

@@ -5,10 +5,10 @@ const OLD = "old-7be1c2f0-7be1c2f0-7be1c2f0-7be1";
 const NEW = "new-40d9a6e3-40d9a6e3-40d9a6e3-40d9";
 
 Deno.test("a cluster changes its secret node by node, and serves all the while", async (test) => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
-  const file = `${folder}/secret`;
+  const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
+  const file = `${directory}/secret`;
   await Deno.writeTextFile(file, OLD);
-  await using cluster = new ProcessCluster(folder, ["--cluster-secret-file", file]);
+  await using cluster = new ProcessCluster(directory, ["--cluster-secret-file", file]);
   for (let i = 0; i < 3; i++) cluster.addNode().start();
   await cluster.ready();
   strictEqual((await cluster.nodes[0]?.execute("CREATE TABLE t (v INTEGER PRIMARY KEY)"))?.status, 200);

@@ -29,11 +29,11 @@ async function isReady(url: string): Promise<boolean> {
 }
 
 Deno.test("the unit that `walraft service` prints runs a node", async (test) => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const port = freePorts(2);
   const url = `http://127.0.0.1:${port}`;
   const addresses = ["--http", `127.0.0.1:${port}`, "--raft", `127.0.0.1:${port + 1}`];
-  const { stdout: unit, stderr } = await walraft(["service", "--data", `${folder}/data`, ...addresses]);
+  const { stdout: unit, stderr } = await walraft(["service", "--data", `${directory}/data`, ...addresses]);
   strictEqual(stderr, "");
 
   await test.step("its command, until SIGTERM", async () => {
@@ -76,5 +76,5 @@ Deno.test("the unit that `walraft service` prints runs a node", async (test) => 
       }
     },
   });
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 });

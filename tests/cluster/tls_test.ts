@@ -14,8 +14,8 @@ class TlsCluster extends ProcessCluster {
   readonly dqlitePorts: number[] = [];
 
   static async three(authority: TestAuthority): Promise<TlsCluster> {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-tls-" });
-    const cluster = new TlsCluster(folder, ["--token", TOKEN, "--tls-ca", authority.file]);
+    const directory = await Deno.makeTempDir({ prefix: "walraft-tls-" });
+    const cluster = new TlsCluster(directory, ["--token", TOKEN, "--tls-ca", authority.file]);
     for (let i = 0; i < 3; i++) {
       const node = cluster.addNode();
       node.authority = authority.text;

@@ -9,7 +9,7 @@ import {
   items,
   restore,
   storeAt,
-  temporaryFolder,
+  temporaryDirectory,
 } from "../archive/restore_command.ts";
 import { runCommand } from "../support/run_command.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
@@ -27,7 +27,7 @@ async function undoneIn(client: Client): Promise<string[]> {
 }
 
 Deno.test("patterns skip a database that a rollback kept, and fail if they select nothing", async () => {
-  using directory = temporaryFolder();
+  using directory = temporaryDirectory();
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
   const client = clientOf(cluster);
   const url = cluster.running[0]!.url;
@@ -59,7 +59,7 @@ Deno.test("patterns skip a database that a rollback kept, and fail if they selec
 });
 
 Deno.test("restore --all keeps the mark and the paused timers, from an archive and from a backup", async () => {
-  using directory = temporaryFolder();
+  using directory = temporaryDirectory();
   const [archive, backup, module] = ["archive", "backup", "clock.ts"].map((name) =>
     `${directory.path}/${name}`
   ) as [string, string, string];

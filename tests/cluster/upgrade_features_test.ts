@@ -1,7 +1,7 @@
 /** A rolling upgrade from 365f2a9a, with modules, jobs, branches and an archive that the release's own CLI and client created. */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
-import { archived, storeAt, temporaryFolder } from "../archive/restore_command.ts";
+import { archived, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
 import { RELEASES, writeOlderProgram } from "./older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
@@ -27,7 +27,7 @@ const SALES_PER_STEP = 10;
 type OlderClient = any;
 
 Deno.test("upgrade from 365f2a9: modules, jobs, branches and the archive survive under load", async (test) => {
-  using release = temporaryFolder();
+  using release = temporaryDirectory();
   const missing = await writeOlderProgram(RELEASES[3]!, release.path);
   await test.step({
     name: missing === undefined ? "node by node" : `skipped without the history: ${missing}`,

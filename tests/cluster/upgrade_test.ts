@@ -44,16 +44,16 @@ function fromEachRelease(
 ): void {
   for (const commit of releases) {
     Deno.test(`upgrade from ${commit.slice(0, 7)}: ${name}`, async (test) => {
-      const folder = await Deno.makeTempDir({ prefix: "walraft-upgrade-" });
-      await using cluster = new ProcessCluster(folder, flags);
-      const missing = await writeOlderProgram(commit, folder);
+      const directory = await Deno.makeTempDir({ prefix: "walraft-upgrade-" });
+      await using cluster = new ProcessCluster(directory, flags);
+      const missing = await writeOlderProgram(commit, directory);
       for (let i = 0; i < NODE_COUNT; i++) cluster.addNode();
       await test.step({
         name: missing === undefined
           ? "nothing is lost or doubled"
           : `skipped without the history: ${missing}`,
         ignore: missing !== undefined,
-        fn: () => body(cluster, `${folder}/main.ts`, commit === FIRST_RELEASE),
+        fn: () => body(cluster, `${directory}/main.ts`, commit === FIRST_RELEASE),
       });
     });
   }
@@ -150,7 +150,7 @@ fromEachRelease(
     for (const node of cluster.nodes) await node.kill();
     await startAll(cluster, PRESENT_PROGRAM);
     await last.stop();
-    await Deno.remove(last.dataFolder, { recursive: true });
+    await Deno.remove(last.dataDirectory, { recursive: true });
     last.restartAsJoiner(first);
     await ready(cluster);
     await lead(last);
@@ -246,7 +246,7 @@ fromEachRelease(
 async function haveVersion(cluster: ProcessCluster, version: number): Promise<void> {
   await eventually(`node.json has version ${version} everywhere`, async () => {
     const texts = await Promise.all(
-      cluster.nodes.map(({ dataFolder }) => Deno.readTextFile(`${dataFolder}/node.json`)),
+      cluster.nodes.map(({ dataDirectory }) => Deno.readTextFile(`${dataDirectory}/node.json`)),
     );
     return texts.every((text) => JSON.parse(text).formatVersion === version);
   });

@@ -12,11 +12,11 @@ const BATCH = "/v1/databases/main/batch";
 /** Both forms of a write that empties the table. */
 async function deleteAll(node: NodeProcess, options: object): Promise<readonly [number, string, string][]> {
   const headers = { "idempotency-key": crypto.randomUUID() };
-  const answers = [
+  const responses = [
     await node.request("POST", EXECUTE, { sql: "DELETE FROM t", ...options }, headers),
     await node.request("POST", BATCH, { statements: ["DELETE FROM t"], ...options }, headers),
   ];
-  return answers.map(({ status, body }) => [status, body.error?.code ?? "", body.error?.message ?? ""]);
+  return responses.map(({ status, body }) => [status, body.error?.code ?? "", body.error?.message ?? ""]);
 }
 
 async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
@@ -28,11 +28,11 @@ async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
 
 for (const commit of RELEASES_TO_0_2) {
   Deno.test(`options of a write beside members of ${commit.slice(0, 7)}`, async (test) => {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-options-" });
-    await using cluster = new ProcessCluster(folder, FLAGS);
-    const missing = await writeOlderProgram(commit, folder);
+    const directory = await Deno.makeTempDir({ prefix: "walraft-options-" });
+    await using cluster = new ProcessCluster(directory, FLAGS);
+    const missing = await writeOlderProgram(commit, directory);
     const [older, present] = [cluster.addNode(), cluster.addNode()];
-    older.program = `${folder}/main.ts`;
+    older.program = `${directory}/main.ts`;
     present.program = PRESENT_PROGRAM;
     await test.step({
       name: missing === undefined

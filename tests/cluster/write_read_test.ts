@@ -99,8 +99,8 @@ Deno.test("three nodes: write on every node, read at every level everywhere", as
         "VACUUM INTO 'copy.db'",
       ]
     ) {
-      const refused = await first!.execute(sql);
-      strictEqual(refused.status, 400, `${sql}: ${JSON.stringify(refused.body)}`);
+      const rejected = await first!.execute(sql);
+      strictEqual(rejected.status, 400, `${sql}: ${JSON.stringify(rejected.body)}`);
     }
     const write = await first!.query("DELETE FROM log");
     strictEqual(write.body.error.code, "read_only");

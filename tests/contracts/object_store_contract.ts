@@ -57,17 +57,17 @@ export function objectStoreContract(
   });
 
   test("takes an object of many pieces, and only one such of a name", async (store) => {
-    const pieces = [5 * MIB, 8 * MIB, 100, 4 * MIB, 7].map((size, at) => new Uint8Array(size).fill(at + 1));
-    const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
-    assert.equal(await store.put("a/0009/1", stream(pieces), TIME_MS), true);
-    assert.equal(await store.put("a/0009/1", stream([...pieces].reverse()), TIME_MS), false);
+    const chunks = [5 * MIB, 8 * MIB, 100, 4 * MIB, 7].map((size, at) => new Uint8Array(size).fill(at + 1));
+    const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    assert.equal(await store.put("a/0009/1", stream(chunks), TIME_MS), true);
+    assert.equal(await store.put("a/0009/1", stream([...chunks].reverse()), TIME_MS), false);
     const [found] = await all(store.list("a/"));
     assert.equal(found?.bytes, bytes);
     const object = await store.get("a/0009/1");
     let at = 0;
-    for (const piece of pieces) {
-      assert.ok(object?.subarray(at, at + piece.length).every((byte) => byte === piece[0]));
-      at += piece.length;
+    for (const chunk of chunks) {
+      assert.ok(object?.subarray(at, at + chunk.length).every((byte) => byte === chunk[0]));
+      at += chunk.length;
     }
   });
 
@@ -109,9 +109,9 @@ export function objectStoreContract(
     for (const name of ["b/0000/1", "b/0001/1", "b/dropped/1", "a-b/0000/1", "top"]) {
       await store.put(name, [text(name)], TIME_MS);
     }
-    assert.deepEqual(await all(store.listFolders("")), ["a-b", "b"]);
-    assert.deepEqual(await all(store.listFolders("b/")), ["0000", "0001", "dropped"]);
-    assert.deepEqual(await all(store.listFolders("none/")), []);
+    assert.deepEqual(await all(store.listDirectories("")), ["a-b", "b"]);
+    assert.deepEqual(await all(store.listDirectories("b/")), ["0000", "0001", "dropped"]);
+    assert.deepEqual(await all(store.listDirectories("none/")), []);
   });
 
   test("removes objects, and folders with their last one", async (store) => {
@@ -120,7 +120,7 @@ export function objectStoreContract(
     await store.remove([]);
     assert.equal(await store.get("a/0000/1"), undefined);
     assert.deepEqual(await names(store.list("")), ["b/0000/1"]);
-    assert.deepEqual(await all(store.listFolders("")), ["b"]);
+    assert.deepEqual(await all(store.listDirectories("")), ["b"]);
     assert.equal(await store.put("a/0000/1", [text("again")], TIME_MS), true);
   });
 }
@@ -133,8 +133,8 @@ async function names(list: ReturnType<ObjectStore["list"]>): Promise<string[]> {
   return (await all(list)).map(({ name }) => name);
 }
 
-async function* stream(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  for (const piece of pieces) yield await Promise.resolve(piece);
+async function* stream(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  for (const chunk of chunks) yield await Promise.resolve(chunk);
 }
 
 function text(content: string): Uint8Array {

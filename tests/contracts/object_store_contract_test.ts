@@ -12,9 +12,9 @@ objectStoreContract("MemoryObjectStore", () => {
 const deps = { clock: new SystemClock(), random: new SystemRandom() };
 
 objectStoreContract("FolderStore", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft_archive_" });
-  const close = () => Deno.remove(folder, { recursive: true });
-  return { store: openStore(`file://${folder}/archive`, deps), close };
+  const directory = await Deno.makeTempDir({ prefix: "walraft_archive_" });
+  const close = () => Deno.remove(directory, { recursive: true });
+  return { store: openStore(`file://${directory}/archive`, deps), close };
 });
 
 const minio = isMinioMissing ? undefined : await Minio.start();

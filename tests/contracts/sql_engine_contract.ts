@@ -38,13 +38,13 @@ class RecordingFiles {
 
 class RecordedFile implements EngineFile {
   isFull = false;
-  #room = new Uint8Array(0);
+  #space = new Uint8Array(0);
   #size = 0;
 
   constructor(readonly owner: RecordingFiles, readonly name: string) {}
 
   get bytes(): Uint8Array {
-    return this.#room.subarray(0, this.#size);
+    return this.#space.subarray(0, this.#size);
   }
 
   read(into: Uint8Array, offset: number): number {
@@ -58,18 +58,18 @@ class RecordedFile implements EngineFile {
     if (this.isFull) return false;
     this.owner.calls.push(`${this.name} write`);
     const end = offset + bytes.length;
-    if (end > this.#room.length) {
+    if (end > this.#space.length) {
       const grown = new Uint8Array(2 * end);
       grown.set(this.bytes);
-      this.#room = grown;
+      this.#space = grown;
     }
     this.#size = Math.max(this.#size, end);
-    this.#room.set(bytes, offset);
+    this.#space.set(bytes, offset);
     return true;
   }
 
   truncate(size: number): void {
-    this.#room.fill(0, size);
+    this.#space.fill(0, size);
     this.#size = size;
   }
 
@@ -513,7 +513,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     const schema = 'CREATE TABLE IF NOT EXISTS t(a CHECK (a <> "abc"))';
     const { quotedTexts, quotedTextsInSchema } = EngineOption;
     for (
-      const [option, accepted, refused] of [[quotedTexts, query, schema], [
+      const [option, accepted, rejected] of [[quotedTexts, query, schema], [
         quotedTextsInSchema,
         schema,
         query,
@@ -523,7 +523,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
       connection.setOption(quotedTextsInSchema, option === quotedTextsInSchema);
       run(connection, accepted);
       assert.throws(
-        () => run(connection, refused),
+        () => run(connection, rejected),
         /no such column: "abc" - should this be a string literal/,
       );
     }
@@ -533,9 +533,9 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     const { connection } = await openWriter(load());
     const native = new DatabaseSync(":memory:");
     const random = new SeededRandom(3);
-    const pieces = ["61", "62", "61 62", "00", "c3 a9", "e2 82 ac", "f0 9f a6 8a", "a9", "ff"];
+    const chunks = ["61", "62", "61 62", "00", "c3 a9", "e2 82 ac", "f0 9f a6 8a", "a9", "ff"];
     const bytes = () =>
-      Array.from({ length: random.integer(0, 5) }, () => random.pick(pieces)).join("").replaceAll(" ", "");
+      Array.from({ length: random.integer(0, 5) }, () => random.pick(chunks)).join("").replaceAll(" ", "");
     const value = () =>
       random.pick([`x'${bytes()}'`, `CAST(x'${bytes()}' AS TEXT)`, "1.5", "151", "5", "NULL", "zeroblob(2)"]);
     const long = [

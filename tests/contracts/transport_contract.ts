@@ -236,8 +236,8 @@ function callContract(withPair: WithPair): void {
       seen.push(from, method, [...body]);
       return Promise.resolve(new Uint8Array([7, 8]));
     };
-    const answer = await settle(harness, one.call(2, "write", new Uint8Array([1, 2]), 1_000));
-    deepEqual([...answer], [7, 8]);
+    const respond = await settle(harness, one.call(2, "write", new Uint8Array([1, 2]), 1_000));
+    deepEqual([...respond], [7, 8]);
     deepEqual(seen, [1, "write", [1, 2]]);
   });
 
@@ -246,9 +246,9 @@ function callContract(withPair: WithPair): void {
     heardByTwo.serve = (_from, _method, body) => new Promise((resolve) => waiting.push(() => resolve(body)));
     const calls = [1, 2, 3, 4].map((value) => one.call(2, "echo", new Uint8Array([value]), 1_000));
     await harness.until("all calls are served", () => waiting.length === 4);
-    for (const answer of waiting.reverse()) answer();
-    const answers = await settle(harness, Promise.all(calls));
-    deepEqual(answers.map((answer) => answer[0]), [1, 2, 3, 4]);
+    for (const respond of waiting.reverse()) respond();
+    const responses = await settle(harness, Promise.all(calls));
+    deepEqual(responses.map((respond) => respond[0]), [1, 2, 3, 4]);
   });
 
   withPair("call() rejects with the error of the other member", async ({ harness, one, heardByTwo }) => {
@@ -292,11 +292,11 @@ function callContract(withPair: WithPair): void {
   withPair("doubt() leaves the calls to a living member alone", async ({ harness, one, heardByTwo }) => {
     const { promise, resolve } = Promise.withResolvers<Uint8Array>();
     heardByTwo.serve = () => promise;
-    const answer = one.call(2, "write", new Uint8Array(), 60_000);
+    const respond = one.call(2, "write", new Uint8Array(), 60_000);
     one.doubt(2);
     for (let i = 0; i < 200; i++) await harness.pass(20);
     resolve(new Uint8Array([7]));
-    deepEqual([...await settle(harness, answer)], [7]);
+    deepEqual([...await settle(harness, respond)], [7]);
   });
 }
 
@@ -341,8 +341,8 @@ function lossContract(withPair: WithPair): void {
       await untilHeard(harness, one, heardByTwo, 1, 2);
       ok(heardByOne.connected.length > before, "told again");
       ok(heardByOne.connected.every((peer) => peer === 2));
-      const answer = await settle(harness, one.call(2, "echo", new Uint8Array([3]), 10_000));
-      deepEqual([...answer], [3]);
+      const respond = await settle(harness, one.call(2, "echo", new Uint8Array([3]), 10_000));
+      deepEqual([...respond], [3]);
       await again.close();
     },
   );
@@ -375,13 +375,13 @@ function lossContract(withPair: WithPair): void {
   );
 
   withPair("setPeers() lets calls of a removed peer be answered", async ({ harness, one, heardByTwo }) => {
-    let answer: (() => void) | undefined;
-    heardByTwo.serve = (_from, _method, body) => new Promise((resolve) => (answer = () => resolve(body)));
+    let respond: (() => void) | undefined;
+    heardByTwo.serve = (_from, _method, body) => new Promise((resolve) => (respond = () => resolve(body)));
     const removal = one.call(2, "remove_member", new Uint8Array([1]), 10_000);
-    await harness.until("the call is served", () => answer !== undefined);
+    await harness.until("the call is served", () => respond !== undefined);
     harness.connect(2, []);
     await harness.pass(1);
-    answer?.();
+    respond?.();
     deepEqual([...await settle(harness, removal)], [1]);
     harness.connect(2, [1]);
   });

@@ -39,7 +39,7 @@ async function greeted(wire: WireNode): Promise<WireClient> {
 }
 
 /** Index of the answer, and values of its rows where it has columns. */
-async function answered(client: WireClient, request: ReadRequest | WriteRequest) {
+async function responded(client: WireClient, request: ReadRequest | WriteRequest) {
   const head = await client.expect("head", request);
   const outcomes: unknown[] = [];
   while (outcomes.length < head.outcomes) {
@@ -53,7 +53,7 @@ async function answered(client: WireClient, request: ReadRequest | WriteRequest)
   return { ...head, outcomes };
 }
 
-async function refused(client: WireClient, request: ReadRequest | WriteRequest): Promise<string> {
+async function rejected(client: WireClient, request: ReadRequest | WriteRequest): Promise<string> {
   const { error, retry, mayHaveCommitted } = await client.expect("error", request);
   return `${error.code} ${error.details.field ?? ""} ${retry} ${mayHaveCommitted}`;
 }
@@ -71,18 +71,18 @@ Deno.test("calls: without a Hello they are requests that nobody knows", async ()
     kind: "greeting",
     version: 1,
   });
-  strictEqual((await answered(client, read("SELECT 1"))).outcomes.length, 1);
+  strictEqual((await responded(client, read("SELECT 1"))).outcomes.length, 1);
   deepStrictEqual(await client.values("SELECT 2"), [[2]], "the requests of dqlite go on beside them");
 });
 
 Deno.test("calls: a write answers with index, changes and rows of RETURNING; a read with types and age", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
-  const created = await answered(
+  const created = await responded(
     client,
     write([statement("CREATE TABLE t (a INTEGER PRIMARY KEY, b, at DATETIME, f BOOLEAN)")]),
   );
-  const inserted = await answered(
+  const inserted = await responded(
     client,
     write([
       statement(
@@ -96,7 +96,7 @@ Deno.test("calls: a write answers with index, changes and rows of RETURNING; a r
   );
   ok(inserted.index > created.index);
   deepStrictEqual(inserted.outcomes, [[2, 2, ["INTEGER", ""], [[1, 1.5], [2, null]]]]);
-  const batch = await answered(
+  const batch = await responded(
     client,
     write([
       statement("DELETE FROM t WHERE a = 2"),
@@ -109,7 +109,10 @@ Deno.test("calls: a write answers with index, changes and rows of RETURNING; a r
   deepStrictEqual(batch.outcomes, [[1, 0, [], []], [0, 0, [""], [[1]]], [0, 0, [], []]]);
   strictEqual(batch.ageMs, undefined);
   // Values as SQLite stores them, not as declared types would have them.
-  const shown = await answered(client, read("SELECT *, x'00ff' FROM t", { level: "index", at: batch.index }));
+  const shown = await responded(
+    client,
+    read("SELECT *, x'00ff' FROM t", { level: "index", at: batch.index }),
+  );
   deepStrictEqual(shown.outcomes, [[0, 0, ["INTEGER", "", "DATETIME", "BOOLEAN", ""], [[
     1,
     1.5,
@@ -120,7 +123,7 @@ Deno.test("calls: a write answers with index, changes and rows of RETURNING; a r
   strictEqual(shown.index, batch.index);
   ok(shown.ageMs !== undefined && shown.ageMs < 5_000);
   const named = { ...statement("SELECT :b - $a", 1, 5), names: ["a", ":b"] };
-  deepStrictEqual((await answered(client, read("", { statement: named }))).outcomes, [[0, 0, [""], [[
+  deepStrictEqual((await responded(client, read("", { statement: named }))).outcomes, [[0, 0, [""], [[
     4,
   ]]]]);
 });
@@ -128,23 +131,23 @@ Deno.test("calls: a write answers with index, changes and rows of RETURNING; a r
 Deno.test("calls: a key is answered once, and the whole answer comes back (promise 5)", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
-  await answered(client, write([statement("CREATE TABLE t (a INTEGER PRIMARY KEY)")]));
+  await responded(client, write([statement("CREATE TABLE t (a INTEGER PRIMARY KEY)")]));
   const request = write([statement("INSERT INTO t DEFAULT VALUES RETURNING a")], { idempotencyKey: "k" });
-  const first = await answered(client, request);
+  const first = await responded(client, request);
   const other = await greeted(wire);
-  const second = await answered(other, request);
+  const second = await responded(other, request);
   deepStrictEqual([first.isReplayed, second.isReplayed], [false, true]);
   deepStrictEqual(second.outcomes, first.outcomes);
   const batch = write([statement("INSERT INTO t DEFAULT VALUES"), statement("SELECT max(a) FROM t")], {
     idempotencyKey: "b",
     isBatch: true,
   });
-  deepStrictEqual((await answered(client, batch)).outcomes, (await answered(other, batch)).outcomes);
-  deepStrictEqual((await answered(client, read("SELECT count(*) FROM t"))).outcomes, [[0, 0, [""], [[
+  deepStrictEqual((await responded(client, batch)).outcomes, (await responded(other, batch)).outcomes);
+  deepStrictEqual((await responded(client, read("SELECT count(*) FROM t"))).outcomes, [[0, 0, [""], [[
     2,
   ]]]]);
   match(
-    await refused(client, { ...request, statements: [statement("DELETE FROM t")] }),
+    await rejected(client, { ...request, statements: [statement("DELETE FROM t")] }),
     /^idempotency_mismatch/,
   );
 });
@@ -152,38 +155,38 @@ Deno.test("calls: a key is answered once, and the whole answer comes back (promi
 Deno.test("calls: what is wrong is refused with the whole error, and the connection goes on", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
-  await answered(client, write([statement("CREATE TABLE t (a UNIQUE)")]));
-  strictEqual(await refused(client, read("SELEC 1")), "sql_error  never false");
-  strictEqual(await refused(client, read("DELETE FROM t")), "read_only  never false");
-  strictEqual(await refused(client, read("")), "bad_request statements[0].sql never false");
+  await responded(client, write([statement("CREATE TABLE t (a UNIQUE)")]));
+  strictEqual(await rejected(client, read("SELEC 1")), "sql_error  never false");
+  strictEqual(await rejected(client, read("DELETE FROM t")), "read_only  never false");
+  strictEqual(await rejected(client, read("")), "bad_request statements[0].sql never false");
   strictEqual(
-    await refused(client, read("SELECT 1", { database: "../x" })),
+    await rejected(client, read("SELECT 1", { database: "../x" })),
     "bad_request database never false",
   );
   strictEqual(
-    await refused(client, read("SELECT 1", { timeoutMs: 0 })),
+    await rejected(client, read("SELECT 1", { timeoutMs: 0 })),
     "bad_request timeout_ms never false",
   );
   strictEqual(
-    await refused(client, read("SELECT 1", { timeoutMs: 600_001 })),
+    await rejected(client, read("SELECT 1", { timeoutMs: 600_001 })),
     "bad_request timeout_ms never false",
   );
-  strictEqual(await refused(client, write([])), "bad_request statements never false");
+  strictEqual(await rejected(client, write([])), "bad_request statements never false");
   const two = [statement("SELECT 1"), statement("SELECT 2")];
-  strictEqual(await refused(client, write(two)), "bad_request statements never false");
+  strictEqual(await rejected(client, write(two)), "bad_request statements never false");
   strictEqual(
-    await refused(client, write(two, { isBatch: true, idempotencyKey: "k".repeat(257) })),
+    await rejected(client, write(two, { isBatch: true, idempotencyKey: "k".repeat(257) })),
     "bad_request idempotency_key never false",
   );
   strictEqual(
-    await refused(
+    await rejected(
       client,
       read("", { statement: statement("SELECT ?", ...new Array<null>(32_767).fill(null)) }),
     ),
     "bad_request statements[0].params never false",
   );
   strictEqual(
-    await refused(client, read("SELECT 1", { level: "index", at: 1e9, timeoutMs: 20 })),
+    await rejected(client, read("SELECT 1", { level: "index", at: 1e9, timeoutMs: 20 })),
     "index_not_reached  safe false",
   );
   const failed = await client.expect(
@@ -191,21 +194,21 @@ Deno.test("calls: what is wrong is refused with the whole error, and the connect
     write([two[0]!, statement("INSERT INTO t VALUES (1), (1)")], { isBatch: true }),
   );
   deepStrictEqual([failed.error.code, failed.error.details.statement_index], ["constraint_failed", 1]);
-  deepStrictEqual((await answered(client, read("SELECT * FROM t"))).outcomes, [[0, 0, [""], []]]);
+  deepStrictEqual((await responded(client, read("SELECT * FROM t"))).outcomes, [[0, 0, [""], []]]);
 });
 
 Deno.test("calls: a time limit and an Interrupt stop a query; answers of many parts arrive whole", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
-  await answered(client, write([statement("CREATE TABLE t (a)")]));
+  await responded(client, write([statement("CREATE TABLE t (a)")]));
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
-  match(await refused(client, read(endless, { timeoutMs: 50 })), /^statement_timeout/);
+  match(await rejected(client, read(endless, { timeoutMs: 50 })), /^statement_timeout/);
   await client.send(read(endless, { timeoutMs: 600_000 }), { kind: "interrupt", databaseId: 0 });
   const stopped = await client.receive();
   deepStrictEqual(stopped.kind === "error" && stopped.error.code, "cancelled");
   deepStrictEqual(await client.receive(), { kind: "empty" });
   const many =
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) SELECT i, 'row' FROM n";
-  const [outcome] = (await answered(client, read(many))).outcomes as [[number, number, string[], unknown[]]];
+  const [outcome] = (await responded(client, read(many))).outcomes as [[number, number, string[], unknown[]]];
   deepStrictEqual([outcome[3].length, outcome[3].at(-1)], [30_000, [30_000, "row"]]);
 });

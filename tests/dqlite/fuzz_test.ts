@@ -62,7 +62,7 @@ function spoiledFrame(random: SeededRandom): Uint8Array {
   return frame;
 }
 
-async function sendInPieces(client: WireClient, bytes: Uint8Array, random: SeededRandom): Promise<void> {
+async function sendInChunks(client: WireClient, bytes: Uint8Array, random: SeededRandom): Promise<void> {
   for (let sent = 0; sent < bytes.length;) {
     const end = Math.min(bytes.length, sent + 1 + Math.floor(random.next() * 64));
     await client.sendBytes(bytes.subarray(sent, end));
@@ -78,29 +78,29 @@ async function until(condition: () => boolean): Promise<void> {
 Deno.test("whatever clients send, the server answers or closes, and goes on for others", async () => {
   const random = new SeededRandom(7);
   await using wire = await WireNode.start();
-  const sound = await wire.open();
-  await sound.run("CREATE TABLE t (a)");
-  let answers = 0;
+  const intact = await wire.open();
+  await intact.run("CREATE TABLE t (a)");
+  let responses = 0;
   const kinds = new Set<number>();
   for (let connection = 0; connection < CONNECTIONS; connection++) {
     const client = await wire.open();
     for (let frame = 0; frame < FRAMES_EACH; frame++) {
       try {
-        await sendInPieces(client, spoiledFrame(random), random);
-        const answer = await client.frame();
-        if (answer === undefined) break;
-        kinds.add(answer.type);
+        await sendInChunks(client, spoiledFrame(random), random);
+        const response = await client.frame();
+        if (response === undefined) break;
+        kinds.add(response.type);
       } catch {
         break;
       }
-      answers++;
+      responses++;
     }
     client.close();
   }
-  ok(answers > CONNECTIONS * 2, `only ${answers} answers`);
+  ok(responses > CONNECTIONS * 2, `only ${responses} answers`);
   const { failure, result, rows } = ResponseType;
   for (const type of [failure, result, rows]) ok(kinds.has(type), `no answer of type ${type}`);
-  deepStrictEqual(await sound.values("SELECT 1"), [[1]]);
+  deepStrictEqual(await intact.values("SELECT 1"), [[1]]);
   deepStrictEqual(wire.failures, []);
 });
 
@@ -113,9 +113,9 @@ Deno.test("random bytes instead of the protocol close the connection", async () 
     // A length that no frame may have.
     junk[3] = 0xff;
     await client.sendBytes(junk).catch(() => {});
-    const answer = await client.frame();
-    ok(answer === undefined || answer.type === 0);
-    if (answer !== undefined) strictEqual(await client.frame(), undefined);
+    const response = await client.frame();
+    ok(response === undefined || response.type === 0);
+    if (response !== undefined) strictEqual(await client.frame(), undefined);
   }
   deepStrictEqual(wire.failures, []);
 });
@@ -138,21 +138,21 @@ Deno.test("frames too large, empty or unfinished cost nothing but their connecti
   const slow = await wire.connect();
   await slow.expect("metadata", { kind: "describe" });
   await slow.sendBytes(head(1_000));
-  const silent = await Deno.connect({ hostname: "127.0.0.1", port: wire.server.port });
+  const unresponsive = await Deno.connect({ hostname: "127.0.0.1", port: wire.server.port });
   const idle = await wire.connect();
   await idle.expect("metadata", { kind: "describe" });
   await until(() => wire.server.connectionCount === 3 && receivedBytes(wire) === 8);
   clock.advance(LIMITS.requestBodyMsMax + 500);
   strictEqual(await slow.frame(), undefined, "the middle of a frame has a deadline");
-  strictEqual(await silent.read(new Uint8Array(1)), null, "so has the opening word");
-  silent.close();
+  strictEqual(await unresponsive.read(new Uint8Array(1)), null, "so has the opening word");
+  unresponsive.close();
   await until(() => receivedBytes(wire) === 0);
   clock.advance(24 * 3_600_000);
   await idle.expect("metadata", { kind: "describe" });
   const oneTooMany = new WireNode(wire.node, { clock, limits: { connectionCountMax: 0 } });
-  const refused = await oneTooMany.connect();
-  strictEqual(await refused.frame(), undefined);
-  refused.close();
+  const rejected = await oneTooMany.connect();
+  strictEqual(await rejected.frame(), undefined);
+  rejected.close();
   await oneTooMany.server.stop(0);
 });
 
@@ -178,8 +178,8 @@ Deno.test("whatever is sent behind requests that are not answered yet, the serve
   const random = new SeededRandom(9);
   const pick = (count: number): number => Math.floor(random.next() * count);
   await using wire = await WireNode.start();
-  const sound = await wire.open();
-  await sound.run("CREATE TABLE t (a)");
+  const intact = await wire.open();
+  await intact.run("CREATE TABLE t (a)");
   const ends: readonly (() => Uint8Array)[] = [
     () => new Uint8Array(0),
     // A head without a body, one that announces too much, one whose body never comes.
@@ -198,17 +198,17 @@ Deno.test("whatever is sent behind requests that are not answered yet, the serve
     writer.bytes((ends[pick(ends.length)] as typeof ends[0])());
     await client.sendBytes(writer.take()).catch(() => {});
     // Some take answers before they leave, some do not.
-    for (let answers = pick(requests + 1); answers > 0; answers--) {
+    for (let responses = pick(requests + 1); responses > 0; responses--) {
       if (await client.frame() === undefined) break;
     }
     client.close();
   }
   await until(() => wire.server.connectionCount === 1);
-  deepStrictEqual(await sound.values("SELECT 1"), [[1]]);
-  deepStrictEqual([wire.failures, wire.server.memory.answers.bytes, receivedBytes(wire)], [[], 0, 0]);
+  deepStrictEqual(await intact.values("SELECT 1"), [[1]]);
+  deepStrictEqual([wire.failures, wire.server.memory.responses.bytes, receivedBytes(wire)], [[], 0, 0]);
 });
 
 /** Bytes of frames that are not served yet, of all clients. */
 function receivedBytes({ server: { memory } }: WireNode): number {
-  return memory.strangers.bytes + memory.requests.bytes;
+  return memory.unauthenticated.bytes + memory.requests.bytes;
 }

@@ -180,19 +180,22 @@ Deno.test({
  * The benchmark starts a dqlite node of its own and asks it who is there. Its folder is prepared as if that node had run
  * before: it founded a cluster of itself, and knows walraft's nodes as those to send statements to.
  */
-async function prepareBenchmark(folder: string, own: string, addresses: readonly string[]): Promise<void> {
-  await Deno.mkdir(`${folder}/${own}`, { recursive: true });
-  await Deno.writeTextFile(`${folder}/${own}/info.yaml`, `Address: ${own}\nID: ${BOOTSTRAP_ID}\nRole: 0\n`);
+async function prepareBenchmark(directory: string, own: string, addresses: readonly string[]): Promise<void> {
+  await Deno.mkdir(`${directory}/${own}`, { recursive: true });
+  await Deno.writeTextFile(
+    `${directory}/${own}/info.yaml`,
+    `Address: ${own}\nID: ${BOOTSTRAP_ID}\nRole: 0\n`,
+  );
   const members = addresses.map((address, index) => `- Address: ${address}\n  ID: ${index + 1}\n  Role: 0\n`);
-  await Deno.writeTextFile(`${folder}/${own}/cluster.yaml`, members.join(""));
+  await Deno.writeTextFile(`${directory}/${own}/cluster.yaml`, members.join(""));
 }
 
 /** Calls and failed calls of all workers, from the files it leaves. */
-async function readResults(folder: string): Promise<{ calls: number; failures: number }> {
+async function readResults(directory: string): Promise<{ calls: number; failures: number }> {
   let calls = 0;
   let failures = 0;
-  for await (const { name } of Deno.readDir(folder)) {
-    const text = await Deno.readTextFile(`${folder}/${name}`);
+  for await (const { name } of Deno.readDir(directory)) {
+    const text = await Deno.readTextFile(`${directory}/${name}`);
     calls += Number(/^n (\d+)$/m.exec(text)?.[1]);
     failures += Number(/^n_err (\d+)$/m.exec(text)?.[1]);
   }
@@ -205,10 +208,20 @@ Deno.test({
   fn: async () => {
     await using cluster = await ShellCluster.three();
     const workers = 8;
-    const benchmark = async (folder: string): Promise<{ calls: number; failures: number }> => {
+    const benchmark = async (directory: string): Promise<{ calls: number; failures: number }> => {
       const own = `127.0.0.1:${freePorts(1)}`;
-      await prepareBenchmark(folder, own, cluster.addresses);
-      const args = ["--db", own, "--driver", "--cluster", own, "--dir", folder, "--workload", "kvreadwrite"];
+      await prepareBenchmark(directory, own, cluster.addresses);
+      const args = [
+        "--db",
+        own,
+        "--driver",
+        "--cluster",
+        own,
+        "--dir",
+        directory,
+        "--workload",
+        "kvreadwrite",
+      ];
       const ended = await run("dqlite-benchmark", [
         ...args,
         "--workers",
@@ -219,7 +232,7 @@ Deno.test({
         "10",
       ]);
       strictEqual(ended.code, 0, ended.err);
-      return await readResults(`${folder}/${own}/results`);
+      return await readResults(`${directory}/${own}/results`);
     };
     const quiet = await benchmark(`${cluster.folder}/quiet`);
     // How many calls there are is the machine's business.
@@ -245,8 +258,8 @@ Deno.test({
   ignore: !hasShell,
   fn: async () => {
     using authority = await TestAuthority.create();
-    const folder = await Deno.makeTempDir({ prefix: "walraft-dqlite-" });
-    await using cluster = new ProcessCluster(folder, ["--tls-ca", authority.file]);
+    const directory = await Deno.makeTempDir({ prefix: "walraft-dqlite-" });
+    await using cluster = new ProcessCluster(directory, ["--tls-ca", authority.file]);
     const address = `127.0.0.1:${freePorts(1)}`;
     const node = cluster.addNode();
     const files = await authority.sign(node.name);

@@ -157,9 +157,9 @@ Deno.test("statements are prepared, run with other parameters, and their ids use
     ["INSERT INTO missing VALUES (1)", 1, /^no such table: missing$/],
   ];
   for (const [sql, code, message] of failures) {
-    const answer = await client.expect("failure", { kind: "prepare", schema: 0, databaseId: 0, sql });
-    strictEqual(answer.code, code);
-    match(answer.message, message);
+    const response = await client.expect("failure", { kind: "prepare", schema: 0, databaseId: 0, sql });
+    strictEqual(response.code, code);
+    match(response.message, message);
   }
 });
 
@@ -304,8 +304,8 @@ Deno.test("Open creates no database where only the operator may", async () => {
   await using wire = await WireNode.start({ createDatabases: false });
   const client = await wire.connect();
   const open = (name: string) => client.ask({ kind: "open", name, flags: 0, vfs: "" });
-  const refused = await open("test.db");
-  strictEqual(refused.kind === "failure" && refused.code, 1002);
+  const rejected = await open("test.db");
+  strictEqual(rejected.kind === "failure" && rejected.code, 1002);
   await wire.node.createDatabase("test.db", true, 10_000);
   strictEqual((await open("test.db")).kind, "database");
 });
@@ -347,11 +347,11 @@ Deno.test("parameters that a statement does not have are refused before it runs"
   await using wire = await WireNode.start();
   const client = await wire.open();
   await client.run("CREATE TABLE t (a)");
-  const refused = [25, "column index out of range"];
-  deepStrictEqual(await client.failure("INSERT INTO t VALUES (?)", 1, 2), refused);
+  const rejected = [25, "column index out of range"];
+  deepStrictEqual(await client.failure("INSERT INTO t VALUES (?)", 1, 2), rejected);
   deepStrictEqual(
     await client.failure("INSERT INTO t VALUES (?); DELETE FROM t WHERE a = ?", 1, 2, 3),
-    refused,
+    rejected,
   );
   deepStrictEqual(await client.values("SELECT count(*) FROM t"), [[0]]);
 });

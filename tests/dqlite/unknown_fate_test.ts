@@ -3,7 +3,7 @@ import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { WriteRequest } from "../../core/service/sql.ts";
-import { isRepeatedByClients } from "../../net/protocols/dqlite/failure_codes.ts";
+import { isRetriedByClients } from "../../net/protocols/dqlite/failure_codes.ts";
 import { openAccess } from "../support/open_access.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
@@ -15,9 +15,9 @@ function losing(node: NodeService): NodeService {
       | ErrorCode
       | undefined;
     if (code === "not_leader") throw new NodeError(code, "Lost before the log");
-    const answer = await node.write(request);
+    const response = await node.write(request);
     if (code !== undefined) throw new NodeError(code, "Lost on the way");
-    return answer;
+    return response;
   };
   return new Proxy(node, {
     get: (target, name) => {
@@ -46,7 +46,7 @@ Deno.test("a write whose fate is not known gets a code that no client repeats (p
   await client.run("CREATE TABLE t (a)");
   const [code, message] = await client.failure("INSERT INTO t VALUES ('commit_unknown')");
   strictEqual(code, 51_210);
-  ok(!isRepeatedByClients(code));
+  ok(!isRetriedByClients(code));
   match(message, /Lost on the way/);
   deepStrictEqual(await client.failure("INSERT INTO t VALUES ('not_leader')"), [10_250, "not leader"]);
   await close();
@@ -59,7 +59,7 @@ Deno.test("a text of which a part is committed is not sent again as a whole (pro
   const [code, message] = await client.failure(
     "INSERT INTO t VALUES (1); INSERT INTO t VALUES ('not_leader')",
   );
-  ok(!isRepeatedByClients(code), `${code}`);
+  ok(!isRetriedByClients(code), `${code}`);
   match(message, /after earlier statements of the text were committed/);
   strictEqual((await client.failure("SELECT 1 WHERE 0; INSERT INTO t VALUES ('not_leader')"))[0], 10_250);
   deepStrictEqual(await client.values("SELECT a FROM t"), [[1]]);

@@ -5,7 +5,7 @@ import { freePorts } from "../support/free_ports.ts";
 export class WireCluster extends ProcessCluster {
   readonly addresses: string[] = [];
 
-  static async three<T extends WireCluster>(this: new (folder: string, nodes: []) => T): Promise<T> {
+  static async three<T extends WireCluster>(this: new (directory: string, nodes: []) => T): Promise<T> {
     const cluster = new this(await Deno.makeTempDir({ prefix: "walraft-dqlite-" }), []);
     for (let node = 0; node < 3; node++) {
       const address = `127.0.0.1:${freePorts(1)}`;

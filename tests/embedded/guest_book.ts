@@ -2,11 +2,11 @@
 import { sql } from "walraft";
 import { open } from "walraft/embedded";
 
-const [number = "1", folder = "data/guest_book", raftPort = "7001", webPort = "8001"] = Deno.args;
+const [number = "1", directory = "data/guest_book", raftPort = "7001", webPort = "8001"] = Deno.args;
 const at = Number(number) - 1;
 const members = [0, 1, 2].map((i) => `127.0.0.1:${Number(raftPort) + i}`);
 
-const node = await open({ data: `${folder}/${number}`, raft: members[at] as string, join: members });
+const node = await open({ data: `${directory}/${number}`, raft: members[at] as string, join: members });
 const db = node.database("main");
 await db.migrate(["CREATE TABLE guest (id INTEGER PRIMARY KEY, name TEXT NOT NULL)"]);
 

@@ -14,7 +14,7 @@ export type Core = typeof import("../support/raft_node.ts");
 export const OPENED = "opened_";
 
 const DRIVER = "tests/support/raft_node.ts";
-const FOLDERS = ["core/base", "core/raft"];
+const DIRECTORIES = ["core/base", "core/raft"];
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 /**
@@ -23,27 +23,27 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
  * @throws AssertionError when an edit does not fit the source any more
  */
 export async function loadCore(edits: readonly SourceEdit[] = []): Promise<Core> {
-  const folder = await mkdtemp(join(tmpdir(), "walraft-explore-"));
+  const directory = await mkdtemp(join(tmpdir(), "walraft-explore-"));
   try {
     for (const path of await sourcePaths()) {
-      const target = join(folder, path);
+      const target = join(directory, path);
       await mkdir(dirname(target), { recursive: true });
       await cp(join(ROOT, path), target);
       await writeFile(target, openedSource(path, await readFile(target, "utf8"), edits));
     }
-    const unknown = edits.find(({ file }) => file !== DRIVER && !FOLDERS.includes(dirname(file)));
+    const unknown = edits.find(({ file }) => file !== DRIVER && !DIRECTORIES.includes(dirname(file)));
     assert(unknown === undefined, () => `Cannot edit ${unknown?.file}: it is not copied`);
-    return await import(pathToFileURL(join(folder, DRIVER)).href) as Core;
+    return await import(pathToFileURL(join(directory, DRIVER)).href) as Core;
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 }
 
 async function sourcePaths(): Promise<string[]> {
   const paths = [DRIVER];
-  for (const folder of FOLDERS) {
-    for (const name of await readdir(join(ROOT, folder))) {
-      if (name.endsWith(".ts") && !isTest(name)) paths.push(`${folder}/${name}`);
+  for (const directory of DIRECTORIES) {
+    for (const name of await readdir(join(ROOT, directory))) {
+      if (name.endsWith(".ts") && !isTest(name)) paths.push(`${directory}/${name}`);
     }
   }
   return paths;

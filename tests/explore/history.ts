@@ -45,14 +45,14 @@ export class Histories {
   }
 
   /** One node has taken a step and is now as `facts` say. Returns the new history, or what is wrong. */
-  observe(id: number, facts: NodeFacts, { answers }: Transition): number | string {
+  observe(id: number, facts: NodeFacts, { responses }: Transition): number | string {
     const history = this.#list[id]!;
     const leaders = leadersAfter(history, facts);
     if (typeof leaders === "string") return leaders;
     const commits = commitsAfter(history, facts);
     if (typeof commits === "string") return commits;
     let { readFloors } = history;
-    for (const { context, index, rejected } of answers) {
+    for (const { context, index, rejected } of responses) {
       const floor = readFloors[context] ?? -1;
       if (floor === -1) return `Read ${context} on node ${facts.id} was answered twice or never asked`;
       if (!rejected && index < floor) {

@@ -19,7 +19,7 @@ export interface Transition {
   readonly to: number;
   /** Numbers of the messages sent, but for those that are lost at once. */
   readonly sent: readonly number[];
-  readonly answers: readonly ReadState[];
+  readonly responses: readonly ReadState[];
   /** Neither the node nor the network noticed. */
   readonly isNothing: boolean;
   /** What the core or the node did wrong. */
@@ -84,7 +84,7 @@ export class LocalStates {
   readonly #states: LocalState[] = [];
   readonly hashes = new PartHashes();
   #sent: Message[] = [];
-  #answers: ReadState[] = [];
+  #responses: ReadState[] = [];
   #violation: string | undefined;
 
   constructor(core: Core, messages: MessageTable, startOf: (id: NodeId) => LocalStart) {
@@ -139,7 +139,7 @@ export class LocalStates {
         const again = this.#run(id, { ...state, path: state.otherPath }, known.input);
         const isSame = again.to === known.to && again.violation === known.violation &&
           String(again.sent) === String(known.sent) &&
-          JSON.stringify(again.answers) === JSON.stringify(known.answers);
+          JSON.stringify(again.responses) === JSON.stringify(known.responses);
         if (isSame) continue;
         return `Two nodes with one text act differently on ${JSON.stringify(known.input)}: ${state.text}`;
       }
@@ -151,7 +151,7 @@ export class LocalStates {
     const node = this.#replay(state);
     // The replay has sent everything once more.
     this.#sent = [];
-    this.#answers = [];
+    this.#responses = [];
     this.#violation = undefined;
     try {
       applyInput(node, input);
@@ -164,10 +164,10 @@ export class LocalStates {
     if (!isBroken) this.#violation = checkAtRest(this.facts(to));
     const { lost } = this.#startOf(state.root);
     const sent = this.#sent.filter((each) => !isLost(each, lost)).map((each) => this.#messages.idOf(each));
-    const answers = [...this.#answers];
+    const responses = [...this.#responses];
     const violation = this.#violation;
-    const isNothing = to === id && sent.length === 0 && answers.length === 0 && violation === undefined;
-    return { input, to, sent, answers, isNothing, violation };
+    const isNothing = to === id && sent.length === 0 && responses.length === 0 && violation === undefined;
+    return { input, to, sent, responses, isNothing, violation };
   }
 
   /** The core cannot be copied while it runs, but it repeats itself exactly. */
@@ -190,7 +190,7 @@ export class LocalStates {
       },
       onOutput: (_, output: Output) => {
         this.#violation ??= checkOutput(node, output);
-        this.#answers.push(...output.readStates);
+        this.#responses.push(...output.readStates);
       },
     });
     return node;

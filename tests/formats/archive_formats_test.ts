@@ -16,7 +16,7 @@ import { decodeProgress, encodeProgress } from "../../core/archive/progress.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
 import { MemoryObjectStore } from "../support/memory_object_store.ts";
 
-const FOLDER = new URL("./archive/", import.meta.url);
+const DIRECTORY = new URL("./archive/", import.meta.url);
 const PAGE_SIZE = 512;
 const ROWS = Array.from({ length: 30 }, (_, i) => [i + 1, "word ".repeat(i + 1)]);
 const CHANGED = ROWS.with(6, [7, "changed"]);
@@ -42,40 +42,40 @@ function pack(number: number, file: Uint8Array, before: Uint8Array): Uint8Array 
   return new Uint8Array(Buffer.concat([writer.head, writer.add(packer.finish()), ...writer.end()]));
 }
 
-function withFolder(body: (folder: string) => void): void {
-  const folder = Deno.makeTempDirSync();
+function withDirectory(body: (directory: string) => void): void {
+  const directory = Deno.makeTempDirSync();
   try {
-    body(folder);
+    body(directory);
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }
 
 if (Deno.env.get("UPDATE_FORMATS") === "1") {
-  withFolder((folder) => {
-    using db = new DatabaseSync(`${folder}/notes.db`);
+  withDirectory((directory) => {
+    using db = new DatabaseSync(`${directory}/notes.db`);
     db.exec(`PRAGMA page_size=${PAGE_SIZE}; CREATE TABLE note (id INTEGER PRIMARY KEY, text)`);
     for (const row of ROWS) db.prepare("INSERT INTO note VALUES (?, ?)").run(...row as [number, string]);
-    const first = Deno.readFileSync(`${folder}/notes.db`);
+    const first = Deno.readFileSync(`${directory}/notes.db`);
     db.exec("UPDATE note SET text = 'changed' WHERE id = 7");
-    const second = Deno.readFileSync(`${folder}/notes.db`);
-    Deno.writeFileSync(new URL("walraft/1.ltx", FOLDER), pack(1, first, new Uint8Array()));
-    Deno.writeFileSync(new URL("walraft/2.ltx", FOLDER), pack(2, second, first));
+    const second = Deno.readFileSync(`${directory}/notes.db`);
+    Deno.writeFileSync(new URL("walraft/1.ltx", DIRECTORY), pack(1, first, new Uint8Array()));
+    Deno.writeFileSync(new URL("walraft/2.ltx", DIRECTORY), pack(2, second, first));
   });
 }
 
 // Before 0.5.16, Litestream packed pages as frames of LZ4, and not as blocks.
 for (const writer of ["walraft", "litestream_0.5.14", "litestream_0.5.18"]) {
   Deno.test(`files of an archive that ${writer} has written give their database back`, () => {
-    withFolder((folder) => {
-      Deno.copyFileSync(new URL(`${writer}/1.ltx`, FOLDER), `${folder}/1.ltx`);
-      Deno.copyFileSync(new URL(`${writer}/2.ltx`, FOLDER), `${folder}/2.ltx`);
-      const disk = new DenoDisk(folder);
+    withDirectory((directory) => {
+      Deno.copyFileSync(new URL(`${writer}/1.ltx`, DIRECTORY), `${directory}/1.ltx`);
+      Deno.copyFileSync(new URL(`${writer}/2.ltx`, DIRECTORY), `${directory}/2.ltx`);
+      const disk = new DenoDisk(directory);
       for (const [i, expected] of [ROWS, CHANGED].entries()) {
         const { pageSize, first, last } = unpackFile(disk, `${i + 1}.ltx`, "notes.db");
         deepStrictEqual([pageSize, first, last], [PAGE_SIZE, i + 1, i + 1]);
-        Deno.copyFileSync(`${folder}/notes.db`, `${folder}/copy.db`);
-        using db = new DatabaseSync(`${folder}/copy.db`);
+        Deno.copyFileSync(`${directory}/notes.db`, `${directory}/copy.db`);
+        using db = new DatabaseSync(`${directory}/copy.db`);
         const rows = db.prepare("SELECT id, text FROM note").all().map(({ id, text }) => [id, text]);
         deepStrictEqual(rows, expected);
         deepStrictEqual({ ...db.prepare("PRAGMA integrity_check").get() }, { integrity_check: "ok" });
@@ -86,7 +86,7 @@ for (const writer of ["walraft", "litestream_0.5.14", "litestream_0.5.18"]) {
 
 Deno.test("headers of files of an archive are written as they were", () => {
   for (const number of [1, 2]) {
-    const file = Deno.readFileSync(new URL(`walraft/${number}.ltx`, FOLDER));
+    const file = Deno.readFileSync(new URL(`walraft/${number}.ltx`, DIRECTORY));
     const pageCount = new DataView(file.buffer).getUint32(12);
     deepStrictEqual(encodeHeader(headerOf(number, pageCount)), file.slice(0, 100));
   }
@@ -102,7 +102,7 @@ Deno.test("notes of an archive are written as they were, and read", () => {
     running,
   };
   const progress = { clusterId: "0123456789abcdef", index: 4_712, check };
-  const golden = (name: string): Uint8Array => Deno.readFileSync(new URL(`walraft/${name}.note`, FOLDER));
+  const golden = (name: string): Uint8Array => Deno.readFileSync(new URL(`walraft/${name}.note`, DIRECTORY));
   deepStrictEqual(encodeDropNote(drop), golden("dropped"));
   deepStrictEqual(decodeDropNote(golden("dropped")), drop);
   deepStrictEqual(encodeProgress(progress), golden("progress"));
@@ -110,13 +110,15 @@ Deno.test("notes of an archive are written as they were, and read", () => {
 });
 
 Deno.test("the header of an undone database's file matches its golden file", () => {
-  const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("walraft/undone_header.hex", FOLDER)).trim());
+  const kept = Uint8Array.fromHex(
+    Deno.readTextFileSync(new URL("walraft/undone_header.hex", DIRECTORY)).trim(),
+  );
   const header = { ...headerOf(1, 8), isUndone: true } as const;
   deepStrictEqual(encodeHeader(header), kept);
   deepStrictEqual(decodeHeader(kept), header);
 });
 
-const stored = (name: string): Uint8Array => Deno.readFileSync(new URL(`walraft/${name}`, FOLDER));
+const stored = (name: string): Uint8Array => Deno.readFileSync(new URL(`walraft/${name}`, DIRECTORY));
 const MARK = { index: 4_712, epoch: 0x1122_3344, hash: 0x8899_aabb };
 const SITE = {
   host: "db1",

@@ -335,7 +335,7 @@ function declaredTypeBehind(type: number | undefined): string | undefined {
   return type === ValueType.unixTime || type === ValueType.iso8601 ? "DATETIME" : undefined;
 }
 
-Deno.test("dqlite protocol: DqliteAnswerWriter sends the captured results", () => {
+Deno.test("dqlite protocol: DqliteResultWriter sends the captured results", () => {
   const lines = readGolden("dqlite_captured.hex");
   for (const name of ["response_rows", "response_rows_none"]) {
     const response = mustHave(CAPTURED[name], name);

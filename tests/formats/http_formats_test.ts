@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { JsonEncoder } from "../../core/sql/answers/json_encoder.ts";
+import { JsonEncoder } from "../../core/sql/results/json_encoder.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import { decodeJsonBody } from "../../net/server/api/json_body.ts";
@@ -21,7 +21,7 @@ interface ValueCase {
   readonly json: string;
 }
 
-interface AnswerCase {
+interface ResponseCase {
   readonly name: string;
   readonly request: {
     readonly method: string;
@@ -38,7 +38,7 @@ interface AnswerCase {
 }
 
 /** Of the answers, before their release. */
-const NEWEST_ANSWERS = "v2/http_answers.json";
+const NEWEST_RESPONSES = "v2/http_answers.json";
 
 function read<T>(name: string): T {
   return JSON.parse(Deno.readTextFileSync(new URL(name, import.meta.url)));
@@ -142,8 +142,8 @@ function storageOf(value: SqlParameter | undefined): readonly [string, unknown] 
 }
 
 /** The cases with what is answered now. */
-async function answer(cases: readonly AnswerCase[]): Promise<AnswerCase[]> {
-  const seen: AnswerCase[] = [];
+async function respond(cases: readonly ResponseCase[]): Promise<ResponseCase[]> {
+  const seen: ResponseCase[] = [];
   for (const each of cases) {
     const { node, app } = appFixture();
     if (each.failure !== undefined) {
@@ -159,17 +159,17 @@ async function answer(cases: readonly AnswerCase[]): Promise<AnswerCase[]> {
 }
 
 Deno.test("answers keep their bytes", async () => {
-  const cases = read<AnswerCase[]>(NEWEST_ANSWERS);
-  const seen = await answer(cases);
+  const cases = read<ResponseCase[]>(NEWEST_RESPONSES);
+  const seen = await respond(cases);
   if (Deno.env.get("UPDATE_FORMATS") === "1") {
-    Deno.writeTextFileSync(new URL(NEWEST_ANSWERS, import.meta.url), JSON.stringify(seen, null, 2) + "\n");
+    Deno.writeTextFileSync(new URL(NEWEST_RESPONSES, import.meta.url), JSON.stringify(seen, null, 2) + "\n");
   }
   assert.deepEqual(seen, cases);
 });
 
 Deno.test("answers have every field that those of version 1 had, with its value", async () => {
-  const cases = read<AnswerCase[]>("v1/http_answers.json");
-  for (const [i, { response }] of (await answer(cases)).entries()) {
+  const cases = read<ResponseCase[]>("v1/http_answers.json");
+  for (const [i, { response }] of (await respond(cases)).entries()) {
     const { name, response: { status, headers, body } } = cases[i]!;
     assert.deepEqual([response.status, response.headers], [status, headers], name);
     const isJson = body.startsWith("{");

@@ -13,7 +13,7 @@ import {
   writeNodeIdentity,
 } from "../../core/log/node_identity.ts";
 import { chainHash } from "../../core/log/record.ts";
-import { LOG_FOLDER, type LogBase } from "../../core/log/segment_header.ts";
+import { LOG_DIRECTORY, type LogBase } from "../../core/log/segment_header.ts";
 import { type Entry, EntryType, type SnapshotMetadata } from "../../core/raft/message.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { SimDisk } from "../support/sim_disk.ts";
@@ -81,15 +81,15 @@ function paths(disk: SimDisk): string[] {
   return [
     NODE_IDENTITY_PATH,
     HARD_STATE_PATH,
-    ...disk.list(LOG_FOLDER).map((name) => `${LOG_FOLDER}/${name}`),
+    ...disk.list(LOG_DIRECTORY).map((name) => `${LOG_DIRECTORY}/${name}`),
   ];
 }
 
 async function readGolden(): Promise<SimDisk> {
   const disk = new SimDisk({ seed: 2 });
   const segments = await Array.fromAsync(
-    Deno.readDir(new URL(LOG_FOLDER, GOLDEN)),
-    ({ name }) => `${LOG_FOLDER}/${name}`,
+    Deno.readDir(new URL(LOG_DIRECTORY, GOLDEN)),
+    ({ name }) => `${LOG_DIRECTORY}/${name}`,
   );
   for (const path of [NODE_IDENTITY_PATH, HARD_STATE_PATH, ...segments]) {
     disk.putFile(path, await Deno.readFile(new URL(path, GOLDEN)));
@@ -147,6 +147,6 @@ Deno.test("a node that was founding a cluster goes on with what it had saved", a
 if (import.meta.main && Deno.args.includes("--update")) {
   const disk = await write();
   await Deno.remove(GOLDEN, { recursive: true }).catch(() => {});
-  await Deno.mkdir(new URL(LOG_FOLDER, GOLDEN), { recursive: true });
+  await Deno.mkdir(new URL(LOG_DIRECTORY, GOLDEN), { recursive: true });
   for (const path of paths(disk)) await Deno.writeFile(new URL(path, GOLDEN), disk.contentOf(path));
 }

@@ -4,14 +4,14 @@ import { callText } from "../../core/base/call_statement.ts";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { errorOf, SqlDatabase } from "../support/sql_database.ts";
 
-const folder = new URL("./modules/", import.meta.url).pathname;
+const directory = new URL("./modules/", import.meta.url).pathname;
 const BIG = { int64: String(2n ** 60n) };
 
 for (const origin of ["contract_1.txt", "everything.ts"]) {
   Deno.test(`a module runs as ${origin} has it`, async () => {
     const code = origin.endsWith(".txt")
-      ? await Deno.readTextFile(folder + origin)
-      : (await bundleModule(folder + origin)).code;
+      ? await Deno.readTextFile(directory + origin)
+      : (await bundleModule(directory + origin)).code;
     const database = await SqlDatabase.open();
     await database.writer.prepareCalls();
     const call = (name: string, input: unknown = null): [unknown, unknown] => {
@@ -35,8 +35,8 @@ for (const origin of ["contract_1.txt", "everything.ts"]) {
       migrations: 2,
       timers: { cleanup: { every_ms: 3_600_000 } },
     });
-    const answer = { changes: 1, lastInsertRowid: 2, value: BIG };
-    assert.deepEqual(call("m.write", { value: BIG }), [answer, "wrote { value: 1152921504606846976n }"]);
+    const response = { changes: 1, lastInsertRowid: 2, value: BIG };
+    assert.deepEqual(call("m.write", { value: BIG }), [response, "wrote { value: 1152921504606846976n }"]);
     assert.equal(call("m.count")[0], 2);
     const failed = errorOf(() => call("m.write", { value: 1, fails: true }));
     assert.equal(failed.message, "m.write failed: It was to fail");

@@ -73,8 +73,8 @@ export function openapiLosses(then: Schema, now: Schema): string[] {
       for (const [type, { schema }] of Object.entries<Schema>(operation.requestBody?.content ?? {})) {
         compare(`${where} ${type}`, "request", schema, present.requestBody?.content?.[type]?.schema);
       }
-      for (const [status, answer] of Object.entries<Schema>(operation.responses)) {
-        for (const [type, { schema }] of Object.entries<Schema>(resolve(then, answer).content ?? {})) {
+      for (const [status, response] of Object.entries<Schema>(operation.responses)) {
+        for (const [type, { schema }] of Object.entries<Schema>(resolve(then, response).content ?? {})) {
           const content = resolve(now, present.responses[status])?.content;
           compare(`${where} ${status} ${type}`, "answer", schema, content?.[type]?.schema);
         }

@@ -14,7 +14,7 @@ import {
 import { decodeSumsHeader, PageSumReader } from "../../core/pages/page_sums.ts";
 import { SimDisk } from "../support/sim_disk.ts";
 
-const FOLDER = new URL("./v1/", import.meta.url);
+const DIRECTORY = new URL("./v1/", import.meta.url);
 const WALL_MS = 1_795_219_200_123;
 const META = { databaseId: 2, pageSize: 4_096, pageCount: 17, index: 4_711 };
 /** Version 2 says more. */
@@ -42,7 +42,7 @@ const BODIES: Readonly<Record<string, Uint8Array>> = {
 
 /** One line for each: name, then its bytes. */
 function golden(): Map<string, Uint8Array> {
-  const text = Deno.readTextFileSync(new URL("pages_bodies.hex", FOLDER));
+  const text = Deno.readTextFileSync(new URL("pages_bodies.hex", DIRECTORY));
   return new Map(
     text.trim().split("\n").map((line) => {
       const [name = "", hex = ""] = line.split(" ");
@@ -75,9 +75,9 @@ async function copyThreePages(): Promise<SimDisk> {
 
 if (Deno.env.get("UPDATE_FORMATS") === "1") {
   const lines = Object.entries(BODIES).map(([name, bytes]) => `${name} ${bytes.toHex()}\n`);
-  Deno.writeTextFileSync(new URL("pages_bodies.hex", FOLDER), lines.join(""));
-  Deno.writeFileSync(new URL("../v2/checkpoint.meta", FOLDER), encodeCheckpointMeta(META_2));
-  Deno.writeFileSync(new URL("pages.sum", FOLDER), (await copyThreePages()).contentOf("db/main.sum"));
+  Deno.writeTextFileSync(new URL("pages_bodies.hex", DIRECTORY), lines.join(""));
+  Deno.writeFileSync(new URL("../v2/checkpoint.meta", DIRECTORY), encodeCheckpointMeta(META_2));
+  Deno.writeFileSync(new URL("pages.sum", DIRECTORY), (await copyThreePages()).contentOf("db/main.sum"));
 }
 
 Deno.test("entry bodies of version 1 are written as ever", () => {
@@ -106,25 +106,25 @@ Deno.test("entry bodies of version 1 can be read", () => {
 });
 
 Deno.test("the entry of a rollback is written as ever and can be read", () => {
-  const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("rollback_body.hex", FOLDER)).trim());
+  const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("rollback_body.hex", DIRECTORY)).trim());
   const body = { wallMs: WALL_MS, databaseId: 2 ** 40, name: "main", keepAs: "main-undone" };
   deepStrictEqual(encodeRollback(body), kept);
   deepStrictEqual(decodeEntryBody(kept), { kind: "rollback", ...body });
 });
 
 Deno.test("checkpoint records of version 1 can be read: no checksums lie beside their file", () => {
-  const kept = Deno.readFileSync(new URL("checkpoint.meta", FOLDER));
+  const kept = Deno.readFileSync(new URL("checkpoint.meta", DIRECTORY));
   deepStrictEqual(decodeCheckpointMeta(kept), { ...META, hasSums: false, copiedThrough: META.index });
 });
 
 Deno.test("checkpoint records of version 2 are written as ever and can be read", () => {
-  const kept = Deno.readFileSync(new URL("../v2/checkpoint.meta", FOLDER));
+  const kept = Deno.readFileSync(new URL("../v2/checkpoint.meta", DIRECTORY));
   deepStrictEqual(decodeCheckpointMeta(kept), META_2);
   deepStrictEqual(encodeCheckpointMeta(META_2), kept);
 });
 
 Deno.test("page checksums of version 1 are written as ever and can be read", async () => {
-  const kept = Deno.readFileSync(new URL("pages.sum", FOLDER));
+  const kept = Deno.readFileSync(new URL("pages.sum", DIRECTORY));
   const disk = await copyThreePages();
   deepStrictEqual(disk.contentOf("db/main.sum"), kept);
   strictEqual(decodeSumsHeader(kept), 512);
@@ -133,7 +133,7 @@ Deno.test("page checksums of version 1 are written as ever and can be read", asy
 });
 
 Deno.test("the entry of a branch has the bytes that it always had", () => {
-  const bytes = Uint8Array.fromHex(Deno.readTextFileSync(new URL("branch_body.hex", FOLDER)).trim());
+  const bytes = Uint8Array.fromHex(Deno.readTextFileSync(new URL("branch_body.hex", DIRECTORY)).trim());
   const body = {
     wallMs: WALL_MS,
     name: "test",
@@ -148,7 +148,7 @@ Deno.test("the entry of a branch has the bytes that it always had", () => {
 
 Deno.test("the entry that activates an undone database matches its golden file", () => {
   const kept = Uint8Array.fromHex(
-    Deno.readTextFileSync(new URL("../v2/activate_undone_body.hex", FOLDER)).trim(),
+    Deno.readTextFileSync(new URL("../v2/activate_undone_body.hex", DIRECTORY)).trim(),
   );
   const body = { wallMs: WALL_MS, databaseId: 2, isUndone: true } as const;
   deepStrictEqual(encodeActivate(body), kept);

@@ -2,15 +2,15 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { RELEASES, writeOlderProgram } from "../cluster/older_program.ts";
 
-const FOLDER = "tests/formats";
+const DIRECTORY = "tests/formats";
 const PRESENT = new URL(".", import.meta.url).pathname;
 
 /** The golden files under `v1`, `v2`, …, `archive` and `modules`, by path. */
 function goldenFiles(root: string): Map<string, string> {
   const found = new Map<string, string>();
-  const visit = (folder: string): void => {
-    for (const { name, isDirectory } of Deno.readDirSync(`${root}/${folder}`)) {
-      const path = `${folder}/${name}`;
+  const visit = (directory: string): void => {
+    for (const { name, isDirectory } of Deno.readDirSync(`${root}/${directory}`)) {
+      const path = `${directory}/${name}`;
       if (isDirectory) visit(path);
       else found.set(path, Deno.readFileSync(`${root}/${path}`).toHex());
     }
@@ -23,13 +23,13 @@ Deno.test("golden files of releases are as they were released; lists of frames m
   const present = goldenFiles(PRESENT);
   const known = new Set<string>();
   for (const commit of RELEASES) {
-    const folder = await Deno.makeTempDir({ prefix: "walraft-formats-" });
-    const missing = await writeOlderProgram(commit, folder, [FOLDER]);
+    const directory = await Deno.makeTempDir({ prefix: "walraft-formats-" });
+    const missing = await writeOlderProgram(commit, directory, [DIRECTORY]);
     await test.step({
       name: missing === undefined ? commit.slice(0, 7) : `${commit}: skipped without the history: ${missing}`,
       ignore: missing !== undefined,
       fn: () => {
-        const released = goldenFiles(`${folder}/${FOLDER}`);
+        const released = goldenFiles(`${directory}/${DIRECTORY}`);
         ok(released.size > 10, "the release has golden files");
         for (const [path, bytes] of released) {
           if (known.has(path)) continue;
@@ -39,7 +39,7 @@ Deno.test("golden files of releases are as they were released; lists of frames m
         }
       },
     });
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

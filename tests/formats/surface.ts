@@ -112,8 +112,8 @@ function membersOf({ declarations }: DocSymbol, all: readonly DocSymbol[]): stri
 /** Those that stand in a call or in a list of events. */
 async function readEvents(root: string): Promise<string[]> {
   const events = new Set<string>();
-  for (const folder of ["core", "net"]) {
-    for await (const text of sourcesIn(`${root}${folder}`)) {
+  for (const directory of ["core", "net"]) {
+    for await (const text of sourcesIn(`${root}${directory}`)) {
       for (const [, name] of text.matchAll(/\bevent\(\s*"([a-z_]+)"/g)) events.add(name as string);
     }
   }
@@ -127,9 +127,9 @@ async function readEvents(root: string): Promise<string[]> {
   return [...events].sort();
 }
 
-async function* sourcesIn(folder: string): AsyncGenerator<string> {
-  for await (const { name, isDirectory } of Deno.readDir(folder)) {
-    const path = `${folder}/${name}`;
+async function* sourcesIn(directory: string): AsyncGenerator<string> {
+  for await (const { name, isDirectory } of Deno.readDir(directory)) {
+    const path = `${directory}/${name}`;
     if (isDirectory) yield* sourcesIn(path);
     else if (name.endsWith(".ts") && !/_(test|soak)\.ts$/.test(name)) yield await Deno.readTextFile(path);
   }
@@ -162,12 +162,12 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
 
 if (import.meta.main) {
   const [commit = fail("Name the commit of the release, with all its digits")] = Deno.args;
-  const folder = await Deno.makeTempDir({ prefix: "walraft-release-" });
-  const missing = await writeOlderProgram(commit, folder);
+  const directory = await Deno.makeTempDir({ prefix: "walraft-release-" });
+  const missing = await writeOlderProgram(commit, directory);
   if (missing !== undefined) fail(missing);
-  const text = JSON.stringify(await readSurface(`${folder}/`, commit), undefined, 1);
+  const text = JSON.stringify(await readSurface(`${directory}/`, commit), undefined, 1);
   const path = new URL(`surface/${commit.slice(0, 7)}.json`, import.meta.url);
   await Deno.mkdir(new URL("surface", import.meta.url), { recursive: true });
   await Deno.writeTextFile(path, `${text}\n`);
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
 }

@@ -7,7 +7,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
 import { encodeFailure, encodeRequest, encodeResponse } from "../../net/peer/wire/call_codec.ts";
-import { decodeAnswer, decodeRequest } from "../../net/peer/wire/call_codec.ts";
+import { decodeRequest, decodeResponse } from "../../net/peer/wire/call_codec.ts";
 import { encodeControl } from "../../net/peer/wire/control.ts";
 import {
   type EncodedFrame,
@@ -22,12 +22,12 @@ import {
   decodeChallenge,
   decodeHello,
   decodeProof,
-  decodeRefusal,
+  decodeRejection,
   encodeAccept,
   encodeChallenge,
   encodeHello,
   encodeProof,
-  encodeRefusal,
+  encodeRejection,
 } from "../../net/peer/wire/hello.ts";
 import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
 import { makeProof } from "../../net/peer/wire/proof.ts";
@@ -93,8 +93,8 @@ const OPENING: readonly Golden[] = [
   golden(
     "refuse",
     { code: "cluster", text: "Cannot connect" } as const,
-    encodeRefusal,
-    decodeRefusal,
+    encodeRejection,
+    decodeRejection,
   ),
   golden("ping", undefined, () => encodeFrame(FrameKind.ping, encodeControl([])), nothing),
   golden("pong", undefined, () => encodeFrame(FrameKind.pong, encodeControl([])), nothing),
@@ -133,7 +133,7 @@ const CALLS: readonly Golden[] = [
     "response",
     { id: 300, kind: "response", body: data } as const,
     ({ id, body }) => encodeResponse(id, body),
-    decodeAnswer,
+    decodeResponse,
   ),
   golden(
     "failure",
@@ -143,7 +143,7 @@ const CALLS: readonly Golden[] = [
       error: { code: "no_quorum", message: "Cannot commit", details: {} },
     } as const,
     ({ id, error }) => encodeFailure(id, error),
-    decodeAnswer,
+    decodeResponse,
   ),
   golden(
     "failure_with_details",
@@ -163,7 +163,7 @@ const CALLS: readonly Golden[] = [
       },
     } as const,
     ({ id, error }) => encodeFailure(id, error),
-    decodeAnswer,
+    decodeResponse,
   ),
 ];
 
@@ -200,8 +200,8 @@ function sealedPing(side: "dialler" | "listener"): Golden {
   const key = deriveKeys(nonce, "golden secret", proof)[side];
   const ping = frameBytes(encodeFrame(FrameKind.ping, encodeControl([])));
   const encode = () => {
-    const [piece] = new Sealer(key).seal(ping);
-    const head = mustHave(piece, "piece");
+    const [chunk] = new Sealer(key).seal(ping);
+    const head = mustHave(chunk, "piece");
     return { head, bodies: [], byteLength: head.byteLength };
   };
   const decode = ({ kind, control, body }: Frame) => {

@@ -19,7 +19,7 @@ export class GrpcClient {
         asIs,
         asIs,
         asIs(message),
-        (error, answer) => error === null ? resolve(answer!) : reject(error),
+        (error, response) => error === null ? resolve(response!) : reject(error),
       )
     );
   }

@@ -77,9 +77,9 @@ for (const version of [1, 2] as const) {
     await using pages = await PagesNode.start("first");
     await pages.execute("CREATE TABLE t (a)", "shop");
     await pages.execute("CREATE TABLE t (a)", "blog");
-    const wish = { role: "client", expiresMs: undefined, note: "" } as const;
+    const tokenRequest = { role: "client", expiresMs: undefined, note: "" } as const;
     const grant = async (right: "read" | "write" | "schema") =>
-      await pages.access.tokens.create({ ...wish, grants: [{ database: "shop", right }] });
+      await pages.access.tokens.create({ ...tokenRequest, grants: [{ database: "shop", right }] });
     const [read, write, schema] = [await grant("read"), await grant("write"), await grant("schema")];
 
     const mount = (database: string, mode: "ro" | "rw", token?: string) =>

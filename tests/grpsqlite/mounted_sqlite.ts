@@ -100,19 +100,19 @@ export class MountedSqlite {
   async #forward(path: string, message: Uint8Array): Promise<void> {
     this.calls.push(path.slice(path.lastIndexOf("/") + 1));
     let status = 0;
-    let answer: Uint8Array;
+    let response: Uint8Array;
     try {
-      answer = await this.#client.call(path, message);
+      response = await this.#client.call(path, message);
     } catch (error) {
       const { code, details } = error as ServiceError;
       status = code;
-      answer = new TextEncoder().encode(details);
+      response = new TextEncoder().encode(details);
     }
     if (this.#isDead) return;
     const head = new Int32Array(this.#shared, 0, 3);
-    new Uint8Array(this.#shared, HEAD_BYTES).set(answer);
+    new Uint8Array(this.#shared, HEAD_BYTES).set(response);
     head[1] = status;
-    head[2] = answer.length;
+    head[2] = response.length;
     Atomics.store(head, 0, 1);
     Atomics.notify(head, 0);
   }

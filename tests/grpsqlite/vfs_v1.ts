@@ -1,5 +1,5 @@
 import { GrpcError, GrpcStatus } from "../../net/protocols/grpsqlite/grpc_status.ts";
-import type { AnswerV1, CALLS_V1, FileV1 } from "../../net/protocols/grpsqlite/messages_v1.ts";
+import type { CALLS_V1, FileV1, ResponseV1 } from "../../net/protocols/grpsqlite/messages_v1.ts";
 import {
   type Ask,
   Code,
@@ -21,7 +21,7 @@ const CHARACTERISTICS = 0x1 | 0x1000 | 0x200 | 0x400 | 0x4000;
 export class VfsV1 extends VfsBase {
   readonly #ask: Ask<typeof CALLS_V1>;
   readonly #module: Module;
-  readonly #capabilities: AnswerV1<"GetCapabilities">;
+  readonly #capabilities: ResponseV1<"GetCapabilities">;
   /** By SQLite's pointer; file names as they were given. */
   readonly #files = new Map<number, string>();
   readonly #known = new Set<string>();
@@ -95,9 +95,9 @@ export class VfsV1 extends VfsBase {
     const key = `${file.fileName}:${offset}`;
     const kept = this.#pages.get(key);
     const checksum = kept?.length === length ? this.checksum(kept) : 0n;
-    const answer = this.#ask("Read", { ...file, offset, length, timeMillis: this.#timeMillis, checksum });
-    if (this.#timeMillis === 0) this.#timeMillis = answer.timeMillis;
-    const data = answer.data.length === 0 && checksum !== 0n ? kept! : answer.data;
+    const response = this.#ask("Read", { ...file, offset, length, timeMillis: this.#timeMillis, checksum });
+    if (this.#timeMillis === 0) this.#timeMillis = response.timeMillis;
+    const data = response.data.length === 0 && checksum !== 0n ? kept! : response.data;
     if (data.length !== length) throw new Error(`Read ${data.length} bytes, expected ${length}`);
     if (this.#isMain(file)) this.#pages.set(key, data);
     return data;

@@ -1,5 +1,5 @@
 import { GrpcError, GrpcStatus } from "../../net/protocols/grpsqlite/grpc_status.ts";
-import type { AnswerV2, CALLS_V2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
+import type { CALLS_V2, ResponseV2 } from "../../net/protocols/grpsqlite/messages_v2.ts";
 import {
   type Ask,
   Code,
@@ -15,7 +15,7 @@ const RESERVED = 2;
 /** One open database, and the transaction that writes to it. */
 interface Main {
   readonly path: string;
-  readonly opened: AnswerV2<"Open">;
+  readonly opened: ResponseV2<"Open">;
   version: Uint8Array;
   /** Pages by offset. */
   readonly written: Map<number, Uint8Array>;
@@ -103,11 +103,11 @@ export class VfsV2 extends VfsBase {
         return into.set(committed.first.subarray(offset, offset + into.length));
       }
       const request = { file: leaseOf(main), offset, length: into.length, version };
-      const answer = this.#askAbout(main, () => this.#ask("Read", request));
-      if (main.opened.lease === "" && version.length === 0) main.version = answer.version;
-      if (main.opened.lease !== "" && offset === 0) committed.first = answer.data;
+      const response = this.#askAbout(main, () => this.#ask("Read", request));
+      if (main.opened.lease === "" && version.length === 0) main.version = response.version;
+      if (main.opened.lease !== "" && offset === 0) committed.first = response.data;
       into.fill(0);
-      into.set(answer.data);
+      into.set(response.data);
     });
   }
 

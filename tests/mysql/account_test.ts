@@ -13,8 +13,8 @@ async function logIn(port: number, user: string, password: string): Promise<Pack
 }
 
 async function errorOf(client: PacketClient, sql: string): Promise<number | undefined> {
-  const answer = await client.query(sql);
-  return "error" in answer ? answer.error : undefined;
+  const response = await client.query(sql);
+  return "error" in response ? response.error : undefined;
 }
 
 Deno.test("what installers say creates a user that may use its database and no other", async () => {

@@ -10,9 +10,9 @@ Deno.test("every SHOW has an answer with MySQL's columns", async () => {
       "CREATE TABLE other.u (a INT)",
     );
     const columnsOf = async (sql: string): Promise<string> => {
-      const answer = await client.query(sql);
-      ok("columns" in answer, `${sql}: ${JSON.stringify(answer)}`);
-      return answer.columns.map(({ name }) => name).join();
+      const response = await client.query(sql);
+      ok("columns" in response, `${sql}: ${JSON.stringify(response)}`);
+      return response.columns.map(({ name }) => name).join();
     };
     for (
       const [sql, columns] of [
@@ -67,8 +67,8 @@ Deno.test("a query on information_schema sees all databases, one or several", as
       `SELECT s.SCHEMA_NAME, t.TABLE_NAME, t.ENGINE FROM information_schema.SCHEMATA s
         LEFT JOIN information_schema.TABLES t ON t.TABLE_SCHEMA = s.SCHEMA_NAME WHERE s.SCHEMA_NAME IN (?, ?) ORDER BY 1`,
     );
-    const answer = await joined("main", "b");
-    deepStrictEqual("rows" in answer && answer.rows, [["b", "u", "InnoDB"], ["main", "t", "InnoDB"]]);
+    const response = await joined("main", "b");
+    deepStrictEqual("rows" in response && response.rows, [["b", "u", "InnoDB"], ["main", "t", "InnoDB"]]);
     deepStrictEqual(await client.rows("SELECT User, Host, Super_priv FROM mysql.user"), [[
       "anyone",
       "%",
@@ -84,8 +84,8 @@ Deno.test("a query on information_schema sees all databases, one or several", as
       [["anyone"]],
     );
     strictEqual((await client.rows("SHOW TABLES LIKE 'user'")).length, 1);
-    const refused = await client.query("CREATE TABLE mine (a INT)");
-    strictEqual("error" in refused && refused.error, 1044);
+    const rejected = await client.query("CREATE TABLE mine (a INT)");
+    strictEqual("error" in rejected && rejected.error, 1044);
     await client.run("USE main");
     // A database of the client's own may have that name.
     await client.run(
@@ -116,8 +116,8 @@ Deno.test("tables are checked; what needs no care says so; what is not there is 
     await client.run("UPDATE t SET b = 'y' WHERE a = 1");
     ok(await sum() !== before);
     for (const sql of ["XA START 'a'", "HANDLER t OPEN", "LOAD DATA LOCAL INFILE 'a.csv' INTO TABLE t"]) {
-      const answer = await client.query(sql);
-      strictEqual("error" in answer && answer.error, 1235, sql);
+      const response = await client.query(sql);
+      strictEqual("error" in response && response.error, 1235, sql);
     }
     await client.run("FLUSH TABLES", "RESET QUERY CACHE", "LOCK TABLES t WRITE", "UNLOCK TABLES");
   });
@@ -151,9 +151,9 @@ Deno.test("system variables: what programs read is there, an unknown one is erro
       "ALTER DATABASE other CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
     );
     for (const sql of ["SET nothing = 1", "SELECT @@nothing"]) {
-      const answer = await client.query(sql);
-      strictEqual("error" in answer && answer.error, 1193, sql);
-      match("error" in answer ? answer.message : "", /Unknown system variable 'nothing'/);
+      const response = await client.query(sql);
+      strictEqual("error" in response && response.error, 1193, sql);
+      match("error" in response ? response.message : "", /Unknown system variable 'nothing'/);
     }
   });
 });

@@ -43,18 +43,18 @@ function plain(value: string | null): string {
 }
 
 async function ask(client: PacketClient, sql: string): Promise<Said> {
-  const answer = await client.query(sql);
-  if ("error" in answer) return answer.error;
-  return "rows" in answer ? answer.rows.map((row) => row.map(plain).join(" | ")) : [];
+  const response = await client.query(sql);
+  if ("error" in response) return response.error;
+  return "rows" in response ? response.rows.map((row) => row.map(plain).join(" | ")) : [];
 }
 
 /** What each client's tables look like, while nothing has changed them. */
 const fresh = new WeakMap<PacketClient, State>();
 
 async function look(client: PacketClient): Promise<State> {
-  const answers: Record<string, Said> = {};
-  for (const [name, sql] of Object.entries(QUESTIONS)) answers[name] = await ask(client, sql);
-  return answers;
+  const responses: Record<string, Said> = {};
+  for (const [name, sql] of Object.entries(QUESTIONS)) responses[name] = await ask(client, sql);
+  return responses;
 }
 
 /** What the statements say, and all that is different afterwards. @param text several with `;` between them */

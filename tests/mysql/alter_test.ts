@@ -5,16 +5,16 @@ import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
 async function errorOf(client: PacketClient, sql: string): Promise<number | undefined> {
-  const answer = await client.query(sql);
-  return "error" in answer ? answer.error : undefined;
+  const response = await client.query(sql);
+  return "error" in response ? response.error : undefined;
 }
 
 Deno.test("ALTER TABLE does what it does in MariaDB, and fails with its errors", async () => {
-  const answers = JSON.parse(
+  const responses = JSON.parse(
     Deno.readTextFileSync(new URL("alter_answers.json", import.meta.url)),
   ) as Record<string, State>;
   await withClient(async (client) => {
-    for (const [text, expected] of Object.entries(answers)) {
+    for (const [text, expected] of Object.entries(responses)) {
       deepStrictEqual(await stateAfter(client, text), expected, text);
       deepStrictEqual(await client.rows("PRAGMA integrity_check"), [["ok"]], text);
       deepStrictEqual(await client.rows("PRAGMA foreign_key_check"), [], text);

@@ -28,8 +28,8 @@ Deno.test("a procedure is called with a dot or with MySQL's kind of name, prepar
     await client.rows(`CALL cache_set('{"key":"k","value":{"int64":"5"}}', 'plain')`);
     deepStrictEqual(await client.rows(`CALL cache_get('{"key":"k"}', "plain")`), [['{"int64":"5"}', null]]);
     const prepared = await client.prepare("CALL orders_buy(?)");
-    const answer = await prepared('{"item":9}');
-    deepStrictEqual("rows" in answer && answer.rows, [['{"sold":3}', null]]);
+    const response = await prepared('{"item":9}');
+    deepStrictEqual("rows" in response && response.rows, [['{"sold":3}', null]]);
     strictEqual(await client.value("SELECT ROW_COUNT()"), "-1");
   }));
 
@@ -41,8 +41,8 @@ Deno.test("a CALL is part of the client's transaction", () =>
     strictEqual(await client.value("SELECT item FROM sale"), "8");
     await client.run("COMMIT", "START TRANSACTION READ ONLY");
     strictEqual(await client.value("CALL orders_count_all()"), "1");
-    const refused = await client.query("CALL orders_buy(1)");
-    strictEqual("error" in refused && refused.error, 1290);
+    const rejected = await client.query("CALL orders_buy(1)");
+    strictEqual("error" in rejected && rejected.error, 1290);
   }));
 
 Deno.test("an error of a procedure has MySQL's number for errors of procedures", () =>
@@ -55,9 +55,9 @@ Deno.test("an error of a procedure has MySQL's number for errors of procedures",
       ["CALL orders.buy(1, 2)", 1064, /has one input, a text of JSON/],
     ] as const;
     for (const [sql, number, message] of cases) {
-      const answer = await client.query(sql);
-      strictEqual("error" in answer && answer.error, number, sql);
-      match("message" in answer ? answer.message : "", message);
+      const response = await client.query(sql);
+      strictEqual("error" in response && response.error, number, sql);
+      match("message" in response ? response.message : "", message);
     }
     strictEqual(await client.value("SELECT count(*) FROM sale"), "0");
   }));

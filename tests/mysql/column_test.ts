@@ -1,15 +1,15 @@
 /** The columns of an answer say where they come from: clients tell those of one name apart by it. */
 import { deepStrictEqual } from "node:assert/strict";
 import { ColumnFlag } from "../../net/protocols/mysql/packets/protocol.ts";
-import type { Answer } from "./packet_client.ts";
+import type { Result } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
-const namesOf = (answer: Answer): readonly string[] =>
-  "columns" in answer
-    ? answer.columns.map(({ schema, table, orgTable, name, orgName }) =>
+const namesOf = (response: Result): readonly string[] =>
+  "columns" in response
+    ? response.columns.map(({ schema, table, orgTable, name, orgName }) =>
       [schema, table, orgTable, name, orgName].join()
     )
-    : [JSON.stringify(answer)];
+    : [JSON.stringify(response)];
 
 const CASES: Readonly<Record<string, readonly string[]>> = {
   "SELECT * FROM o JOIN u2 ON u2.id = o.u": [
@@ -70,9 +70,9 @@ const FLAGS = [["filled", ColumnFlag.notNull], ["key", ColumnFlag.primaryKey], [
 ]] as const;
 
 /** Of each column what an answer says of it. */
-function flagsOf(answer: Answer): string {
-  if (!("columns" in answer)) return JSON.stringify(answer);
-  return answer.columns.map(({ flags }) =>
+function flagsOf(response: Result): string {
+  if (!("columns" in response)) return JSON.stringify(response);
+  return response.columns.map(({ flags }) =>
     FLAGS.filter(([, flag]) => (flags & flag) !== 0).map(([name]) => name).join("+") || "-"
   ).join(" ");
 }

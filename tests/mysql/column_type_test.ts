@@ -1,12 +1,14 @@
 /** Columns of an answer have the type that they were declared with, as long as their values do. */
 import { deepStrictEqual } from "node:assert/strict";
 import { ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
-import type { Answer } from "./packet_client.ts";
+import type { Result } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
 const names = Object.fromEntries(Object.entries(ColumnType).map(([name, type]) => [type, name]));
-const typesOf = (answer: Answer): string =>
-  "columns" in answer ? answer.columns.map(({ type }) => names[type]).join(" ") : JSON.stringify(answer);
+const typesOf = (response: Result): string =>
+  "columns" in response
+    ? response.columns.map(({ type }) => names[type]).join(" ")
+    : JSON.stringify(response);
 
 Deno.test("columns announce their declared types, in answers without rows too", async () => {
   await withClient(async (client) => {
@@ -21,8 +23,8 @@ Deno.test("columns announce their declared types, in answers without rows too", 
       `INSERT INTO t VALUES (1, 1, -300, 5000000000, 12.3, '{"a": 1}', '2026-01-02 03:04:05', '2026-01-02', '-25:04:05', 'x', 1,
         '2026-01-02 03:04:05.678'), (2, NULL, NULL, NULL, 5, NULL, NULL, NULL, NULL, NULL, NULL, NULL)`,
     );
-    const answer = await client.query(sql);
-    deepStrictEqual(typesOf(answer), types);
+    const response = await client.query(sql);
+    deepStrictEqual(typesOf(response), types);
     const prepared = await (await client.prepare(sql))();
     deepStrictEqual(typesOf(prepared), types);
     const row = [
@@ -41,7 +43,7 @@ Deno.test("columns announce their declared types, in answers without rows too", 
       ],
       "2026-01-02 03:04:05.678",
     ];
-    deepStrictEqual("rows" in answer && answer.rows[0], row);
+    deepStrictEqual("rows" in response && response.rows[0], row);
     deepStrictEqual("rows" in prepared && prepared.rows[0], row);
     deepStrictEqual(await client.value("SELECT price FROM t WHERE id = 2"), "5.00");
   });

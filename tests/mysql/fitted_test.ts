@@ -63,9 +63,9 @@ async function stored(
   const found = [];
   for (const write of writes) {
     await client.run("DELETE FROM t", "INSERT INTO t (id) VALUES (1)");
-    const answer = await write();
+    const response = await write();
     const rows = await client.rows(`SELECT ${column} FROM t WHERE ${column} IS NOT NULL ORDER BY id`);
-    found.push("error" in answer ? answer.error : rows.at(-1)![0]!);
+    found.push("error" in response ? response.error : rows.at(-1)![0]!);
   }
   return found;
 }

@@ -2,16 +2,16 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-type AnswerText = string | null;
+type ResponseText = string | null;
 
-const ANSWERS = JSON.parse(
+const RESPONSES = JSON.parse(
   Deno.readTextFileSync(new URL("mariadb_answers.json", import.meta.url)),
-) as Record<string, AnswerText | number>;
+) as Record<string, ResponseText | number>;
 
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.(\d+))?$/;
 
 /** MariaDB writes a number with as many decimals as its type has, and JSON with spaces. */
-function isSame(given: AnswerText, expected: AnswerText): boolean {
+function isSame(given: ResponseText, expected: ResponseText): boolean {
   if (given === null || expected === null) return given === expected;
   const [isNumber, decimals = ""] = NUMBER.exec(expected) ?? [];
   if (isNumber !== undefined && !Number.isNaN(Number(given))) {
@@ -27,10 +27,10 @@ function isSame(given: AnswerText, expected: AnswerText): boolean {
 Deno.test("functions give what MariaDB gives", async () => {
   await withClient(async (client) => {
     const different: Record<string, unknown> = {};
-    for (const [expression, expected] of Object.entries(ANSWERS)) {
+    for (const [expression, expected] of Object.entries(RESPONSES)) {
       if (typeof expected === "number") continue;
-      const answer = await client.query(`SELECT ${expression}`);
-      const given = "rows" in answer ? answer.rows[0]![0]! : answer;
+      const response = await client.query(`SELECT ${expression}`);
+      const given = "rows" in response ? response.rows[0]![0]! : response;
       if ((typeof given === "object" && given !== null) || !isSame(given, expected)) {
         different[expression] = [expected, given];
       }

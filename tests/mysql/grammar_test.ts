@@ -11,7 +11,7 @@ const TABLES = [
 ];
 
 /** Runs each query: the expected rows as `1 Ann|2 Bob`. */
-async function answers(client: PacketClient, cases: Readonly<Record<string, string>>): Promise<void> {
+async function responses(client: PacketClient, cases: Readonly<Record<string, string>>): Promise<void> {
   for (const [sql, expected] of Object.entries(cases)) {
     const rows = await client.rows(sql);
     strictEqual(rows.map((row) => row.map((value) => value ?? "NULL").join(" ")).join("|"), expected, sql);
@@ -20,14 +20,14 @@ async function answers(client: PacketClient, cases: Readonly<Record<string, stri
 
 /** What a statement changes, and the number of rows that it says. */
 async function changed(client: PacketClient, sql: string): Promise<number | string> {
-  const answer = await client.query(sql);
-  return "changes" in answer ? answer.changes : JSON.stringify(answer);
+  const response = await client.query(sql);
+  return "changes" in response ? response.changes : JSON.stringify(response);
 }
 
 Deno.test("queries: orders, joins, hints, options, operators", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
-    await answers(client, {
+    await responses(client, {
       "SELECT a.id FROM a ORDER BY `a`.`n` DESC, `a`.`id`": "3|2|1",
       "SELECT a.id FROM a ORDER BY a.t = 'Ann' DESC, a.id": "1|2|3",
       "SELECT x.id, y.id FROM a x, b AS y WHERE x.id = y.a_id ORDER BY y.id": "1 1|1 2|2 3",
@@ -74,7 +74,7 @@ Deno.test("UPDATE and DELETE take joins, an order and a limit, and write to seve
       "UPDATE a, (SELECT a_id, SUM(v) AS s FROM b GROUP BY a_id) s SET t = s.s WHERE a.id = s.a_id",
     );
     await client.run("UPDATE a LEFT JOIN b ON a.id = b.a_id SET a.t = 'alone' WHERE b.id IS NULL");
-    await answers(client, {
+    await responses(client, {
       "SELECT * FROM a ORDER BY id": "1 20 1|2 2 7|3 alone 3",
       "SELECT v FROM b ORDER BY id": "10|10|2",
     });
@@ -84,10 +84,10 @@ Deno.test("UPDATE and DELETE take joins, an order and a limit, and write to seve
     await client.run("INSERT INTO b VALUES (9, 3, 0)", "BEGIN");
     // Also within a transaction of the client's.
     strictEqual(await changed(client, "DELETE FROM a, b USING a JOIN b ON a.id = b.a_id WHERE a.id = 3"), 2);
-    await answers(client, { "SELECT id, n FROM a": "1 1|2 0", "SELECT id FROM b": "2" });
+    await responses(client, { "SELECT id, n FROM a": "1 1|2 0", "SELECT id FROM b": "2" });
     match(String(await changed(client, "DELETE a, b FROM a JOIN b ON missing")), /1054/);
     await client.run("ROLLBACK", "DELETE x, y FROM a x, a y WHERE x.id = 1 AND y.id = 2");
-    await answers(client, { "SELECT id, n FROM a": "3 0", "SELECT id FROM b": "2|9" });
+    await responses(client, { "SELECT id, n FROM a": "3 0", "SELECT id FROM b": "2|9" });
   });
 });
 
@@ -110,7 +110,7 @@ Deno.test("INSERT: defaults in some rows, new rows by name, queries that meet a 
       "INSERT INTO b (id, v) SELECT a.id, a.n FROM a WHERE id = 1 ON DUPLICATE KEY UPDATE v = b.v + a.n",
       "REPLACE b SET id = 3, v = 0",
     );
-    await answers(client, {
+    await responses(client, {
       "SELECT * FROM a WHERE id > 3 ORDER BY id": "50 none 7|51 x 7|52 é 1|70 q 7",
       "SELECT * FROM b ORDER BY id": "1 1 101|2 1 200|3 NULL 0|4 9 10|5 5 14",
     });
@@ -121,7 +121,7 @@ Deno.test("INSERT: defaults in some rows, new rows by name, queries that meet a 
       "UPDATE `wörd` AS w SET w.`é` = DEFAULT, n = DEFAULT WHERE id = 1",
       "INSERT INTO `wörd` VALUES (2, 'c', 3) ON DUPLICATE KEY UPDATE n = VALUES(n), `é` = DEFAULT",
     );
-    await answers(client, { "SELECT * FROM `wörd`": "1 ü NULL|2 ü 3" });
+    await responses(client, { "SELECT * FROM `wörd`": "1 ü NULL|2 ü 3" });
   });
 });
 
@@ -132,11 +132,11 @@ Deno.test("SET gives each column its value from left to right", async () => {
       "INSERT INTO t VALUES (1, 1, 2, 3)",
       "UPDATE t SET a = b, b = a, c = t.a + 1",
     );
-    await answers(client, { "SELECT * FROM t": "1 2 2 3" });
+    await responses(client, { "SELECT * FROM t": "1 2 2 3" });
     await client.run("UPDATE t x SET a = a + 1, b = a * 10, c = (SELECT 1) + x.b");
-    await answers(client, { "SELECT * FROM t": "1 3 30 31" });
+    await responses(client, { "SELECT * FROM t": "1 3 30 31" });
     await client.run("INSERT INTO t (id, a) VALUES (1, 7) ON DUPLICATE KEY UPDATE a = VALUES(a), b = a + 1");
-    await answers(client, { "SELECT a, b FROM t": "7 8" });
+    await responses(client, { "SELECT a, b FROM t": "7 8" });
     match(String(await changed(client, "UPDATE t SET a = RANDOM(), b = a")), /1235/);
   });
 });
@@ -147,27 +147,30 @@ Deno.test("variables of the client keep values of any type, and are parameters",
       ...TABLES,
       "SET @a = 5, @b := 'it''s', @c = x'00ff', @big = 9007199254740993, @`odd` = NULL",
     );
-    await answers(client, {
+    await responses(client, {
       "SELECT @a + 1, @b, HEX(@c), @big, @nothing": "6 it's 00FF 9007199254740993 NULL",
     });
     await client.run(
       "SET @a = @a * 2, @max = (SELECT MAX(id) FROM a)",
       "SELECT t, n INTO @t, @n FROM a WHERE id = 2",
     );
-    await answers(client, { "SELECT @a, @max, @t, @n": "10 3 Bob 2", "SELECT id FROM a WHERE id = @n": "2" });
+    await responses(client, {
+      "SELECT @a, @max, @t, @n": "10 3 Bob 2",
+      "SELECT id FROM a WHERE id = @n": "2",
+    });
     const add = await client.prepare("INSERT INTO b (id, v) VALUES (?, @a)");
     await add("10");
     await client.run("SET @a = 11");
     await add("11");
-    await answers(client, { "SELECT v FROM b WHERE id > 9 ORDER BY id": "10|11" });
+    await responses(client, { "SELECT v FROM b WHERE id > 9 ORDER BY id": "10|11" });
     match(JSON.stringify(await client.query("SELECT id INTO @x FROM a")), /1172/);
     match(JSON.stringify(await client.query("SELECT id, t INTO @x FROM a LIMIT 1")), /1222/);
     match(JSON.stringify(await client.query("SELECT @n := @n + 1 FROM a")), /1235.*@a := /);
     // Scripts put settings back at their end.
     await client.run("SET @old = @@sql_mode, sql_mode = ''", "SET @log = @@sql_log_bin, sql_log_bin = 0");
-    await answers(client, { "SELECT 0 || 2, @@sql_mode": "1 " });
+    await responses(client, { "SELECT 0 || 2, @@sql_mode": "1 " });
     await client.run("SET sql_mode = @old", "SET sql_log_bin = @log");
-    await answers(client, { "SELECT 0 || 2": "02" });
+    await responses(client, { "SELECT 0 || 2": "02" });
   });
 });
 
@@ -184,7 +187,7 @@ Deno.test("scripts put statements together, and run them by a name", async () =>
       "PREPARE `find` FROM 'SELECT t, extra FROM a WHERE id = ? OR n = ?'",
       "SET @id = 1, @n = 3",
     );
-    await answers(client, { "EXECUTE `find` USING @id, @n": "Ann é|Cid é" });
+    await responses(client, { "EXECUTE `find` USING @id, @n": "Ann é|Cid é" });
     match(JSON.stringify(await client.query("EXECUTE find USING @id")), /1210/);
     match(JSON.stringify(await client.query("EXECUTE once")), /1243/);
   });
@@ -193,7 +196,7 @@ Deno.test("scripts put statements together, and run them by a name", async () =>
 Deno.test("FOUND_ROWS() counts the last query's rows, without its limit where it has asked so", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
-    await answers(client, {
+    await responses(client, {
       "SELECT SQL_CALC_FOUND_ROWS a.t FROM a LEFT JOIN b ON a.id = b.a_id GROUP BY a.id ORDER BY a.id DESC LIMIT 0, 1":
         "Cid",
       "SELECT FOUND_ROWS()": "3",
@@ -202,7 +205,7 @@ Deno.test("FOUND_ROWS() counts the last query's rows, without its limit where it
     });
     const page = await client.prepare("SELECT SQL_CALC_FOUND_ROWS id FROM b WHERE id > ? LIMIT ?");
     await page("1", "1");
-    await answers(client, { "SELECT FOUND_ROWS()": "2" });
+    await responses(client, { "SELECT FOUND_ROWS()": "2" });
   });
 });
 
@@ -222,7 +225,7 @@ Deno.test("tables and views: copies, new names, several at once", async () => {
       "ALTER TABLE a ADD x INT, ADD y INT, ADD UNIQUE KEY u (t)",
       "ALTER TABLE a DROP x, DROP COLUMN y, DROP KEY u",
     );
-    await answers(client, {
+    await responses(client, {
       "SELECT x FROM v ORDER BY x": "Ann|Bob|Cid",
       "SELECT * FROM copy": "1 é 7",
       "SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE TABLE_NAME = 'copy' ORDER BY 1":
@@ -230,7 +233,7 @@ Deno.test("tables and views: copies, new names, several at once", async () => {
       "SELECT * FROM d": "1 Ann!",
     });
     await client.run("DROP TABLE IF EXISTS d, e, missing", "DROP VIEW v");
-    await answers(client, { "SHOW TABLES": "a|b|copy" });
+    await responses(client, { "SHOW TABLES": "a|b|copy" });
   });
 });
 
@@ -249,8 +252,8 @@ Deno.test("what is not understood fails with the clause and the word", async () 
       "SELECT (1": /not closed/,
     };
     for (const [sql, expected] of Object.entries(cases)) {
-      const answer = await client.query(sql);
-      match("error" in answer ? answer.message : "", expected, sql);
+      const response = await client.query(sql);
+      match("error" in response ? response.message : "", expected, sql);
     }
   });
 });

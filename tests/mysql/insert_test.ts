@@ -167,7 +167,8 @@ Deno.test("a number with more digits than are kept is refused, and never rounded
     deepStrictEqual(await client.rows("SELECT fp, amount, code FROM u LIMIT 1"), [
       ["9223372036854775807", "12345678901234567.00", "18446744073709551615"],
     ]);
-    const errorOf = async (answer: object | Promise<object>) => (await answer as { error?: number }).error;
+    const errorOf = async (response: object | Promise<object>) =>
+      (await response as { error?: number }).error;
     for (
       const sql of [
         "INSERT INTO u (fp) VALUES (1), (17446744073709551615)",

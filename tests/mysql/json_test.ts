@@ -41,8 +41,8 @@ Deno.test("values in JSON are JSON in an answer, and equal to plain ones", async
     await client.run("CREATE TABLE j (a JSON)", `INSERT INTO j VALUES (${ROW})`);
     const given: Record<string, string | null> = {};
     for (const expression of Object.keys(CASES)) {
-      const answer = await client.query(`SELECT ${expression} FROM j`);
-      given[expression] = "rows" in answer ? answer.rows[0]![0]! : JSON.stringify(answer);
+      const response = await client.query(`SELECT ${expression} FROM j`);
+      given[expression] = "rows" in response ? response.rows[0]![0]! : JSON.stringify(response);
     }
     deepStrictEqual(given, CASES);
     deepStrictEqual(

@@ -21,8 +21,8 @@ Deno.test("GET_LOCK: one connection has a lock, the next one gets it when it is 
     const take = await first.prepare("SELECT GET_LOCK(?, ?)");
     const gone = take("a", "10");
     second.close();
-    const answer = await gone;
-    deepStrictEqual("rows" in answer && answer.rows, [["1"]]);
+    const response = await gone;
+    deepStrictEqual("rows" in response && response.rows, [["1"]]);
     // Taken twice, it is given back twice; then there is none.
     await first.run("DO GET_LOCK('a', 0)");
     deepStrictEqual(await first.rows("SELECT RELEASE_LOCK('a'), RELEASE_LOCK('a'), RELEASE_LOCK('a')"), [[

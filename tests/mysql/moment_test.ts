@@ -54,8 +54,8 @@ async function found(client: PacketClient, condition: string, table = "e"): Prom
 async function foundPrepared(client: PacketClient, condition: string): Promise<string> {
   const values = [...condition.matchAll(/'([^']*)'/g)].map(([, value]) => value!);
   const sql = `SELECT id FROM e WHERE ${condition.replace("TIMESTAMP '", "'").replaceAll(/'[^']*'/g, "?")}`;
-  const answer = await (await client.prepare(`${sql} ORDER BY id`))(...values);
-  return "rows" in answer ? answer.rows.flat().join(" ") : JSON.stringify(answer);
+  const response = await (await client.prepare(`${sql} ORDER BY id`))(...values);
+  return "rows" in response ? response.rows.flat().join(" ") : JSON.stringify(response);
 }
 
 Deno.test("a day and a moment are found by either's text, in literals and parameters", async () => {

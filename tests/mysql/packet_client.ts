@@ -28,7 +28,7 @@ export interface Column {
   readonly flags: number;
 }
 
-export type Answer =
+export type Result =
   | { readonly changes: number; readonly insertId: number }
   | { readonly columns: readonly Column[]; readonly rows: readonly (readonly (string | null)[])[] }
   | { readonly error: number; readonly message: string };
@@ -74,18 +74,18 @@ export class PacketClient {
     writer.plain(`${plugin}\0`);
     writer.end(start, 1);
     await this.send(writer.take());
-    let answer = await this.next();
-    if (answer?.payload[0] === 0xfe) {
+    let response = await this.next();
+    if (response?.payload[0] === 0xfe) {
       this.loginSteps.push("plugin switch");
-      await this.send(packet(proof, answer.number + 1));
-      answer = await this.next();
+      await this.send(packet(proof, response.number + 1));
+      response = await this.next();
     }
     // The password was right; OK follows.
-    if (answer?.payload[0] === 1) {
+    if (response?.payload[0] === 1) {
       this.loginSteps.push("fast authentication");
-      answer = await this.next();
+      response = await this.next();
     }
-    return answer?.payload[0];
+    return response?.payload[0];
   }
 
   /** @returns the first byte of the answer; undefined at the end */
@@ -95,23 +95,23 @@ export class PacketClient {
   }
 
   /** Sends a text and reads its whole answer. */
-  async query(sql: string): Promise<Answer> {
+  async query(sql: string): Promise<Result> {
     await this.send(packet(Buffer.concat([Uint8Array.of(Command.query), Buffer.from(sql)]), 0));
-    return await this.#answer(readTextRow);
+    return await this.#respond(readTextRow);
   }
 
   /** The rows of a query; an error is thrown. */
   async rows(sql: string): Promise<readonly (readonly (string | null)[])[]> {
-    const answer = await this.query(sql);
-    if ("rows" in answer) return answer.rows;
-    throw new Error(`${sql}: ${JSON.stringify(answer)}`);
+    const response = await this.query(sql);
+    if ("rows" in response) return response.rows;
+    throw new Error(`${sql}: ${JSON.stringify(response)}`);
   }
 
   /** Statements that must succeed. */
   async run(...texts: readonly string[]): Promise<void> {
     for (const sql of texts) {
-      const answer = await this.query(sql);
-      if ("error" in answer) throw new Error(`${sql}: ${answer.message}`);
+      const response = await this.query(sql);
+      if ("error" in response) throw new Error(`${sql}: ${response.message}`);
     }
   }
 
@@ -119,7 +119,7 @@ export class PacketClient {
   async prepare(
     sql: string,
   ): Promise<
-    ((...values: readonly (string | null)[]) => Promise<Answer>) & { readonly columnCount: number }
+    ((...values: readonly (string | null)[]) => Promise<Result>) & { readonly columnCount: number }
   > {
     await this.send(packet(Buffer.concat([Uint8Array.of(Command.prepare), Buffer.from(sql)]), 0));
     const reader = new PayloadReader((await this.next())!.payload);
@@ -130,7 +130,7 @@ export class PacketClient {
     for (const count of [parameterCount, columnCount]) {
       for (let left = count === 0 ? 0 : count + 1; left > 0; left -= 1) await this.next();
     }
-    const run = async (...values: readonly (string | null)[]): Promise<Answer> => {
+    const run = async (...values: readonly (string | null)[]): Promise<Result> => {
       const writer = new PacketWriter();
       const start = writer.begin();
       writer.byte(Command.execute);
@@ -149,12 +149,12 @@ export class PacketClient {
       }
       writer.end(start, 0);
       await this.send(writer.take());
-      return await this.#answer(readBinaryRow);
+      return await this.#respond(readBinaryRow);
     };
     return Object.assign(run, { columnCount });
   }
 
-  async #answer(readRow: (reader: PayloadReader, columns: readonly Column[]) => (string | null)[]) {
+  async #respond(readRow: (reader: PayloadReader, columns: readonly Column[]) => (string | null)[]) {
     const { payload } = (await this.next())!;
     const reader = new PayloadReader(payload);
     const first = reader.u8();
@@ -230,7 +230,7 @@ function readBinaryRow(reader: PayloadReader, columns: readonly Column[]): (stri
     if (type === ColumnType.tiny) return String(view(1).getInt8(0));
     if (type === ColumnType.short) return String(view(2).getInt16(0, true));
     if (type === ColumnType.long || type === ColumnType.middle) return String(view(4).getInt32(0, true));
-    if (type === ColumnType.date || type === ColumnType.dateTime) return momentOf(reader);
+    if (type === ColumnType.date || type === ColumnType.dateTime) return dateTimeOf(reader);
     if (type === ColumnType.time) return timeOf(reader);
     if (type === ColumnType.longLong) return String(reader.view(8).getBigInt64(0, true));
     if (type === ColumnType.double) return String(reader.view(8).getFloat64(0, true));
@@ -242,7 +242,7 @@ const two = (value: number): string => String(value).padStart(2, "0");
 const fractionOf = (reader: PayloadReader): string =>
   `.${String(reader.u32()).padStart(6, "0")}`.replace(/0+$/, "");
 
-function momentOf(reader: PayloadReader): string {
+function dateTimeOf(reader: PayloadReader): string {
   const length = reader.u8();
   const day = `${reader.u16()}-${two(reader.u8())}-${two(reader.u8())}`;
   if (length === 4) return day;

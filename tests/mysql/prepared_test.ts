@@ -2,7 +2,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-const rowsOf = (answer: object): unknown => "rows" in answer ? answer.rows : answer;
+const rowsOf = (response: object): unknown => "rows" in response ? response.rows : response;
 
 Deno.test("a prepared INSERT takes the LAST_INSERT_ID() of its own moment", async () => {
   await withClient(async (client) => {

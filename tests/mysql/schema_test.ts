@@ -76,8 +76,8 @@ Deno.test("only a condition on information_schema chooses another database: no v
     ]]);
 
     const rowsOf = async (sql: string, value: string) => {
-      const answer = await (await client.prepare(`SELECT DISTINCT ${sql} = ?`))(value);
-      return "rows" in answer ? answer.rows : answer;
+      const response = await (await client.prepare(`SELECT DISTINCT ${sql} = ?`))(value);
+      return "rows" in response ? response.rows : response;
     };
     const names = "TABLE_NAME FROM information_schema.COLUMNS WHERE TABLE_NAME";
     deepStrictEqual(await rowsOf(names, "b"), []);
@@ -90,8 +90,8 @@ Deno.test("only a condition on information_schema chooses another database: no v
     // A column of the client's own table is none of information_schema.
     const joined = "FROM note n JOIN information_schema.TABLES i ON i.TABLE_NAME = 'note' WHERE";
     deepStrictEqual(await client.rows(`SELECT n.of ${joined} n.table_schema = 'b'`), [["a"]]);
-    const refused = await client.query(`SELECT n.of ${joined} i.table_schema = 'b'`);
-    strictEqual("error" in refused && refused.error, 1235);
+    const rejected = await client.query(`SELECT n.of ${joined} i.table_schema = 'b'`);
+    strictEqual("error" in rejected && rejected.error, 1235);
   });
 });
 

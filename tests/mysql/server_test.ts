@@ -131,10 +131,10 @@ Deno.test("whatever clients send, the server answers or closes, and goes on for 
   const pick = (count: number): number => Math.floor(random.next() * count);
   const commands = Object.values(Command);
   await withServer(undefined, async (port) => {
-    const sound = await PacketClient.connect(port);
-    strictEqual(await sound.logIn("anyone"), 0);
-    await sound.ask(Command.query, "CREATE TABLE t (a)");
-    let answers = 0;
+    const intact = await PacketClient.connect(port);
+    strictEqual(await intact.logIn("anyone"), 0);
+    await intact.ask(Command.query, "CREATE TABLE t (a)");
+    let responses = 0;
     for (let connection = 0; connection < 60; connection += 1) {
       const client = await PacketClient.connect(port);
       // Some are not even polite at the door.
@@ -161,13 +161,13 @@ Deno.test("whatever clients send, the server answers or closes, and goes on for 
         } catch {
           break;
         }
-        answers += 1;
+        responses += 1;
       }
       client.close();
     }
-    ok(answers > 120, `only ${answers} answers`);
-    strictEqual(await sound.value("SELECT count(*) FROM t"), "0");
-    sound.close();
+    ok(responses > 120, `only ${responses} answers`);
+    strictEqual(await intact.value("SELECT count(*) FROM t"), "0");
+    intact.close();
   });
 });
 

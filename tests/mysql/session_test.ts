@@ -25,8 +25,8 @@ Deno.test("USE keeps the settings of a connection: foreign keys, autocommit, rea
     // Nor does a statement that names another database begin anew.
     await client.run("INSERT INTO shop.child VALUES (2, 2)", "SET foreign_key_checks = 1");
     for (const sql of ["INSERT INTO shop.child VALUES (3, 3)", "INSERT INTO child VALUES (3, 3)"]) {
-      const answer = await client.query(sql);
-      strictEqual("error" in answer && answer.error, 1452, sql);
+      const response = await client.query(sql);
+      strictEqual("error" in response && response.error, 1452, sql);
     }
     await client.run("SET SESSION TRANSACTION READ ONLY", "SET sql_select_limit = 1", "USE shop");
     deepStrictEqual(await client.rows("SELECT id FROM child"), [["1"]]);
@@ -45,8 +45,8 @@ Deno.test("sql_safe_updates refuses what means every row", async () => {
       "SET SQL_SAFE_UPDATES = 1",
     );
     for (const sql of ["DELETE FROM t", "UPDATE t SET a = 'WHERE'", "DELETE FROM t -- WHERE a = 1"]) {
-      const answer = await client.query(sql);
-      strictEqual("error" in answer && answer.error, 1175, sql);
+      const response = await client.query(sql);
+      strictEqual("error" in response && response.error, 1175, sql);
     }
     await client.run("DELETE FROM t LIMIT 1", "DELETE FROM t WHERE a = 2", "UPDATE t SET a = 4 WHERE true");
     deepStrictEqual(await client.rows("SELECT a FROM t"), [["4"]]);
@@ -93,8 +93,8 @@ Deno.test("USE in a transaction: it goes on in the other database, unless it has
     await client.run("BEGIN", "SELECT a FROM t", "USE shop", "INSERT INTO t VALUES (1)", "ROLLBACK");
     deepStrictEqual(await client.rows("SELECT count(*) FROM t"), [["0"]]);
     await client.run("BEGIN", "INSERT INTO t VALUES (1)");
-    const answer = await client.query("USE main");
-    strictEqual("error" in answer && answer.error, 1235);
+    const response = await client.query("USE main");
+    strictEqual("error" in response && response.error, 1235);
     await client.run("COMMIT");
     deepStrictEqual(await client.rows("SELECT count(*) FROM shop.t"), [["1"]]);
   });
@@ -102,16 +102,16 @@ Deno.test("USE in a transaction: it goes on in the other database, unless it has
 
 Deno.test("KILL asks for the right anew: a revoked token ends nobody's connection", async () => {
   await withServer("the-first-admin", async (port, access) => {
-    const wish = { role: "admin", grants: [], expiresMs: undefined, note: "" } as const;
-    const { id, token } = await access.tokens.create(wish);
+    const tokenRequest = { role: "admin", grants: [], expiresMs: undefined, note: "" } as const;
+    const { id, token } = await access.tokens.create(tokenRequest);
     const [killer, victim] = [await PacketClient.connect(port), await PacketClient.connect(port)];
     await killer.logIn(id, token);
     await victim.logIn("admin", "the-first-admin");
     const victimId = await victim.value("SELECT CONNECTION_ID()");
     await access.tokens.revoke(id);
     for (const sql of [`KILL ${victimId}`, `KILL QUERY ${victimId}`]) {
-      const answer = await killer.query(sql);
-      strictEqual("error" in answer && answer.error, 1045, sql);
+      const response = await killer.query(sql);
+      strictEqual("error" in response && response.error, 1045, sql);
     }
     strictEqual(await victim.value("SELECT 7"), "7");
     killer.close();

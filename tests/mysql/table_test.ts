@@ -4,8 +4,8 @@ import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
 async function errorOf(client: PacketClient, sql: string): Promise<number | undefined> {
-  const answer = await client.query(sql);
-  return "error" in answer ? answer.error : undefined;
+  const response = await client.query(sql);
+  return "error" in response ? response.error : undefined;
 }
 
 Deno.test("a column's type is what the client says, whatever stands behind it", async () => {
@@ -62,8 +62,8 @@ Deno.test("no part of a primary key is NULL", async () => {
 Deno.test("AUTO_INCREMENT gives no number twice, and begins where it is told", async () => {
   await withClient(async (client) => {
     const add = async (table: string): Promise<number | undefined> => {
-      const answer = await client.query(`INSERT INTO ${table} (a) VALUES ('x')`);
-      return "insertId" in answer ? answer.insertId : undefined;
+      const response = await client.query(`INSERT INTO ${table} (a) VALUES ('x')`);
+      return "insertId" in response ? response.insertId : undefined;
     };
     await client.run(
       "CREATE TABLE `it's` (id INT AUTO_INCREMENT PRIMARY KEY, a TEXT)",

@@ -5,7 +5,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { encodeMembership } from "../../core/raft/membership.ts";
 import { EntryType, type Message } from "../../core/raft/message.ts";
-import { appendFrom, RaftBench } from "../support/raft_bench.ts";
+import { appendFrom, RaftFixture } from "../support/raft_fixture.ts";
 import { logOf, membershipOf, type MemoryLog, nextEntry } from "../support/raft_node.ts";
 
 const THREE = membershipOf([1, 2, 3]);
@@ -26,13 +26,13 @@ const termsOf = (log: MemoryLog) => log.list.map(({ term }) => term);
 
 /** A follower in term 5 whose log has these terms behind the first entry, and its leader's log. */
 function followerAndLeader(ours: readonly number[], theirs: readonly number[]) {
-  const bench = new RaftBench({ terms: ours, term: 5 });
+  const bench = new RaftFixture({ terms: ours, term: 5 });
   return { bench, leaderLog: logOf(THREE, theirs) };
 }
 
 Deno.test("5.1: a server whose term is out of date takes the larger one and follows", () => {
   for (const role of ["candidate", "leader"] as const) {
-    const bench = new RaftBench();
+    const bench = new RaftFixture();
     if (role === "leader") bench.lead();
     else bench.raft.campaign();
     bench.receive(heartbeat(3, 9));
@@ -47,7 +47,7 @@ Deno.test("5.1: a request with a stale term changes nothing", () => {
 });
 
 Deno.test("5.2: a follower that hears nobody for an election timeout campaigns; a heartbeat puts it off", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.receive(heartbeat(2, 1));
   for (let round = 0; round < 5; round++) {
     bench.tick(4);
@@ -59,7 +59,7 @@ Deno.test("5.2: a follower that hears nobody for an election timeout campaigns; 
 });
 
 Deno.test("5.2: a candidate votes for itself, asks all others, and leads with a majority", () => {
-  const bench = new RaftBench({ membership: FIVE });
+  const bench = new RaftFixture({ membership: FIVE });
   bench.lead();
   deepStrictEqual([bench.status.role, bench.status.term, bench.node.durableHardState], [
     "leader",
@@ -69,7 +69,7 @@ Deno.test("5.2: a candidate votes for itself, asks all others, and leads with a 
 });
 
 Deno.test("5.2: votes of a minority elect nobody; the candidate tries again with a new term", () => {
-  const bench = new RaftBench({ membership: FIVE });
+  const bench = new RaftFixture({ membership: FIVE });
   const grant = (from: number, term: number, preVote: boolean) =>
     bench.receive({ kind: "vote_reply", from, to: 1, term, preVote, granted: true });
   bench.raft.campaign();
@@ -91,7 +91,7 @@ Deno.test("5.2: votes of a minority elect nobody; the candidate tries again with
 });
 
 Deno.test("5.2: a candidate that hears the leader of its own term follows it", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.raft.campaign();
   bench.node.run();
   for (const from of [2, 3]) {
@@ -103,7 +103,7 @@ Deno.test("5.2: a candidate that hears the leader of its own term follows it", (
 });
 
 Deno.test("5.2: a new leader tells everybody at once, and again every heartbeat interval", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   deepStrictEqual(bench.sent("heartbeat").map(({ to }) => to), [2, 3]);
   bench.tick();
@@ -114,8 +114,8 @@ Deno.test("5.3: an append is accepted only where the entry before it agrees (fig
   const { bench, leaderLog } = followerAndLeader([1, 1, 2], [1, 1, 3, 3]);
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 4));
   bench.sync();
-  const [refused] = bench.sent("append_reply");
-  deepStrictEqual([refused?.rejected, refused?.index, termsOf(bench.node.log)], [true, 4, [1, 1, 1, 2]]);
+  const [rejected] = bench.sent("append_reply");
+  deepStrictEqual([rejected?.rejected, rejected?.index, termsOf(bench.node.log)], [true, 4, [1, 1, 1, 2]]);
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 3));
   bench.sync();
   const [accepted] = bench.sent("append_reply");
@@ -144,7 +144,7 @@ Deno.test("5.3: what a follower commits is bounded by what the leader just prove
 });
 
 Deno.test("5.3: a leader never changes its own log, and repairs a follower's from where they agree", () => {
-  const bench = new RaftBench({ terms: [1, 4, 4] });
+  const bench = new RaftFixture({ terms: [1, 4, 4] });
   bench.lead();
   bench.forget();
   bench.receive({
@@ -164,7 +164,7 @@ Deno.test("5.3: a leader never changes its own log, and repairs a follower's fro
 });
 
 Deno.test("5.3: an entry is committed when a majority has it durable, the leader like the others (promise 5)", () => {
-  const bench = new RaftBench({ membership: FIVE });
+  const bench = new RaftFixture({ membership: FIVE });
   bench.lead();
   bench.raft.propose(bytes("a"));
   bench.node.run();
@@ -175,7 +175,7 @@ Deno.test("5.3: an entry is committed when a majority has it durable, the leader
 });
 
 Deno.test("5.3: entries committed by others may be published only when they are durable here (promise 1)", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.raft.propose(bytes("a"));
   bench.node.run();
@@ -197,7 +197,7 @@ Deno.test("5.3: an acknowledgement leaves when the entries are on disk, and in o
 });
 
 Deno.test("5.4.2, figure 8: entries of earlier terms are not committed by counting copies (promise 5)", () => {
-  const bench = new RaftBench({ terms: [1, 2, 2], membership: FIVE });
+  const bench = new RaftFixture({ terms: [1, 2, 2], membership: FIVE });
   bench.lead();
   for (const from of [2, 3, 4]) bench.acknowledge(from, 4);
   strictEqual(bench.raft.commitIndex, 1);
@@ -219,7 +219,7 @@ Deno.test("5.5: requests may come twice", () => {
 });
 
 Deno.test("5.5: old answers that come late take nothing back", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.raft.propose(bytes("a"));
   bench.sync();
@@ -230,7 +230,7 @@ Deno.test("5.5: old answers that come late take nothing back", () => {
 });
 
 Deno.test("6: a membership is in force from the moment it is in the log", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.acknowledge(2, 2);
   const proposed = bench.raft.proposeMembership({ kind: "remove", id: 3 });
@@ -256,7 +256,7 @@ Deno.test("6: a follower that drops a membership entry goes back to the one befo
 });
 
 Deno.test("6: a joint configuration commits with both majorities only, and is left by itself", () => {
-  const bench = new RaftBench({ membership: membershipOf([1, 2, 3], [4, 5]) });
+  const bench = new RaftFixture({ membership: membershipOf([1, 2, 3], [4, 5]) });
   bench.lead();
   bench.acknowledge(2, 2);
   bench.raft.proposeMembership([
@@ -274,7 +274,7 @@ Deno.test("6: a joint configuration commits with both majorities only, and is le
 });
 
 Deno.test("6 and Ongaro 2015: no change before an entry of the own term is committed, one at a time", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   const change = { kind: "remove", id: 3 } as const;
   strictEqual(bench.raft.proposeMembership(change).refused, "term_not_committed");
@@ -316,10 +316,10 @@ Deno.test("7: an old snapshot takes nothing back, and none lowers the term", () 
 });
 
 Deno.test("7: the entry a log begins after is known by term; below it nothing is", () => {
-  const leader = new RaftBench({ terms: [1, 1, 1], commitIndex: 4 });
+  const leader = new RaftFixture({ terms: [1, 1, 1], commitIndex: 4 });
   leader.node.compact(leader.node.baseAt(3, encodeMembership));
   leader.lead();
-  const refuse = (from: number, hintIndex: number) =>
+  const reject = (from: number, hintIndex: number) =>
     leader.receive({
       kind: "append_reply",
       from,
@@ -331,15 +331,15 @@ Deno.test("7: the entry a log begins after is known by term; below it nothing is
       hintTerm: 1,
     });
   leader.forget();
-  refuse(2, 3);
+  reject(2, 3);
   deepStrictEqual(leader.sent("append").map(({ previousIndex }) => previousIndex), [3]);
-  refuse(3, 2);
+  reject(3, 2);
   deepStrictEqual(leader.sent("append"), []);
   deepStrictEqual(leader.sent("snapshot").map(({ to, snapshot }) => [to, snapshot.index]), [[3, 4]]);
 });
 
 Deno.test("8: a read waits for an entry of the term and for a majority (thesis, 6.4; promise 5)", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.raft.readIndex(1);
   bench.sync();
@@ -350,7 +350,7 @@ Deno.test("8: a read waits for an entry of the term and for a majority (thesis, 
 });
 
 Deno.test("Figure 2: term and vote are durable before a vote leaves, and survive a crash (promise 1)", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.receive({
     kind: "vote",
     from: 2,
@@ -370,7 +370,7 @@ Deno.test("Figure 2: term and vote are durable before a vote leaves, and survive
 });
 
 Deno.test("Figure 2: entries that reached the disk before their term are proof of that term", () => {
-  const bench = new RaftBench({ terms: [4], term: 2, vote: 3 });
+  const bench = new RaftFixture({ terms: [4], term: 2, vote: 3 });
   strictEqual(bench.status.term, 4);
   bench.sync();
   deepStrictEqual(bench.node.durableHardState, { term: 4, vote: 0 });
@@ -401,14 +401,14 @@ Deno.test("Figure 3, state machine safety: a committed entry is never replaced (
 });
 
 Deno.test("Figure 3: a leader that knows of acknowledged entries this node lost shows its disk lied (promise 4)", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.receive(heartbeat(2, 5, 4));
   deepStrictEqual([bench.fork?.reason, bench.fork?.index], ["acknowledged_entries_missing", 4]);
   strictEqual(bench.raft.commitIndex, 1);
 });
 
 Deno.test("Thesis, 10.2.1: a heartbeat names no commit index above what the follower is known to hold", () => {
-  const bench = new RaftBench();
+  const bench = new RaftFixture();
   bench.lead();
   bench.raft.propose(bytes("a"));
   bench.sync();
@@ -419,7 +419,7 @@ Deno.test("Thesis, 10.2.1: a heartbeat names no commit index above what the foll
 });
 
 Deno.test("Thesis, 10.2.1: proposals are refused above the bound of uncommitted bytes", () => {
-  const bench = new RaftBench({ uncommittedBytesMax: 10 });
+  const bench = new RaftFixture({ uncommittedBytesMax: 10 });
   bench.lead();
   const indexOf = (...texts: string[]) => {
     const proposed = bench.raft.propose(...texts.map(bytes));
@@ -435,7 +435,7 @@ Deno.test("Thesis, 10.2.1: proposals are refused above the bound of uncommitted 
 });
 
 Deno.test("A snapshot that could not be sent is announced again only after the follower was heard", () => {
-  const bench = new RaftBench({ terms: [1, 1, 1], commitIndex: 4 });
+  const bench = new RaftFixture({ terms: [1, 1, 1], commitIndex: 4 });
   bench.node.compact(bench.node.baseAt(4, encodeMembership));
   bench.lead();
   bench.receive({

@@ -26,7 +26,7 @@ interface CheckedFile extends FileSums {
 }
 
 /** What the store has of a database, by the names of the objects. */
-interface Folder {
+interface Directory {
   readonly files: Map<string, CheckedFile>;
   readonly drops: Map<string, DropNote & { readonly writtenMs: Milliseconds }>;
 }
@@ -41,7 +41,7 @@ const RESTORED_MAX = 2;
 export class ArchiveChecker {
   readonly #model: LogModel;
   readonly #plan: ArchivePlan;
-  readonly #folders = new Map<string, Folder>();
+  readonly #directories = new Map<string, Directory>();
 
   constructor(model: LogModel, plan: ArchivePlan) {
     this.#model = model;
@@ -54,7 +54,7 @@ export class ArchiveChecker {
       const note = { ...decodeDropNote(bytes) as DropNote, writtenMs };
       this.#model.check(note.index, () => {
         this.#model.mustHave(database, note.index, undefined, `What ${name} says`);
-        this.#folder(database).drops.set(name, note);
+        this.#directory(database).drops.set(name, note);
       });
     } else if (parseFileName(name) !== undefined) {
       const { index } = decodeHeader(bytes);
@@ -68,20 +68,20 @@ export class ArchiveChecker {
     }
   }
 
-  #folder(database: string): Folder {
-    const folder = this.#folders.get(database) ?? { files: new Map(), drops: new Map() };
-    this.#folders.set(database, folder);
-    return folder;
+  #directory(database: string): Directory {
+    const directory = this.#directories.get(database) ?? { files: new Map(), drops: new Map() };
+    this.#directories.set(database, directory);
+    return directory;
   }
 
   /** One file for each state that can be restored, the oldest first. */
   #states(database: string): CheckedFile[] {
-    const files = [...this.#folder(database).files.values()];
+    const files = [...this.#directory(database).files.values()];
     return restorableNumbers(files).map((number) => files.find(({ last }) => last === number) as CheckedFile);
   }
 
   #add(database: string, file: CheckedFile): void {
-    const { files } = this.#folder(database);
+    const { files } = this.#directory(database);
     const others = [...files.values()];
     files.set(file.name, file);
     if (file.first === 1) this.#model.mustHave(database, file.index, unpacked(file, []), file.name);
@@ -101,7 +101,7 @@ export class ArchiveChecker {
   /** A state may go when it is not that of a moment of the window, or has been in a merged file for long. */
   #remove(database: string, names: readonly string[], nowMs: Milliseconds): void {
     const { keepMs, periods: { mergedKeepMs } } = this.#plan;
-    const { files, drops } = this.#folder(database);
+    const { files, drops } = this.#directory(database);
     const before = this.#states(database);
     const old = [...before, ...drops.values()].filter(({ writtenMs }) => writtenMs <= nowMs - keepMs);
     const firstOfWindow = Math.max(0, ...old.map((each) => "name" in each ? each.last : each.last + 1));
@@ -128,7 +128,7 @@ export class ArchiveChecker {
   #isDropped(database: string): boolean {
     const newest = this.#states(database).at(-1);
     return newest === undefined ||
-      [...this.#folder(database).drops.values()].some(({ last }) => last >= newest.last);
+      [...this.#directory(database).drops.values()].some(({ last }) => last >= newest.last);
   }
 
   /** Databases of which the archive does not have the newest state, or does not know that they were dropped. */
@@ -154,14 +154,14 @@ export class ArchiveChecker {
       };
       await mustBe(this.#model.index, {});
       const states = this.#states(database);
-      const { drops } = this.#folder(database);
+      const { drops } = this.#directory(database);
       for (let count = Math.min(RESTORED_MAX, states.length - 1); count > 0; count--) {
         const { index, timeMs, clusterHash, last } = random.pick(states);
         // The last change and the drop can have the same time.
-        const isTold = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
+        const isAnnounced = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
         await mustBe(index, {
           clusterHash,
-          asOf: isTold && random.chance(0.5) ? { wallMs: timeMs } : { index },
+          asOf: isAnnounced && random.chance(0.5) ? { wallMs: timeMs } : { index },
         });
       }
     }

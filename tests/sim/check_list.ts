@@ -91,10 +91,10 @@ function checkAges(
   places: ReadonlyMap<number, number>,
 ): void {
   for (const { items, index, completeUntilMs = -Infinity } of reads) {
-    for (const { value, answeredMs } of appends) {
-      if (answeredMs >= completeUntilMs || (places.get(value) as number) < items.length) continue;
+    for (const { value, respondedMs } of appends) {
+      if (respondedMs >= completeUntilMs || (places.get(value) as number) < items.length) continue;
       throw new Error(
-        `${what} did not show ${value}, acknowledged at ${answeredMs} ms, at index ${index}; ` +
+        `${what} did not show ${value}, acknowledged at ${respondedMs} ms, at index ${index}; ` +
           `by the age in the answer all was there until ${completeUntilMs} ms`,
       );
     }
@@ -108,23 +108,23 @@ function checkRealTime(
   places: ReadonlyMap<number, number>,
 ): void {
   for (const read of reads) {
-    for (const { value, answeredAt } of appends) {
-      if (answeredAt < read.askedAt && (places.get(value) as number) >= read.items.length) {
-        throw new Error(`${what} did not show ${value}, acknowledged at ${answeredAt}, at ${read.askedAt}`);
+    for (const { value, respondedAt } of appends) {
+      if (respondedAt < read.askedAt && (places.get(value) as number) >= read.items.length) {
+        throw new Error(`${what} did not show ${value}, acknowledged at ${respondedAt}, at ${read.askedAt}`);
       }
     }
     for (const earlier of reads) {
-      if (earlier.answeredAt < read.askedAt && earlier.items.length > read.items.length) {
+      if (earlier.respondedAt < read.askedAt && earlier.items.length > read.items.length) {
         throw new Error(
-          `${what} showed ${earlier.items.length} items at ${earlier.answeredAt}, then ${read.items.length}`,
+          `${what} showed ${earlier.items.length} items at ${earlier.respondedAt}, then ${read.items.length}`,
         );
       }
     }
     for (const { value, askedAt } of appends) {
       const place = places.get(value);
-      if (place !== undefined && place < read.items.length && askedAt > read.answeredAt) {
+      if (place !== undefined && place < read.items.length && askedAt > read.respondedAt) {
         throw new Error(
-          `${what} showed ${value} at ${read.answeredAt}, before it was appended at ${askedAt}`,
+          `${what} showed ${value} at ${read.respondedAt}, before it was appended at ${askedAt}`,
         );
       }
     }
@@ -137,7 +137,7 @@ function checkOrder(what: string, appends: readonly Write[], places: ReadonlyMap
     for (const second of appends) {
       const before = places.get(first.value);
       const after = places.get(second.value);
-      if (before === undefined || after === undefined || first.answeredAt >= second.askedAt) continue;
+      if (before === undefined || after === undefined || first.respondedAt >= second.askedAt) continue;
       if (before > after) {
         throw new Error(`${what} has ${first.value} after ${second.value}, which was appended later`);
       }

@@ -37,12 +37,12 @@ export function checkRegister(history: History, database: string, key: string): 
   }
 }
 
-function toPut({ askedAt, answeredAt, value }: Write): Step {
-  return { begin: askedAt, end: answeredAt, value, isWrite: true };
+function toPut({ askedAt, respondedAt, value }: Write): Step {
+  return { begin: askedAt, end: respondedAt, value, isWrite: true };
 }
 
-function toGet({ askedAt, answeredAt, value }: Read): Step {
-  return { begin: askedAt, end: answeredAt, value, isWrite: false };
+function toGet({ askedAt, respondedAt, value }: Read): Step {
+  return { begin: askedAt, end: respondedAt, value, isWrite: false };
 }
 
 function canOrder(steps: readonly Step[]): boolean {
@@ -69,15 +69,15 @@ function canOrder(steps: readonly Step[]): boolean {
 }
 
 function describe(puts: readonly Write[], gets: readonly Read[]): string {
-  const told = [
+  const reported = [
     ...puts.map((put) => ({
       at: put.askedAt,
-      text: `[${put.askedAt}, ${put.answeredAt}] put ${put.value} ${put.fate}`,
+      text: `[${put.askedAt}, ${put.respondedAt}] put ${put.value} ${put.fate}`,
     })),
     ...gets.map((get) => ({
       at: get.askedAt,
-      text: `[${get.askedAt}, ${get.answeredAt}] get ${get.value} at ${get.index}`,
+      text: `[${get.askedAt}, ${get.respondedAt}] get ${get.value} at ${get.index}`,
     })),
   ];
-  return told.sort((a, b) => a.at - b.at).map(({ text }) => text).join("; ");
+  return reported.sort((a, b) => a.at - b.at).map(({ text }) => text).join("; ");
 }

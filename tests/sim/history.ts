@@ -16,9 +16,9 @@ export interface Write {
   /** Unique in the run; size of a group. */
   readonly value: number;
   readonly askedAt: number;
-  answeredAt: number;
+  respondedAt: number;
   /** By the clock of the simulation; Infinity when the answer was no success. */
-  answeredMs: Milliseconds;
+  respondedMs: Milliseconds;
   fate: Fate | "open";
   /** Of the entry it is in, when the answer was a success. */
   index: number | undefined;
@@ -39,7 +39,7 @@ export interface Read {
   /** Other levels may show the past; what they show is right for their index all the same. */
   readonly isLinearizable: boolean;
   readonly askedAt: number;
-  readonly answeredAt: number;
+  readonly respondedAt: number;
   /** Of a get; undefined when there is none. */
   readonly value: number | undefined;
   /** Of a list. */
@@ -77,8 +77,8 @@ export class History {
     const asked: Write = {
       ...write,
       askedAt: this.tick(),
-      answeredAt: Infinity,
-      answeredMs: Infinity,
+      respondedAt: Infinity,
+      respondedMs: Infinity,
       fate: "open",
       index: undefined,
     };
@@ -90,8 +90,8 @@ export class History {
     write.fate = fate;
     write.index = index;
     if (fate !== "ok") return;
-    write.answeredAt = this.tick();
-    write.answeredMs = this.nowMs();
+    write.respondedAt = this.tick();
+    write.respondedMs = this.nowMs();
   }
 
   /** Writes of a kind that may have happened. */

@@ -29,9 +29,9 @@ export async function runMount(site: TransactionSite, machine: Machine, database
   try {
     for (let count = random.integer(1, COMMITS_MAX); count > 0 && !mount.isLost; count--) {
       await appendOnce(site, ask, mount).catch((error) => {
-        const isAnswer = error instanceof GrpcError ||
+        const isResponse = error instanceof GrpcError ||
           (error instanceof NodeError && error.code !== "internal");
-        if (!isAnswer) throw error;
+        if (!isResponse) throw error;
       });
       await pause(random.integer(0, 200));
     }

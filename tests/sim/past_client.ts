@@ -68,7 +68,7 @@ export class PastClients {
 
   async backupAsOf(machine: Machine): Promise<void> {
     const name = this.#drawName(this.#sources);
-    const asOf = this.#drawMoment(name);
+    const asOf = this.#drawPointInTime(name);
     const { index, bytes } = await this.#backup(machine, name, "linearizable", asOf);
     this.#model.check(index, () => {
       this.#model.mustHave(name, index, sumsOfFile(bytes), `A backup as of ${JSON.stringify(asOf)}`);
@@ -79,28 +79,28 @@ export class PastClients {
   async restoreAsOf(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const [from, name] = [this.#drawName(this.#sources), random.pick(CHANGING)];
-    const asOf = this.#drawMoment(from);
+    const asOf = this.#drawPointInTime(from);
     const options = { from, asOf, replace: true, timeoutMs: TIMEOUT_MS };
-    const answer = await clients.ask(machine, (node) => node.restoreAsOf(name, options));
-    this.#checkCopy(from, name, asOf, answer);
+    const response = await clients.ask(machine, (node) => node.restoreAsOf(name, options));
+    this.#checkCopy(from, name, asOf, response);
     await this.#use(name);
   }
 
   async branch(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const [from, name] = [this.#drawName(this.#sources), random.pick(CHANGING)];
-    await this.#makeRoom(machine, name);
-    const asOf = random.chance(0.3) ? this.#drawMoment(from) : undefined;
+    await this.#makeSpace(machine, name);
+    const asOf = random.chance(0.3) ? this.#drawPointInTime(from) : undefined;
     const committed = this.#model.index;
-    const [answer] = await Promise.all([
+    const [response] = await Promise.all([
       clients.ask(machine, (node) => node.branch(from, { name, asOf, timeoutMs: TIMEOUT_MS })),
       this.#meanwhile((machine) => clients.write(machine, from, [TABLE, "INSERT INTO blobs VALUES (1)"])),
     ]);
-    this.#model.check(answer.index, () => {
-      this.#mustHaveBeenFree(name, answer.index);
-      if (asOf === undefined) this.#mustMissNothing(from, answer.shows.index, committed);
+    this.#model.check(response.index, () => {
+      this.#mustHaveBeenFree(name, response.index);
+      if (asOf === undefined) this.#mustMissNothing(from, response.shows.index, committed);
     });
-    this.#checkCopy(from, name, asOf, answer);
+    this.#checkCopy(from, name, asOf, response);
     await this.#use(name);
   }
 
@@ -111,8 +111,8 @@ export class PastClients {
     const name = this.#drawName(CHANGING);
     const others = CHANGING.filter((other) => other !== name);
     const [keepAs, to] = [random.pick(others), random.chance(0.4) ? this.#drawName(others) : undefined];
-    if (keepAs !== to) await this.#makeRoom(machine, keepAs);
-    const target = to === undefined ? this.#drawMoment(name) : { database: to };
+    if (keepAs !== to) await this.#makeSpace(machine, keepAs);
+    const target = to === undefined ? this.#drawPointInTime(name) : { database: to };
     const [{ index, shows }] = await Promise.all([
       clients.ask(machine, (node) => node.rollback(name, { target, keepAs, timeoutMs: TIMEOUT_MS })),
       this.#meanwhile((machine) => this.#append(machine, name)),
@@ -131,7 +131,7 @@ export class PastClients {
   }
 
   /** Mostly frees the name. */
-  async #makeRoom(machine: Machine, name: string): Promise<void> {
+  async #makeSpace(machine: Machine, name: string): Promise<void> {
     const { clients, random } = this.#site;
     if (!this.#exists(name) || random.chance(0.2)) return;
     await clients.ask(machine, (node) => node.dropDatabase(name, TIMEOUT_MS));
@@ -161,9 +161,9 @@ export class PastClients {
 
   /** Compares a database on every machine, appends to it, and reads it again. */
   async #use(name: string): Promise<void> {
-    await Promise.all(this.#cluster.up.map((machine) => this.#compare(machine, name).catch(mustBeAnswer)));
-    await this.#append(this.#anyone(), name).catch(mustBeAnswer);
-    await this.#read(this.#anyone(), name).catch(mustBeAnswer);
+    await Promise.all(this.#cluster.up.map((machine) => this.#compare(machine, name).catch(mustBeResponse)));
+    await this.#append(this.#anyone(), name).catch(mustBeResponse);
+    await this.#read(this.#anyone(), name).catch(mustBeResponse);
   }
 
   /** Writes a few times while a branch or a rollback is under way. */
@@ -171,7 +171,7 @@ export class PastClients {
     const { pause, random } = this.#site;
     await Promise.all(MEANWHILE_MS_MAX.map(async (msMax) => {
       await pause(random.integer(0, msMax));
-      await write(this.#anyone()).catch(mustBeAnswer);
+      await write(this.#anyone()).catch(mustBeResponse);
     }));
   }
 
@@ -240,7 +240,7 @@ export class PastClients {
   }
 
   /** Just at a change, or just before. */
-  #drawMoment(name: string): AsOf {
+  #drawPointInTime(name: string): AsOf {
     const { random } = this.#site;
     const states = this.#model.statesOf(name);
     const { index, wallMs } = states.length > 0
@@ -264,7 +264,7 @@ export class PastClients {
 }
 
 /** @throws what no client should hear */
-function mustBeAnswer(error: unknown): void {
+function mustBeResponse(error: unknown): void {
   if (!(error instanceof Lost || (error instanceof NodeError && error.code !== "internal"))) throw error;
 }
 

@@ -16,16 +16,16 @@ export async function plantCanary(
   canary: Canary,
   firstSeed = canary.firstSeed ?? 1,
 ): Promise<{ readonly seeds: number; readonly found: string } | undefined> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-canary-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-canary-" });
   try {
-    for (const path of COPIED) await copy(new URL(path, ROOT), `${folder}/${path}`);
+    for (const path of COPIED) await copy(new URL(path, ROOT), `${directory}/${path}`);
     for (const edit of canary.edits) {
-      const path = `${folder}/${edit.file}`;
+      const path = `${directory}/${edit.file}`;
       await Deno.writeTextFile(path, editedSource(await Deno.readTextFile(path), edit));
     }
     const { code, stderr } = await new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "--no-check", "tests/sim/main.ts", `--from=${firstSeed}`, `--count=${SEEDS_MAX}`],
-      cwd: folder,
+      cwd: directory,
       stdin: "null",
       stdout: "null",
       stderr: "piped",
@@ -33,11 +33,11 @@ export async function plantCanary(
     }).output();
     if (code === 0) return undefined;
     const text = new TextDecoder().decode(stderr);
-    const sound = /failed after (\d+) sound ones/.exec(text)?.[1];
-    if (sound === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
-    return { seeds: Number(sound) + 1, found: text.split("\n")[1] ?? "" };
+    const intact = /failed after (\d+) sound ones/.exec(text)?.[1];
+    if (intact === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
+    return { seeds: Number(intact) + 1, found: text.split("\n")[1] ?? "" };
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 

@@ -137,11 +137,11 @@ export class ProcedureClients {
 
   /** Resolves when the timer of the database has run again, twice. */
   async ticked(machine: Machine, database: string): Promise<void> {
-    const until = await this.#moment(machine, database) + 2;
-    while (await this.#moment(machine, database) < until) await this.#site.pause(500);
+    const until = await this.#pointInTime(machine, database) + 2;
+    while (await this.#pointInTime(machine, database) < until) await this.#site.pause(500);
   }
 
-  async #moment(machine: Machine, database: string): Promise<number> {
+  async #pointInTime(machine: Machine, database: string): Promise<number> {
     const sql = "SELECT moment FROM sqlite_walraft_timers";
     const { rows } = await this.#site.clients.rows(machine, database, sql);
     return rows[0]![0] as number;
@@ -152,12 +152,12 @@ export class ProcedureClients {
     const sql = `SELECT (SELECT n FROM counter), (SELECT count(*) FROM counted), (SELECT count(*) FROM ticks),
       (SELECT count(DISTINCT moment) FROM ticks)`;
     const { rows: [row] } = await this.#site.clients.rows(machine, database, sql);
-    const [counter, counted, ticks, moments] = row as number[];
+    const [counter, counted, ticks, pointsInTime] = row as number[];
     if (counter !== counted) {
       throw new Error(`Procedures have counted to ${counter} in ${database}, in ${counted} calls`);
     }
-    if (ticks !== moments) {
-      throw new Error(`A timer of ${database} ran ${ticks} times for ${moments} moments`);
+    if (ticks !== pointsInTime) {
+      throw new Error(`A timer of ${database} ran ${ticks} times for ${pointsInTime} moments`);
     }
     await this.#checkJobs(machine, database);
   }

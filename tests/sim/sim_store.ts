@@ -53,8 +53,8 @@ export class SimStore {
     const ask = <T>(request: () => Promise<T>): Promise<T> => this.#ask(life, clock, request);
     return {
       name: memory.name,
-      put: async (name, pieces) => {
-        const body = await Array.fromAsync(pieces);
+      put: async (name, chunks) => {
+        const body = await Array.fromAsync(chunks);
         const put = (): Promise<boolean> => ask(() => this.#put(name, body, slot, cluster));
         const isNew = await put();
         if (!this.#hits("lost_answers")) return isNew;
@@ -66,8 +66,8 @@ export class SimStore {
       async *list(prefix, after) {
         yield* await ask(() => Array.fromAsync(memory.list(prefix, after)));
       },
-      async *listFolders(prefix) {
-        yield* await ask(() => Array.fromAsync(memory.listFolders(prefix)));
+      async *listDirectories(prefix) {
+        yield* await ask(() => Array.fromAsync(memory.listDirectories(prefix)));
       },
       remove: async (names) => {
         // S3 removes each by itself.
@@ -98,10 +98,10 @@ export class SimStore {
       this.#way(this.#clock, SLOW_WAY_MS_MAX).then(request).catch(() => {});
     }
     await this.#way(this.#clock);
-    const answer = fails ? Promise.reject(failure("it does not answer")) : request();
-    await answer.catch(() => {});
+    const response = fails ? Promise.reject(failure("it does not answer")) : request();
+    await response.catch(() => {});
     await this.#way(clock);
-    return await answer;
+    return await response;
   }
 
   #way(clock: Clock, msMax = this.faults.has("slow_store") ? SLOW_WAY_MS_MAX : WAY_MS_MAX): Promise<void> {

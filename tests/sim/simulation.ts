@@ -1,7 +1,7 @@
 import { parseFileName } from "../../core/archive/names.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
-import { decodeAnswer, encodeRequest } from "../../core/node/calls/peer_calls.ts";
+import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { Entry } from "../../core/raft/message.ts";
 import { loadedScripts } from "../support/loaded_scripts.ts";
 import { metric } from "../support/node_cluster.ts";
@@ -26,7 +26,7 @@ export interface SimReport {
   readonly steps: number;
   /** Over everything that happened, in order. */
   readonly trace: number;
-  readonly answers: Readonly<Record<string, number>>;
+  readonly responses: Readonly<Record<string, number>>;
   readonly faults: Readonly<Record<string, number>>;
   readonly events: Readonly<Record<string, number>>;
 }
@@ -60,8 +60,8 @@ export async function simulateAll(seeds: Iterable<number>): Promise<ReadonlyMap<
   const counts = new Map<string, number>();
   for (const seed of seeds) {
     try {
-      const { answers, faults, events } = await simulate(seed);
-      for (const [name, count] of Object.entries({ ...answers, ...faults, ...events })) {
+      const { responses, faults, events } = await simulate(seed);
+      for (const [name, count] of Object.entries({ ...responses, ...faults, ...events })) {
         counts.set(name, (counts.get(name) ?? 0) + count);
       }
     } catch (error) {
@@ -158,7 +158,7 @@ class Simulation {
       plan: this.#plan,
       steps: this.#steps,
       trace: this.#trace,
-      answers: Object.fromEntries(this.#history.counts),
+      responses: Object.fromEntries(this.#history.counts),
       faults: Object.fromEntries(this.#faults.counts),
       events: Object.fromEntries(this.#cluster.events),
     };
@@ -461,12 +461,12 @@ class Simulation {
       const committed = node.metrics().find(({ name }) => name === "commit_index")?.value ?? 0;
       const first = node.metrics().find(({ name }) => name === "log_first_index")?.value ?? 0;
       for (let index = Math.max(first, committed - 300); index <= committed; index++) {
-        const answer = await node.member.onCall(
+        const response = await node.member.onCall(
           { id: 0 },
           "log_entry",
           encodeRequest<"log_entry">({ index }, 1_000),
         );
-        const entry: Entry | null = decodeAnswer<"log_entry">(answer);
+        const entry: Entry | null = decodeResponse<"log_entry">(response);
         if (entry === null) continue;
         const other = known.get(index);
         if (other !== undefined && (other.term !== entry.term || other.hash !== entry.hash)) {

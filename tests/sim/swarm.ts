@@ -191,7 +191,7 @@ export function drawArchive(random: SeededRandom): ArchivePlan {
     requestsPerSecond: random.pick([50, 1_000, 1_000]),
     periods: {
       windowsMs: [200, 600, 1_800],
-      claimMs: 150,
+      leaseRenewalMs: 150,
       mergedKeepMs: MERGED_KEEP_MS,
       checkMs: random.pick([1_000, 3_000, 86_400_000]),
     },

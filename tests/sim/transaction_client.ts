@@ -151,13 +151,13 @@ export async function readThenWrite(
   try {
     const askedAt = history.tick();
     const items = (await rowsOf(sql)).map(([item]) => item as number);
-    const answeredAt = history.tick();
+    const respondedAt = history.tick();
     await pause(random.integer(0, 500));
     const again = await rowsOf(sql);
     if (again.join() !== items.join()) throw new Error(`A transaction saw ${items} and then ${again}`);
     if (!writes) {
       const { index } = await ask((open) => open.commit(TIMEOUT_MS));
-      const read = { database, items, index, askedAt, answeredAt, isLinearizable: true, value: undefined };
+      const read = { database, items, index, askedAt, respondedAt, isLinearizable: true, value: undefined };
       history.reads.push({ ...read, kind: "list", key: "" });
       return;
     }

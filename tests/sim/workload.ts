@@ -2,7 +2,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { ALL_DATABASES, CREATE_QUOTAS } from "../../core/base/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
-import { decodeAnswer, encodeRequest } from "../../core/node/calls/peer_calls.ts";
+import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { QueryRequest } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
@@ -291,14 +291,14 @@ export class Workload {
     const askedAt = this.#history.tick();
     const { rows, index } = await this.clients.rows(machine, database, GET, { parameters: [key] });
     const value = rows[0]?.[0] as number | undefined;
-    const answeredAt = this.#history.tick();
+    const respondedAt = this.#history.tick();
     this.#history.reads.push({
       database,
       kind: "get",
       key,
       isLinearizable: true,
       askedAt,
-      answeredAt,
+      respondedAt,
       value,
       items: [],
       index,
@@ -323,10 +323,10 @@ export class Workload {
       options,
     );
     const items = rows.map(([item]) => item as number);
-    const answeredAt = this.#history.tick();
+    const respondedAt = this.#history.tick();
     const isLinearizable = options.level === undefined;
     const completeUntilMs = options.level === "as_of" ? -Infinity : askedMs - ageMs * CLOCK_RATIO_MAX;
-    this.#noteList({ database, askedAt, answeredAt, items, index, isLinearizable, completeUntilMs });
+    this.#noteList({ database, askedAt, respondedAt, items, index, isLinearizable, completeUntilMs });
     return items;
   }
 
@@ -387,7 +387,7 @@ export class Workload {
   async #backup(machine: Machine, database: string): Promise<void> {
     const askedAt = this.#history.tick();
     const { chunks, index } = await this.clients.ask(machine, (node) => node.backup(database, 3_000));
-    const answeredAt = this.#history.tick();
+    const respondedAt = this.#history.tick();
     const lived = machine.life;
     const parts: Uint8Array[] = [];
     for (;;) {
@@ -404,7 +404,7 @@ export class Workload {
     if (integrity !== "ok") {
       this.#failure ??= new Error(`A backup of ${database} at index ${index} is malformed: ${integrity}`);
     }
-    this.#noteList({ database, askedAt, answeredAt, items, index, isLinearizable: true });
+    this.#noteList({ database, askedAt, respondedAt, items, index, isLinearizable: true });
   }
 
   #noteList(read: Omit<Read, "kind" | "key" | "value">): void {
@@ -434,7 +434,7 @@ export class Workload {
       index: about.index,
     };
     const request = encodeRequest<"page">({ databaseId: about.id, pageNumber, at }, 1_000);
-    const page = decodeAnswer<"page">(
+    const page = decodeResponse<"page">(
       await this.clients.ask(machine, (node) => node.member.onCall({ id: 0 }, "page", request)),
     );
     if (page === null) return;

@@ -4,7 +4,7 @@ import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import { unpackFile } from "../../core/archive/files/unpack_file.ts";
 import { decodeHeader, type LtxHeader } from "../../core/archive/ltx/header.ts";
 import { parseFileName } from "../../core/archive/names.ts";
-import type { ObjectPieces, ObjectStore } from "../../core/archive/object_store.ts";
+import type { ObjectChunks, ObjectStore } from "../../core/archive/object_store.ts";
 import { restoreDatabase } from "../../core/archive/restore_database.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import { readWholeFile } from "../../core/log/replace_file.ts";
@@ -23,7 +23,7 @@ export const addRows = (count = 20): string =>
 
 export const SHORT_PERIODS = {
   windowsMs: [3_000, 12_000],
-  claimMs: 2_000,
+  leaseRenewalMs: 2_000,
   mergedKeepMs: 30_000,
   checkMs: 86_400_000,
 };
@@ -34,9 +34,9 @@ export class DisturbedStore extends MemoryObjectStore {
   beforePut: (name: string) => void | Promise<void> = () => {};
   afterPut: (name: string) => void = () => {};
 
-  override async put(name: string, pieces: ObjectPieces, timeMs: number): Promise<boolean> {
+  override async put(name: string, parts: ObjectChunks, timeMs: number): Promise<boolean> {
     await this.beforePut(name);
-    const isWritten = await super.put(name, pieces, timeMs);
+    const isWritten = await super.put(name, parts, timeMs);
     this.afterPut(name);
     return isWritten;
   }

@@ -1,4 +1,4 @@
-import { Authority } from "../../net/cli/certs/authority.ts";
+import { CertificateAuthority } from "../../net/cli/certs/authority.ts";
 import { MemberTls } from "../../net/peer/member_tls.ts";
 import { ManualClock } from "./manual_clock.ts";
 
@@ -14,9 +14,9 @@ export class TestAuthority implements Disposable {
   readonly file: string;
   /** What the file holds. */
   readonly text: string;
-  readonly #authority: Authority;
+  readonly #authority: CertificateAuthority;
 
-  constructor(authority: Authority) {
+  constructor(authority: CertificateAuthority) {
     this.folder = Deno.makeTempDirSync({ prefix: "walraft-tls-" });
     this.file = `${this.folder}/ca.pem`;
     this.text = authority.certificate;
@@ -25,7 +25,7 @@ export class TestAuthority implements Disposable {
   }
 
   static async create(): Promise<TestAuthority> {
-    return new TestAuthority(await Authority.create());
+    return new TestAuthority(await CertificateAuthority.create());
   }
 
   /** That of a node on loopback, or of a client; another one at each call, in the same files. */

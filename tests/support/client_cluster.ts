@@ -19,7 +19,7 @@ export class ClientCluster {
   /** Sees each pipeline request before it is sent, and may fail in its place. */
   onPipeline: (body: string) => void = () => {};
   /** The same for answers. */
-  onAnswer: (body: string) => void = () => {};
+  onResponse: (body: string) => void = () => {};
 
   constructor(cluster: NodeCluster) {
     this.cluster = cluster;
@@ -31,9 +31,9 @@ export class ClientCluster {
         if (app === undefined) throw new TypeError("connection refused");
         if (!url.endsWith("/pipeline")) return await fetchFrom(app)(url, init);
         this.onPipeline(String(init.body));
-        const answer = await fetchFrom(app)(url, init);
-        this.onAnswer(String(init.body));
-        return answer;
+        const response = await fetchFrom(app)(url, init);
+        this.onResponse(String(init.body));
+        return response;
       },
       nowMs: () => clock.nowMs(),
       startTimer: (ms, callback) => clock.after(ms, callback),

@@ -1,5 +1,5 @@
-import type { ResultColumn, ValueSink } from "../../core/sql/answers/answer_writer.ts";
-import { DqliteAnswerWriter } from "../../net/protocols/dqlite/answer_writer.ts";
+import type { ResultColumn, ValueSink } from "../../core/sql/results/result_writer.ts";
+import { DqliteResultWriter } from "../../net/protocols/dqlite/result_writer.ts";
 import { frameBytes } from "../../net/protocols/dqlite/frame.ts";
 import { type Tuple, ValueType } from "../../net/protocols/dqlite/tuple/tuple.ts";
 
@@ -15,7 +15,7 @@ export function encodeRows(
   rows: readonly Tuple[],
   partBytes?: number,
 ): Uint8Array[] {
-  const writer = new DqliteAnswerWriter(partBytes);
+  const writer = new DqliteResultWriter(partBytes);
   writer.beginRows(columns);
   for (const row of rows) {
     writer.startRow();

@@ -1,9 +1,9 @@
 import { NodeError } from "../../core/base/errors.ts";
-import { PassedMessages } from "../../core/node/calls/passed_messages.ts";
+import { ForwardedMessages } from "../../core/node/calls/forwarded_messages.ts";
 import { inRange, type NameRange } from "../../core/base/name_range.ts";
 import type {
-  AnswerPassed,
   ClusterStatus,
+  ForwardedHandler,
   MemberChange,
   Metric,
   NewMember,
@@ -15,8 +15,8 @@ import type {
   CheckpointAnswer,
   CheckpointMode,
   DatabaseDescription,
-  DiffAnswer,
   DiffOptions,
+  DiffResponse,
   PastChange,
   RestoreAsOfAnswer,
   RestoreAsOfOptions,
@@ -32,12 +32,12 @@ import type {
   QueryAnswer,
   QueryRequest,
   Transaction,
-  WriteAnswer,
   WriteOutcome,
   WriteOutcomeRequest,
   WriteRequest,
+  WriteResponse,
 } from "../../core/service/sql.ts";
-import type { AnswerFormat, EncodedFields } from "../../core/sql/values.ts";
+import type { EncodedFields, ResultFormat } from "../../core/sql/values.ts";
 import { encodeMsgpack } from "../../net/server/api/msgpack_encode.ts";
 
 /**
@@ -46,7 +46,7 @@ import { encodeMsgpack } from "../../net/server/api/msgpack_encode.ts";
  */
 export class FakeNodeService implements NodeService {
   readonly nodeId = 1;
-  readonly passed = new PassedMessages(this.nodeId);
+  readonly passed = new ForwardedMessages(this.nodeId);
   clusterId = "c0ffee";
   readonly queries: QueryRequest[] = [];
   readonly writes: WriteRequest[] = [];
@@ -76,9 +76,9 @@ export class FakeNodeService implements NodeService {
     return { fields: encodeFields(this.queryFields, request.format), index: 12, ageMs: 0 };
   }
 
-  write(request: WriteRequest): Promise<WriteAnswer> {
+  write(request: WriteRequest): Promise<WriteResponse> {
     this.writes.push(request);
-    return this.#answer(() => {
+    return this.#respond(() => {
       const text = request.kind === "execute" ? this.writeFields : this.batchFields;
       const fields = encodeFields(text, request.format);
       return { fields, index: 13, replayed: this.replayed, committedMs: this.commit() };
@@ -86,7 +86,7 @@ export class FakeNodeService implements NodeService {
   }
 
   writeOutcome({ idempotencyKey, format }: WriteOutcomeRequest): Promise<WriteOutcome> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       const isKnown = this.writes.some((write) => write.idempotencyKey === idempotencyKey);
       return isKnown
         ? { state: "committed", fields: encodeFields(this.writeFields, format), index: 13 }
@@ -107,12 +107,12 @@ export class FakeNodeService implements NodeService {
     return Promise.reject(new NodeError("internal", "No test of the HTTP layer writes pages"));
   }
 
-  passOn(_to: number | "leader", message: PassedMessage, timeoutMs: number): Promise<Uint8Array> {
+  forward(_to: number | "leader", message: PassedMessage, timeoutMs: number): Promise<Uint8Array> {
     return this.passed.answer(message, timeoutMs);
   }
 
-  answerPassed(protocol: string, answer: AnswerPassed): void {
-    this.passed.add(protocol, answer);
+  handleForwarded(protocol: string, response: ForwardedHandler): void {
+    this.passed.add(protocol, response);
   }
 
   changeIndex(name: string): number {
@@ -120,11 +120,11 @@ export class FakeNodeService implements NodeService {
   }
 
   listDatabases(_level?: unknown, range: NameRange = {}): Promise<DatabaseDescription[]> {
-    return this.#answer(() => inRange([...this.databases.keys()].sort().map(describe), range));
+    return this.#respond(() => inRange([...this.databases.keys()].sort().map(describe), range));
   }
 
   describeDatabase(name: string): Promise<DatabaseDescription> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
       return describe(name);
     });
@@ -136,7 +136,7 @@ export class FakeNodeService implements NodeService {
     timeoutMs: number,
   ): Promise<{ index: number; created: boolean }> {
     this.calls.push(`createDatabase(${name}, ${mustBeNew}, ${timeoutMs})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (this.databases.has(name) && mustBeNew) {
         throw new NodeError("database_exists", `Cannot create database ${name}: it exists`);
       }
@@ -147,7 +147,7 @@ export class FakeNodeService implements NodeService {
 
   dropDatabase(name: string, timeoutMs: number): Promise<{ index: number }> {
     this.calls.push(`dropDatabase(${name}, ${timeoutMs})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.delete(name)) throw notFound(name);
       return { index: 15 };
     });
@@ -162,7 +162,7 @@ export class FakeNodeService implements NodeService {
     this.calls.push(
       `backup(${name}, ${timeoutMs}, ${level}${asOf === undefined ? "" : `, ${JSON.stringify(asOf)}`})`,
     );
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
       const bytes = this.backupChunks.reduce((sum, chunk) => sum + chunk.length, 0);
       return { index: 16, bytes, chunks: this.#backupIterator() };
@@ -186,7 +186,7 @@ export class FakeNodeService implements NodeService {
 
   restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
     this.calls.push(`restoreAsOf(${name}, ${JSON.stringify(options)})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!options.replace && this.databases.has(name)) {
         throw new NodeError("database_exists", `Cannot restore database ${name}: it exists`);
       }
@@ -203,7 +203,7 @@ export class FakeNodeService implements NodeService {
 
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
     this.calls.push(`branch(${from}, ${JSON.stringify(options)})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.has(from)) throw notFound(from);
       this.databases.set(options.name, new Uint8Array(0));
       const shows = { wallMs: 1_700_000_000_000, index: 9, source: "log", damaged: [] } as const;
@@ -213,7 +213,7 @@ export class FakeNodeService implements NodeService {
 
   rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
     this.calls.push(`rollback(${name}, ${JSON.stringify(options)})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       const { target, keepAs } = options;
       if (!this.databases.has(name)) throw notFound(name);
       if (this.databases.has(keepAs)) throw new NodeError("database_exists", `Database ${keepAs} exists`);
@@ -225,7 +225,7 @@ export class FakeNodeService implements NodeService {
 
   changes(name: string, untilMs?: number): Promise<PastChange[]> {
     this.calls.push(`changes(${name}${untilMs === undefined ? "" : `, ${untilMs}`})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
       return [
         { wallMs: 1_600_000_000_000, index: 0, bytes: 5_000, source: "archive" },
@@ -234,8 +234,8 @@ export class FakeNodeService implements NodeService {
     });
   }
 
-  diff(name: string, { format }: DiffOptions): Promise<DiffAnswer> {
-    return this.#answer(() => {
+  diff(name: string, { format }: DiffOptions): Promise<DiffResponse> {
+    return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
       const shows = { wallMs: 1_700_000_000_000, index: 9, source: "log", damaged: [] } as const;
       const fields = encodeFields(`"schema":[],"tables":[]`, format);
@@ -244,7 +244,7 @@ export class FakeNodeService implements NodeService {
   }
 
   activity(database: string): Promise<ActivityReport> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.has(database)) throw notFound(database);
       return { activities: ACTIVITIES, silent: [3] };
     });
@@ -252,35 +252,35 @@ export class FakeNodeService implements NodeService {
 
   cancel(database: string, id: string): Promise<CancelOutcome> {
     this.calls.push(`cancel(${database}, ${id})`);
-    return this.#answer(() => "stopping");
+    return this.#respond(() => "stopping");
   }
 
   checkpoint(name: string, mode: CheckpointMode, timeoutMs: number): Promise<CheckpointAnswer> {
     this.calls.push(`checkpoint(${name}, ${mode}, ${timeoutMs})`);
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
       return mode === "full" ? { index: 11, complete: true } : { index: 8, complete: false };
     });
   }
 
   cluster(): Promise<ClusterStatus> {
-    return this.#answer(() => CLUSTER);
+    return this.#respond(() => CLUSTER);
   }
 
   traffic(): Promise<TrafficReport> {
-    return this.#answer(() => TRAFFIC);
+    return this.#respond(() => TRAFFIC);
   }
 
   addMember(member: NewMember, timeoutMs: number): Promise<{ id: number }> {
     this.members.push(member);
     this.calls.push(`addMember(${timeoutMs})`);
-    return this.#answer(() => ({ id: 4 }));
+    return this.#respond(() => ({ id: 4 }));
   }
 
   changeMember(id: number, change: MemberChange, timeoutMs: number): Promise<void> {
     const facts = Object.entries(change).map(([name, value]) => `${name} ${value}`);
     this.calls.push(`changeMember(${id}, ${facts.join(", ")}, ${timeoutMs})`);
-    return this.#answer(() => {});
+    return this.#respond(() => {});
   }
 
   httpAddresses(): readonly string[] {
@@ -293,17 +293,17 @@ export class FakeNodeService implements NodeService {
 
   removeMember(id: number, timeoutMs: number): Promise<void> {
     this.calls.push(`removeMember(${id}, ${timeoutMs})`);
-    return this.#answer(() => {});
+    return this.#respond(() => {});
   }
 
   transferLeadership(to: number | undefined, timeoutMs: number): Promise<{ leaderId: number }> {
     this.calls.push(`transferLeadership(${to}, ${timeoutMs})`);
-    return this.#answer(() => ({ leaderId: to ?? 2 }));
+    return this.#respond(() => ({ leaderId: to ?? 2 }));
   }
 
   takeOverArchive(fingerprint: string): Promise<{ archive: string; isContinued: boolean }> {
     this.calls.push(`takeOverArchive(${fingerprint})`);
-    return this.#answer(() => ({ archive: "s3://bucket", isContinued: true }));
+    return this.#respond(() => ({ archive: "s3://bucket", isContinued: true }));
   }
 
   runsHere(): boolean {
@@ -318,7 +318,7 @@ export class FakeNodeService implements NodeService {
     return [{ name: "is_leader", kind: "gauge", help: "1 on the leader", value: 1 }];
   }
 
-  #answer<T>(make: () => T): Promise<T> {
+  #respond<T>(make: () => T): Promise<T> {
     return Promise.resolve().then(() => {
       this.#throwFailure();
       return make();
@@ -423,7 +423,7 @@ function notFound(name: string): NodeError {
 }
 
 /** JSON fields in the format asked for. */
-function encodeFields(text: string, format: AnswerFormat): EncodedFields {
+function encodeFields(text: string, format: ResultFormat): EncodedFields {
   const fields: object = JSON.parse(`{${text}}`);
   const count = Object.keys(fields).length;
   if (format === "json") return { format, count, bytes: new TextEncoder().encode(text) };

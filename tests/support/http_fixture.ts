@@ -1,5 +1,5 @@
 import type { Clock } from "../../core/base/ports.ts";
-import { ErrorAnswer } from "../../net/server/api/answer_schemas.ts";
+import { ErrorResponse } from "../../net/server/api/response_schemas.ts";
 import { type AppOptions, createApp } from "../../net/server/http/app.ts";
 import {
   bodyLength,
@@ -153,7 +153,7 @@ export async function send(fixture: AppFixture, parts: RequestParts) {
 /** The same for a request that must fail. */
 export async function errorOf(fixture: AppFixture, parts: RequestParts) {
   const { status, text, response } = await send(fixture, parts);
-  const { error } = ErrorAnswer.parse(JSON.parse(text));
+  const { error } = ErrorResponse.parse(JSON.parse(text));
   return { status, ...error, response };
 }
 

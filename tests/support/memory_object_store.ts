@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../core/base/ids.ts";
-import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "../../core/archive/object_store.ts";
+import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../../core/archive/object_store.ts";
 
 interface StoredObject {
   readonly bytes: Uint8Array;
@@ -16,9 +16,9 @@ export class MemoryObjectStore implements ObjectStore {
   /** Objects that lists gave. */
   listedCount = 0;
 
-  async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
+  async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
     this.requests.push(`put ${name}`);
-    const bytes = new Uint8Array(Buffer.concat(await Array.fromAsync(pieces)));
+    const bytes = new Uint8Array(Buffer.concat(await Array.fromAsync(chunks)));
     if (this.objects.has(name)) return false;
     this.objects.set(name, { bytes, writtenMs: timeMs });
     return true;
@@ -43,13 +43,13 @@ export class MemoryObjectStore implements ObjectStore {
     }
   }
 
-  async *listFolders(prefix: string): AsyncGenerator<string> {
-    const folders = new Set<string>();
+  async *listDirectories(prefix: string): AsyncGenerator<string> {
+    const directories = new Set<string>();
     for await (const { name } of this.list(prefix)) {
       const end = name.indexOf("/", prefix.length);
-      if (end > 0) folders.add(name.slice(prefix.length, end));
+      if (end > 0) directories.add(name.slice(prefix.length, end));
     }
-    yield* folders;
+    yield* directories;
   }
 
   remove(names: readonly string[]): Promise<void> {

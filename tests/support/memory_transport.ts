@@ -247,11 +247,11 @@ export class MemoryTransport implements Transport {
       this.#pending.add(pending);
       this.#network.carry(this.#id, to, (receiver) => {
         receiver.serve(this.#id, method, sent).then(
-          (answer) => {
-            receiver.traffic.sentBytes += answer.length;
+          (response) => {
+            receiver.traffic.sentBytes += response.length;
             this.#network.carry(to, this.#id, () => {
-              this.traffic.receivedBytes += answer.length;
-              finish(() => resolve(answer));
+              this.traffic.receivedBytes += response.length;
+              finish(() => resolve(response));
             });
           },
           (error) => {
@@ -297,10 +297,10 @@ export class MemoryTransport implements Transport {
   #reach(peer: NodeId): MemoryTransport | undefined {
     const other = this.#network.reach(this.#id, peer);
     if (other === undefined || this.#finds(other)) return other;
-    const isHeard = other.#finds(this) && this.#network.reach(peer, this.#id) === this;
+    const isReachable = other.#finds(this) && this.#network.reach(peer, this.#id) === this;
     const hasSaid = this.#network.versionBetween(this.#id, peer) >= SAYS_ADDRESS ||
       this.#introduced.has(peer);
-    return isHeard && hasSaid ? other : undefined;
+    return isReachable && hasSaid ? other : undefined;
   }
 
   #finds(other: MemoryTransport): boolean {

@@ -16,13 +16,13 @@ export class Minio implements Disposable {
   readonly url = "s3://archive";
   /** What programs need to find it, ours and others. */
   readonly environment: Readonly<Record<string, string>>;
-  readonly #folder = Deno.makeTempDirSync({ prefix: "walraft_minio_" });
+  readonly #directory = Deno.makeTempDirSync({ prefix: "walraft_minio_" });
   readonly #port = freePorts(2);
   #process: Deno.ChildProcess;
 
   constructor() {
     // A folder is a bucket.
-    Deno.mkdirSync(`${this.#folder}/archive`);
+    Deno.mkdirSync(`${this.#directory}/archive`);
     this.environment = {
       AWS_ACCESS_KEY_ID: USER,
       AWS_SECRET_ACCESS_KEY: PASSWORD,
@@ -36,7 +36,7 @@ export class Minio implements Disposable {
 
   static async start(): Promise<Minio> {
     const minio = new Minio();
-    await minio.#answers();
+    await minio.#responses();
     return minio;
   }
 
@@ -49,7 +49,7 @@ export class Minio implements Disposable {
   /** After `kill`, at the same address, with the same objects. */
   async restart(): Promise<void> {
     this.#process = this.#spawn();
-    await this.#answers();
+    await this.#responses();
   }
 
   [Symbol.dispose](): void {
@@ -58,7 +58,7 @@ export class Minio implements Disposable {
     } catch {
       // A test has killed it already.
     }
-    Deno.removeSync(this.#folder, { recursive: true });
+    Deno.removeSync(this.#directory, { recursive: true });
   }
 
   #spawn(): Deno.ChildProcess {
@@ -66,7 +66,7 @@ export class Minio implements Disposable {
     return new Deno.Command("minio", {
       args: [
         "server",
-        this.#folder,
+        this.#directory,
         "--address",
         `127.0.0.1:${port}`,
         "--console-address",
@@ -84,7 +84,7 @@ export class Minio implements Disposable {
     }).spawn();
   }
 
-  async #answers(): Promise<void> {
+  async #responses(): Promise<void> {
     const untilMs = Date.now() + 60_000;
     for (;;) {
       try {

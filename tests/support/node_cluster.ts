@@ -10,7 +10,7 @@ import type { Clock, Disk } from "../../core/base/ports.ts";
 import type { Node } from "../../core/node/node.ts";
 import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
 import type { NewMember } from "../../core/service/cluster.ts";
-import type { QueryRequest, WriteAnswer, WriteRequest } from "../../core/service/sql.ts";
+import type { QueryRequest, WriteRequest, WriteResponse } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import type { SessionLimits } from "../../core/sql/session_limits.ts";
 import type { MessageToExecutor } from "../../core/executor/messages.ts";
@@ -250,8 +250,8 @@ export class NodeCluster {
   }
 
   /** Moves the clock until the promise is settled. */
-  async finish<T>(answer: T | Promise<T>): Promise<T> {
-    const promise = Promise.resolve(answer);
+  async finish<T>(response: T | Promise<T>): Promise<T> {
+    const promise = Promise.resolve(response);
     let isSettled = false;
     promise.then(() => (isSettled = true), () => (isSettled = true));
     await this.until(() => isSettled);
@@ -265,7 +265,7 @@ export class NodeCluster {
     }
   }
 
-  write(id: NodeId, sql: string, options: Partial<WriteRequest> = {}): Promise<WriteAnswer> {
+  write(id: NodeId, sql: string, options: Partial<WriteRequest> = {}): Promise<WriteResponse> {
     return this.node(id).write({
       database: "main",
       kind: "execute",
@@ -279,7 +279,7 @@ export class NodeCluster {
 
   /** Rows of a query; linearizable unless said otherwise. */
   async rows(id: NodeId, sql: string, options: Partial<QueryRequest> = {}): Promise<unknown[][]> {
-    const answer = await this.finish(
+    const response = await this.finish(
       this.node(id).query({
         database: "main",
         sql,
@@ -291,7 +291,7 @@ export class NodeCluster {
         ...options,
       }),
     );
-    return (JSON.parse(`{${new TextDecoder().decode(answer.fields.bytes)}}`) as { rows: unknown[][] }).rows;
+    return (JSON.parse(`{${new TextDecoder().decode(response.fields.bytes)}}`) as { rows: unknown[][] }).rows;
   }
 
   /** Runs a statement until the main thread of the node does, which opens few sessions at once. @returns how often */
@@ -354,7 +354,7 @@ export function startExecutor(
   return ({ onMessage, onDied }): Executor => {
     let jobToStop = 0;
     let isAlive = true;
-    let isToBlame = false;
+    let isCulprit = false;
     const core = new ExecutorCore({
       ...SQL_ADDITIONS,
       engineFor,
@@ -378,15 +378,15 @@ export function startExecutor(
         if (site.disturb !== undefined) work = work.then(site.disturb);
         work = work.then(() => {
           if (!isAlive) return;
-          isToBlame = site.isDeadly !== undefined && statementsOf(message).some(site.isDeadly);
-          if (isToBlame) throw new Error("out of memory");
+          isCulprit = site.isDeadly !== undefined && statementsOf(message).some(site.isDeadly);
+          if (isCulprit) throw new Error("out of memory");
           return core.handle(copy);
         });
         if (site.disturb !== undefined) work = work.then(site.disturb);
         work = work.catch((error) => {
           if (!isAlive) return;
           isAlive = false;
-          onDied(`failed: ${error}`, isToBlame);
+          onDied(`failed: ${error}`, isCulprit);
         });
       },
       stopJob: (jobId) => {

@@ -8,7 +8,7 @@ import { type Entry, EntryType, type Message, type SnapshotMetadata } from "../.
 import type { Output } from "../../core/raft/output.ts";
 import type { RaftOptions } from "../../core/raft/options.ts";
 import type { AssignableRole, MembershipChange } from "../../core/raft/plan_change.ts";
-import { BENCH_OPTIONS } from "./raft_bench.ts";
+import { BENCH_OPTIONS } from "./raft_fixture.ts";
 import { logOf, membershipOf, MemoryLog, RaftNode } from "./raft_node.ts";
 import { formatEntry, formatMessage, formatStatus } from "./scenario_format.ts";
 
@@ -158,7 +158,7 @@ export class ScenarioPlayer {
         node.install(this.#snapshots.get(node.id)!);
         break;
       case "damage":
-        return this.#damage(node, Number(first));
+        return this.#corruption(node, Number(first));
       default:
         throw new Error(`Unknown command ${name}`);
     }
@@ -281,13 +281,13 @@ export class ScenarioPlayer {
         node.sync();
         node.run();
       }
-      if (this.#queue.length === 0 && !(tells && this.#tellNews())) return;
+      if (this.#queue.length === 0 && !(tells && this.#reportNews())) return;
       this.#deliver([]);
     }
     throw new Error("The nodes do not come to rest");
   }
 
-  #tellNews(): boolean {
+  #reportNews(): boolean {
     const leader = [...this.#nodes.values()].find(({ alive, raft }) => alive && raft.hasCommitNews);
     leader?.raft.greet();
     leader?.run();
@@ -330,7 +330,7 @@ export class ScenarioPlayer {
   }
 
   /** As if the log had been written wrongly from the entry on; checksums are the log's business, not Raft's. */
-  #damage(node: RaftNode, index: number): void {
+  #corruption(node: RaftNode, index: number): void {
     const spoil = (entry: Entry): Entry =>
       entry.index < index || entry.type !== EntryType.data ? entry : { ...entry, hash: entry.hash ^ 1 };
     node.log.list = node.log.list.map(spoil);

@@ -34,7 +34,7 @@ export function failure(code: ErrorCode, details: object = {}, status = 503): Re
 }
 
 /** The answer of `/v1/cluster` for these nodes, the first of them leading. */
-export function clusterAnswer(nodes: readonly ScriptedNode[], leader: ScriptedNode | undefined): Response {
+export function clusterResponse(nodes: readonly ScriptedNode[], leader: ScriptedNode | undefined): Response {
   return answer({
     cluster_id: "c1",
     node_id: 1,

@@ -36,7 +36,7 @@ export interface SimDiskOptions {
   readonly onOperation?: (operation: SimOperation) => void;
 }
 
-interface FolderChange {
+interface DirectoryChange {
   readonly folder: string;
   readonly apply: (files: Map<string, SimFile>) => void;
 }
@@ -64,9 +64,9 @@ export class SimDisk implements Disk {
   /** Names as programs see them, and on the device. */
   #files = new Map<string, SimFile>();
   #durableFiles = new Map<string, SimFile>();
-  #folders = new Set<string>([""]);
-  #durableFolders = new Set<string>([""]);
-  #changes: FolderChange[] = [];
+  #directories = new Set<string>([""]);
+  #durableDirectories = new Set<string>([""]);
+  #changes: DirectoryChange[] = [];
   #pending: PendingSync[] = [];
   #failingSyncs = 0;
   #syncError: () => Error = ioError;
@@ -117,10 +117,10 @@ export class SimDisk implements Disk {
     this.#pending = [];
     for (const change of this.#changes) if (this.#random.chance(0.5)) change.apply(this.#durableFiles);
     this.#changes = [];
-    for (const folder of this.#folders) if (this.#random.chance(0.5)) this.#keepFolder(folder);
-    this.#folders = new Set(this.#durableFolders);
+    for (const folder of this.#directories) if (this.#random.chance(0.5)) this.#keepDirectory(folder);
+    this.#directories = new Set(this.#durableDirectories);
     for (const path of this.#durableFiles.keys()) {
-      if (!this.#durableFolders.has(folderOf(path))) this.#durableFiles.delete(path);
+      if (!this.#durableDirectories.has(directoryOf(path))) this.#durableFiles.delete(path);
     }
     this.#files = new Map(this.#durableFiles);
     for (const file of new Set(this.#files.values())) file.crash(this.#random);
@@ -172,8 +172,8 @@ export class SimDisk implements Disk {
   /** A disk with the same durable state and a seed of its own. Unsynced state must not exist. */
   clone(seed: number): SimDisk {
     const copy = new SimDisk({ seed, unitBytes: this.#unitBytes === 4096 ? 4096 : 512 });
-    for (const folder of this.#folders) copy.#keepFolder(folder);
-    copy.#folders = new Set(copy.#durableFolders);
+    for (const folder of this.#directories) copy.#keepDirectory(folder);
+    copy.#directories = new Set(copy.#durableDirectories);
     for (const [path, file] of this.#files) copy.putFile(path, file.content());
     return copy;
   }
@@ -183,8 +183,8 @@ export class SimDisk implements Disk {
     const file = new SimFile(this.#unitBytes);
     file.write(bytes, 0);
     file.completeSync(file.beginSync());
-    this.#keepFolder(folderOf(path));
-    this.#folders = new Set([...this.#folders, ...this.#durableFolders]);
+    this.#keepDirectory(directoryOf(path));
+    this.#directories = new Set([...this.#directories, ...this.#durableDirectories]);
     this.#files.set(path, file);
     this.#durableFiles.set(path, file);
   }
@@ -193,11 +193,11 @@ export class SimDisk implements Disk {
     this.#checkUp();
     let file = this.#files.get(path);
     if (file === undefined) {
-      if (mode === "read" || !this.#folders.has(folderOf(path))) {
+      if (mode === "read" || !this.#directories.has(directoryOf(path))) {
         throw new Error(`Cannot open ${path}: no such file or folder`);
       }
       const created = file = new SimFile(this.#unitBytes);
-      this.#changeFolder(folderOf(path), (files) => files.set(path, created));
+      this.#changeDirectory(directoryOf(path), (files) => files.set(path, created));
       this.#count("create", path);
     }
     return this.#handle(path, file, mode, this.#life);
@@ -205,28 +205,28 @@ export class SimDisk implements Disk {
 
   exists(path: string): boolean {
     this.#checkUp();
-    return this.#files.has(path) || this.#folders.has(path);
+    return this.#files.has(path) || this.#directories.has(path);
   }
 
   list(path: string): string[] {
     this.#checkUp();
-    const names = [...this.#files.keys(), ...this.#folders].filter((other) =>
-      other !== "" && folderOf(other) === path
+    const names = [...this.#files.keys(), ...this.#directories].filter((other) =>
+      other !== "" && directoryOf(other) === path
     );
     return names.map((name) => name.slice(path === "" ? 0 : path.length + 1)).sort();
   }
 
   makeDirectory(path: string): void {
     this.#checkUp();
-    if (this.#folders.has(path)) return;
-    for (let folder = path; folder !== ""; folder = folderOf(folder)) this.#folders.add(folder);
+    if (this.#directories.has(path)) return;
+    for (let folder = path; folder !== ""; folder = directoryOf(folder)) this.#directories.add(folder);
     this.#count("make_directory", path);
   }
 
   remove(path: string): void {
     this.#checkUp();
     const file = this.#file(path);
-    this.#changeFolder(folderOf(path), (files) => {
+    this.#changeDirectory(directoryOf(path), (files) => {
       if (files.get(path) === file) files.delete(path);
     });
     this.#count("remove", path);
@@ -235,7 +235,7 @@ export class SimDisk implements Disk {
   rename(from: string, to: string): void {
     this.#checkUp();
     const file = this.#file(from);
-    this.#changeFolder(folderOf(to), (files) => {
+    this.#changeDirectory(directoryOf(to), (files) => {
       files.set(to, file);
       if (files.get(from) === file) files.delete(from);
     });
@@ -260,13 +260,13 @@ export class SimDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    if (!this.#folders.has(path)) throw new Error(`Cannot sync ${path}: no such folder`);
+    if (!this.#directories.has(path)) throw new Error(`Cannot sync ${path}: no such folder`);
     const changes = this.#changes.filter(({ folder }) => folder === path);
-    const folders = [...this.#folders].filter((folder) => folderOf(folder) === path);
+    const directories = [...this.#directories].filter((folder) => directoryOf(folder) === path);
     await this.#sync(path, () => {
       for (const change of changes) change.apply(this.#durableFiles);
       this.#changes = this.#changes.filter((change) => !changes.includes(change));
-      for (const folder of folders) this.#keepFolder(folder);
+      for (const folder of directories) this.#keepDirectory(folder);
     }, () => {});
   }
 
@@ -291,8 +291,8 @@ export class SimDisk implements Disk {
       writeAt: (bytes, offset) => {
         check(true);
         const growth = Math.max(0, offset + bytes.length - file.size);
-        const room = this.freeBytes();
-        const fitting = growth > room ? Math.max(0, bytes.length - (growth - room)) : bytes.length;
+        const space = this.freeBytes();
+        const fitting = growth > space ? Math.max(0, bytes.length - (growth - space)) : bytes.length;
         this.#write(path, file, bytes.subarray(0, fitting), offset);
         this.#count("write", path);
         if (fitting < bytes.length) throw new DiskFullError(path);
@@ -361,13 +361,13 @@ export class SimDisk implements Disk {
     return true;
   }
 
-  #changeFolder(folder: string, apply: (files: Map<string, SimFile>) => void): void {
+  #changeDirectory(folder: string, apply: (files: Map<string, SimFile>) => void): void {
     apply(this.#files);
     this.#changes.push({ folder, apply });
   }
 
-  #keepFolder(path: string): void {
-    for (let folder = path; folder !== ""; folder = folderOf(folder)) this.#durableFolders.add(folder);
+  #keepDirectory(path: string): void {
+    for (let folder = path; folder !== ""; folder = directoryOf(folder)) this.#durableDirectories.add(folder);
   }
 
   #checkReadable(path: string, from: number, to: number): void {
@@ -400,6 +400,6 @@ function ioError(): Error {
   return new Error("Input/output error");
 }
 
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   return path.slice(0, Math.max(path.lastIndexOf("/"), 0));
 }

@@ -40,7 +40,7 @@ interface DirtyRange {
 export interface SyncCapture {
   readonly change: number;
   readonly size: number;
-  readonly pieces: readonly { readonly from: number; readonly bytes: Uint8Array }[];
+  readonly chunks: readonly { readonly from: number; readonly bytes: Uint8Array }[];
 }
 
 /**
@@ -114,13 +114,13 @@ export class SimFile {
       if (last?.to === from) last.to = to;
       else spans.push({ from, to });
     }
-    const pieces = spans.map(({ from, to }) => ({ from, bytes: this.#cached.bytes.slice(from, to) }));
-    return { change: this.#changes, size: this.size, pieces };
+    const chunks = spans.map(({ from, to }) => ({ from, bytes: this.#cached.bytes.slice(from, to) }));
+    return { change: this.#changes, size: this.size, chunks };
   }
 
   completeSync(capture: SyncCapture): void {
     this.#durable.resize(capture.size);
-    for (const { from, bytes } of capture.pieces) this.#durable.write(bytes, from);
+    for (const { from, bytes } of capture.chunks) this.#durable.write(bytes, from);
     this.#forget(capture);
   }
 

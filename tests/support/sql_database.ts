@@ -159,8 +159,15 @@ export function queryJson(
   viewIndex: LogIndex = 0,
   rowShape: RowShape = "arrays",
 ): Fields {
-  const answer = reader.query({ sql, parameters, viewIndex, deadlineMs: Infinity, format: "json", rowShape });
-  return decodeJson(answer.fields.bytes);
+  const response = reader.query({
+    sql,
+    parameters,
+    viewIndex,
+    deadlineMs: Infinity,
+    format: "json",
+    rowShape,
+  });
+  return decodeJson(response.fields.bytes);
 }
 
 export function job(sql: string, parameters: SqlParameters = []): WriteJob {

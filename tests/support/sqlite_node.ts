@@ -1,6 +1,6 @@
 /** A node for tests of the shell and of `load`: the HTTP API over native SQLite databases in memory. */
 import { DatabaseSync, type SQLInputValue, type SQLOutputValue } from "node:sqlite";
-import { answer, clusterAnswer, failure, ScriptedNode, type SeenRequest } from "./scripted_node.ts";
+import { answer, clusterResponse, failure, ScriptedNode, type SeenRequest } from "./scripted_node.ts";
 
 interface StatementBody {
   readonly sql: string;
@@ -64,10 +64,10 @@ export class SqliteNode extends ScriptedNode {
   readonly databases = new Map<string, DatabaseSync>();
   #index = 10;
   /** Restored databases are files here. */
-  #folder: string | undefined;
+  #directory: string | undefined;
 
   constructor() {
-    super((request) => this.#answer(request));
+    super((request) => this.#respond(request));
   }
 
   /** Rows of a database as native SQLite gives them. */
@@ -78,12 +78,12 @@ export class SqliteNode extends ScriptedNode {
   override async [Symbol.asyncDispose](): Promise<void> {
     await super[Symbol.asyncDispose]();
     for (const db of this.databases.values()) db.close();
-    if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true });
+    if (this.#directory !== undefined) await Deno.remove(this.#directory, { recursive: true });
   }
 
-  #answer(request: SeenRequest): Response {
+  #respond(request: SeenRequest): Response {
     const [, , area, encodedName, call] = request.path.replace(/\?.*/, "").split("/");
-    if (area === "cluster") return clusterAnswer([this], this);
+    if (area === "cluster") return clusterResponse([this], this);
     const name = decodeURIComponent(encodedName ?? "");
     if (name === "") {
       return answer({ databases: [...this.databases.keys()].map((each) => this.#describe(each)) });
@@ -150,8 +150,8 @@ export class SqliteNode extends ScriptedNode {
   }
 
   #restore(name: string, bytes: Uint8Array): Response {
-    this.#folder ??= Deno.makeTempDirSync();
-    const path = `${this.#folder}/${++this.#index}.db`;
+    this.#directory ??= Deno.makeTempDirSync();
+    const path = `${this.#directory}/${++this.#index}.db`;
     Deno.writeFileSync(path, bytes);
     const db = new DatabaseSync(path);
     const check = db.prepare("PRAGMA integrity_check").get() as { integrity_check: string };

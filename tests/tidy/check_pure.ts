@@ -6,11 +6,11 @@ import { isTest } from "./import_rules.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 /** Each in a check of its own: a `node:` import in one folder brings Node's globals into the whole check. */
-const PURE_FOLDERS = ["core/base", "core/raft", "core/codec", "core/archive/ltx"];
+const PURE_DIRECTORIES = ["core/base", "core/raft", "core/codec", "core/archive/ltx"];
 
 let isPure = true;
-for (const folder of PURE_FOLDERS) {
-  const names = [...Deno.readDirSync(new URL(folder, ROOT))].map((entry) => entry.name);
+for (const directory of PURE_DIRECTORIES) {
+  const names = [...Deno.readDirSync(new URL(directory, ROOT))].map((entry) => entry.name);
   const files = names.filter((name) => name.endsWith(".ts") && !isTest(name));
   const { success } = await new Deno.Command(Deno.execPath(), {
     args: [
@@ -19,7 +19,7 @@ for (const folder of PURE_FOLDERS) {
       "--no-lock",
       "--config",
       "tests/tidy/pure.json",
-      ...files.map((name) => `${folder}/${name}`),
+      ...files.map((name) => `${directory}/${name}`),
     ],
     cwd: ROOT,
     stdin: "null",

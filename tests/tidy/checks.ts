@@ -4,7 +4,7 @@
  */
 import { isTest, isTestRun, resolvePath } from "./import_rules.ts";
 import { reachableFrom } from "./import_graph.ts";
-import { folderOf, type RepositoryFiles } from "./repository_files.ts";
+import { directoryOf, type RepositoryFiles } from "./repository_files.ts";
 
 export type Check = (files: RepositoryFiles) => string[];
 
@@ -34,7 +34,7 @@ const linesOf = (text: string): number => text.split("\n").length - (text.endsWi
 
 export const linksAlive: Check = (files) => {
   const problems: string[] = [];
-  const known = new Set([...files.keys()].flatMap((path) => [path, ...parentFolders(path)]));
+  const known = new Set([...files.keys()].flatMap((path) => [path, ...parentDirectories(path)]));
   for (const [path, text] of files) {
     if (!path.endsWith(".md")) continue;
     for (const [, target = ""] of withoutCode(text).matchAll(/\]\(([^()\s]+)\)/g)) {
@@ -79,7 +79,7 @@ const PLACEHOLDER = /(^|\/)[a-z](_test|_soak)?(\.d)?\.ts$/;
 
 /** Files and folders that pages and comments name, in prose and in diagrams: by their path from the root, or in backticks. */
 export const namedFilesExist: Check = (files) => {
-  const known = new Set([...files.keys()].flatMap((path) => [path, ...parentFolders(path)]));
+  const known = new Set([...files.keys()].flatMap((path) => [path, ...parentDirectories(path)]));
   const ends = new Set(
     [...files.keys()].flatMap((path) => path.split("/").map((_, at, all) => all.slice(at).join("/"))),
   );
@@ -101,7 +101,7 @@ export const namedFilesExist: Check = (files) => {
   return problems;
 };
 
-function parentFolders(path: string): string[] {
+function parentDirectories(path: string): string[] {
   const parts = path.split("/").slice(0, -1);
   return parts.map((_, at) => parts.slice(0, at + 1).join("/"));
 }
@@ -110,14 +110,14 @@ function withoutCode(markdown: string): string {
   return markdown.replace(/^```.*?^```/gms, "").replace(/`[^`\n]*`/g, "");
 }
 
-export const foldersExplained: Check = (files) => {
-  const folders = new Set([...files.keys()].filter(isSource).map(folderOf));
+export const directoriesExplained: Check = (files) => {
+  const directories = new Set([...files.keys()].filter(isSource).map(directoryOf));
   for (const top of ["tests/", "bench/", "core/", "net/"]) {
-    if ([...files.keys()].some((path) => path.startsWith(top))) folders.add(top);
+    if ([...files.keys()].some((path) => path.startsWith(top))) directories.add(top);
   }
-  return [...folders].filter((folder) => !files.has(`${folder}README.md`)).map((folder) =>
+  return [...directories].filter((directory) => !files.has(`${directory}README.md`)).map((directory) =>
     `${
-      folder || "the root"
+      directory || "the root"
     } has no README.md; write its design page: purpose, flows, decisions with their cost`
   );
 };
@@ -200,8 +200,8 @@ export const noBannedText: Check = (files) => {
 export const longFilesExplained: Check = (files) => {
   const long = [...files].filter(([path, text]) => isSource(path) && linesOf(text) > FILE_LINES_EXPLAINED);
   return long.filter(([path]) => {
-    const name = path.slice(folderOf(path).length);
-    return !(files.get(`${folderOf(path)}README.md`) ?? "").includes(name);
+    const name = path.slice(directoryOf(path).length);
+    return !(files.get(`${directoryOf(path)}README.md`) ?? "").includes(name);
   }).map(([path, text]) =>
     `${path} has ${
       linesOf(text)
@@ -211,7 +211,7 @@ export const longFilesExplained: Check = (files) => {
 
 export const namesKept: Check = (files) =>
   [...files.keys()].filter((path) => /\.tsx?$/.test(path)).flatMap((path) => {
-    const name = path.slice(folderOf(path).length).replace(/\.tsx?$/, "");
+    const name = path.slice(directoryOf(path).length).replace(/\.tsx?$/, "");
     if (!/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/.test(name)) return [`${path}: files are named in snake_case`];
     if (BANNED_NAMES.has(name)) return [`${path}: "${name}" says nothing; name it after its main export`];
     return [];

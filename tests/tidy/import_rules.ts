@@ -62,7 +62,7 @@ export function isTest(path: string): boolean {
  *
  * @param from the importing file's path from the repository root
  */
-export function importRefusal(from: string, specifier: string, typeOnly: boolean): string | undefined {
+export function importRejection(from: string, specifier: string, typeOnly: boolean): string | undefined {
   if (isTest(from)) return undefined;
   const area = longestMatch(Object.keys(DIRECTORIES), from);
   if (area === undefined) {

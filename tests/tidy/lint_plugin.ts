@@ -2,7 +2,7 @@
  * House rules that `deno lint` enforces under the prefix `walraft/`. Each rule reports the fact and what to do.
  * The default export is what the plugin interface of Deno asks for.
  */
-import { importRefusal, isTest } from "./import_rules.ts";
+import { importRejection, isTest } from "./import_rules.ts";
 
 const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 
@@ -50,8 +50,8 @@ const importDirection: Deno.lint.Rule = {
   create(context) {
     const from = pathOf(context);
     const check = (node: Deno.lint.Node, specifier: string, typeOnly: boolean) => {
-      const refusal = importRefusal(from, specifier, typeOnly);
-      if (refusal !== undefined) context.report({ node, message: refusal });
+      const rejection = importRejection(from, specifier, typeOnly);
+      if (rejection !== undefined) context.report({ node, message: rejection });
     };
     return {
       ImportDeclaration(node) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { importRefusal, resolvePath } from "./import_rules.ts";
+import { importRejection, resolvePath } from "./import_rules.ts";
 import plugin from "./lint_plugin.ts";
 
 interface RuleCase {
@@ -122,7 +122,7 @@ const BROKEN: readonly RuleCase[] = [
 ];
 
 /** The nearest lawful neighbours: rules that fired here would forbid what the design asks for. */
-const SOUND: readonly RuleCase[] = [
+const INTACT: readonly RuleCase[] = [
   {
     rule: "import-direction",
     file: "core/base/ports.ts",
@@ -205,7 +205,7 @@ for (const each of BROKEN) {
   });
 }
 
-for (const each of SOUND) {
+for (const each of INTACT) {
   Deno.test(`walraft/${each.rule} allows ${describeCase(each)}`, () => {
     assert.deepEqual(firedRules(each), []);
   });
@@ -214,32 +214,32 @@ for (const each of SOUND) {
 Deno.test("every rule of the plugin is seen to fail and to pass", () => {
   const rules = new Set(Object.keys(plugin.rules));
   assert.deepEqual(new Set(BROKEN.map((each) => each.rule)), rules);
-  assert.deepEqual(new Set(SOUND.map((each) => each.rule)), rules);
+  assert.deepEqual(new Set(INTACT.map((each) => each.rule)), rules);
 });
 
 Deno.test("deno lint loads the plugin through deno.json", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-lint-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-lint-" });
   try {
-    await Deno.writeTextFile(`${folder}/a.ts`, "export class A { private m(): void {} }\n");
+    await Deno.writeTextFile(`${directory}/a.ts`, "export class A { private m(): void {} }\n");
     const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-      args: ["lint", "--config", "deno.json", "--json", `${folder}/a.ts`],
+      args: ["lint", "--config", "deno.json", "--json", `${directory}/a.ts`],
       cwd: new URL("../../", import.meta.url),
       stderr: "null",
     }).output();
     assert.match(new TextDecoder().decode(stdout), /walraft\/no-private-keyword/);
     assert.equal(code, 1);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 
-Deno.test("importRefusal() names the folder, the target and what is allowed", () => {
+Deno.test("importRejection() names the folder, the target and what is allowed", () => {
   assert.equal(
-    importRefusal("core/host/deno_disk.ts", "../log/log.ts", false),
+    importRejection("core/host/deno_disk.ts", "../log/log.ts", false),
     "core/host/ may not import core/log/log.ts; it may import core/host/, core/base/, core/codec/, types of core/executor/, types of core/sql/",
   );
   assert.equal(
-    importRefusal("core/log/log.ts", "../raft/output.ts", false),
+    importRejection("core/log/log.ts", "../raft/output.ts", false),
     'core/log/ may import only types of core/raft/output.ts; write "import type"',
   );
 });

@@ -54,7 +54,7 @@ const RULES: readonly TidyRule[] = [
   },
   {
     name: "every folder of source has a README.md",
-    check: checks.foldersExplained,
+    check: checks.directoriesExplained,
     broken: { "core/README.md": "", "core/raft/raft.ts": "" },
     complaint: /^core\/raft\/ has no README\.md/,
   },

@@ -11,7 +11,7 @@ import { parseDroppedName, parseFileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 import type { CheckProgress, RunningCheck } from "../progress.ts";
 import { Backoff } from "../write/backoff.ts";
-import type { Claim } from "../write/claim.ts";
+import type { ArchiveLease } from "../write/archive_lease.ts";
 import type { DatabaseArchive } from "../write/database_archive.ts";
 import { RequestBudget } from "../write/request_budget.ts";
 import {
@@ -22,11 +22,11 @@ import {
   newestOf,
   oldestKept,
 } from "./expired_files.ts";
-import { findFlaw, type ProveDeps } from "./prove.ts";
+import { findVerificationFailure, type VerifyDeps } from "./verify.ts";
 
-export interface DailyCheckDeps extends ProveDeps {
+export interface DailyCheckDeps extends VerifyDeps {
   readonly pages: PageStore;
-  readonly claim: Pick<Claim, "storeMs" | "doubt" | "mustHold">;
+  readonly claim: Pick<ArchiveLease, "storeMs" | "doubt" | "mustHold">;
   readonly archiveOf: (name: string) => DatabaseArchive;
   readonly periods: ArchivePeriods;
   readonly keepMs: Milliseconds;
@@ -45,7 +45,7 @@ const ATTEMPTS_MAX = 3;
 const STORE_ATTEMPTS_MAX = 10;
 
 /** What the archive has of a name. */
-interface Folder {
+interface Directory {
   readonly files: readonly ListedFile[];
   /** Notes of drops, with the number of the last file before each. */
   readonly drops: readonly (ObjectInfo & { readonly last: number })[];
@@ -107,9 +107,9 @@ export class DailyCheck {
     for (const database of pages.visible()) {
       if (!this.#isToBeChecked(database)) continue;
       const { name, id } = database;
-      const isProven = await this.#attempt(name, () => this.#prove(name).then(() => this.#tidy(name)));
+      const isVerified = await this.#attempt(name, () => this.#verify(name).then(() => this.#tidy(name)));
       this.#advance(
-        isProven ? { after: id, provenCount: this.#running.provenCount + 1 } : { after: id, hasGap: true },
+        isVerified ? { after: id, provenCount: this.#running.provenCount + 1 } : { after: id, hasGap: true },
       );
     }
     for await (const name of goneNames(store, pages)) await this.#attempt(name, () => this.#tidyGone(name));
@@ -159,15 +159,15 @@ export class DailyCheck {
   }
 
   /** Where the proof fails, the database is archived anew, and that is proven. */
-  async #prove(name: string): Promise<void> {
+  async #verify(name: string): Promise<void> {
     const { pages, archiveOf } = this.#deps;
-    const flaw = await findFlaw(this.#deps, archiveOf(name), name);
+    const flaw = await findVerificationFailure(this.#deps, archiveOf(name), name);
     if (flaw === undefined) return;
     const { files, drops } = await this.#list(name);
     const highest = Math.max(newestOf(files)?.last ?? 0, drops.at(-1)?.last ?? 0);
-    await archiveOf(name).beginAnew(() => pages.find(name), highest);
+    await archiveOf(name).restartChain(() => pages.find(name), highest);
     this.#found(name, `was archived anew, and moments before that may be lost: ${flaw}`);
-    const again = await findFlaw(this.#deps, archiveOf(name), name);
+    const again = await findVerificationFailure(this.#deps, archiveOf(name), name);
     if (again !== undefined) throw new Error(again);
   }
 
@@ -215,14 +215,14 @@ export class DailyCheck {
     return { nowMs: Math.min(clock.wallMs(), claim.storeMs, lastMs + 2 * checkMs), keepMs, mergedKeepMs };
   }
 
-  async #list(name: string): Promise<Folder> {
-    const folder = { files: [] as ListedFile[], drops: [] as Folder["drops"][number][] };
+  async #list(name: string): Promise<Directory> {
+    const directory = { files: [] as ListedFile[], drops: [] as Directory["drops"][number][] };
     for await (const object of this.#deps.store.list(`${name}/`)) {
       const [file, last] = [parseFileName(object.name), parseDroppedName(object.name)];
-      if (file !== undefined) folder.files.push({ ...object, ...file });
-      if (last !== undefined) folder.drops.push({ ...object, last });
+      if (file !== undefined) directory.files.push({ ...object, ...file });
+      if (last !== undefined) directory.drops.push({ ...object, last });
     }
-    return folder;
+    return directory;
   }
 }
 

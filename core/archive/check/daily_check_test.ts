@@ -77,7 +77,7 @@ const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<voi
 for (const [harm, [cause, words]] of Object.entries(HARMS)) {
   Deno.test(`DailyCheck: finds ${harm}, says so, and archives the database anew`, async () => {
     await using archiving = await checked(1, {
-      periods: { windowsMs: [], claimMs: 2_000, mergedKeepMs: 30_000, checkMs: DAY_MS },
+      periods: { windowsMs: [], leaseRenewalMs: 2_000, mergedKeepMs: 30_000, checkMs: DAY_MS },
     });
     await change(archiving);
     await change(archiving);
@@ -135,21 +135,21 @@ Deno.test("DailyCheck: every moment of the window stays, what is older goes, and
   await archiving.write(TABLE, "gone");
   await archiving.settle();
   await archiving.cluster.finish(archiving.leader.dropDatabase("gone", 10_000));
-  const moments: [number, Uint8Array][] = [];
+  const pointsInTime: [number, Uint8Array][] = [];
   for (let day = 0; day < 12; day++) {
     for (let file = 0; file < 8; file++) {
       await change(archiving, `UPDATE t SET name = hex(randomblob(500)) WHERE id = ${day + 1}`);
     }
     // The state that the database keeps for the rest of the day.
-    moments.push([archiving.wallMs + DAY_MS / 2, await archiving.live()]);
+    pointsInTime.push([archiving.wallMs + DAY_MS / 2, await archiving.live()]);
     await archiving.wait(3_000);
     await archiving.check();
-    for (const [wallMs, bytes] of moments.slice(-5)) {
+    for (const [wallMs, bytes] of pointsInTime.slice(-5)) {
       mustBeSame(await archiving.restored("main", { wallMs }), bytes);
     }
     if (day < 4) strictEqual(archiving.files("gone").length, 1);
   }
-  await rejects(archiving.restored("main", { wallMs: moments[3]![0] }), { code: "view_expired" });
+  await rejects(archiving.restored("main", { wallMs: pointsInTime[3]![0] }), { code: "view_expired" });
   deepStrictEqual([...archiving.store.objects.keys()].filter((name) => name.startsWith("gone/")), []);
   const files = archiving.files();
   ok(files.filter(({ level }) => level === 0).length < 5 * 8, "merged files of level 0 are gone");
@@ -195,7 +195,7 @@ Deno.test("DailyCheck: a clock that is years ahead for a moment removes nothing"
   await change(archiving, "UPDATE t SET name = hex(randomblob(500))");
   await archiving.check();
   const put = store.put.bind(store);
-  store.put = (name, pieces, timeMs) => put(name, pieces, Math.min(timeMs, wallMs + 2 * DAY_MS));
+  store.put = (name, chunks, timeMs) => put(name, chunks, Math.min(timeMs, wallMs + 2 * DAY_MS));
   await change(archiving);
   await archiving.check(3_000 * DAY_MS);
   await archiving.check();
@@ -208,7 +208,7 @@ for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 
     await using archiving = await checked(1);
     const { store, cluster: { network: { clock } } } = archiving;
     const put = store.put.bind(store);
-    store.put = (name, pieces) => put(name, pieces, clock.wallMs());
+    store.put = (name, chunks) => put(name, chunks, clock.wallMs());
     const { wallMs } = archiving;
     const first = await archiving.live();
     await archiving.wait(100);

@@ -49,11 +49,11 @@ Deno.test("expiredFiles() leave every moment of the window a state that is at mo
 
       const numbers = restorableNumbers(files);
       strictEqual(numbers.at(-1), number);
-      for (let momentMs = Math.max(0, nowMs - keeping.keepMs); momentMs <= nowMs; momentMs += 7) {
-        const exact = times.findLastIndex((timeMs) => timeMs <= momentMs);
+      for (let timestampMs = Math.max(0, nowMs - keeping.keepMs); timestampMs <= nowMs; timestampMs += 7) {
+        const exact = times.findLastIndex((timeMs) => timeMs <= timestampMs);
         const found = numbers.findLast((each) => each <= exact)!;
         ok(
-          found === exact || momentMs - times[found + 1]! <= 2 * WINDOW,
+          found === exact || timestampMs - times[found + 1]! <= 2 * WINDOW,
           `seed ${seed}: ${found} for ${exact}`,
         );
         if (times[exact]! > nowMs - keeping.mergedKeepMs) deepStrictEqual(found, exact);

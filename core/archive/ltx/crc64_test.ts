@@ -15,9 +15,9 @@ Deno.test("crc64() gives the same in one piece and in many, wherever these begin
       a,
       b,
     ) => a - b);
-    const pieces = [bytes.subarray(0, from), bytes.subarray(from, to), bytes.subarray(to)];
+    const chunks = [bytes.subarray(0, from), bytes.subarray(from, to), bytes.subarray(to)];
     let state = crc64(new Uint8Array());
-    for (const piece of pieces) state = crc64(piece, state);
+    for (const chunk of chunks) state = crc64(chunk, state);
     deepStrictEqual(state, crc64(bytes));
   }
 });

@@ -17,20 +17,20 @@ Deno.test("decodeHeader() gives back what encodeHeader() was given", () => {
 });
 
 Deno.test("decodeHeader() says what is wrong with a damaged or foreign file", () => {
-  const refused = (at: number, bytes: number[], message: RegExp): void => {
+  const rejected = (at: number, bytes: number[], message: RegExp): void => {
     const header = encodeHeader(HEADER);
     header.set(bytes, at);
     throws(() => decodeHeader(header), { code: "archive_failed", message });
   };
-  refused(0, [0x53], /does not begin with LTX1/);
-  refused(7, [6], /flags 6 are unknown/);
-  refused(8, [0, 0, 1, 0], /pages have 256 bytes/);
-  refused(8, [0, 2, 0, 0], /pages have 131072 bytes/);
-  refused(8, [0, 0, 6, 0], /pages have 1536 bytes/);
-  refused(16, [0, 0, 0, 0, 0, 0, 0, 0], /numbers 0 to/);
-  refused(24, [0, 0, 0, 0, 0, 0, 0, 1], /numbers 12 to 1$/);
-  refused(24, [255], /numbers 12 to 18\d{18}/);
-  refused(32, [255], /its time is 18\d{18}/);
+  rejected(0, [0x53], /does not begin with LTX1/);
+  rejected(7, [6], /flags 6 are unknown/);
+  rejected(8, [0, 0, 1, 0], /pages have 256 bytes/);
+  rejected(8, [0, 2, 0, 0], /pages have 131072 bytes/);
+  rejected(8, [0, 0, 6, 0], /pages have 1536 bytes/);
+  rejected(16, [0, 0, 0, 0, 0, 0, 0, 0], /numbers 0 to/);
+  rejected(24, [0, 0, 0, 0, 0, 0, 0, 1], /numbers 12 to 1$/);
+  rejected(24, [255], /numbers 12 to 18\d{18}/);
+  rejected(32, [255], /its time is 18\d{18}/);
   throws(() => decodeHeader(encodeHeader(HEADER).subarray(0, 99)), /has 99 bytes/);
 });
 

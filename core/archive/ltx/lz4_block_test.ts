@@ -56,16 +56,16 @@ Deno.test("unpackBlock() reads a block written by hand, with a match that repeat
 
 Deno.test("unpackBlock() refuses damaged blocks, or gives other bytes; it never fails otherwise", () => {
   const random = new SeededRandom(2);
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < 3_000; round++) {
     const input = draw(random).subarray(0, 2_000);
     const block = pack(input);
     const at = Math.floor(random.next() * block.length);
     block[at] = Math.floor(random.next() * 256);
     const cut = random.next() < 0.3 ? block.subarray(0, at) : block;
-    if (unpack(cut, input.length) === undefined) refused++;
+    if (unpack(cut, input.length) === undefined) rejected++;
   }
-  ok(refused > 1_000, `${refused} refused`);
+  ok(rejected > 1_000, `${rejected} refused`);
   strictEqual(unpack(new Uint8Array(), 1), undefined);
   strictEqual(unpack(Uint8Array.of(0x10, 1, 0, 0), 100), undefined, "a distance of 0");
 });

@@ -16,11 +16,11 @@ export const FRAME_HEAD_BYTES = 10;
 export const IS_BLOCK = 1;
 
 /** A request of this size takes an executor some 10 ms, and holds up others for no longer. */
-const PIECE_BYTES = 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 
 /** How many pages are worth being packed at once. */
-export function pagesPerPiece(pageSize: number): number {
-  return PIECE_BYTES / pageSize;
+export function pagesPerChunk(pageSize: number): number {
+  return CHUNK_BYTES / pageSize;
 }
 
 /** Packs pages into one piece of a file. */

@@ -98,9 +98,9 @@ export class LtxReader {
     const rest = this.#size - this.#start - this.#at;
     if (rest < TRAILER_BYTES) throw damaged("it was cut off");
     for (let left = rest - 8; left > 0;) {
-      const piece = this.#take(Math.min(left, this.#buffer.length));
-      this.#crc = crc64(piece, this.#crc);
-      left -= piece.length;
+      const chunk = this.#take(Math.min(left, this.#buffer.length));
+      this.#crc = crc64(chunk, this.#crc);
+      left -= chunk.length;
     }
     const expected = storedChecksum(this.#crc);
     const found = this.#take(8);

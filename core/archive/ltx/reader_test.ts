@@ -21,16 +21,16 @@ const HEADER: LtxHeader = {
   databaseId: 2,
 };
 
-/** @param perPiece pages that are packed at once */
-function write(header: LtxHeader, pages: Pages, perPiece = 3): Uint8Array {
+/** @param perChunk pages that are packed at once */
+function write(header: LtxHeader, pages: Pages, perChunk = 3): Uint8Array {
   const writer = new LtxWriter(header);
-  const pieces = [writer.head];
-  for (let at = 0; at < pages.length; at += perPiece) {
-    const packer = new PagePacker(header.pageSize, perPiece, writer.crc);
-    for (const [pageNumber, page] of pages.slice(at, at + perPiece)) packer.add(pageNumber, page);
-    pieces.push(writer.add(packer.finish()));
+  const chunks = [writer.head];
+  for (let at = 0; at < pages.length; at += perChunk) {
+    const packer = new PagePacker(header.pageSize, perChunk, writer.crc);
+    for (const [pageNumber, page] of pages.slice(at, at + perChunk)) packer.add(pageNumber, page);
+    chunks.push(writer.add(packer.finish()));
   }
-  return new Uint8Array(Buffer.concat([...pieces, ...writer.end()]));
+  return new Uint8Array(Buffer.concat([...chunks, ...writer.end()]));
 }
 
 /** A file that counts what is read of it. */
@@ -82,7 +82,7 @@ Deno.test("LtxReader: damaged, cut and prolonged files are refused with archive_
   const header = { ...HEADER, pageCount: 12 };
   const pages = drawPages(random, header, 0.5);
   const file = write(header, pages);
-  const isSound = (bytes: Uint8Array): boolean => {
+  const isIntact = (bytes: Uint8Array): boolean => {
     try {
       deepStrictEqual(read(bytes).pages, pages);
       return true;
@@ -91,14 +91,14 @@ Deno.test("LtxReader: damaged, cut and prolonged files are refused with archive_
       return false;
     }
   };
-  strictEqual(isSound(file), true);
+  strictEqual(isIntact(file), true);
   for (let at = 0; at < file.length; at++) {
-    const damaged = file.slice();
-    damaged[at]! ^= 1 << random.integer(0, 7);
-    isSound(damaged);
-    strictEqual(isSound(file.subarray(0, at)), false, `cut at ${at}`);
+    const corrupt = file.slice();
+    corrupt[at]! ^= 1 << random.integer(0, 7);
+    isIntact(corrupt);
+    strictEqual(isIntact(file.subarray(0, at)), false, `cut at ${at}`);
   }
-  strictEqual(isSound(Uint8Array.from([...file, 0])), false);
+  strictEqual(isIntact(Uint8Array.from([...file, 0])), false);
 });
 
 Deno.test("LtxReader keeps a buffer of 256 KiB, whatever the file says", () => {
@@ -112,14 +112,14 @@ Deno.test("LtxReader keeps a buffer of 256 KiB, whatever the file says", () => {
 
 Deno.test("LtxWriter refuses what stock Litestream could not restore", () => {
   const page = new Uint8Array(512);
-  const refused = (header: Partial<LtxHeader>, pageNumbers: number[], message: RegExp): void => {
+  const rejected = (header: Partial<LtxHeader>, pageNumbers: number[], message: RegExp): void => {
     const pages = pageNumbers.map((pageNumber) => [pageNumber, page] as const);
     throws(() => write({ ...HEADER, ...header }, pages), message);
   };
-  refused({}, [2, 1], /Page 1 cannot come after 2/);
-  refused({}, [2, 2], /Page 2 cannot come after 2/);
-  refused({}, [101], /Page 101 cannot come/);
-  refused({ pageCount: 2 ** 31 }, [lockPage(512)], /Page 2097153 cannot/);
-  refused({ first: 1, pageCount: 3 }, [1, 3], /needs all 3 pages, and has 2/);
-  refused({ first: 0 }, [], /numbered from 1/);
+  rejected({}, [2, 1], /Page 1 cannot come after 2/);
+  rejected({}, [2, 2], /Page 2 cannot come after 2/);
+  rejected({}, [101], /Page 101 cannot come/);
+  rejected({ pageCount: 2 ** 31 }, [lockPage(512)], /Page 2097153 cannot/);
+  rejected({ first: 1, pageCount: 3 }, [1, 3], /needs all 3 pages, and has 2/);
+  rejected({ first: 0 }, [], /numbered from 1/);
 });

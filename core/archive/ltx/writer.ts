@@ -6,7 +6,7 @@ import { framesIn, type PackedPages } from "./packed_pages.ts";
 
 /** Ends the pages: a number of zero, and no flags. */
 const END_OF_PAGES = new Uint8Array(6);
-const INDEX_PIECE_BYTES = 1024 * 1024;
+const INDEX_CHUNK_BYTES = 1024 * 1024;
 /** Three numbers of 7 bits a byte: two of 32 bits, and an offset of 53. */
 const INDEX_ENTRY_BYTES_MAX = 5 + 8 + 5;
 
@@ -22,7 +22,7 @@ export class LtxWriter {
   #pageCount = 0;
   #lastPage: PageNumber = 0;
   readonly #index: Uint8Array[] = [];
-  #indexPiece = new Uint8Array(1024);
+  #indexChunk = new Uint8Array(1024);
   #indexLength = 0;
 
   constructor(header: LtxHeader) {
@@ -64,11 +64,11 @@ export class LtxWriter {
       () => `A file that begins with number 1 needs all ${expected} pages, and has ${this.#pageCount}`,
     );
     yield this.#sum(END_OF_PAGES);
-    this.#indexPiece[this.#indexLength++] = 0;
+    this.#indexChunk[this.#indexLength++] = 0;
     let indexBytes = 0;
-    for (const piece of [...this.#index, this.#indexPiece.subarray(0, this.#indexLength)]) {
-      indexBytes += piece.length;
-      yield this.#sum(piece);
+    for (const chunk of [...this.#index, this.#indexChunk.subarray(0, this.#indexLength)]) {
+      indexBytes += chunk.length;
+      yield this.#sum(chunk);
     }
     const ends = new Uint8Array(24);
     new DataView(ends.buffer).setBigUint64(0, BigInt(indexBytes));
@@ -78,32 +78,32 @@ export class LtxWriter {
     yield ends;
   }
 
-  #sum(piece: Uint8Array): Uint8Array {
-    this.#crc = crc64(piece, this.#crc);
-    return piece;
+  #sum(chunk: Uint8Array): Uint8Array {
+    this.#crc = crc64(chunk, this.#crc);
+    return chunk;
   }
 
   #note(pageNumber: PageNumber, offset: number, length: number): void {
-    if (this.#indexLength + INDEX_ENTRY_BYTES_MAX + 1 > this.#indexPiece.length) this.#growIndex();
+    if (this.#indexLength + INDEX_ENTRY_BYTES_MAX + 1 > this.#indexChunk.length) this.#growIndex();
     for (const value of [pageNumber, offset, length]) {
       let rest = value;
       for (; rest > 127; rest = Math.floor(rest / 128)) {
-        this.#indexPiece[this.#indexLength++] = rest % 128 + 128;
+        this.#indexChunk[this.#indexLength++] = rest % 128 + 128;
       }
-      this.#indexPiece[this.#indexLength++] = rest;
+      this.#indexChunk[this.#indexLength++] = rest;
     }
   }
 
   /** Twice as large, up to a whole piece; then another one. */
   #growIndex(): void {
-    const full = this.#indexPiece;
-    if (full.length >= INDEX_PIECE_BYTES) {
+    const full = this.#indexChunk;
+    if (full.length >= INDEX_CHUNK_BYTES) {
       this.#index.push(full.subarray(0, this.#indexLength));
-      this.#indexPiece = new Uint8Array(INDEX_PIECE_BYTES);
+      this.#indexChunk = new Uint8Array(INDEX_CHUNK_BYTES);
       this.#indexLength = 0;
       return;
     }
-    this.#indexPiece = new Uint8Array(2 * full.length);
-    this.#indexPiece.set(full);
+    this.#indexChunk = new Uint8Array(2 * full.length);
+    this.#indexChunk.set(full);
   }
 }

@@ -7,7 +7,7 @@ import type { ArchiveMemory } from "../history/archive_memory.ts";
 import type { HistoryMark, Verdict } from "../history/own_history.ts";
 import type { Sites } from "../history/site.ts";
 import type { ObjectStore } from "../object_store.ts";
-import { claimArchive, type Owner, readOwner, TAKEOVER_COMMAND, wasOwner } from "../owners.ts";
+import { acquireArchive, type Owner, readOwner, TAKEOVER_COMMAND, wasOwner } from "../owners.ts";
 import {
   decodeProgress,
   listProgressNotes,
@@ -21,7 +21,7 @@ export interface AdmissionDeps {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly clock: Clock;
-  readonly claimMs: Milliseconds;
+  readonly leaseRenewalMs: Milliseconds;
   readonly memory: ArchiveMemory;
   readonly sites?: Sites | undefined;
   /** Resolves when this node has published the index, or everything that the cluster has committed. */
@@ -44,9 +44,9 @@ export class ArchiveInUse extends NodeError {
   }
 }
 
-/** In `claimMs`. A running writer renews its note once per period, so it has stopped if the note stays unchanged for this long. */
-const SILENT_PERIODS = 3;
-/** In `claimMs`. An older note needs no watching. The margin allows for a difference between the store's clock and this node's. */
+/** In `leaseRenewalMs`. A running writer renews its note once per period, so it has stopped if the note stays unchanged for this long. */
+const UNRESPONSIVE_PERIODS = 3;
+/** In `leaseRenewalMs`. An older note needs no watching. The margin allows for a difference between the store's clock and this node's. */
 const EXPIRED_PERIODS = 15;
 /** One new note can be a request that was in flight when its writer died. */
 const RENEWALS_MIN = 2;
@@ -94,7 +94,7 @@ export class Admission {
       wasAbandoned = this.#mustBeVacant(seen, found, notes.at(-1)) && isOwner;
     }
     this.#watched = undefined;
-    const owner = await claimArchive(store, seen, clusterId, clock.wallMs());
+    const owner = await acquireArchive(store, seen, clusterId, clock.wallMs());
     return { owner, notes, progress, wasAbandoned };
   }
 
@@ -145,7 +145,7 @@ export class Admission {
 
   /** @returns whether the last writer was an unknown node that stopped without releasing the archive */
   #mustBeVacant(owner: Owner, { writer, isReleased }: Progress, note: ProgressNote | undefined): boolean {
-    const { store, clusterId, nodeId, clock, claimMs, memory, sites } = this.#deps;
+    const { store, clusterId, nodeId, clock, leaseRenewalMs, memory, sites } = this.#deps;
     if (writer?.site === undefined || sites === undefined || memory.isMemberSite(writer.site)) return false;
     const where =
       `node ${writer.nodeId} of cluster ${owner.clusterId} in ${writer.site.path} on ${writer.site.host}`;
@@ -161,12 +161,12 @@ export class Admission {
     const isTwin = isRunning === true && owner.clusterId === clusterId && writer.nodeId === nodeId;
     if (isTwin || renewals >= RENEWALS_MIN) throw inUse();
     const ageMs = clock.wallMs() - Math.max(note?.writtenMs ?? 0, owner.timeMs);
-    const isExpired = isRunning === undefined && ageMs > EXPIRED_PERIODS * claimMs;
-    if (isExpired || clock.nowMs() - sinceMs >= SILENT_PERIODS * claimMs) return true;
+    const isExpired = isRunning === undefined && ageMs > EXPIRED_PERIODS * leaseRenewalMs;
+    if (isExpired || clock.nowMs() - sinceMs >= UNRESPONSIVE_PERIODS * leaseRenewalMs) return true;
     throw new ArchiveInUse(
       `Cannot write to ${store.name} yet: ${where} may still be writing to it. Archiving starts once that node has been ` +
         `inactive for ${
-          SILENT_PERIODS * claimMs / 1_000
+          UNRESPONSIVE_PERIODS * leaseRenewalMs / 1_000
         } s; if it is gone for good, "${TAKEOVER_COMMAND}" skips the wait`,
     );
   }

@@ -17,7 +17,7 @@ import { clusterHashOf } from "../owners.ts";
 import type { Loss } from "../progress.ts";
 import { Backlog } from "./backlog.ts";
 import type { ChangedPages } from "./changed_pages.ts";
-import type { Claim, Work } from "./claim.ts";
+import type { ArchiveLease, Work } from "./archive_lease.ts";
 import { DatabaseArchive } from "./database_archive.ts";
 import { LastStates } from "./last_states.ts";
 import { Patrol } from "./patrol.ts";
@@ -25,7 +25,7 @@ import type { RequestBudget } from "./request_budget.ts";
 
 export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store" | "sites">> {
   readonly store: RequestBudget;
-  readonly claim: Claim;
+  readonly claim: ArchiveLease;
   readonly clusterId: string;
   readonly memory: ArchiveMemory;
   readonly pages: PageStore;
@@ -37,12 +37,12 @@ export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store"
   readonly events: EventSink;
 }
 
-/** In `claimMs`: a small cluster notices a deleted database within a minute. */
+/** In `leaseRenewalMs`: a small cluster notices a deleted database within a minute. */
 const PATROL_PERIODS = 2;
 
 /** The work of a leader under one claim: writes what has changed, and checks what was written. Nothing else waits for it. */
 export class ArchiveWriter {
-  readonly claim: Claim;
+  readonly claim: ArchiveLease;
   readonly backlog: Backlog;
   readonly check: DailyCheck;
   readonly #deps: ArchiveWriterDeps;
@@ -69,7 +69,7 @@ export class ArchiveWriter {
     this.check = new DailyCheck({ ...deps, archiveOf, foreignFiles: () => this.#foreignFiles() }, check);
     this.#patrol = new Patrol({
       ...deps,
-      periodMs: PATROL_PERIODS * periods.claimMs,
+      periodMs: PATROL_PERIODS * periods.leaseRenewalMs,
       archivedIndex: () => this.backlog.archived.index,
       inspect: async (name) => {
         if (!await archiveOf(name).inspect(() => deps.pages.find(name))) this.backlog.add(name);

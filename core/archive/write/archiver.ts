@@ -4,7 +4,7 @@ import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
 import { Admission, type AdmissionDeps, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
 import { Backoff } from "./backoff.ts";
-import { Claim } from "./claim.ts";
+import { ArchiveLease } from "./archive_lease.ts";
 import { RequestBudget } from "./request_budget.ts";
 
 export interface ArchiverDeps
@@ -14,7 +14,7 @@ export interface ArchiverDeps
 
 /** How often a node that stops looks whether its last changes are archived. */
 const FLUSH_STEP_MS = 20;
-/** In `claimMs`: how often a cluster that is locked out checks for a takeover, or for the other writer's next note. */
+/** In `leaseRenewalMs`: how often a cluster that is locked out checks for a takeover, or for the other writer's next note. */
 const LOCKED_OUT_PERIODS = 1 / 4;
 
 /** Keeps a claim and a writer going while this member is to write the archive, whatever the store does. */
@@ -28,8 +28,8 @@ export class Archiver {
   #lastWriter: ArchiveWriter | undefined;
   /** Of taking and renewing the claim. Undefined: this member is not to write. */
   #backoff: Backoff | undefined;
-  #isClaiming = false;
-  #toldProblem = false;
+  #isAcquiring = false;
+  #reportedProblem = false;
   #loggedConflict: string | undefined;
   /** When the archive lacked nothing, as far as this member knows. */
   completeMs: Milliseconds;
@@ -37,7 +37,7 @@ export class Archiver {
   constructor({ archive, ...deps }: ArchiverDeps) {
     const store = this.requests = new RequestBudget(archive.store, deps.clock, archive.requestsPerSecond);
     const periods = archive.periods ?? PERIODS;
-    this.#deps = { ...deps, ...archive, periods, claimMs: periods.claimMs, store };
+    this.#deps = { ...deps, ...archive, periods, leaseRenewalMs: periods.leaseRenewalMs, store };
     this.#admission = new Admission(this.#deps);
     const wallMs = deps.clock.wallMs();
     this.completeMs = deps.clock.nowMs() - Math.max(0, wallMs - (deps.memory.behindSinceMs ?? wallMs));
@@ -50,7 +50,7 @@ export class Archiver {
     if (this.#writer?.claim.hasEnded === true) this.#endWriter();
     const writer = this.#writer;
     writer?.sweep();
-    if (this.#isClaiming || !backoff.isOver(this.#deps.clock.nowMs())) return;
+    if (this.#isAcquiring || !backoff.isOver(this.#deps.clock.nowMs())) return;
     if (writer === undefined || writer.claim.isDue) void this.#claim(backoff);
   }
 
@@ -112,25 +112,25 @@ export class Archiver {
   }
 
   /** Tells the log when the archive has begun to fail, and when it works again. */
-  tellLog(problem: string | undefined): void {
+  logProblem(problem: string | undefined): void {
     const { store, events, memory: { conflict } } = this.#deps;
     if (conflict !== undefined && conflict.owner !== this.#loggedConflict) {
       events.event("archive_conflict", { archive: store.name, problem: conflict.problem });
     }
     this.#loggedConflict = conflict?.owner;
-    if (this.#toldProblem === (problem !== undefined)) return;
-    this.#toldProblem = problem !== undefined;
+    if (this.#reportedProblem === (problem !== undefined)) return;
+    this.#reportedProblem = problem !== undefined;
     if (problem === undefined) events.event("archive_resumed", { archive: store.name });
     else events.event("archive_failed", { archive: store.name, problem });
   }
 
   async #claim(backoff: Backoff): Promise<void> {
-    const { clock, periods: { claimMs } } = this.#deps;
-    this.#isClaiming = true;
+    const { clock, periods: { leaseRenewalMs } } = this.#deps;
+    this.#isAcquiring = true;
     try {
       if (this.#writer !== undefined) await this.#writer.claim.renew(this.#writer.work);
       else {
-        const claim = await Claim.take({ ...this.#deps, admission: this.#admission });
+        const claim = await ArchiveLease.take({ ...this.#deps, admission: this.#admission });
         if (backoff === this.#backoff && !claim.hasEnded) {
           this.#writer = this.#lastWriter = new ArchiveWriter({ ...this.#deps, claim }, this.completeMs);
         }
@@ -141,10 +141,10 @@ export class Archiver {
       backoff.failed(
         clock.nowMs(),
         error,
-        error instanceof ArchiveInUse ? LOCKED_OUT_PERIODS * claimMs : undefined,
+        error instanceof ArchiveInUse ? LOCKED_OUT_PERIODS * leaseRenewalMs : undefined,
       );
     }
-    this.#isClaiming = false;
+    this.#isAcquiring = false;
   }
 
   #endWriter(): void {

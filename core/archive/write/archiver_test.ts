@@ -38,15 +38,15 @@ async function killLeader(archiving: ArchivingCluster): Promise<number> {
 
 Deno.test("Archiver: what the leader has written is restored with the same bytes, at each of its moments", async () => {
   await using archiving = await withData(3);
-  const moments: [number, Uint8Array][] = [];
+  const pointsInTime: [number, Uint8Array][] = [];
   for (
     const sql of [addRows(), "DELETE FROM t WHERE id > 50", "VACUUM", addRows(200), "UPDATE t SET name = 'x'"]
   ) {
     await archiving.write(sql);
     await archiving.mustEqual();
-    moments.push([archiving.wallMs, await archiving.live()]);
+    pointsInTime.push([archiving.wallMs, await archiving.live()]);
   }
-  for (const [wallMs, bytes] of moments) mustBeSame(await archiving.restored("main", { wallMs }), bytes);
+  for (const [wallMs, bytes] of pointsInTime) mustBeSame(await archiving.restored("main", { wallMs }), bytes);
   ok(archiving.files().some(({ level }) => level === 1));
 });
 
@@ -57,14 +57,14 @@ Deno.test("Archiver: the requests of an idle cluster do not grow with its databa
   await archiving.settle();
   await archiving.wait(5_000);
   store.requests.length = 0;
-  await archiving.wait(10 * SHORT_PERIODS.claimMs);
+  await archiving.wait(10 * SHORT_PERIODS.leaseRenewalMs);
   ok(store.requests.length <= 90, `${store.requests.length} requests`);
   strictEqual(archiving.status.behindMs, 0);
 
   store.requests.length = 0;
   for (const id of [1, 2, 3]) await cluster.restart(id);
   await archiving.settle();
-  await archiving.wait(SHORT_PERIODS.claimMs);
+  await archiving.wait(SHORT_PERIODS.leaseRenewalMs);
   ok(store.requests.filter((request) => !request.includes(" _walraft/")).length <= 7, "one patrol at most");
   strictEqual([...store.objects.keys()].filter((name) => name.startsWith(PROGRESS_PREFIX)).length, 1);
   ok(archiving.status.provenMs !== undefined, "the time of the last check is in the archive");
@@ -277,7 +277,7 @@ Deno.test("Archiver: a cluster whose archive was taken over writes no more", asy
   const note = JSON.stringify({ version: 1, clusterId: "successor", timeMs: archiving.wallMs });
   await archiving.store.put(ownerName(2), [new TextEncoder().encode(note)], archiving.wallMs);
   const before = archiving.files();
-  await archiving.wait(SHORT_PERIODS.claimMs + 100);
+  await archiving.wait(SHORT_PERIODS.leaseRenewalMs + 100);
   await archiving.write(addRows());
   await archiving.wait(5_000);
   match(archiving.status.problem ?? "", /is the archive of cluster successor/);
@@ -336,7 +336,7 @@ for (
       if (name.startsWith(prefix!)) archiving.store.objects.delete(name);
     }
     if (when === "busy") await archiving.write(addRows());
-    else await archiving.wait(3 * SHORT_PERIODS.claimMs);
+    else await archiving.wait(3 * SHORT_PERIODS.leaseRenewalMs);
     await archiving.mustEqual();
     match(archiving.status.flaw ?? "", /files of database main were found missing/);
   });

@@ -44,7 +44,7 @@ class Bench {
 
   since(id: number, index: number): number[] | undefined {
     const changes = this.changed.since(id, index);
-    return changes && [...changes.pages.pieces(1_000, 1_000)].flatMap((piece) => [...piece]);
+    return changes && [...changes.pages.chunks(1_000, 1_000)].flatMap((chunk) => [...chunk]);
   }
 }
 
@@ -79,17 +79,17 @@ Deno.test("ChangedPages: an attempt that failed loses nothing", () => {
 Deno.test("ChangedPages: a member that is told late what is archived forgets what it is sure of", () => {
   const bench = new Bench();
   const id = bench.create("a");
-  const told: number[] = [bench.pages(id, [1])];
+  const reported: number[] = [bench.pages(id, [1])];
   for (let page = 2; page <= 9; page++) {
-    told.push(bench.pages(id, [page]));
+    reported.push(bench.pages(id, [page]));
     // The leader tells what it has archived two changes ago.
-    bench.changed.archived(id, told.at(-3) ?? 0);
+    bench.changed.archived(id, reported.at(-3) ?? 0);
   }
-  const archived = told.at(-3)!;
+  const archived = reported.at(-3)!;
   const pages = bench.since(id, archived)!;
   deepStrictEqual(pages.slice(-2), [8, 9]);
   strictEqual(pages.length < 9, true, String(pages));
-  strictEqual(bench.since(id, told[0]!), undefined, "what was forgotten is not claimed to be unchanged");
+  strictEqual(bench.since(id, reported[0]!), undefined, "what was forgotten is not claimed to be unchanged");
 });
 
 Deno.test("ChangedPages: what nobody has noted is not known", () => {

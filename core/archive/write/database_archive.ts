@@ -11,15 +11,15 @@ import { type LtxHeader, type Stamp, stateIdOf } from "../ltx/header.ts";
 import { type ArchiveFile, fileName, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo, ObjectStore } from "../object_store.ts";
 import type { ChangedPages, Drop } from "./changed_pages.ts";
-import type { Claim, Standing } from "./claim.ts";
-import { type FilePieces, makeFile, type PagePacker } from "./file_pieces.ts";
+import type { ArchiveLease, Standing } from "./archive_lease.ts";
+import { type FileChunks, makeFile, type PagePacker } from "./file_chunks.ts";
 import { MergeWindows, wholeSet } from "./merge_windows.ts";
 import { findNewest, type NewestFile, readHeader } from "./newest_file.ts";
 import type { PageSet } from "./page_set.ts";
 
 export interface DatabaseArchiveDeps {
   readonly store: ObjectStore;
-  readonly claim: Pick<Claim, "mustHold" | "standingOf" | "announce" | "owner">;
+  readonly claim: Pick<ArchiveLease, "mustHold" | "standingOf" | "announce" | "owner">;
   readonly history: Pick<OwnHistory, "markAt">;
   readonly pages: Pick<PageStore, "publishedIndex" | "times" | "find">;
   readonly pool: PagePacker;
@@ -119,19 +119,19 @@ export class DatabaseArchive {
   inspect(find: FindDatabase): Promise<boolean> {
     return this.#inTurn(async () => {
       this.#deps.claim.mustHold();
-      const { isSound, standing } = this.#newest = await this.#look(find);
-      return isSound && standing !== "replaced";
+      const { isIntact, standing } = this.#newest = await this.#look(find);
+      return isIntact && standing !== "replaced";
     });
   }
 
   /** Files are damaged or gone: the database is written as a whole, behind the highest number that any file has. */
-  beginAnew(find: FindDatabase, highest: number): Promise<unknown> {
+  restartChain(find: FindDatabase, highest: number): Promise<unknown> {
     return this.#inTurn(async () => {
       const newest = await this.#look();
       this.#newest = {
         ...newest,
         number: Math.max(newest.number, highest),
-        isSound: false,
+        isIntact: false,
         lacksSnapshot: false,
       };
       await this.#update(find, () => {});
@@ -224,7 +224,7 @@ export class DatabaseArchive {
     const { store, hasSpareRequests } = this.#deps;
     const [newest, database] = [this.#newest, find()];
     if (newest?.header === undefined || database === undefined || !hasSpareRequests()) return newest;
-    if (!newest.isSound || changeIndexOf(database) <= newest.header.index) return newest;
+    if (!newest.isIntact || changeIndexOf(database) <= newest.header.index) return newest;
     const stored = newest.file && await readHeader(store, this.#name, newest.file);
     return stored !== undefined && stateIdOf(stored) === stateIdOf(newest.header) ? newest : undefined;
   }
@@ -239,17 +239,17 @@ export class DatabaseArchive {
     if (
       known?.header !== undefined && header !== undefined && stateIdOf(known.header) === stateIdOf(header)
     ) {
-      if (found.isSound) return known;
+      if (found.isIntact) return known;
     }
     this.#windows = undefined;
     const standing = header && await claim.standingOf(this.#name, header);
-    const isLost = known?.isSound === true
+    const isLost = known?.isIntact === true
       ? found.isLost || found.number < known.number
       : found.isLost && isExpected;
     if (!isLost) return { ...found, standing };
     await onLoss(this.#name);
     const number = Math.max(found.number, known?.number ?? 0);
-    return { number, header, standing, isSound: false };
+    return { number, header, standing, isIntact: false };
   }
 
   /** @returns the header of the newest file; undefined when somebody else has written the next one */
@@ -259,16 +259,16 @@ export class DatabaseArchive {
     const { header: before } = newest;
     const header = this.#nextHeader(newest, view);
     if (before !== undefined && sharesIndexes(newest) && header.index <= before.index) {
-      if (header.index < before.index || newest.isSound) return before;
+      if (header.index < before.index || newest.isIntact) return before;
       if (newest.lacksSnapshot === true && newest.standing === "own") {
         await this.writeSnapshot({ header: before, view });
-        this.#newest = { ...newest, isSound: true, lacksSnapshot: false };
+        this.#newest = { ...newest, isIntact: true, lacksSnapshot: false };
         return before;
       }
     }
     const plan = this.#plan(newest, header, view.database);
     const hasSnapshot = plan.some(({ level }) => level === SNAPSHOT_LEVEL);
-    const files: (ArchiveFile & FilePieces)[] = [];
+    const files: (ArchiveFile & FileChunks)[] = [];
     for (const { pages, base, ...file } of plan) {
       const stamp = { ...header.stamp, base, hasSnapshot };
       files.push({ ...file, ...await makeFile(pool, view, { ...header, first: file.first, stamp }, pages) });
@@ -281,7 +281,7 @@ export class DatabaseArchive {
     }
     changed.archived(id, header.index);
     const { level, first, last } = plan[0] as PlannedFile;
-    this.#newest = { number: last, header, isSound: true, standing: "own", file: { level, first, last } };
+    this.#newest = { number: last, header, isIntact: true, standing: "own", file: { level, first, last } };
     return header;
   }
 
@@ -325,11 +325,15 @@ export class DatabaseArchive {
   }
 
   /** The next file, and those of higher levels that it completes. */
-  #plan({ header: before, isSound, standing }: Newest, header: LtxHeader, database: Database): PlannedFile[] {
+  #plan(
+    { header: before, isIntact, standing }: Newest,
+    header: LtxHeader,
+    database: Database,
+  ): PlannedFile[] {
     const { last, timeMs, pageCount, pageSize } = header;
     const snapshot = { level: SNAPSHOT_LEVEL, first: 1, last, pages: "all", base: 0 } as const;
     const next = { level: 0, first: last, last };
-    if (!isSound || before?.pageSize !== pageSize || standing === "replaced") {
+    if (!isIntact || before?.pageSize !== pageSize || standing === "replaced") {
       this.#windows = undefined;
       // Writers compete for every number but the first at level 0, so a snapshot alone could give a number two states.
       return last > 1 ? [{ ...next, pages: "all", base: 0 }, snapshot] : [snapshot];
@@ -356,9 +360,9 @@ export class DatabaseArchive {
     return changes.pages;
   }
 
-  #put(file: ArchiveFile, { pieces }: FilePieces, timeMs: Milliseconds): Promise<boolean> {
+  #put(file: ArchiveFile, { chunks }: FileChunks, timeMs: Milliseconds): Promise<boolean> {
     this.#deps.claim.mustHold();
-    return this.#deps.store.put(fileName(this.#name, file), pieces, timeMs);
+    return this.#deps.store.put(fileName(this.#name, file), chunks, timeMs);
   }
 
   #failure(reason: string): NodeError {

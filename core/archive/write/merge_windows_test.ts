@@ -10,7 +10,7 @@ function merge(seconds: number[], from = 0): string[] {
     const pages = wholeSet(0);
     pages.add(number);
     return windows.add(number, second * 1_000, seconds[number - 2]! * 1_000, pages, number).map((file) => {
-      const list = [...file.pages.pieces(1_000, 1_000)].flatMap((piece) => [...piece]);
+      const list = [...file.pages.chunks(1_000, 1_000)].flatMap((chunk) => [...chunk]);
       deepStrictEqual(list, Array.from({ length: file.last + 1 - file.first }, (_, i) => file.first + i));
       return `${file.level}: ${file.first}-${file.last}`;
     });

@@ -16,7 +16,7 @@ export interface NewestFile {
   /** Undefined when there is no file, or a damaged one. */
   readonly header: LtxHeader | undefined;
   /** Nothing says that its state cannot be restored. */
-  readonly isSound: boolean;
+  readonly isIntact: boolean;
   /** Its writer stopped before the snapshot that belongs to it was stored. */
   readonly lacksSnapshot?: boolean;
   /** No snapshot exists, so no state can be restored. */
@@ -30,7 +30,7 @@ export async function findNewest(store: ObjectStore, database: string): Promise<
   const newest = await lastOfLevel(store, database, 0, snapshot.last) ?? snapshot;
   const header = await readHeader(store, database, newest);
   const lacksSnapshot = newest !== snapshot && header?.stamp?.hasSnapshot === true;
-  return { number: newest.last, header, isSound: header !== undefined && !lacksSnapshot, lacksSnapshot };
+  return { number: newest.last, header, isIntact: header !== undefined && !lacksSnapshot, lacksSnapshot };
 }
 
 /** Mostly there is nothing. A removal that was broken off leaves files and notes, which must not be taken for those of a new database. */
@@ -45,7 +45,7 @@ async function findLeftovers(store: ObjectStore, database: string): Promise<Newe
   return {
     number,
     header: newest && await readHeader(store, database, newest),
-    isSound: false,
+    isIntact: false,
     isLost: true,
   };
 }

@@ -48,20 +48,20 @@ export class PageSet {
   }
 
   /** Ascending, up to and including `last`, in pieces of at most so many. */
-  *pieces(last: PageNumber, countMax: number): Generator<Uint32Array> {
-    let piece = new Uint32Array(countMax);
+  *chunks(last: PageNumber, countMax: number): Generator<Uint32Array> {
+    let chunk = new Uint32Array(countMax);
     let count = 0;
     for (let at = 0; at < this.#bits.length && 8 * at <= last; at++) {
       for (let byte = this.#bits[at] as number; byte !== 0; byte &= byte - 1) {
         const pageNumber = 8 * at + 31 - Math.clz32(byte & -byte);
         if (pageNumber > last) break;
-        piece[count++] = pageNumber;
+        chunk[count++] = pageNumber;
         if (count < countMax) continue;
-        yield piece;
-        piece = new Uint32Array(countMax);
+        yield chunk;
+        chunk = new Uint32Array(countMax);
         count = 0;
       }
     }
-    if (count > 0) yield piece.subarray(0, count);
+    if (count > 0) yield chunk.subarray(0, count);
   }
 }

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { PageSet } from "./page_set.ts";
 
 const listed = (set: PageSet, last: number, countMax = 7): number[] =>
-  [...set.pieces(last, countMax)].flatMap((piece) => [...piece]);
+  [...set.chunks(last, countMax)].flatMap((chunk) => [...chunk]);
 
 Deno.test("PageSet gives back the numbers that were added, in order", () => {
   const random = new SeededRandom(27);

@@ -43,12 +43,12 @@ export class Patrol {
     );
     try {
       if (names.length === 0) return;
-      const suspects = new Set(names);
-      for await (const name of store.listFolders("")) suspects.delete(name);
+      const quarantine = new Set(names);
+      for await (const name of store.listDirectories("")) quarantine.delete(name);
       for (let count = 0; count < INSPECTED_PER_PERIOD; count++) {
-        suspects.add(names[this.#turn++ % names.length] as string);
+        quarantine.add(names[this.#turn++ % names.length] as string);
       }
-      for (const name of suspects) {
+      for (const name of quarantine) {
         await store.whenFree();
         await inspect(name);
       }

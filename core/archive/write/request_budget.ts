@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { ObjectInfo, ObjectPieces, ObjectRange, ObjectStore } from "../object_store.ts";
+import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../object_store.ts";
 
 /** S3 names so many objects in one answer, and removes as many with one request. */
 const OBJECTS_PER_REQUEST = 1_000;
@@ -65,21 +65,21 @@ export class RequestBudget implements ObjectStore {
     this.#left -= count;
   }
 
-  async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
+  async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
     this.#spend();
-    return await this.#store.put(name, this.#counted(pieces), timeMs);
+    return await this.#store.put(name, this.#counted(chunks), timeMs);
   }
 
-  async *#counted(pieces: ObjectPieces): AsyncGenerator<Uint8Array> {
+  async *#counted(chunks: ObjectChunks): AsyncGenerator<Uint8Array> {
     let part = 0;
-    for await (const piece of pieces) {
-      this.writtenBytes += piece.length;
-      part += piece.length;
+    for await (const chunk of chunks) {
+      this.writtenBytes += chunk.length;
+      part += chunk.length;
       if (part > LIMITS.archivePieceBytesMax) {
         this.#spend();
         part = 0;
       }
-      yield piece;
+      yield chunk;
     }
   }
 
@@ -97,12 +97,12 @@ export class RequestBudget implements ObjectStore {
     }
   }
 
-  async *listFolders(prefix: string): AsyncGenerator<string> {
+  async *listDirectories(prefix: string): AsyncGenerator<string> {
     this.#spend();
     let count = 0;
-    for await (const folder of this.#store.listFolders(prefix)) {
+    for await (const directory of this.#store.listDirectories(prefix)) {
       if (++count % OBJECTS_PER_REQUEST === 0) this.#spend();
-      yield folder;
+      yield directory;
     }
   }
 

@@ -92,7 +92,7 @@ export class BranchCopies {
     // The source may be checkpointed up to the branch meanwhile; the copy still reads those pages in the log.
     const hold = source.holdLog({ holdsFrom: source.oldestPosition ?? Infinity });
     try {
-      this.#mustHaveRoom(branch);
+      this.#requireFreeSpace(branch);
       const { pageCount: pages } = await pool.copyBranch(orderBranch(branch, source));
       await checkpoints.alone(async () => {
         if (!this.#isWanted(branch)) return;
@@ -111,7 +111,7 @@ export class BranchCopies {
   }
 
   /** A copy that fills the disk would make the log's writes fail. */
-  #mustHaveRoom(branch: Database): void {
+  #requireFreeSpace(branch: Database): void {
     const bytes = branch.pageCountAt(branch.id) * branch.pageSize;
     const freeBytes = this.#deps.disk.freeBytes();
     if (bytes <= freeBytes) return;

@@ -29,7 +29,7 @@ async function withSlowMember(tuning: NodeTuning = {}): Promise<BranchCluster> {
 }
 
 /** Ends all members, and damages an entry on member 3. */
-function damageEntry(bench: BranchCluster, index: number): void {
+function corruptionEntry(bench: BranchCluster, index: number): void {
   const { log, disk } = bench.cluster.node(3).member.group.options;
   const position = log.positionOf(index);
   const { list } = log.segments();
@@ -141,7 +141,7 @@ Deno.test("a member knows a branch without a name after its entry was cut from t
   bench.holdCopies(1);
   const made = bench.begin("main", "test");
   await bench.churn("main", 0.9 * MIB);
-  ok(!bench.cluster.node(2).member.group.newEntries.areInLog);
+  ok(!bench.cluster.node(2).member.group.featureGate.areInLog);
   await bench.cluster.restart(2);
   bench.releaseCopies(1);
   await bench.cluster.finish(made);
@@ -294,7 +294,7 @@ Deno.test("recover gives a branch up when the log of its source is damaged befor
   bench.holdCopies(3);
   await bench.branch("main", "test");
   await cluster.advance(1_000);
-  damageEntry(bench, index);
+  corruptionEntry(bench, index);
   const { disk } = cluster.member(3);
   const remains = await readRemains(disk);
   deepStrictEqual(remains.plan.databases.map(({ name, state }) => [name, state]), [["main", "cut"], [
@@ -318,7 +318,7 @@ Deno.test("recover gives a branch up whose entry is damaged, although the catalo
   await cluster.advance(1_000);
   const { disk } = cluster.member(3);
   ok(readCatalog(disk)?.databases.some(({ name }) => name === "test"));
-  damageEntry(bench, index);
+  corruptionEntry(bench, index);
   const { plan } = await readRemains(disk);
   strictEqual(plan.databases.find(({ name }) => name === "test")?.state, "lost");
 });

@@ -6,7 +6,7 @@ import { quorumValue } from "../../raft/quorum.ts";
 import type { RestoreAsOfAnswer } from "../../service/databases.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
-import type { NewEntries } from "../members/new_entries.ts";
+import type { FeatureGate } from "../members/feature_gate.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { BranchCopies, CopyState } from "./branch_copies.ts";
 
@@ -20,7 +20,7 @@ export interface BranchMakerDeps
   extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax"> {
   readonly driver: Driver;
   readonly writes: Pick<WritePath, "catalog">;
-  readonly newEntries: Pick<NewEntries, "areReadByAll">;
+  readonly featureGate: Pick<FeatureGate, "areReadByAll">;
   readonly copies: Pick<BranchCopies, "stateOf">;
 }
 
@@ -50,7 +50,7 @@ export class BranchMaker {
 
   /** @returns null when a member may not read the entry; nothing was logged then */
   async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfAnswer | null> {
-    const { driver, newEntries, store, writes: { catalog } } = this.#deps;
+    const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey } = request;
     const { term } = driver;
     this.#mustLead(term);
@@ -59,15 +59,15 @@ export class BranchMaker {
     if (existing !== undefined) {
       await catalog.confirmTip(deadlineMs);
       if (existing.branchedWith?.key !== key) throw nameTaken(from, name);
-      return this.#answer(existing);
+      return this.#respond(existing);
     }
     const making = this.#making.get(name);
     if (making?.term === term) {
       if (making.key !== key) throw nameTaken(from, name);
       return await making.answer;
     }
-    if (!newEntries.areReadByAll) return null;
-    this.#mustHaveRoom(request);
+    if (!featureGate.areReadByAll) return null;
+    this.#requireFreeSpace(request);
     const answer = this.#run(request, key, term, deadlineMs);
     this.#making.set(name, { key, term, answer });
     try {
@@ -88,7 +88,7 @@ export class BranchMaker {
     try {
       await this.#untilCopied(branch, request, term, deadlineMs);
       await catalog.finishImport(branch.id, deadlineMs, { since: 0 });
-      return this.#answer(branch);
+      return this.#respond(branch);
     } catch (error) {
       void this.#abort(branch.id, term);
       // A write may have created a database of that name meanwhile.
@@ -158,7 +158,7 @@ export class BranchMaker {
     }
   }
 
-  #answer({ id, visibleFrom, branchedWith, pageSize }: Database): RestoreAsOfAnswer {
+  #respond({ id, visibleFrom, branchedWith, pageSize }: Database): RestoreAsOfAnswer {
     const wallMs = this.#deps.store.times.notBefore(id);
     return {
       index: visibleFrom as LogIndex,
@@ -168,7 +168,7 @@ export class BranchMaker {
     };
   }
 
-  #mustHaveRoom({ from, name }: BranchRequest): void {
+  #requireFreeSpace({ from, name }: BranchRequest): void {
     const { size } = this.#making;
     if (size < LIMITS.branchesAtOnceMax) return;
     throw new NodeError(

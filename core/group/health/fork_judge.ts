@@ -57,7 +57,7 @@ export class ForkJudge {
   }
 
   async #compare(leader: NodeId, index: LogIndex, ours: LogMark): Promise<void> {
-    const theirs = await this.#deps.calls.to(leader, "log_mark", { index }).catch(nullIfRefused);
+    const theirs = await this.#deps.calls.to(leader, "log_mark", { index }).catch(nullIfRejected);
     if (theirs === null) return;
     if (isSame(theirs, ours)) this.#unchecked = undefined;
     else if (contradicts(ours, theirs)) await this.#judge(index, "compared_after_start", leader);
@@ -76,7 +76,7 @@ export class ForkJudge {
         );
       case "chain_broken":
         // The message contradicts itself: this node's log has no part in it.
-        return this.#start(() => this.#tell(leader, index));
+        return this.#start(() => this.#report(leader, index));
       case "hash_differs":
       case "committed_entry_differs":
         return this.#start(() => this.#judge(index, reason, leader));
@@ -118,7 +118,7 @@ export class ForkJudge {
     events.event("fork_judged", { index, reason, verdict, ours, theirs });
     if (verdict === "minority") return await this.#stop({ index, reason, ours, theirs });
     // Also when undecided: the leader may reach members that this node does not.
-    if (leader !== undefined) await this.#tell(leader, index);
+    if (leader !== undefined) await this.#report(leader, index);
   }
 
   async #askOthers(index: LogIndex): Promise<Record<NodeId, LogMark | null>> {
@@ -127,22 +127,22 @@ export class ForkJudge {
     const theirs: Record<NodeId, LogMark | null> = {};
     await Promise.all(others.map(async (id) => {
       // Who cannot be asked has no voice.
-      theirs[id] = await calls.to(id, "log_mark", { index }).catch(nullIfRefused);
+      theirs[id] = await calls.to(id, "log_mark", { index }).catch(nullIfRejected);
     }));
     return theirs;
   }
 
   /** @param isOwn the log of this node is the wrong one */
-  async #tell(member: NodeId, index: LogIndex, isOwn = false): Promise<void> {
+  async #report(member: NodeId, index: LogIndex, isOwn = false): Promise<void> {
     const { nodeId, calls } = this.#deps;
     const news = isOwn ? { index, isOwn } : { index };
-    if (member !== nodeId) await calls.to(member, "fork_suspected", news).catch(nullIfRefused);
+    if (member !== nodeId) await calls.to(member, "fork_suspected", news).catch(nullIfRejected);
   }
 
   async #stop(found: Pick<ForkReport, "index" | "reason" | "ours" | "theirs">): Promise<void> {
     const { disk, clock, nodeId, onFatal, raft } = this.#deps;
     // For `walraft status`, which cannot ask this node any more. Nobody waits for the answers.
-    for (const { id } of raft.membership.members) this.#tell(id, found.index, true).catch(() => {});
+    for (const { id } of raft.membership.members) this.#report(id, found.index, true).catch(() => {});
     const report: ForkReport = { wallMs: clock.wallMs(), nodeId, ...found };
     let unwritten = "";
     // Without a report the node stops all the same, and meets the fork again when it is started.
@@ -153,7 +153,7 @@ export class ForkJudge {
   }
 }
 
-function nullIfRefused(error: unknown): null {
+function nullIfRejected(error: unknown): null {
   if (error instanceof NodeError) return null;
   throw error;
 }

@@ -23,13 +23,13 @@ class Bench {
   readonly disk = new SimDisk({ seed: 1 });
   readonly clock = new ManualClock();
   readonly fatal: string[] = [];
-  readonly told: [number, number][] = [];
+  readonly reported: [number, number][] = [];
   /** Who heard that this node stops. */
   readonly left: number[] = [];
   readonly verdicts: unknown[] = [];
   asked = 0;
   lastIndex = 10;
-  answers: Record<number, LogMark | null> = {};
+  responses: Record<number, LogMark | null> = {};
   readonly judge = new ForkJudge({
     disk: this.disk,
     clock: this.clock,
@@ -56,10 +56,12 @@ class Bench {
       to: (member: number, method: string, { index, isOwn }: { index: number; isOwn?: boolean }) => {
         if (method === "log_mark") this.asked++;
         else if (isOwn) this.left.push(member);
-        else this.told.push([member, index]);
-        const answer = method === "log_mark" ? this.answers[member] : undefined;
-        if (answer === undefined) return Promise.reject(new NodeError("no_leader", "There is no connection"));
-        return Promise.resolve(answer);
+        else this.reported.push([member, index]);
+        const response = method === "log_mark" ? this.responses[member] : undefined;
+        if (response === undefined) {
+          return Promise.reject(new NodeError("no_leader", "There is no connection"));
+        }
+        return Promise.resolve(response);
       },
     } as unknown as GroupCalls,
     onFatal: (error) => void this.fatal.push(error.message),
@@ -77,40 +79,40 @@ function settled(): Promise<void> {
 
 Deno.test("ForkJudge stops a node that the majority contradicts, the report first (promise 4)", async () => {
   const bench = new Bench();
-  bench.answers = { 2: mark(2, 8), 3: mark(2, 8) };
+  bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   await bench.meet();
   strictEqual(bench.fatal.length, 1);
   match(bench.fatal[0]!, /minority.*entry 5/);
   const report = readForkReport(bench.disk);
   deepStrictEqual(report?.theirs, { 2: mark(2, 8), 3: mark(2, 8) });
   deepStrictEqual([report?.index, report?.nodeId, report?.ours], [5, 1, mark(2, 7)]);
-  deepStrictEqual([bench.told, bench.left], [[], [2, 3]], "the leader is not at fault");
+  deepStrictEqual([bench.reported, bench.left], [[], [2, 3]], "the leader is not at fault");
 });
 
 Deno.test("ForkJudge stops also when the report finds no room", async () => {
   const bench = new Bench();
   bench.disk.capacityBytes = 0;
-  bench.answers = { 2: mark(2, 8), 3: mark(2, 8) };
+  bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   await bench.meet();
   match(bench.fatal[0]!, /minority.*could not be written/);
 });
 
 Deno.test("ForkJudge lets the leader judge itself when it is not this node that is wrong", async () => {
   const bench = new Bench();
-  bench.answers = { 2: mark(2, 8), 3: mark(2, 7) };
+  bench.responses = { 2: mark(2, 8), 3: mark(2, 7) };
   await bench.meet();
-  deepStrictEqual([bench.verdicts, bench.told, bench.fatal], [["majority"], [[2, 5]], []]);
+  deepStrictEqual([bench.verdicts, bench.reported, bench.fatal], [["majority"], [[2, 5]], []]);
   strictEqual(bench.disk.exists(FORK_REPORT_PATH), false);
 });
 
 Deno.test("ForkJudge decides nothing without enough answers, and asks again after a pause", async () => {
   const bench = new Bench();
-  bench.answers = { 2: mark(2, 8) };
+  bench.responses = { 2: mark(2, 8) };
   await bench.meet();
   await bench.meet();
   deepStrictEqual([bench.verdicts, bench.fatal, bench.asked], [["undecided"], [], 2]);
-  deepStrictEqual(bench.told, [[2, 5]], "the leader may reach more members");
-  bench.answers[3] = mark(2, 8);
+  deepStrictEqual(bench.reported, [[2, 5]], "the leader may reach more members");
+  bench.responses[3] = mark(2, 8);
   bench.clock.advance(1_000);
   await bench.meet();
   deepStrictEqual([bench.verdicts, bench.fatal.length], [["undecided", "minority"], 1]);
@@ -118,18 +120,18 @@ Deno.test("ForkJudge decides nothing without enough answers, and asks again afte
 
 Deno.test("ForkJudge judges one sign at a time", async () => {
   const bench = new Bench();
-  bench.answers = { 2: mark(2, 7), 3: mark(2, 7) };
+  bench.responses = { 2: mark(2, 7), 3: mark(2, 7) };
   bench.judge.suspectedBy(3, 5);
   bench.judge.suspectedBy(2, 5);
   await bench.meet();
-  deepStrictEqual([bench.verdicts, bench.told], [["majority"], []]);
+  deepStrictEqual([bench.verdicts, bench.reported], [["majority"], []]);
 });
 
 Deno.test("ForkJudge blames the sender for an entry that does not continue its own log", async () => {
   const bench = new Bench();
-  bench.answers = { 2: mark(2, 8), 3: mark(2, 8) };
+  bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   await bench.meet("chain_broken");
-  deepStrictEqual([bench.told, bench.fatal, bench.asked], [[[2, 5]], [], 0]);
+  deepStrictEqual([bench.reported, bench.fatal, bench.asked], [[[2, 5]], [], 0]);
 });
 
 Deno.test("ForkJudge ends a node at once whose disk lost what it acknowledged", () => {
@@ -148,12 +150,12 @@ Deno.test("ForkJudge compares the log as it was on disk with the leader's, once"
   bench.judge.sweep(0);
   strictEqual(bench.asked, 0, "nobody leads");
   await sweep();
-  bench.answers = { 2: null };
+  bench.responses = { 2: null };
   await sweep();
-  bench.answers = { 2: mark(1, 3, false) };
+  bench.responses = { 2: mark(1, 3, false) };
   await sweep();
   strictEqual(bench.asked, 3, "no answer, an entry it has not got, one that will be replaced");
-  bench.answers = { 2: mark(2, 7) };
+  bench.responses = { 2: mark(2, 7) };
   await sweep();
   await sweep();
   deepStrictEqual([bench.asked, bench.verdicts], [4, []]);
@@ -161,7 +163,7 @@ Deno.test("ForkJudge compares the log as it was on disk with the leader's, once"
 
 Deno.test("ForkJudge judges what the leader has not got like this", async () => {
   const bench = new Bench();
-  bench.answers = { 2: mark(2, 8), 3: mark(2, 8) };
+  bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   bench.judge.sweep(2);
   await settled();
   match(bench.fatal[0]!, /minority.*entry 10/);

@@ -53,9 +53,9 @@ Deno.test("forkVerdict() never stops so many that no majority is left", () => {
     hash: fastCheck.integer({ min: 1, max: 2 }),
     committed: fastCheck.boolean(),
   });
-  const answers = fastCheck.array(fastCheck.option(oneMark), { minLength: 1, maxLength: 7 });
+  const responses = fastCheck.array(fastCheck.option(oneMark), { minLength: 1, maxLength: 7 });
   fastCheck.assert(
-    fastCheck.property(answers, (marks) => {
+    fastCheck.property(responses, (marks) => {
       const voters = marks.map((_, i) => i + 1);
       const known = Object.fromEntries(marks.map((mark, i) => [i + 1, mark]));
       const verdicts = voters.map((id) => {

@@ -7,16 +7,16 @@ import type { DatabaseId, LogIndex, Milliseconds, PageNumber } from "../../base/
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock, Disk, DiskFile, EventSink } from "../../base/ports.ts";
 import { crc32 } from "../../codec/crc32.ts";
-import { DamageError, entriesDamaged } from "../../log/damage.ts";
+import { DamageError, entriesCorrupt } from "../../log/corruption.ts";
 import type { Log } from "../../log/log.ts";
 import { databaseFile } from "../../pages/checkpoint_meta.ts";
 import type { Database } from "../../pages/database.ts";
-import type { PageDamage } from "../../pages/page_damage.ts";
+import type { PageCorruption } from "../../pages/page_corruption.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "../../pages/page_sums.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Entry } from "../../raft/message.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
-import type { GroupCalls, GroupMethods, PageAnswer, PageRequest } from "../group_calls.ts";
+import type { GroupCalls, GroupMethods, PageRequest, PageResponse } from "../group_calls.ts";
 import type { KnownMembers } from "../members/known_members.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 
@@ -50,17 +50,17 @@ export class Repair {
   }
 
   /** A page was read that is not what was written. Reports may repeat and may be late. */
-  page(databaseId: DatabaseId, damage: PageDamage): void {
-    if (damage.place === "log") {
-      const index = this.#deps.log.indexAt(damage.position);
+  page(databaseId: DatabaseId, corruption: PageCorruption): void {
+    if (corruption.place === "log") {
+      const index = this.#deps.log.indexAt(corruption.position);
       return index === undefined ? undefined : this.entry(index);
     }
     const database = this.#deps.store.get(databaseId);
     // Of a view that was given up: a newer copy has taken the page's place.
-    if (database === undefined || damage.at < database.historyFrom) return;
+    if (database === undefined || corruption.at < database.historyFrom) return;
     this.#once(
-      `page ${damage.pageNumber} of ${damage.path}`,
-      () => this.#repairPage(database, damage.pageNumber),
+      `page ${corruption.pageNumber} of ${corruption.path}`,
+      () => this.#repairPage(database, corruption.pageNumber),
     );
   }
 
@@ -105,7 +105,7 @@ export class Repair {
     const { neededPosition } = store;
     if (neededPosition === Infinity || index < (log.indexAt(neededPosition) ?? 0)) return false;
     onFatal(
-      entriesDamaged([{
+      entriesCorrupt([{
         segment: "raft/log",
         fromIndex: index,
         toIndex: index,
@@ -118,11 +118,11 @@ export class Repair {
   async #repairPage(database: Database, pageNumber: PageNumber): Promise<boolean> {
     const { store, checkpoints, pool } = this.#deps;
     const request = { databaseId: database.id, pageNumber, at: database.checkpoint.index };
-    const outcome = await this.#fromAnyone("page", request, (answer) =>
+    const outcome = await this.#fromAnyone("page", request, (response) =>
       checkpoints.alone(async () => {
         const isGone = store.get(database.id) !== database || database.checkpoint.index !== request.at;
         if (isGone) return true;
-        const isPut = await this.#putPage(database, pageNumber, answer);
+        const isPut = await this.#putPage(database, pageNumber, response);
         // What its sessions keep of the file may be wrong.
         if (isPut) pool.reopen(database);
         return isPut;
@@ -131,7 +131,11 @@ export class Repair {
   }
 
   /** No checkpoint runs. Returns false when the page offered is not the one that was lost. */
-  async #putPage(database: Database, pageNumber: PageNumber, { index, bytes }: PageAnswer): Promise<boolean> {
+  async #putPage(
+    database: Database,
+    pageNumber: PageNumber,
+    { index, bytes }: PageResponse,
+  ): Promise<boolean> {
     const { disk } = this.#deps;
     const { fileName, pageSize, checkpoint } = database;
     if (bytes.length !== pageSize) return false;
@@ -143,9 +147,9 @@ export class Repair {
     try {
       // A page of another index counts only if it is the same there: its checksum says so, or what lies here does. A member
       // that lags proves nothing: what it has and what a lost write left here may be the same old page.
-      const isProven = sum === expected || index === checkpoint.index ||
+      const isVerified = sum === expected || index === checkpoint.index ||
         (index > checkpoint.index && isAt(file, bytes, pageNumber));
-      if (!isProven) return false;
+      if (!isVerified) return false;
       file.writeAt(bytes, (pageNumber - 1) * pageSize);
       await file.sync();
     } finally {
@@ -177,15 +181,15 @@ export class Repair {
   async #fromAnyone<M extends RepairMethod>(
     method: M,
     request: GroupMethods[M]["request"],
-    use: (answer: NonNullable<GroupMethods[M]["answer"]>) => Promise<boolean>,
+    use: (response: NonNullable<GroupMethods[M]["answer"]>) => Promise<boolean>,
   ): Promise<"repaired" | "nobody_has_it" | "not_now"> {
     const { known: { others }, calls, events } = this.#deps;
     let haveNot = 0;
     for (const { id: member } of others) {
       try {
-        const answer = await calls.to(member, method, request);
-        if (answer === null) haveNot++;
-        else if (await use(answer as NonNullable<GroupMethods[M]["answer"]>)) return "repaired";
+        const response = await calls.to(member, method, request);
+        if (response === null) haveNot++;
+        else if (await use(response as NonNullable<GroupMethods[M]["answer"]>)) return "repaired";
       } catch (error) {
         if (!(error instanceof NodeError)) throw error;
         events.event("repair_refused", { member, method, reason: error.message });
@@ -218,7 +222,7 @@ export async function readPage(
   store: PageStore,
   pool: SqlPool,
   { databaseId, pageNumber, at }: PageRequest,
-): Promise<PageAnswer | null> {
+): Promise<PageResponse | null> {
   const database = store.get(databaseId);
   if (database === undefined || database.published === 0 || database.origin !== undefined) return null;
   const isKept = at >= database.historyFrom && at <= store.publishedIndex;

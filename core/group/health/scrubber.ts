@@ -22,7 +22,7 @@ export interface ScrubberDeps {
 /** Pace of reading: 80 GB a day, one part in a thousand of what a disk can do. */
 const BYTES_PER_SECOND = 1024 * 1024;
 /** Read and checked at once: well under a millisecond on the main thread. */
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 /** Pause after everything was looked at once. */
 const REST_MS = 600_000;
 
@@ -59,11 +59,11 @@ export class Scrubber {
 
   #checkLog(from: LogIndex): number {
     const { log, repair } = this.#deps;
-    const { next, damaged } = log.scrub(from, PIECE_BYTES);
+    const { next, damaged } = log.scrub(from, CHUNK_BYTES);
     if (damaged !== undefined) repair.entry(damaged);
     if (next > from) {
       this.#place = { at: "log", next };
-      return PIECE_BYTES;
+      return CHUNK_BYTES;
     }
     this.#ahead = this.#deps.store.visible();
     this.#nextDatabase();
@@ -91,7 +91,7 @@ export class Scrubber {
       return 0;
     }
     const { pageSize, checkpoint } = database;
-    const count = Math.min(Math.ceil(PIECE_BYTES / pageSize), checkpoint.pageCount - next + 1);
+    const count = Math.min(Math.ceil(CHUNK_BYTES / pageSize), checkpoint.pageCount - next + 1);
     const file = disk.openFile(path, "read");
     const sums = new PageSumReader(disk, database.fileName);
     try {

@@ -19,7 +19,7 @@ export class KnownMembers {
   readonly #versions: MemberVersions;
   /** Members that stopped because a majority contradicts their logs, until they connect again. */
   readonly forked = new Set<NodeId>();
-  #told: { readonly index: LogIndex; readonly membership: Membership } | undefined;
+  #reported: { readonly index: LogIndex; readonly membership: Membership } | undefined;
   /** Addresses at which members were found that are not at their address in the log. */
   readonly #found = new Map<NodeId, { readonly raftAddress: string; readonly insteadOf: string }>();
 
@@ -30,8 +30,8 @@ export class KnownMembers {
 
   get current(): Membership {
     const { raft } = this.#options;
-    return this.#told !== undefined && this.#told.index > raft.commitIndex
-      ? this.#told.membership
+    return this.#reported !== undefined && this.#reported.index > raft.commitIndex
+      ? this.#reported.membership
       : raft.membership;
   }
 
@@ -77,19 +77,19 @@ export class KnownMembers {
   }
 
   /** @throws Error when the membership is of a format this version does not know */
-  hear({ index, membership: bytes }: MembershipNews): void {
+  accept({ index, membership: bytes }: MembershipNews): void {
     const { raft, nodeId } = this.#options;
-    if (index <= raft.commitIndex || index < (this.#told?.index ?? 0)) return;
+    if (index <= raft.commitIndex || index < (this.#reported?.index ?? 0)) return;
     const membership = decodeMembership(bytes);
     if (!isSpare(membership, nodeId)) return;
-    this.#told = { index, membership };
+    this.#reported = { index, membership };
     this.onChange();
   }
 
   /** With every tick: what was told is forgotten when the log has come as far. */
   sweep(): void {
-    if (this.#told === undefined || this.#told.index > this.#options.raft.commitIndex) return;
-    this.#told = undefined;
+    if (this.#reported === undefined || this.#reported.index > this.#options.raft.commitIndex) return;
+    this.#reported = undefined;
     this.onChange();
   }
 

@@ -19,17 +19,18 @@ function start(membership = OLD) {
     onMembers: (others) => void peers.push(others.map(({ id }) => id)),
     raft,
   }, new MemberVersions());
-  const hear = (index: number, news: Membership) => known.hear({ index, membership: encodeMembership(news) });
-  return { raft, peers, known, hear };
+  const accept = (index: number, news: Membership) =>
+    known.accept({ index, membership: encodeMembership(news) });
+  return { raft, peers, known, accept };
 }
 
 Deno.test("KnownMembers: the latest that a spare was told counts until the log has come as far", () => {
-  const { raft, peers, known, hear } = start();
+  const { raft, peers, known, accept } = start();
   deepStrictEqual([known.current, known.isSpare], [OLD, false]);
-  hear(20, SPARE);
+  accept(20, SPARE);
   deepStrictEqual([known.current, known.isSpare], [SPARE, true]);
-  hear(30, LATER);
-  hear(25, SPARE);
+  accept(30, LATER);
+  accept(25, SPARE);
   deepStrictEqual([known.current, peers], [LATER, [[1, 2], [1, 2, 3]]]);
   raft.commitIndex = 29;
   known.sweep();
@@ -44,11 +45,11 @@ Deno.test("KnownMembers: the latest that a spare was told counts until the log h
 });
 
 Deno.test("KnownMembers: old news, news for who is no spare and bytes of another format change nothing", () => {
-  const { peers, known, hear } = start();
-  hear(10, SPARE);
-  hear(40, membershipOf([1, 2, 4]));
-  hear(40, membershipOf([1, 2], [4]));
-  throws(() => known.hear({ index: 50, membership: new TextEncoder().encode('{"format":9}') }), /format 9/);
+  const { peers, known, accept } = start();
+  accept(10, SPARE);
+  accept(40, membershipOf([1, 2, 4]));
+  accept(40, membershipOf([1, 2], [4]));
+  throws(() => known.accept({ index: 50, membership: new TextEncoder().encode('{"format":9}') }), /format 9/);
   deepStrictEqual([known.current, peers], [OLD, []]);
 });
 

@@ -2,11 +2,11 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { addressesOf, hasAddresses, type Member, type Membership, roleOf } from "../../raft/membership.ts";
-import type { ChangeRefusal, MembershipChange } from "../../raft/plan_change.ts";
+import type { ChangeRejection, MembershipChange } from "../../raft/plan_change.ts";
 import type { ProgressStatus } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 import type { MemberVersions } from "./member_versions.ts";
-import type { NewEntries } from "./new_entries.ts";
+import type { FeatureGate } from "./feature_gate.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
@@ -31,13 +31,13 @@ export interface MemberAdminDeps extends
   readonly known: Pick<KnownMembers, "current" | "forked">;
   readonly writes: Pick<WritePath, "barrier" | "isHeld">;
   readonly versions: Pick<MemberVersions, "readCertificates">;
-  readonly newEntries: Pick<NewEntries, "heldBack">;
+  readonly featureGate: Pick<FeatureGate, "heldBack">;
 }
 
 /** A learner this close to the tip is promoted: the rest arrives while the change is being committed. */
 const PROMOTION_LAG_MAX = 256;
 /** A member that answered within these ticks is there. */
-const SILENT_TICKS_MAX = 3;
+const UNRESPONSIVE_TICKS_MAX = 3;
 /** Pause before a change that met another one is tried again. */
 const CHANGE_RETRY_MS = 50;
 /** Pause between two looks at who has answered, and who leads. */
@@ -61,7 +61,7 @@ export class MemberAdmin {
    */
   async add(asked: NewMember, deadlineMs: Milliseconds): Promise<{ id: NodeId; membership: Membership }> {
     const member = this.#readable(asked);
-    await this.#untilSilent(member, deadlineMs);
+    await this.#untilUnresponsive(member, deadlineMs);
     const added = await this.#change((membership) => [newLife(membership, member)], deadlineMs);
     const id = added[0] as NodeId;
     this.#deps.events.event("member_added", { id, ...facts(member) });
@@ -69,14 +69,16 @@ export class MemberAdmin {
   }
 
   /** Waits until no earlier life of the member answers. A member that answers is another machine, and must not be removed. */
-  async #untilSilent(member: NewMember, deadlineMs: Milliseconds): Promise<void> {
+  async #untilUnresponsive(member: NewMember, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
-    const answers = (): boolean =>
+    const responses = (): boolean =>
       earlierLives(driver.raft.membership, member).some(({ id }) => {
         const follower = driver.raft.status().progress.find((each) => each.id === id);
-        return follower === undefined ? id === driver.leader : follower.ticksSinceContact <= SILENT_TICKS_MAX;
+        return follower === undefined
+          ? id === driver.leader
+          : follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX;
       });
-    while (driver.role === "leader" && answers()) {
+    while (driver.role === "leader" && responses()) {
       if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) {
         const text =
           `Cannot add a member at ${member.raftAddress}: another one with this address or certificate ` +
@@ -158,18 +160,20 @@ export class MemberAdmin {
   async #mustLeaveMajority(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
     const what = `Cannot take the vote of member ${id}`;
-    const before = new Map(driver.raft.status().progress.map((each) => [each.id, each.answerCount]));
+    const before = new Map(driver.raft.status().progress.map((each) => [each.id, each.responseCount]));
     while (driver.role === "leader") {
       const { voters } = driver.raft.membership;
       if (!voters.includes(id) || voters.length === 1) return;
       const isMajorityWithout = (missing: readonly unknown[]) => 2 * missing.length < voters.length - 1;
       const others = this.#otherVoters().filter((voter) => voter.id !== id);
-      const awaited = others.filter((voter) => voter.answerCount <= (before.get(voter.id) ?? 0));
-      const silent = others.filter((voter) => this.#isSilent(voter));
-      if (!isMajorityWithout(silent)) {
+      const awaited = others.filter((voter) => voter.responseCount <= (before.get(voter.id) ?? 0));
+      const unresponsive = others.filter((voter) => this.#isUnresponsive(voter));
+      if (!isMajorityWithout(unresponsive)) {
         throw new NodeError(
           "membership_change_refused",
-          `${what}: the others would have no majority, because nothing is heard from ${named(silent)}; ` +
+          `${what}: the others would have no majority, because nothing is heard from ${
+            named(unresponsive)
+          }; ` +
             "start them again, or remove them first",
         );
       }
@@ -278,7 +282,7 @@ export class MemberAdmin {
     const ready = status.progress.find((follower) =>
       driver.raft.membership.learners.includes(follower.id) && follower.match > 0 &&
       // A majority may need it as soon as it has a vote.
-      follower.ticksSinceContact <= SILENT_TICKS_MAX &&
+      follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX &&
       follower.match + PROMOTION_LAG_MAX >= driver.raft.lastIndex
     );
     if (ready === undefined) return;
@@ -316,7 +320,7 @@ export class MemberAdmin {
           ? "other_secret"
           : forked.has(member.id)
           ? "other_log"
-          : this.#deps.newEntries.heldBack.has(member.id)
+          : this.#deps.featureGate.heldBack.has(member.id)
           ? "too_old"
           : undefined,
       };
@@ -356,8 +360,8 @@ export class MemberAdmin {
         return proposed.added;
       }
       const waits = proposed.refused === "change_pending" || proposed.refused === "term_not_committed";
-      if (!waits) throw refusal(proposed.refused, changes);
-      if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) throw refusal(proposed.refused, changes);
+      if (!waits) throw rejection(proposed.refused, changes);
+      if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) throw rejection(proposed.refused, changes);
       await sleep(clock, CHANGE_RETRY_MS);
     }
   }
@@ -371,13 +375,14 @@ export class MemberAdmin {
   /** Voters that have answered this leader, and within an election timeout. */
   #candidates(): Successor[] {
     return this.#otherVoters()
-      .filter((voter) => voter.answerCount > 0 && !this.#isSilent(voter))
+      .filter((voter) => voter.responseCount > 0 && !this.#isUnresponsive(voter))
       .map(({ id, match }) => ({ ...this.#member(id), id, match }));
   }
 
   /** A new leader has not heard from any voter yet, and may still. */
   #awaitsCandidates(): boolean {
-    return this.#candidates().length === 0 && this.#otherVoters().some((voter) => !this.#isSilent(voter));
+    return this.#candidates().length === 0 &&
+      this.#otherVoters().some((voter) => !this.#isUnresponsive(voter));
   }
 
   /** Empty unless this node leads. */
@@ -386,7 +391,7 @@ export class MemberAdmin {
     return raft.status().progress.filter(({ id }) => raft.membership.voters.includes(id));
   }
 
-  #isSilent({ ticksSinceContact }: ProgressStatus): boolean {
+  #isUnresponsive({ ticksSinceContact }: ProgressStatus): boolean {
     return ticksSinceContact * this.#deps.tickMs > this.#deps.electionTimeoutMs;
   }
 
@@ -399,8 +404,8 @@ function named(members: readonly ProgressStatus[]): string {
   return members.map(({ id }) => `member ${id}`).join(", ");
 }
 
-function refusal(
-  reason: ChangeRefusal | "not_leader" | "transferring" | "term_not_committed",
+function rejection(
+  reason: ChangeRejection | "not_leader" | "transferring" | "term_not_committed",
   changes: readonly MembershipChange[],
 ): NodeError {
   const ids = changes.flatMap((change) => change.kind === "add" ? [] : [change.id]);

@@ -4,11 +4,11 @@ import type { KeyTableName } from "../../sql/writer/key_table.ts";
 /** Members that speak this version of their protocol find idempotency keys under both names of their table. */
 const FINDS_HIDDEN_KEYS = 3;
 /** Members that speak this version learn from each connection where its other end is reached; older ones have to be told by a call. */
-const HEARS_ADDRESSES = 4;
+const RECEIVES_ADDRESSES = 4;
 /** Members that speak this version run procedures, and know the tables `sqlite_walraft_…`. */
 const RUNS_PROCEDURES = 5;
 /** Members that speak this version read the entries of rollbacks and branches. */
-export const READS_NEW_ENTRIES = 6;
+export const READS_GATED_ENTRIES = 6;
 
 /**
  * What the other members can read, told by the version of the protocol that they speak. Nothing is written in a new form before
@@ -39,7 +39,7 @@ export class MemberVersions {
 
   /** Nothing is said of members that have not been heard of: no call would reach them. */
   lacksAddresses(id: NodeId): boolean {
-    return (this.#versions.get(id) ?? HEARS_ADDRESSES) < HEARS_ADDRESSES;
+    return (this.#versions.get(id) ?? RECEIVES_ADDRESSES) < RECEIVES_ADDRESSES;
   }
 
   /** Every member can read a membership that names certificates: that came with version 4, too. One of version 0.1 would end itself. */
@@ -50,27 +50,27 @@ export class MemberVersions {
   /**
    * Why no database may get a table of walraft's own now: a member would not know it. Undefined: all do.
    *
-   * @param areThere some database has one. Then a member that has not been heard of knows them, too: its older program would not start
+   * @param areReachable some database has one. Then a member that has not been heard of knows them, too: its older program would not start
    */
-  ownTablesRefusal(areThere: boolean): string | undefined {
-    return this.#refusal("procedures", RUNS_PROCEDURES, areThere);
+  systemTablesRejection(areReachable: boolean): string | undefined {
+    return this.#rejection("procedures", RUNS_PROCEDURES, areReachable);
   }
 
   /**
    * Why the log may get no entry of a rollback or a branch now. Undefined: all members read them.
    *
-   * @param areThere the log has one. Then a member that has not been heard of has said before that it reads them
+   * @param areReachable the log has one. Then a member that has not been heard of has said before that it reads them
    */
-  newEntriesRefusal(areThere: boolean): string | undefined {
-    return this.#refusal("rollbacks and branches", READS_NEW_ENTRIES, areThere);
+  featureGateRejection(areReachable: boolean): string | undefined {
+    return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);
   }
 
   /** @param version of a member that asks before it takes part */
-  lacksNewEntries(id: NodeId, version = this.#versions.get(id)): boolean {
-    return (version ?? READS_NEW_ENTRIES) < READS_NEW_ENTRIES;
+  lacksGatedEntries(id: NodeId, version = this.#versions.get(id)): boolean {
+    return (version ?? READS_GATED_ENTRIES) < READS_GATED_ENTRIES;
   }
 
-  #refusal(feature: string, since: number, isInUse: boolean): string | undefined {
+  #rejection(feature: string, since: number, isInUse: boolean): string | undefined {
     for (const id of this.#others) {
       const version = this.#versions.get(id) ?? (isInUse ? since : undefined);
       if (version === undefined) {

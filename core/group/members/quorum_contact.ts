@@ -27,9 +27,9 @@ export class QuorumContact {
   /** When each member was last heard. */
   readonly #heard = new Map<NodeId, number>();
   /** When the last known leader was heard. */
-  #leaderHeard = 0;
+  #leaderContact = 0;
   /** When a majority was last heard. */
-  #answered = 0;
+  #responded = 0;
   #isLost = false;
   /** On the leader: since when it has expected responses from each node. A follower receives none from the others. */
   #expectedSince = new Map<NodeId, number>();
@@ -49,12 +49,12 @@ export class QuorumContact {
   sweep(): void {
     const { driver: { leader }, events } = this.#deps;
     this.#tick++;
-    if (leader !== 0) this.#leaderHeard = this.#heardAt(leader);
+    if (leader !== 0) this.#leaderContact = this.#lastContactAt(leader);
     this.#logReachability();
-    const isLost = this.#isSilent();
+    const isLost = this.#isUnresponsive();
     if (isLost === this.#isLost) return;
     this.#isLost = isLost;
-    events.event(isLost ? "quorum_lost" : "quorum_regained", isLost ? { silent: this.#silent } : {});
+    events.event(isLost ? "quorum_lost" : "quorum_regained", isLost ? { silent: this.#unresponsive } : {});
   }
 
   /** The leader logs each node that stops responding. It logs the node's return even if it no longer leads by then. */
@@ -66,39 +66,39 @@ export class QuorumContact {
     for (const { id, httpAddress: http, raftAddress: raft } of members) {
       const lostAt = this.#unreachable.get(id);
       if (lostAt === undefined) {
-        const since = Math.max(this.#heardAt(id), this.#expectedSince.get(id) ?? this.#tick);
+        const since = Math.max(this.#lastContactAt(id), this.#expectedSince.get(id) ?? this.#tick);
         if (this.#tick - since <= this.#patience) continue;
         this.#unreachable.set(id, since);
         events.event("node_unreachable", { id, raft, http, noResponseMs: elapsedMs(since) });
-      } else if (this.#heardAt(id) > lostAt) {
+      } else if (this.#lastContactAt(id) > lostAt) {
         this.#unreachable.delete(id);
         events.event("node_reachable", { id, raft, http, noResponseMs: elapsedMs(lostAt) });
       }
     }
   }
 
-  #isSilent(): boolean {
+  #isUnresponsive(): boolean {
     const { driver: { leader }, nodeId, known } = this.#deps;
     // A follower hears nobody but its leader, who looks after the others.
-    const answered = leader !== 0 && leader !== nodeId
-      ? this.#heardAt(leader)
-      : quorumValue(known.current, (id) => this.#heardAt(id));
-    this.#answered = Math.max(this.#answered, Math.min(answered, this.#tick));
-    return this.#tick - this.#answered > this.#patience;
+    const responded = leader !== 0 && leader !== nodeId
+      ? this.#lastContactAt(leader)
+      : quorumValue(known.current, (id) => this.#lastContactAt(id));
+    this.#responded = Math.max(this.#responded, Math.min(responded, this.#tick));
+    return this.#tick - this.#responded > this.#patience;
   }
 
   /** Time since a leader was heard: 0 on the leader itself. */
   get leaderSilenceMs(): Milliseconds {
-    return (this.#tick - this.#leaderHeard) * this.#deps.tickMs;
+    return (this.#tick - this.#leaderContact) * this.#deps.tickMs;
   }
 
   /** The error for all who need a majority; undefined while there may be one. */
   get loss(): NodeError | undefined {
     // A majority may have been heard since the last tick.
-    if (!this.#isLost || !this.#isSilent()) return undefined;
+    if (!this.#isLost || !this.#isUnresponsive()) return undefined;
     return new NodeError(
       "no_quorum",
-      `Cannot reach a majority of the voters: nothing is heard from ${this.#silent}. Start them again, ` +
+      `Cannot reach a majority of the voters: nothing is heard from ${this.#unresponsive}. Start them again, ` +
         "and where addresses have changed, name the new ones with --join; if they are lost for good, see walraft recover --help",
     );
   }
@@ -110,15 +110,16 @@ export class QuorumContact {
     return (isVoter(known.current, nodeId) ? 1 : 2) * silenceMs / tickMs;
   }
 
-  get #silent(): string {
+  get #unresponsive(): string {
     const { voters, votersOutgoing, members } = this.#deps.known.current;
-    const silent = members.filter(({ id }) =>
-      (voters.includes(id) || votersOutgoing.includes(id)) && this.#tick - this.#heardAt(id) > this.#patience
+    const unresponsive = members.filter(({ id }) =>
+      (voters.includes(id) || votersOutgoing.includes(id)) &&
+      this.#tick - this.#lastContactAt(id) > this.#patience
     );
-    return silent.map(({ id, httpAddress }) => `member ${id} (${httpAddress})`).join(", ");
+    return unresponsive.map(({ id, httpAddress }) => `member ${id} (${httpAddress})`).join(", ");
   }
 
-  #heardAt(member: NodeId): number {
+  #lastContactAt(member: NodeId): number {
     return member === this.#deps.nodeId ? this.#tick : this.#heard.get(member) ?? 0;
   }
 }

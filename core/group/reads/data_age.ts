@@ -56,7 +56,7 @@ export class DataAge {
     if (this.ms <= maxMs) return;
     const untilMs = Math.min(deadlineMs, this.#clock.nowMs() + QUERY_WAIT_MS_MAX);
     await this.#ask(untilMs).catch((cause) => {
-      throw new NodeError("too_stale", this.#whyRefused(maxMs), {}, { cause });
+      throw new NodeError("too_stale", this.#whyRejected(maxMs), {}, { cause });
     });
   }
 
@@ -66,7 +66,7 @@ export class DataAge {
     this.#completeUntilMs = Math.max(this.#completeUntilMs, askedMs);
   }
 
-  #whyRefused(maxMs: Milliseconds): string {
+  #whyRejected(maxMs: Milliseconds): string {
     return this.ms === Infinity
       ? "Cannot read: this node has not caught up with a leader since it started; ask another node"
       : `Cannot read: the data of this node may be ${

@@ -57,11 +57,11 @@ Deno.test("DataAge.limit() asks when the data may be older, and refuses when no 
   clock.advance(200);
   await age.limit(200, 60_000);
   strictEqual(bench.asked.length, 1, "young enough");
-  const refused = rejects(age.limit(100, 300), {
+  const rejected = rejects(age.limit(100, 300), {
     code: "too_stale",
     message: /may be 200 ms old, more than the 100 ms allowed/,
   });
   strictEqual(bench.asked[1], 300, "the time limit of the query counts, too");
   await bench.answer(new NodeError("no_leader", "nobody leads"));
-  await refused;
+  await rejected;
 });

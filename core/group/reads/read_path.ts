@@ -95,7 +95,7 @@ export class ReadPath {
       const fields = await pool.read(view, query);
       return { fields, index, ageMs };
     } catch (error) {
-      throw sayingWhatIsMissing(error, view, database);
+      throw explainingMissingData(error, view, database);
     } finally {
       view.close();
     }
@@ -254,7 +254,7 @@ export function notFound(name: string): NodeError {
 }
 
 /** The error names the database where there is none of that name: "no such table" would say too little. */
-export function sayingWhatIsMissing(error: unknown, { database }: View, name: string): unknown {
+export function explainingMissingData(error: unknown, { database }: View, name: string): unknown {
   const isTable = error instanceof NodeError && error.message.includes("no such table: ");
   return database === NOTHING && isTable ? notFound(name) : error;
 }

@@ -7,7 +7,7 @@ const TRY_MS = 1_000;
 /** One write gets this share of what is left on a full disk; the rest is for votes, membership, and copies that shorten the log. */
 const WRITE_SHARE = 1 / 2;
 /** Bytes written at once while the reserve is filled. */
-const PIECE_BYTES = 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 
 export interface DiskReserveDeps {
   readonly disk: Disk;
@@ -53,7 +53,7 @@ export class DiskReserve {
   }
 
   /** Whether the log may take so many bytes at once. */
-  hasRoomFor(bytes: number): boolean {
+  hasSpaceFor(bytes: number): boolean {
     const free = this.#deps.disk.freeBytes();
     return bytes <= (this.#isFull ? WRITE_SHARE * Math.min(free, this.#deps.bytes) : free);
   }
@@ -94,15 +94,15 @@ export class DiskReserve {
     const file = disk.openFile(RESERVE_PATH, "write");
     try {
       let word = 0x9e37_79b9;
-      for (let offset = file.size(); offset < bytes; offset += PIECE_BYTES) {
-        const piece = new Uint32Array(Math.ceil(Math.min(PIECE_BYTES, bytes - offset) / 4));
-        for (let i = 0; i < piece.length; i++) {
+      for (let offset = file.size(); offset < bytes; offset += CHUNK_BYTES) {
+        const chunk = new Uint32Array(Math.ceil(Math.min(CHUNK_BYTES, bytes - offset) / 4));
+        for (let i = 0; i < chunk.length; i++) {
           word ^= word << 13;
           word ^= word >>> 17;
           word ^= word << 5;
-          piece[i] = word;
+          chunk[i] = word;
         }
-        file.writeAt(new Uint8Array(piece.buffer), offset);
+        file.writeAt(new Uint8Array(chunk.buffer), offset);
       }
     } finally {
       file.close();

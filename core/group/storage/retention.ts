@@ -7,7 +7,7 @@ import type { SegmentInfo } from "../../log/segment_table.ts";
 import { writeCatalog } from "../../pages/catalog.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { NewEntries } from "../members/new_entries.ts";
+import type { FeatureGate } from "../members/feature_gate.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { DiskReserve } from "./disk_reserve.ts";
 
@@ -21,7 +21,7 @@ export interface RetentionDeps {
   readonly reserve: DiskReserve;
   readonly store: PageStore;
   readonly checkpoints: Checkpoints;
-  readonly newEntries: Pick<NewEntries, "outdatedIndex">;
+  readonly featureGate: Pick<FeatureGate, "outdatedIndex">;
   /** How far back reads of the past reach at least, as long as the log has room. */
   readonly retainMs: Milliseconds;
   /** The log is not larger than this, whoever still needs what goes. */
@@ -39,7 +39,7 @@ const FORCED_SHARE = 3 / 4;
 const FILE_BYTES_MIN = 1024 * 1024;
 const FILE_PAUSE_MS = 1_000;
 /** A member that was silent for longer is not waited for then: it gets a snapshot when it is back. */
-const SILENT_TICKS_MAX = 100;
+const UNRESPONSIVE_TICKS_MAX = 100;
 /** The window moves in steps of this. */
 const WINDOW_STEP_MS = 1_000;
 
@@ -65,9 +65,9 @@ export class Retention {
     this.#moveWindow();
     if (this.#trimming !== undefined) return;
     const { log, logBytesMax, checkpoints, reserve } = this.#deps;
-    if (reserve.isFull) return this.#makeRoom();
+    if (reserve.isFull) return this.#makeSpace();
     const { list } = log.segments();
-    const wanted = Math.max(this.#lastToGo(list, logBytesMax * KEPT_SHARE), this.#withNewEntries(list));
+    const wanted = Math.max(this.#lastToGo(list, logBytesMax * KEPT_SHARE), this.#withGatedEntries(list));
     const forced = this.#lastToGo(list, logBytesMax * FORCED_SHARE);
     this.#setForced(forced > 0);
     if (wanted === 0) return checkpoints.releaseBefore({ position: 0, keep: "history" });
@@ -84,7 +84,7 @@ export class Retention {
    * The disk is full: all of the log goes that no open view and no member that answers needs. Its files are copied one by one,
    * because each gives more room than its copy takes.
    */
-  #makeRoom(): void {
+  #makeSpace(): void {
     const { log, store, checkpoints } = this.#deps;
     this.#beginFile(FILE_BYTES_MIN);
     const { list } = log.segments();
@@ -94,13 +94,13 @@ export class Retention {
     if (next === undefined) return;
     const { startPosition: position, firstIndex } = next;
     checkpoints.releaseBefore({ position, keep: "views", through: firstIndex - 1 });
-    const count = this.#within(list, list.length - 1, this.#neededByMembers(SILENT_TICKS_MAX));
+    const count = this.#within(list, list.length - 1, this.#neededByMembers(UNRESPONSIVE_TICKS_MAX));
     if (count > 0) this.#trim((list[count] as SegmentInfo).firstIndex - 1);
   }
 
   /** How many of the oldest segments have to go for older versions to read the log, once the window has left them behind. */
-  #withNewEntries(list: readonly SegmentInfo[]): number {
-    const { newEntries: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
+  #withGatedEntries(list: readonly SegmentInfo[]): number {
+    const { featureGate: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
     if (index === undefined || index > store.publishedIndex) return 0;
     if (retainMs > 0 && index > (store.times.around(clock.wallMs() - retainMs)?.from ?? 0)) return 0;
     const count = list.findIndex(({ firstIndex }) => firstIndex > index);
@@ -180,11 +180,11 @@ export class Retention {
   }
 
   /** The first entry that a member lacks and can still be sent. A spare is sent none. */
-  #neededByMembers(silentTicksMax = Infinity): LogIndex {
+  #neededByMembers(unresponsiveTicksMax = Infinity): LogIndex {
     const { raft, log, snapshotIndexFor } = this.#deps;
     let needed = Infinity;
     for (const { id, match, state, ticksSinceContact } of raft.status().progress) {
-      if (state === "spare" || ticksSinceContact > silentTicksMax) continue;
+      if (state === "spare" || ticksSinceContact > unresponsiveTicksMax) continue;
       const next = match + 1 >= log.firstIndex() ? match + 1 : (snapshotIndexFor(id) ?? Infinity) + 1;
       needed = Math.min(needed, next);
     }

@@ -54,14 +54,14 @@ Deno.test("A new member and one that was away get the databases when the log is 
 Deno.test("The past stays readable inside the window, by index and by time", async () => {
   const cluster = await NodeCluster.start(3, { retainMs: 60_000, checkpointBytes: 20_000 });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
-  const moments: { index: number; wallMs: number }[] = [];
+  const pointsInTime: { index: number; wallMs: number }[] = [];
   for (let i = 1; i <= 20; i++) {
     const { index } = await cluster.finish(cluster.write(1, `INSERT INTO t VALUES (${i})`));
-    moments.push({ index, wallMs: cluster.network.clock.wallMs() });
+    pointsInTime.push({ index, wallMs: cluster.network.clock.wallMs() });
     await cluster.advance(1_000);
   }
   for (const id of [1, 3]) {
-    for (const [i, { index, wallMs }] of moments.entries()) {
+    for (const [i, { index, wallMs }] of pointsInTime.entries()) {
       for (const asOf of [{ index }, { wallMs }]) {
         deepStrictEqual(await cluster.rows(id, "SELECT count(*) FROM t", { level: "as_of", asOf }), [[
           i + 1,
@@ -70,7 +70,7 @@ Deno.test("The past stays readable inside the window, by index and by time", asy
     }
   }
   const { index: made } = await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "late" }));
-  const early = cluster.rows(1, "SELECT 1", { level: "as_of", asOf: moments[0]!, database: "late" });
+  const early = cluster.rows(1, "SELECT 1", { level: "as_of", asOf: pointsInTime[0]!, database: "late" });
   await rejects(early, {
     code: "database_not_found",
     message: new RegExp(`this one begins at index ${made - 1}$`),
@@ -78,7 +78,7 @@ Deno.test("The past stays readable inside the window, by index and by time", asy
   await cluster.advance(120_000);
   await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (21)"));
   await cluster.finish(cluster.node(1).checkpoint("main", "passive", 10_000));
-  const first = cluster.rows(1, "SELECT count(*) FROM t", { level: "as_of", asOf: moments[0]! });
+  const first = cluster.rows(1, "SELECT count(*) FROM t", { level: "as_of", asOf: pointsInTime[0]! });
   await rejects(first, (error) => error instanceof NodeError && error.code === "view_expired");
   await cluster.close();
 });

@@ -1,4 +1,4 @@
-import { forEachAtOnce } from "../../base/at_once.ts";
+import { forEachConcurrently } from "../../base/concurrently.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -10,7 +10,7 @@ import { PageSumWriter } from "../../pages/page_sums.ts";
 import {
   type Manifest,
   removeStaged,
-  SNAPSHOT_FOLDER,
+  SNAPSHOT_DIRECTORY,
   type StagedDatabase,
   stagedFile,
   stagedSums,
@@ -76,7 +76,7 @@ export class SnapshotFetch {
    */
   async fetch(atLeast: LogIndex, hasForgotten: boolean): Promise<Manifest> {
     const { disk, call, events, isCurrent, member } = this.#deps;
-    disk.makeDirectory(SNAPSHOT_FOLDER);
+    disk.makeDirectory(SNAPSHOT_DIRECTORY);
     const { sessionId, metadata, databases } = await call("snapshot_begin", {
       member,
       atLeast,
@@ -94,7 +94,7 @@ export class SnapshotFetch {
       const name = needsId ? `${database.name}~${databaseId}` : database.name;
       staged.push({ databaseId, name, pageSize, pageCount, index, hasSums: true });
     };
-    await forEachAtOnce(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
+    await forEachConcurrently(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
     for (const database of databases) if (!isOneChunk(database)) await bring(database);
     // The views have done their work; that they stay open a while if this is lost does no harm.
     await call("snapshot_end", { sessionId }).catch(() => {});

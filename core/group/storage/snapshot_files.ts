@@ -2,15 +2,15 @@
  * A snapshot on its way into the data folder. The staged files lie in `snapshot/`; the manifest, written last, is the
  * point of no return: with it on disk the snapshot is put in place, now or at the next start.
  */
-import { forEachAtOnce } from "../../base/at_once.ts";
+import { forEachConcurrently } from "../../base/concurrently.ts";
 import type { DatabaseId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Disk } from "../../base/ports.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
-import { fileDamaged, UnknownFormatError } from "../../log/damage.ts";
+import { fileCorrupt, UnknownFormatError } from "../../log/corruption.ts";
 import { readWholeFile, replaceFile } from "../../log/replace_file.ts";
-import { LOG_FOLDER } from "../../log/segment_header.ts";
+import { LOG_DIRECTORY } from "../../log/segment_header.ts";
 import { type Catalog, writeCatalog } from "../../pages/catalog.ts";
 import { type CheckpointMeta, databaseFile, writeCheckpointMeta } from "../../pages/checkpoint_meta.ts";
 import type { StoredCheckpoint } from "../../pages/page_store.ts";
@@ -18,8 +18,8 @@ import { sumFile } from "../../pages/page_sums.ts";
 import type { SnapshotMetadata } from "../../raft/message.ts";
 import { readCheckpoints, removeOrphans } from "./checkpoints.ts";
 
-export const SNAPSHOT_FOLDER = "snapshot";
-export const MANIFEST_PATH = `${SNAPSHOT_FOLDER}/manifest`;
+export const SNAPSHOT_DIRECTORY = "snapshot";
+export const MANIFEST_PATH = `${SNAPSHOT_DIRECTORY}/manifest`;
 /** Version of the manifest; see README.md. */
 const MANIFEST_VERSION = 1;
 
@@ -38,11 +38,11 @@ export interface Manifest {
 }
 
 export function stagedFile(id: DatabaseId): string {
-  return `${SNAPSHOT_FOLDER}/${id}.db`;
+  return `${SNAPSHOT_DIRECTORY}/${id}.db`;
 }
 
 export function stagedSums(id: DatabaseId): string {
-  return `${SNAPSHOT_FOLDER}/${id}.sum`;
+  return `${SNAPSHOT_DIRECTORY}/${id}.sum`;
 }
 
 export function encodeManifest(manifest: Manifest): Uint8Array {
@@ -69,7 +69,7 @@ function readJson(bytes: Uint8Array): unknown {
   try {
     return decodeCheckedJson(bytes);
   } catch (error) {
-    throw fileDamaged(MANIFEST_PATH, error instanceof Error ? error.message : String(error));
+    throw fileCorrupt(MANIFEST_PATH, error instanceof Error ? error.message : String(error));
   }
 }
 
@@ -77,7 +77,7 @@ function readJson(bytes: Uint8Array): unknown {
 export async function writeManifest(disk: Disk, manifest: Manifest): Promise<void> {
   // The folder itself may be new.
   await disk.syncDirectory("");
-  await disk.syncDirectory(SNAPSHOT_FOLDER);
+  await disk.syncDirectory(SNAPSHOT_DIRECTORY);
   await replaceFile(disk, MANIFEST_PATH, encodeManifest(manifest));
 }
 
@@ -93,14 +93,14 @@ export async function placeSnapshot(
   manifest: Manifest,
 ): Promise<StoredCheckpoint[]> {
   const { catalog, staged, metadata } = manifest;
-  await forEachAtOnce(staged, LIMITS.snapshotDatabasesAtOnceMax, (each) => placeFiles(disk, each));
+  await forEachConcurrently(staged, LIMITS.snapshotDatabasesAtOnceMax, (each) => placeFiles(disk, each));
   const checkpoints = [...readUnchanged(disk, manifest), ...staged];
   removeOrphans(disk, checkpoints);
   await writeCatalog(disk, catalog);
   await hardState.saveBase(metadata);
   if (manifest.discardLog) {
-    for (const name of disk.list(LOG_FOLDER)) disk.remove(`${LOG_FOLDER}/${name}`);
-    await disk.syncDirectory(LOG_FOLDER);
+    for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
+    await disk.syncDirectory(LOG_DIRECTORY);
   }
   return checkpoints;
 }
@@ -125,7 +125,7 @@ function readUnchanged(disk: Disk, { catalog, staged }: Manifest): StoredCheckpo
 /** The snapshot is in place and the log begins behind it, durably. */
 export async function removeManifest(disk: Disk): Promise<void> {
   disk.remove(MANIFEST_PATH);
-  await disk.syncDirectory(SNAPSHOT_FOLDER);
+  await disk.syncDirectory(SNAPSHOT_DIRECTORY);
 }
 
 /** Finishes what a crash interrupted. To be called before anything else of the data folder is read. */
@@ -136,8 +136,8 @@ export async function finishSnapshot(disk: Disk, hardState: HardStateFile): Prom
 
 /** Staged files of databases that are not wanted any more. */
 export function removeStaged(disk: Disk, isWanted: (file: string) => boolean): void {
-  for (const name of disk.list(SNAPSHOT_FOLDER)) {
-    const path = `${SNAPSHOT_FOLDER}/${name}`;
+  for (const name of disk.list(SNAPSHOT_DIRECTORY)) {
+    const path = `${SNAPSHOT_DIRECTORY}/${name}`;
     if (path !== MANIFEST_PATH && !isWanted(path)) disk.remove(path);
   }
 }

@@ -5,7 +5,7 @@ import type { GroupOptions } from "../group_options.ts";
 import { Repair } from "../health/repair.ts";
 import { Scrubber } from "../health/scrubber.ts";
 import type { KnownMembers } from "../members/known_members.ts";
-import type { NewEntries } from "../members/new_entries.ts";
+import type { FeatureGate } from "../members/feature_gate.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { Retention } from "./retention.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
@@ -14,7 +14,7 @@ import { SnapshotSource } from "./snapshot_source.ts";
 export interface StorageDeps extends GroupOptions {
   readonly driver: Driver;
   readonly known: KnownMembers;
-  readonly newEntries: NewEntries;
+  readonly featureGate: FeatureGate;
   /** A snapshot has taken the place of what was published, or a branch has got its files. */
   readonly onPublished: (index: LogIndex) => void;
 }

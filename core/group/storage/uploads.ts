@@ -33,7 +33,7 @@ export type Storing<Result> = (store: (commit: Commit) => Promise<RestoredFile>)
 
 /** Entries of an upload on their way to a majority at once: hides the round trips, bounds the memory. */
 const IMPORTS_IN_FLIGHT_MAX = 4;
-const UPLOAD_FOLDER = "tmp";
+const UPLOAD_DIRECTORY = "tmp";
 
 /** Takes whole databases in, as files. */
 export class Uploads {
@@ -46,7 +46,7 @@ export class Uploads {
     this.#deps = deps;
     // What an upload left when the process ended in the middle of it.
     const { disk } = deps;
-    for (const name of disk.list(UPLOAD_FOLDER)) disk.remove(`${UPLOAD_FOLDER}/${name}`);
+    for (const name of disk.list(UPLOAD_DIRECTORY)) disk.remove(`${UPLOAD_DIRECTORY}/${name}`);
   }
 
   /**
@@ -92,8 +92,8 @@ export class Uploads {
 
   /** For a file that is gone after the next start, if it is not before. */
   newPath(): string {
-    this.#deps.disk.makeDirectory(UPLOAD_FOLDER);
-    return `${UPLOAD_FOLDER}/upload-${this.#nextUpload++}.db`;
+    this.#deps.disk.makeDirectory(UPLOAD_DIRECTORY);
+    return `${UPLOAD_DIRECTORY}/upload-${this.#nextUpload++}.db`;
   }
 
   async #import(

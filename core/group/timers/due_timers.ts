@@ -5,7 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { LimitedEvents } from "../../base/limited_events.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { AS_ROWS, isNothingSet, toRows } from "../../base/settings.ts";
-import { nextMoment, TIMER_TABLE, type TimerRow } from "../../sql/procedures/built_in/timers.ts";
+import { nextRunTime, TIMER_TABLE, type TimerRow } from "../../sql/procedures/built_in/timers.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
@@ -65,7 +65,7 @@ export class DueTimers {
       if (waitOf(beat, clock.wallMs()) === 0) {
         await this.#runOne(database, timer);
         hasRun = true;
-        beat = { ...timer, due_ms: nextMoment(timer, clock.wallMs()) };
+        beat = { ...timer, due_ms: nextRunTime(timer, clock.wallMs()) };
       }
       const atMs = clock.nowMs() + waitOf(beat, clock.wallMs());
       if (atMs < nextMs) [next, nextMs] = [beat, atMs];

@@ -4,10 +4,10 @@ import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/set
 import type { PageStore } from "../../pages/page_store.ts";
 import { describeDatabase } from "../reads/read_path.ts";
 import { DueTimers, type DueTimersDeps, type Look, waitOf } from "./due_timers.ts";
-import { type NotedMoment, NotedMoments, type NotedMomentsDeps } from "./noted_moments.ts";
+import { type ScheduledRun, ScheduledRuns, type ScheduledRunsDeps } from "./scheduled_runs.ts";
 
-export interface TimerRunnerDeps extends DueTimersDeps, NotedMomentsDeps {
-  readonly writes: DueTimersDeps["writes"] & NotedMomentsDeps["writes"];
+export interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
+  readonly writes: DueTimersDeps["writes"] & ScheduledRunsDeps["writes"];
   readonly store: Pick<PageStore, "find">;
 }
 
@@ -35,12 +35,12 @@ const SLOW_MS = 1_000;
 
 /**
  * Knows when each database has its next timer, on the leader, and runs it then. Until then a database costs nothing. A new leader
- * looks into those that are listed (`core/group/own_tables/`).
+ * looks into those that are listed (`core/group/system_tables/`).
  */
 export class TimerRunner {
   readonly #deps: TimerRunnerDeps;
   readonly due: DueTimers;
-  readonly #noted: NotedMoments;
+  readonly #noted: ScheduledRuns;
   #databases = new Map<string, Timed>();
   /** Nothing is to be done before. */
   #nextMs: Milliseconds = Infinity;
@@ -51,7 +51,7 @@ export class TimerRunner {
   constructor(deps: TimerRunnerDeps) {
     this.#deps = deps;
     this.due = new DueTimers(deps);
-    this.#noted = new NotedMoments(deps);
+    this.#noted = new ScheduledRuns(deps);
   }
 
   /** For how long the timer has been due that has waited for longest. */
@@ -95,8 +95,8 @@ export class TimerRunner {
       else nextMs = Math.min(nextMs, tryMs);
     }
     const { timersAtOnceMax, slowTimersMax } = LIMITS;
-    const room = timersAtOnceMax + Math.min(slowCount, slowTimersMax) - runningCount;
-    const begun = due.sort((a, b) => a.dueMs - b.dueMs).splice(0, Math.max(0, room));
+    const space = timersAtOnceMax + Math.min(slowCount, slowTimersMax) - runningCount;
+    const begun = due.sort((a, b) => a.dueMs - b.dueMs).splice(0, Math.max(0, space));
     this.#nextMs = due.length > 0 ? nowMs : nextMs;
     for (const timed of begun) void this.#run(timed, nowMs);
   }
@@ -135,7 +135,7 @@ export class TimerRunner {
   }
 
   /** Looks into the database, unless its next timer is known. */
-  #begin(name: string, noted: NotedMoment | undefined): void {
+  #begin(name: string, noted: ScheduledRun | undefined): void {
     const { clock, store } = this.#deps;
     const database = store.find(name);
     const isKnown = noted !== undefined && database !== undefined &&

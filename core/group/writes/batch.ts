@@ -8,7 +8,7 @@ import {
   type CancelOutcome,
 } from "../../executor/active_statement.ts";
 import type { Outcome, WriteRequestData, WriteResults } from "../../executor/messages.ts";
-import { unpackAnswers } from "../../executor/packed_answers.ts";
+import { unpackResponses } from "../../executor/packed_results.ts";
 import { ExecutorLost } from "../../executor/job.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
 import type { EncodedFields } from "../../sql/values.ts";
@@ -23,13 +23,13 @@ import {
   textOf,
   type WriteResult,
 } from "./pending_write.ts";
-import type { HeldWriter, Tenant } from "./tenant.ts";
+import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /** The idempotency key of a statement that deletes takes room before it has freed any. */
 const KEY_PAGES_MAX = 4;
 
 /** Writes that run together, from their turn at the writer to the log. One that fails changes nothing and stops no other. */
-export class Batch implements Tenant {
+export class Batch implements WriteLockHolder {
   readonly needsLeader = false;
   readonly #writes: readonly PendingWrite[];
   readonly #writer: HeldWriter;
@@ -76,15 +76,15 @@ export class Batch implements Tenant {
    * which one it was: each starts over alone. So does a batch that only waited its turn.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
-    if (error instanceof NodeError) this.#refuse(error);
-    else if (error.isToBlame && this.#writes.length === 1) {
-      this.#refuse(engineLost("Write stopped: the executor"));
-    } else this.#leave(this.#writes, error.isToBlame);
+    if (error instanceof NodeError) this.#fail(error);
+    else if (error.isCulprit && this.#writes.length === 1) {
+      this.#fail(engineLost("Write stopped: the executor"));
+    } else this.#leave(this.#writes, error.isCulprit);
   }
 
   /** Promise 7: the request that killed the instance fails; the innocent ones run again, in a new session. */
-  #onDied({ answers }: WriteResults, diedAt: number): void {
-    const outcomes = unpackAnswers(answers);
+  #onDied({ responses }: WriteResults, diedAt: number): void {
+    const outcomes = unpackResponses(responses);
     const isGuilty = (i: number): boolean => i === diedAt || diedAt === -1;
     this.#writes.forEach((write, i) => {
       const outcome = outcomes[i];
@@ -109,14 +109,14 @@ export class Batch implements Tenant {
     } catch (error) {
       // One by one, those that make room or need little are taken in.
       if (isDiskFull(error) && writes.length > 1) return this.#leave(writes, true);
-      return this.#refuse(error as NodeError);
+      return this.#fail(error as NodeError);
     }
-    const outcomes = unpackAnswers(results.answers);
+    const outcomes = unpackResponses(results.responses);
     const unfinished = new Set(results.unfinished);
     if (this.#cancelled.size > 0) {
       outcomes.forEach((each, i) => !each.ok && each.error.code === "cancelled" && unfinished.add(i));
     }
-    tellSlow(slow, writes, this.#startedMs, ranMs);
+    reportSlow(slow, writes, this.#startedMs, ranMs);
     const waiters = writes.flatMap((write, i) =>
       unfinished.has(i) ? [] : [this.#waiterFor(write, outcomes[i], results.replayed.includes(i))]
     );
@@ -175,7 +175,7 @@ export class Batch implements Tenant {
     return times;
   }
 
-  #refuse(error: NodeError): void {
+  #fail(error: NodeError): void {
     this.#reject(error);
     this.#writer.leave();
   }
@@ -236,7 +236,7 @@ function toRequestData(
 }
 
 /** Tells the node's log which writes of a batch that has run took long. */
-function tellSlow(
+function reportSlow(
   slow: SlowStatements,
   writes: readonly PendingWrite[],
   startedMs: Milliseconds,

@@ -13,7 +13,7 @@ import {
 } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { mustBeName } from "../database_name.ts";
-import type { OwnTableList } from "../own_tables/own_table_list.ts";
+import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { DatabaseWriters } from "./database_writer.ts";
 import type { EntryAt } from "./commit_queue.ts";
@@ -25,7 +25,7 @@ export interface CatalogChangesDeps {
   readonly writers: DatabaseWriters;
   readonly clock: Clock;
   readonly quotas: Quotas;
-  readonly ownTables: Pick<OwnTableList, "addFrom" | "keep" | "areThere" | "carryOver">;
+  readonly systemTables: Pick<SystemTableList, "addFrom" | "keep" | "areReachable" | "carryOver">;
   /** The first write to an unknown name creates the database. */
   readonly createDatabases: boolean;
 }
@@ -76,7 +76,7 @@ export class CatalogChanges {
     if ((expectedId ?? database.id) !== database.id) {
       throw new NodeError("timeout", `Cannot drop database ${name}: another request replaced it; try again`);
     }
-    if (name === SETTINGS_DATABASE && this.#deps.ownTables.areThere) throw settingsNeeded();
+    if (name === SETTINGS_DATABASE && this.#deps.systemTables.areReachable) throw settingsNeeded();
     const dropped = this.#proposeDrop(database.id);
     // Into the log at once: no write may follow the drop and be acknowledged.
     this.#log.appendProposed();
@@ -85,7 +85,7 @@ export class CatalogChanges {
       new NodeError("database_not_found", `Database ${name} was dropped`),
     );
     const committed = this.#log.committed(dropped, deadlineMs);
-    this.#deps.ownTables.keep(name, [], committed);
+    this.#deps.systemTables.keep(name, [], committed);
     return { index: await committed };
   }
 
@@ -188,11 +188,11 @@ export class CatalogChanges {
     options: ActivateOptions = {},
   ): Promise<LogIndex> {
     this.#log.mustLead();
-    const { ownTables } = this.#deps;
+    const { systemTables } = this.#deps;
     const upload = this.stagedOrThrow(databaseId);
-    const own = await ownTables.addFrom(upload);
+    const own = await systemTables.addFrom(upload);
     const activate = () => this.#activate(databaseId, own, deadlineMs, options);
-    return await (upload.name === SETTINGS_DATABASE ? ownTables.carryOver(upload, activate) : activate());
+    return await (upload.name === SETTINGS_DATABASE ? systemTables.carryOver(upload, activate) : activate());
   }
 
   /** @throws NodeError when the upload was given up */
@@ -207,7 +207,7 @@ export class CatalogChanges {
     deadlineMs: Milliseconds,
     { since, isUndone }: ActivateOptions,
   ): Promise<LogIndex> {
-    const { store, writers, clock, ownTables } = this.#deps;
+    const { store, writers, clock, systemTables } = this.#deps;
     const { name } = this.stagedOrThrow(databaseId);
     if (since !== undefined) this.#mustBeUnchanged(name, since);
     const replaced = store.findAtTip(name);
@@ -218,7 +218,7 @@ export class CatalogChanges {
       writers.close(replaced.id, error);
     }
     const committed = this.#log.committed(activated, deadlineMs);
-    ownTables.keep(name, own, committed);
+    systemTables.keep(name, own, committed);
     return await committed;
   }
 

@@ -31,8 +31,8 @@ class Bench {
   }
 
   batch(index: number, times: Partial<BatchTimes> = {}): void {
-    const atOnce = { writes: 1, queueMs: 0, startedMs: 0, ranMs: 0, executorMs: 0 };
-    this.commits.add({ index, term: 2 }, [], { ...atOnce, ...times });
+    const immediately = { writes: 1, queueMs: 0, startedMs: 0, ranMs: 0, executorMs: 0 };
+    this.commits.add({ index, term: 2 }, [], { ...immediately, ...times });
   }
 }
 

@@ -9,7 +9,7 @@ import type { EntryAt } from "./commit_queue.ts";
 import { MountedWriter } from "./mounted_writer.ts";
 import { OpenTransaction } from "./open_transaction.ts";
 import { countOf, describePending, isWrite, type Pending, type PendingWrite } from "./pending_write.ts";
-import type { HeldWriter, Tenant, ToNote, WriterDeps } from "./tenant.ts";
+import type { HeldWriter, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 
 /** Writer sessions kept open; each is a SQLite instance of about 1.5 MB and its page cache. */
 const OPEN_MAX = 64;
@@ -68,12 +68,12 @@ export class DatabaseWriter implements HeldWriter {
   readonly database: Database;
   readonly deps: WriterDeps;
   readonly #queue: WaitingWrites;
-  #tenant: Tenant | undefined;
+  #lockHolder: WriteLockHolder | undefined;
   /** Why the writer is closed. */
   #end: NodeError | undefined;
   #isPumpDue = false;
   /** Tables of walraft's own that the database has with what is proposed next, if that may have changed. */
-  #ownTables: readonly string[] | undefined;
+  #systemTables: readonly string[] | undefined;
 
   constructor(database: Database, deps: WriterDeps) {
     this.database = database;
@@ -82,33 +82,33 @@ export class DatabaseWriter implements HeldWriter {
   }
 
   get isIdle(): boolean {
-    return this.#tenant === undefined && this.#queue.length === 0;
+    return this.#lockHolder === undefined && this.#queue.length === 0;
   }
 
   /** See `Tenant`. */
   get needsLeader(): boolean {
-    return this.#tenant?.needsLeader === true;
+    return this.#lockHolder?.needsLeader === true;
   }
 
   /** Writes, transactions and mounts that wait for the writer or hold it. */
   get pendingCount(): number {
-    return this.#queue.length + (this.#tenant?.requestCount ?? 0);
+    return this.#queue.length + (this.#lockHolder?.requestCount ?? 0);
   }
 
   /** Queues a request for the writer. Throws `queue_full` when too much waits, and `database_mounted`. */
   add(pending: Pending): void {
     assert(this.#end === undefined, `Writer of ${this.database.name} is closed`);
-    const refusal = this.#tenant?.refusal?.();
-    if (refusal !== undefined) throw refusal;
+    const rejection = this.#lockHolder?.refusal?.();
+    if (rejection !== undefined) throw rejection;
     this.#queue.add(pending);
     this.#pumpSoon();
   }
 
   /** Writes, transactions and mounts that wait for the writer or hold it. */
   active(): ActiveStatement[] {
-    const held = this.#tenant?.active() ?? [];
+    const held = this.#lockHolder?.active() ?? [];
     const queued = {
-      state: this.deps.log.hasRoom ? "waits_for_writer" : "waits_for_majority",
+      state: this.deps.log.hasSpace ? "waits_for_writer" : "waits_for_majority",
       waitsFor: held[0]?.subject,
     } as const;
     const waiting = Array.from(this.#queue, (each) =>
@@ -125,7 +125,7 @@ export class DatabaseWriter implements HeldWriter {
   }
 
   #pumpSoon(): void {
-    if (this.#isPumpDue || this.#tenant !== undefined) return;
+    if (this.#isPumpDue || this.#lockHolder !== undefined) return;
     this.#isPumpDue = true;
     this.deps.endOfTurn(() => {
       this.#isPumpDue = false;
@@ -136,36 +136,36 @@ export class DatabaseWriter implements HeldWriter {
   /** Gives the writer to whoever is next in line, if it is free. A branch needs its files first. */
   pump(): void {
     const { log, clock } = this.deps;
-    const isFree = this.#end === undefined && this.#tenant === undefined;
-    if (!isFree || this.#queue.length === 0 || !log.hasRoom || this.database.origin !== undefined) return;
+    const isFree = this.#end === undefined && this.#lockHolder === undefined;
+    if (!isFree || this.#queue.length === 0 || !log.hasSpace || this.database.origin !== undefined) return;
     this.expire(clock.nowMs());
-    const tenant = this.#tenant = nextTenant(this.#queue, this);
-    const refusal = tenant?.refusal?.();
-    if (refusal !== undefined) this.#queue.rejectAll(refusal);
-    tenant?.begin();
+    const lockHolder = this.#lockHolder = nextLockHolder(this.#queue, this);
+    const rejection = lockHolder?.refusal?.();
+    if (rejection !== undefined) this.#queue.rejectAll(rejection);
+    lockHolder?.begin();
   }
 
   sessionWork(): ReturnType<HeldWriter["sessionWork"]> {
-    const { quotas, ownTables, log, nextBatchNumber } = this.deps;
+    const { quotas, systemTables, log, nextBatchNumber } = this.deps;
     return {
       batchNumber: nextBatchNumber(),
       sizeBytesMax: quotas.of(this.database.name).sizeBytes,
-      ownTablesRefusal: ownTables.refusal(this.database.name),
+      systemTablesRejection: systemTables.refusal(this.database.name),
       // That may end leadership and close this writer: what a session ran then would never be logged.
       beforeOpen: () => log.appendProposed() ?? this.#end,
     };
   }
 
   noted<R extends ToNote>(results: R): R | Promise<R> {
-    const { ownTables, lackingCode } = results;
-    return ownTables === undefined && lackingCode === undefined ? results : this.#note(results);
+    const { systemTables, lackingCode } = results;
+    return systemTables === undefined && lackingCode === undefined ? results : this.#note(results);
   }
 
   async #note<R extends ToNote>(results: R): Promise<R> {
-    const { ownTables, lackingCode, unfinished = [] } = results;
+    const { systemTables, lackingCode, unfinished = [] } = results;
     try {
-      if (ownTables !== undefined) await this.deps.ownTables.add(this.database.name, ownTables);
-      this.#ownTables = ownTables?.names;
+      if (systemTables !== undefined) await this.deps.systemTables.add(this.database.name, systemTables);
+      this.#systemTables = systemTables?.names;
       if (lackingCode === undefined) return results;
       const { at, error } = lackingCode;
       // Where the code cannot be read now, the call tries again until its time is up.
@@ -179,11 +179,11 @@ export class DatabaseWriter implements HeldWriter {
   }
 
   propose(bodies: readonly Uint8Array[], sparePages = 0): EntryAt {
-    const ownTables = this.#ownTables;
-    this.#ownTables = undefined;
+    const systemTables = this.#systemTables;
+    this.#systemTables = undefined;
     try {
       const at = this.deps.log.proposePages(bodies, this.database.tipPageCount + sparePages);
-      if (ownTables !== undefined) this.#keepNoted(ownTables, at);
+      if (systemTables !== undefined) this.#keepNoted(systemTables, at);
       return at;
     } catch (error) {
       // The session is ahead of the log now.
@@ -193,12 +193,12 @@ export class DatabaseWriter implements HeldWriter {
   }
 
   #keepNoted(names: readonly string[], at: EntryAt): void {
-    const { log, ownTables, clock } = this.deps;
-    ownTables.keep(this.database.name, names, log.committed(at, clock.nowMs() + LIMITS.requestMsDefault));
+    const { log, systemTables, clock } = this.deps;
+    systemTables.keep(this.database.name, names, log.committed(at, clock.nowMs() + LIMITS.requestMsDefault));
   }
 
   leave(again: readonly Pending[] = [], oneByOne = false): void {
-    this.#tenant = undefined;
+    this.#lockHolder = undefined;
     this.#queue.putBack(again, oneByOne);
     this.pump();
   }
@@ -207,20 +207,20 @@ export class DatabaseWriter implements HeldWriter {
   close(error: NodeError): void {
     this.#end = error;
     this.deps.pool.closeWriter(this.database);
-    this.#tenant?.lose(error);
-    this.#tenant = undefined;
+    this.#lockHolder?.lose(error);
+    this.#lockHolder = undefined;
     this.#queue.rejectAll(error);
   }
 
   /** Refuses what has waited past its time limit, and ends a tenant that has stayed for too long. */
   expire(nowMs: Milliseconds): void {
-    this.#tenant?.expire(nowMs, this.#queue.length === 0);
+    this.#lockHolder?.expire(nowMs, this.#queue.length === 0);
     this.#queue.expire(nowMs);
   }
 }
 
 /** Takes what is next in line: one transaction or mount, or all writes that can run together. */
-function nextTenant(queue: WaitingWrites, writer: HeldWriter): Tenant | undefined {
+function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHolder | undefined {
   const [first] = queue;
   if (first === undefined) return undefined;
   // What makes room goes in alone: together with others it would be refused.

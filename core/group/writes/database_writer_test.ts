@@ -1,8 +1,8 @@
 import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
-import { WriterBench as Bench } from "../../../tests/support/writer_bench.ts";
+import { WriterFixture as Bench } from "../../../tests/support/writer_fixture.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { packAnswers } from "../../executor/packed_answers.ts";
+import { packResponses } from "../../executor/packed_results.ts";
 import type { PendingWrite } from "./pending_write.ts";
 
 Deno.test("DatabaseWriter gathers writes while a batch runs and starts the next one before the last is committed", async () => {
@@ -20,13 +20,13 @@ Deno.test("DatabaseWriter gathers writes while a batch runs and starts the next 
 
 Deno.test("DatabaseWriter answers nobody before the commit, not even a failed statement (promise 1)", async () => {
   const bench = new Bench();
-  let answered = false;
-  const failed = bench.write("bad").finally(() => (answered = true));
+  let responded = false;
+  const failed = bench.write("bad").finally(() => (responded = true));
   failed.catch(() => {});
   const error = { code: "constraint_failed", message: "UNIQUE", details: {} } as const;
-  await bench.answer({ answers: packAnswers([{ ok: false, error }]), bodies: [] });
+  await bench.answer({ responses: packResponses([{ ok: false, error }]), bodies: [] });
   await new Promise((resolve) => queueMicrotask(() => resolve(undefined)));
-  strictEqual(answered, false);
+  strictEqual(responded, false);
   bench.commit();
   await rejects(failed, { code: "constraint_failed" });
   strictEqual(bench.confirmedCount, 1, "a batch without an entry shows nothing about leadership by itself");
@@ -35,18 +35,18 @@ Deno.test("DatabaseWriter answers nobody before the commit, not even a failed st
 Deno.test("DatabaseWriter says that a statement ran too long although there is no time to confirm what it saw", async () => {
   const bench = new Bench();
   for (
-    const [code, answered] of [["statement_timeout", "statement_timeout"], [
+    const [code, responded] of [["statement_timeout", "statement_timeout"], [
       "constraint_failed",
       "timeout",
     ]] as const
   ) {
     const failed = bench.write("slow");
     await bench.answer({
-      answers: packAnswers([{ ok: false, error: { code, message: "", details: {} } }]),
+      responses: packResponses([{ ok: false, error: { code, message: "", details: {} } }]),
       bodies: [],
     });
     bench.commit(new NodeError("commit_unknown", "late"));
-    await rejects(failed, { code: answered });
+    await rejects(failed, { code: responded });
   }
 });
 
@@ -58,7 +58,7 @@ Deno.test("DatabaseWriter runs the innocent requests of a lost session again and
   await bench.answer();
   const error = { code: "engine_failed", message: "lost", details: {} } as const;
   const failed = { ok: false, error } as const;
-  await bench.answer({ answers: packAnswers([failed, failed]), bodies: [], diedAt: 0 });
+  await bench.answer({ responses: packResponses([failed, failed]), bodies: [], diedAt: 0 });
   await rejects(guilty, { code: "engine_failed" });
   deepStrictEqual(bench.names(2), ["innocent"]);
   await bench.answer();
@@ -80,10 +80,10 @@ Deno.test("DatabaseWriter.close() refuses what is not in the log and ignores the
 
 Deno.test("DatabaseWriter gives up a session that is ahead of the log when a proposal is refused", async () => {
   const bench = new Bench();
-  const refused = bench.write("a");
+  const rejected = bench.write("a");
   bench.refusal = new NodeError("queue_full", "too much");
   await bench.answer();
-  await rejects(refused, { code: "queue_full" });
+  await rejects(rejected, { code: "queue_full" });
   strictEqual(bench.closedSessions, 1);
   bench.refusal = undefined;
   const next = bench.write("b");
@@ -185,7 +185,7 @@ Deno.test("DatabaseWriter times a batch from the queue to its results, for write
   bench.nowMs = 30;
   const ok = { ok: true, value: { format: "json", count: 1, bytes: new Uint8Array(0) } } as const;
   const error = { code: "constraint_failed", message: "UNIQUE", details: {} } as const;
-  await bench.answer({ runMs: 15, answers: packAnswers([ok, { ok: false, error }]) });
+  await bench.answer({ runMs: 15, responses: packResponses([ok, { ok: false, error }]) });
   bench.nowMs = 31;
   bench.commit();
   deepStrictEqual((await Promise.allSettled([first, ...waiting])).map(({ status }) => status), [
@@ -219,13 +219,17 @@ Deno.test("DatabaseWriter runs again, in a new session, what a batch could not f
   const error = { code: "constraint_failed", message: "UNIQUE", details: {} } as const;
   const given = { code: "cancelled", message: "", details: {} } as const;
   const done = { ok: true, value: { format: "json", count: 1, bytes: new Uint8Array(0) } } as const;
-  const answers = packAnswers([done, { ok: false, error: given }, { ok: false, error }]);
-  await bench.answer({ answers, unfinished: [1] });
+  const responses = packResponses([done, { ok: false, error: given }, { ok: false, error }]);
+  await bench.answer({ responses, unfinished: [1] });
   deepStrictEqual(bench.names(2), ["long"]);
   strictEqual(bench.proposed.length, 2, "what was done is in the log before");
   await bench.answer();
   bench.commit();
-  deepStrictEqual((await Promise.all([first, rest[0], rest[1]])).map((answer) => answer?.index), [1, 2, 3]);
+  deepStrictEqual((await Promise.all([first, rest[0], rest[1]])).map((response) => response?.index), [
+    1,
+    2,
+    3,
+  ]);
   await rejects(rest[2]!, { code: "constraint_failed" });
 });
 
@@ -240,7 +244,7 @@ Deno.test("DatabaseWriter starts nothing else while it brings the log up to date
   bench.onAppend = () => bench.writer.pump();
   await bench.answer();
   deepStrictEqual([bench.stepKinds, bench.sent.length], [["begin"], 1]);
-  await bench.answerStep();
+  await bench.respondToStep();
   bench.commit();
   await Promise.all([first, begun]);
   bench.writer.close(new NodeError("not_leader", "gone"));
@@ -255,11 +259,11 @@ Deno.test("DatabaseWriter refuses a transaction when bringing the log up to date
 
 Deno.test("DatabaseWriter refuses what it would need a new session for while the log has no room (promise 1)", async () => {
   const bench = new Bench();
-  bench.refusalToAppend = new NodeError("disk_full", "no room");
+  bench.appendRejection = new NodeError("disk_full", "no room");
   await rejects(bench.write("a"), { code: "disk_full" });
   await rejects(bench.begin(), { code: "disk_full" });
   deepStrictEqual([bench.sent.length, bench.steps.length], [0, 0]);
-  bench.refusalToAppend = undefined;
+  bench.appendRejection = undefined;
   const write = bench.write("b");
   await bench.answer();
   bench.commit();
@@ -298,7 +302,7 @@ Deno.test("DatabaseWriter: a bundle fills a batch as the writes in it do, and sa
   strictEqual(bench.writer.pendingCount, LIMITS.writesPerBatchMax + 1);
   strictEqual(bench.writer.active()[0]?.cancel(), "stopping");
   const ok = { ok: true, value: { format: "json", count: 5, bytes: new Uint8Array(0) } } as const;
-  await bench.answer({ answers: packAnswers([ok, ok]) });
+  await bench.answer({ responses: packResponses([ok, ok]) });
   await bench.answer();
   bench.commit();
   deepStrictEqual((await bundled).result.isCancelled, true);

@@ -8,7 +8,7 @@ import type { PoolQuery } from "../../executor/job.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
-import { type ReadPath, sayingWhatIsMissing } from "../reads/read_path.ts";
+import { explainingMissingData, type ReadPath } from "../reads/read_path.ts";
 import { asNotLogged } from "./pending_write.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { WritePath } from "./write_path.ts";
@@ -23,7 +23,7 @@ export interface DeferredTransactionDeps {
 type DeferredOptions = Omit<TransactionOptions, "timeoutMs" | "signal">;
 
 /** What a transaction has read so far, and when. */
-interface Moment {
+interface PointInTime {
   readonly database: Database;
   readonly index: LogIndex;
   /** The time that its queries see: run again, they give the same answer if their rows are the same. */
@@ -41,8 +41,8 @@ export class DeferredTransaction implements Transaction {
   readonly #name: string;
   readonly #options: DeferredOptions;
   readonly #deps: DeferredTransactionDeps;
-  readonly #seen = new SeenAnswers();
-  #moment: Moment | undefined;
+  readonly #seen = new SeenResults();
+  #pointInTime: PointInTime | undefined;
   /** Shows the moment, as long as it is wanted. */
   #view: View | undefined;
   #isViewWanted = true;
@@ -62,7 +62,7 @@ export class DeferredTransaction implements Transaction {
   }
 
   get shownIndex(): LogIndex | undefined {
-    return this.#writer === undefined ? this.#moment?.index : undefined;
+    return this.#writer === undefined ? this.#pointInTime?.index : undefined;
   }
 
   get isReadOnly(): boolean {
@@ -85,7 +85,7 @@ export class DeferredTransaction implements Transaction {
     if (this.#writer !== undefined) return await this.#writer.commit(timeoutMs);
     this.#mustBeFree();
     this.#end();
-    return { index: this.#moment?.index ?? 0 };
+    return { index: this.#pointInTime?.index ?? 0 };
   }
 
   async rollback(): Promise<void> {
@@ -113,18 +113,18 @@ export class DeferredTransaction implements Transaction {
   ): Promise<EncodedFields> {
     const { pool, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
-    const { wallMs } = this.#moment ??= await this.#pin(deadlineMs);
+    const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs);
     const view = this.#view;
     if (view === undefined) throw viewExpired();
     const query: SeenQuery = { sql, parameters, format, rowShape, isDescribed, wallMs };
     const { tokenId } = this.#options;
     const outcome = await outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
     if (isDescribed !== true) this.#seen.add(query, outcome);
-    if (outcome instanceof NodeError) throw sayingWhatIsMissing(outcome, view, this.#name);
+    if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
     return outcome;
   }
 
-  async #pin(deadlineMs: Milliseconds): Promise<Moment> {
+  async #pin(deadlineMs: Milliseconds): Promise<PointInTime> {
     const { reads, clock } = this.#deps;
     await reads.reach("linearizable", undefined, undefined, deadlineMs);
     await reads.copied(this.#name, deadlineMs);
@@ -162,7 +162,7 @@ export class DeferredTransaction implements Transaction {
       const options = { ...this.#options, access: "write", signal } as const;
       const writer = await writes.beginTransaction(this.#name, options, deadlineMs);
       try {
-        if (this.#moment !== undefined) await this.#mustStillHold(this.#moment, deadlineMs);
+        if (this.#pointInTime !== undefined) await this.#mustStillHold(this.#pointInTime, deadlineMs);
         if (this.#isOver) throw notOpen();
       } catch (error) {
         await writer.rollback();
@@ -176,7 +176,7 @@ export class DeferredTransaction implements Transaction {
   }
 
   /** Called with the writer in hand: nobody else changes the database meanwhile. */
-  async #mustStillHold({ database, index }: Moment, deadlineMs: Milliseconds): Promise<void> {
+  async #mustStillHold({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
     const { reads, pool, writes, clock } = this.#deps;
     // All that the writer sees is published then. It may be in doubt what becomes of that, not of this transaction.
     try {
@@ -199,30 +199,30 @@ export class DeferredTransaction implements Transaction {
 type SeenQuery = Omit<PoolQuery, "deadlineMs" | "signal" | "tokenId">;
 
 /** The answers that the client of a transaction has got: enough to tell whether it would get the same again. */
-export class SeenAnswers {
-  readonly #answers: { readonly query: SeenQuery; readonly size: number; readonly digest: string }[] = [];
+export class SeenResults {
+  readonly #responses: { readonly query: SeenQuery; readonly size: number; readonly digest: string }[] = [];
   #queryBytes = 0;
-  #answerBytes = 0;
+  #responseBytes = 0;
 
   /** The queries and answers are too much to be kept, or to be run again while others wait for the writer. */
   get isTooMuch(): boolean {
     return this.#queryBytes > LIMITS.transactionReadsBytesMax ||
-      this.#answerBytes > LIMITS.transactionAnswersBytesMax;
+      this.#responseBytes > LIMITS.transactionAnswersBytesMax;
   }
 
   add(query: SeenQuery, outcome: EncodedFields | NodeError): void {
     const bytes = bytesOf(outcome);
     if (bytes === undefined || this.isTooMuch) return;
     this.#queryBytes += QUERY_BYTES + statementSize(query);
-    this.#answerBytes += bytes.length;
-    if (this.isTooMuch) this.#answers.length = 0;
-    else this.#answers.push({ query, size: bytes.length, digest: digestOf(bytes).toHex() });
+    this.#responseBytes += bytes.length;
+    if (this.isTooMuch) this.#responses.length = 0;
+    else this.#responses.push({ query, size: bytes.length, digest: digestOf(bytes).toHex() });
   }
 
   /** Runs one query after the other, until an answer differs. */
   async areSame(run: (query: SeenQuery) => Promise<EncodedFields>): Promise<boolean> {
     if (this.isTooMuch) return false;
-    for (const { query, size, digest } of this.#answers) {
+    for (const { query, size, digest } of this.#responses) {
       const bytes = bytesOf(await outcomeOf(run(query)));
       if (bytes?.length !== size || digestOf(bytes).toHex() !== digest) return false;
     }
@@ -240,9 +240,9 @@ function bytesOf(outcome: EncodedFields | NodeError): Uint8Array | undefined {
   return outcome.code === "sql_error" ? UTF8.encode(outcome.message) : undefined;
 }
 
-async function outcomeOf(answer: Promise<EncodedFields>): Promise<EncodedFields | NodeError> {
+async function outcomeOf(response: Promise<EncodedFields>): Promise<EncodedFields | NodeError> {
   try {
-    return await answer;
+    return await response;
   } catch (error) {
     if (error instanceof NodeError) return error;
     throw error;

@@ -6,7 +6,7 @@ import type { SqlPool } from "../../executor/pool.ts";
 import type { Transaction } from "../../service/sql.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { ReadPath } from "../reads/read_path.ts";
-import { DeferredTransaction, SeenAnswers } from "./deferred_transaction.ts";
+import { DeferredTransaction, SeenResults } from "./deferred_transaction.ts";
 import type { WritePath } from "./write_path.ts";
 
 const OPTIONS = { format: "json", rowShape: "arrays" } as const;
@@ -21,20 +21,20 @@ const noTable = () => new NodeError("sql_error", "no such table: t");
 
 /** Whether answers are taken for the same when the queries run again, and which of them ran. */
 async function compare(
-  seen: SeenAnswers,
-  answers: Record<string, EncodedFields | NodeError>,
+  seen: SeenResults,
+  responses: Record<string, EncodedFields | NodeError>,
 ): Promise<{ isSame: boolean; ran: string[] }> {
   const ran: string[] = [];
   const isSame = await seen.areSame(({ sql }) => {
     ran.push(sql);
-    const answer = answers[sql] as EncodedFields | NodeError;
-    return answer instanceof NodeError ? Promise.reject(answer) : Promise.resolve(answer);
+    const response = responses[sql] as EncodedFields | NodeError;
+    return response instanceof NodeError ? Promise.reject(response) : Promise.resolve(response);
   });
   return { isSame, ran };
 }
 
-Deno.test("SeenAnswers: every answer counts, errors about the database included, and the first other one ends it", async () => {
-  const seen = new SeenAnswers();
+Deno.test("SeenResults: every answer counts, errors about the database included, and the first other one ends it", async () => {
+  const seen = new SeenResults();
   seen.add(query("a"), rows("1"));
   seen.add(query("b"), noTable());
   seen.add(query("c"), rows("3"));
@@ -47,20 +47,20 @@ Deno.test("SeenAnswers: every answer counts, errors about the database included,
   }
 });
 
-Deno.test("SeenAnswers: an error that says nothing about the database is no answer", async () => {
-  const seen = new SeenAnswers();
+Deno.test("SeenResults: an error that says nothing about the database is no answer", async () => {
+  const seen = new SeenResults();
   seen.add(query("a"), new NodeError("timeout", "late"));
   deepStrictEqual(await compare(seen, {}), { isSame: true, ran: [] });
 });
 
-Deno.test("SeenAnswers: what is too much is forgotten, and counts as changed", async () => {
-  const many = new SeenAnswers();
+Deno.test("SeenResults: what is too much is forgotten, and counts as changed", async () => {
+  const many = new SeenResults();
   for (let i = 0; i < LIMITS.transactionReadsBytesMax / 128; i++) many.add(query("a"), rows("1"));
-  const texts = new SeenAnswers();
+  const texts = new SeenResults();
   texts.add(query("a", ["x".repeat(LIMITS.transactionReadsBytesMax)]), rows("1"));
-  const answers = new SeenAnswers();
-  answers.add(query("a"), rows("x".repeat(LIMITS.transactionAnswersBytesMax + 1)));
-  for (const seen of [many, texts, answers]) {
+  const responses = new SeenResults();
+  responses.add(query("a"), rows("x".repeat(LIMITS.transactionAnswersBytesMax + 1)));
+  for (const seen of [many, texts, responses]) {
     strictEqual(seen.isTooMuch, true);
     deepStrictEqual(await compare(seen, { a: rows("1") }), { isSame: false, ran: [] });
   }

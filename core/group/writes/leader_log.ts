@@ -28,13 +28,13 @@ export class LeaderLog {
   }
 
   /** Whether the log may take more in now. */
-  get hasRoom(): boolean {
+  get hasSpace(): boolean {
     return this.#driver.raft.uncommittedBytes < LIMITS.uncommittedBytesMax / 2;
   }
 
   /** The disk is full: only what makes room is taken in. */
   get isFull(): boolean {
-    return this.#driver.refusesWrites;
+    return this.#driver.rejectsWrites;
   }
 
   /**
@@ -46,10 +46,10 @@ export class LeaderLog {
    */
   proposePages(bodies: readonly Uint8Array[], pageCount: number): EntryAt {
     if (bodies.length === 0) return this.tip();
-    const makesRoom = this.isFull && !makesLarger(bodies, pageCount);
+    const makesSpace = this.isFull && !makesLarger(bodies, pageCount);
     const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
-    if ((makesRoom || bodies.length > 1) && !this.#driver.hasRoomFor(bytes)) throw noRoomFor(bytes);
-    return this.#add(bodies, makesRoom);
+    if ((makesSpace || bodies.length > 1) && !this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes);
+    return this.#add(bodies, makesSpace);
   }
 
   /** Proposes what gives room back, also on a full disk. */
@@ -66,9 +66,9 @@ export class LeaderLog {
     return this.#add(bodies, false);
   }
 
-  #add(bodies: readonly Uint8Array[], makesRoom: boolean): EntryAt {
+  #add(bodies: readonly Uint8Array[], makesSpace: boolean): EntryAt {
     const driver = this.#driver;
-    if (this.isFull && !makesRoom && driver.role === "leader") throw diskFull();
+    if (this.isFull && !makesSpace && driver.role === "leader") throw diskFull();
     const proposed = driver.raft.propose(...bodies);
     driver.schedule();
     if ("index" in proposed) return proposed;
@@ -142,7 +142,7 @@ function diskFull(): NodeError {
   );
 }
 
-function noRoomFor(bytes: number): NodeError {
+function noSpaceFor(bytes: number): NodeError {
   return new NodeError(
     "disk_full",
     `Cannot write ${

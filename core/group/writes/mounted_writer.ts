@@ -13,13 +13,13 @@ import { FileView } from "../reads/file_view.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { checkOutsidePages } from "./outside_pages.ts";
 import { describePending, type PendingMount } from "./pending_write.ts";
-import type { HeldWriter, Tenant } from "./tenant.ts";
+import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
  * The writer of a database while a SQLite outside of walraft has mounted it. That SQLite keeps pages in its memory, so nobody else
  * may write: other writers are refused at once and hear who has the database. No session is open meanwhile; the next one reads the log.
  */
-export class MountedWriter implements PageWriter, Tenant {
+export class MountedWriter implements PageWriter, WriteLockHolder {
   readonly requestCount = 1;
   /** The next leader can tell what was committed. */
   readonly needsLeader = false;
@@ -158,9 +158,9 @@ export class MountedWriter implements PageWriter, Tenant {
   #finish(end: NodeError): void {
     if (this.#end !== undefined) return;
     this.#end = end;
-    const { database, deps: { ownTables } } = this.#writer;
+    const { database, deps: { systemTables } } = this.#writer;
     // The program may have copied another file into it. What cannot be read now is looked at with the next change of such a table.
-    if (this.#hasCommitted) ownTables.addFrom(database).catch(() => {});
+    if (this.#hasCommitted) systemTables.addFrom(database).catch(() => {});
     this.#writer.leave();
   }
 

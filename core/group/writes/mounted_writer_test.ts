@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, rejects } from "node:assert/strict";
-import { WriterBench } from "../../../tests/support/writer_bench.ts";
+import { WriterFixture } from "../../../tests/support/writer_fixture.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import { emptyDatabasePage } from "../../pages/database_header.ts";
@@ -7,7 +7,7 @@ import { emptyDatabasePage } from "../../pages/database_header.ts";
 const PAGES = [{ pageNumber: 1, bytes: emptyDatabasePage(512) }];
 const HOLD_MS = 15_000;
 
-function wait(bench: WriterBench): Promise<PageWriter> {
+function wait(bench: WriterFixture): Promise<PageWriter> {
   return new Promise((resolve, reject) =>
     bench.writer.add({
       holder: "a program",
@@ -20,22 +20,22 @@ function wait(bench: WriterBench): Promise<PageWriter> {
   );
 }
 
-async function mounted(): Promise<{ bench: WriterBench; writer: PageWriter }> {
-  const bench = new WriterBench();
+async function mounted(): Promise<{ bench: WriterFixture; writer: PageWriter }> {
+  const bench = new WriterFixture();
   const waiting = wait(bench);
   bench.commit();
   return { bench, writer: await waiting };
 }
 
 Deno.test("MountedWriter: others hear at once who has the database, and write again when it is closed", async () => {
-  const bench = new WriterBench();
+  const bench = new WriterFixture();
   const before = bench.write("before");
   const waiting = wait(bench);
   const behind = bench.write("behind");
   await bench.answer();
-  const refused = { code: "database_mounted", message: /to main: a program has mounted it .* for 15 s/ };
-  await rejects(behind, refused);
-  await rejects(bench.write("later"), refused);
+  const rejected = { code: "database_mounted", message: /to main: a program has mounted it .* for 15 s/ };
+  await rejects(behind, rejected);
+  await rejects(bench.write("later"), rejected);
   bench.commit();
   await before;
   const writer = await waiting;

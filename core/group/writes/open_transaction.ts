@@ -8,13 +8,13 @@ import {
   cancelledByOthers,
   type CancelOutcome,
 } from "../../executor/active_statement.ts";
-import { unpackAnswers } from "../../executor/packed_answers.ts";
+import { unpackResponses } from "../../executor/packed_results.ts";
 import { ExecutorLost } from "../../executor/job.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { asNotLogged, describePending, engineLost, type PendingTransaction } from "./pending_write.ts";
-import type { HeldWriter, Tenant } from "./tenant.ts";
+import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 interface RunningStep {
   readonly kind: TransactionStep["kind"];
@@ -30,7 +30,7 @@ interface RunningStep {
  * The session runs on the uncommitted tip, so the first answer waits until that tip is committed and this node is known to
  * have led when the transaction began. Everything later shows that state and the transaction's own changes.
  */
-export class OpenTransaction implements Transaction, Tenant {
+export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly requestCount = 1;
   readonly needsLeader = true;
   readonly #pending: PendingTransaction;
@@ -74,9 +74,9 @@ export class OpenTransaction implements Transaction, Tenant {
       if (signal?.aborted === true) {
         throw new NodeError("cancelled", "Statement not begun: the caller gave up");
       }
-      const { database: { name: database }, deps: { suspects } } = this.#writer;
+      const { database: { name: database }, deps: { quarantine } } = this.#writer;
       const work = { database, statements: [statement] };
-      const isSuspect = suspects.admit(work);
+      const isOnProbation = quarantine.admit(work);
       this.#sql = statement.sql;
       const outcome = this.#runStep({ kind: "run", statement, isDescribed, format, rowShape, runMsMax });
       const stop = (): void => this.#running?.stop();
@@ -88,7 +88,7 @@ export class OpenTransaction implements Transaction, Tenant {
       }
       await this.#seen(deadlineMs);
       const value = valueOf(await outcome);
-      if (isSuspect) suspects.acquit(work);
+      if (isOnProbation) quarantine.exonerate(work);
       return value;
     });
   }
@@ -180,7 +180,7 @@ export class OpenTransaction implements Transaction, Tenant {
 
   #onResults(step: RunningStep, results: TransactionResults): void {
     this.#running = undefined;
-    const outcome = mustHave(unpackAnswers(results.answers)[0], "outcome of the step");
+    const outcome = mustHave(unpackResponses(results.responses)[0], "outcome of the step");
     if (results.died) return this.#onDied(step, outcome);
     switch (step.kind) {
       case "begin":
@@ -251,12 +251,12 @@ export class OpenTransaction implements Transaction, Tenant {
     else this.#send({ kind: "rollback" });
   }
 
-  #finish(end: NodeError | undefined, isSessionSound: boolean): void {
+  #finish(end: NodeError | undefined, isSessionIntact: boolean): void {
     this.#end ??= end;
     this.#phase = "over";
     this.#over.resolve();
     const { database, deps: { pool } } = this.#writer;
-    if (!isSessionSound) pool.closeWriter(database);
+    if (!isSessionIntact) pool.closeWriter(database);
     this.#writer.leave();
   }
 
@@ -264,7 +264,7 @@ export class OpenTransaction implements Transaction, Tenant {
   #onLost(error: Error): void {
     if (this.#phase === "over") return;
     const isLost = error instanceof ExecutorLost;
-    if (isLost && !error.isToBlame && this.#phase === "beginning" && this.#end === undefined) {
+    if (isLost && !error.isCulprit && this.#phase === "beginning" && this.#end === undefined) {
       this.#phase = "over";
       this.#running = undefined;
       return this.#writer.leave([this.#pending]);

@@ -1,17 +1,17 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { WriterBench } from "../../../tests/support/writer_bench.ts";
+import { WriterFixture } from "../../../tests/support/writer_fixture.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { packAnswers } from "../../executor/packed_answers.ts";
+import { packResponses } from "../../executor/packed_results.ts";
 import type { Transaction } from "../../service/sql.ts";
 
 const STATEMENT = { sql: "s", parameters: [] };
 const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 1_000 } as const;
 
-async function opened(): Promise<{ bench: WriterBench; transaction: Transaction }> {
-  const bench = new WriterBench();
+async function opened(): Promise<{ bench: WriterFixture; transaction: Transaction }> {
+  const bench = new WriterFixture();
   const begun = bench.begin();
-  await bench.answerStep();
+  await bench.respondToStep();
   return { bench, transaction: await begun };
 }
 
@@ -20,16 +20,16 @@ async function settle(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve();
 }
 
-async function answered(bench: WriterBench, transaction: Transaction): Promise<void> {
+async function responded(bench: WriterFixture, transaction: Transaction): Promise<void> {
   const done = transaction.run(STATEMENT, OPTIONS);
-  await bench.answerStep();
+  await bench.respondToStep();
   await settle();
   bench.commit();
   await done;
 }
 
 Deno.test("OpenTransaction has the writer for itself, in the order of the queue", async () => {
-  const bench = new WriterBench();
+  const bench = new WriterFixture();
   const running = bench.write("a");
   const begun = bench.begin();
   const rest = [bench.write("b"), bench.begin(), bench.write("c")];
@@ -37,12 +37,12 @@ Deno.test("OpenTransaction has the writer for itself, in the order of the queue"
   await bench.answer();
   deepStrictEqual(bench.stepKinds, ["begin"]);
   strictEqual(bench.appends, 1, "in the session there is");
-  await bench.answerStep();
+  await bench.respondToStep();
   const transaction = await begun;
-  await answered(bench, transaction);
+  await responded(bench, transaction);
   deepStrictEqual([bench.sent.length, bench.writer.pendingCount, bench.writer.isIdle], [1, 4, false]);
   const committed = transaction.commit(1_000);
-  await bench.answerStep();
+  await bench.respondToStep();
   deepStrictEqual(bench.names(1), ["b"], "not what stands behind the next transaction");
   strictEqual(bench.proposed.length, 2);
   await settle();
@@ -50,10 +50,10 @@ Deno.test("OpenTransaction has the writer for itself, in the order of the queue"
   deepStrictEqual(await committed, { index: 2 });
   await bench.answer();
   deepStrictEqual(bench.stepKinds, ["begin", "run", "commit", "begin"]);
-  await bench.answerStep();
+  await bench.respondToStep();
   const second = await rest[1] as Transaction;
   const rolledBack = second.rollback();
-  await bench.answerStep();
+  await bench.respondToStep();
   await rolledBack;
   deepStrictEqual(bench.names(2), ["c"]);
   await bench.answer();
@@ -63,17 +63,17 @@ Deno.test("OpenTransaction has the writer for itself, in the order of the queue"
 
 Deno.test("OpenTransaction shows nothing, errors included, before what it saw is confirmed (promises 1, 2)", async () => {
   const { bench, transaction } = await opened();
-  let isAnswered = false;
-  const failed = transaction.run(STATEMENT, OPTIONS).finally(() => (isAnswered = true));
+  let isResponded = false;
+  const failed = transaction.run(STATEMENT, OPTIONS).finally(() => (isResponded = true));
   failed.catch(() => {});
   const error = { code: "constraint_failed", message: "UNIQUE", details: {} } as const;
-  await bench.answerStep({ answers: packAnswers([{ ok: false, error }]) });
+  await bench.respondToStep({ responses: packResponses([{ ok: false, error }]) });
   await settle();
-  deepStrictEqual([isAnswered, bench.confirmedCount], [false, 1]);
+  deepStrictEqual([isResponded, bench.confirmedCount], [false, 1]);
   bench.commit();
   await rejects(failed, { code: "constraint_failed" });
   strictEqual(transaction.isOpen, true);
-  await answered(bench, transaction);
+  await responded(bench, transaction);
   strictEqual(bench.confirmedCount, 1, "once is enough: the state is that of its beginning");
 });
 
@@ -83,11 +83,11 @@ Deno.test("OpenTransaction.rollback() stops the statement that runs, then rolls 
   const rolledBack = transaction.rollback();
   strictEqual(transaction.isOpen, false);
   deepStrictEqual([bench.stopped, bench.stepKinds], [[bench.steps[1]!.batchNumber], ["begin", "run"]]);
-  await bench.answerStep();
+  await bench.respondToStep();
   await rejects(running, { code: "sql_error" });
   deepStrictEqual(bench.stepKinds, ["begin", "run", "rollback"]);
   strictEqual(bench.writer.isIdle, false);
-  await bench.answerStep();
+  await bench.respondToStep();
   await rolledBack;
   deepStrictEqual([bench.writer.isIdle, bench.proposed.length], [true, 0]);
 });
@@ -99,7 +99,7 @@ Deno.test("OpenTransaction: a signal stops the statement it was given with, and 
   controller.abort();
   deepStrictEqual(bench.stopped, [bench.steps[1]!.batchNumber]);
   const error = { code: "cancelled", message: "stopped", details: {} } as const;
-  await bench.answerStep({ answers: packAnswers([{ ok: false, error }]) });
+  await bench.respondToStep({ responses: packResponses([{ ok: false, error }]) });
   await settle();
   bench.commit();
   await rejects(stopped, { code: "cancelled" });
@@ -107,12 +107,12 @@ Deno.test("OpenTransaction: a signal stops the statement it was given with, and 
   await rejects(transaction.run(STATEMENT, { ...OPTIONS, signal: controller.signal }), { code: "cancelled" });
   const late = new AbortController();
   const done = transaction.run(STATEMENT, { ...OPTIONS, signal: late.signal });
-  await bench.answerStep();
+  await bench.respondToStep();
   await done;
   const next = transaction.run(STATEMENT, OPTIONS);
   late.abort();
   strictEqual(bench.stopped.length, 1);
-  await bench.answerStep();
+  await bench.respondToStep();
   await next;
 });
 
@@ -120,7 +120,7 @@ Deno.test("OpenTransaction: a rollback during the commit comes too late when tha
   const { bench, transaction } = await opened();
   const committed = transaction.commit(1_000);
   const rolledBack = transaction.rollback();
-  await bench.answerStep();
+  await bench.respondToStep();
   await rolledBack;
   await settle();
   bench.commit();
@@ -133,7 +133,7 @@ Deno.test("OpenTransaction: a refused proposal loses the commit and the session 
   const committed = transaction.commit(1_000);
   const next = bench.write("next");
   bench.refusal = new NodeError("disk_full", "full");
-  await bench.answerStep();
+  await bench.respondToStep();
   await rejects(committed, { code: "disk_full" });
   deepStrictEqual([bench.closedSessions, transaction.isOpen], [1, false]);
   bench.refusal = undefined;
@@ -154,12 +154,12 @@ Deno.test("OpenTransaction: a lost executor ends it; one that had not begun begi
   deepStrictEqual(bench.stepKinds, ["begin", "run", "begin"]);
   await bench.loseExecutor(false);
   deepStrictEqual(bench.stepKinds, ["begin", "run", "begin", "begin"]);
-  await bench.answerStep();
+  await bench.respondToStep();
   strictEqual((await begun).isOpen, true);
-  const blamed = new WriterBench();
-  const refused = blamed.begin();
+  const blamed = new WriterFixture();
+  const rejected = blamed.begin();
   await blamed.loseExecutor(true);
-  await rejects(refused, { code: "engine_failed" });
+  await rejects(rejected, { code: "engine_failed" });
 });
 
 Deno.test("OpenTransaction: closing the writer ends it with the reason; late results find nobody", async () => {
@@ -167,7 +167,7 @@ Deno.test("OpenTransaction: closing the writer ends it with the reason; late res
   const committed = transaction.commit(1_000);
   bench.writer.close(new NodeError("not_leader", "gone"));
   await rejects(committed, { code: "not_leader" });
-  await bench.answerStep();
+  await bench.respondToStep();
   deepStrictEqual([bench.proposed.length, bench.closedSessions], [0, 1]);
   await rejects(transaction.run(STATEMENT, OPTIONS), { code: "not_leader" });
 });
@@ -178,7 +178,7 @@ Deno.test("OpenTransaction: with others waiting, limits count idle time between 
   const slow = transaction.run(STATEMENT, OPTIONS);
   bench.nowMs += LIMITS.transactionIdleMsMax;
   bench.writer.expire(bench.nowMs);
-  await bench.answerStep();
+  await bench.respondToStep();
   await settle();
   bench.commit();
   await slow;
@@ -196,7 +196,7 @@ Deno.test("OpenTransaction: with others waiting, limits count idle time between 
   other.bench.nowMs += LIMITS.transactionMsMax;
   other.bench.writer.expire(other.bench.nowMs);
   strictEqual(other.bench.stopped.length, 1);
-  await other.bench.answerStep();
+  await other.bench.respondToStep();
   await rejects(stuck, (error: NodeError) => error.details.limit?.name === "transactionMsMax");
   strictEqual(other.bench.steps.at(-1)!.step.kind, "rollback");
 });
@@ -212,14 +212,14 @@ Deno.test("OpenTransaction: while nobody waits for the writer it may be idle for
 });
 
 Deno.test("OpenTransaction: one whose beginning comes too late is refused and rolled back", async () => {
-  const bench = new WriterBench();
+  const bench = new WriterFixture();
   const begun = bench.begin(300);
   bench.nowMs = 300;
   bench.writer.expire(bench.nowMs);
   await rejects(begun, { code: "timeout" });
-  await bench.answerStep();
+  await bench.respondToStep();
   deepStrictEqual(bench.stepKinds, ["begin", "rollback"]);
-  await bench.answerStep();
+  await bench.respondToStep();
   ok(bench.writer.isIdle);
 });
 
@@ -227,7 +227,7 @@ Deno.test("OpenTransaction: a rollback that fails costs the session", async () =
   const { bench, transaction } = await opened();
   const rolledBack = transaction.rollback();
   const error = { code: "sql_error", message: "?", details: {} } as const;
-  await bench.answerStep({ answers: packAnswers([{ ok: false, error }]), isOpen: true });
+  await bench.respondToStep({ responses: packResponses([{ ok: false, error }]), isOpen: true });
   await rolledBack;
   deepStrictEqual([bench.closedSessions, bench.writer.isIdle], [1, true]);
 });

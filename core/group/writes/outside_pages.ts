@@ -35,9 +35,9 @@ export function checkOutsidePages(
   const { pageSize, tipPageCount } = database;
   const frames = new Map<PageNumber, Uint8Array>();
   for (const { pageNumber, bytes } of pages) {
-    if (!Number.isInteger(pageNumber) || pageNumber < 1) throw refused(`there is no page ${pageNumber}`);
+    if (!Number.isInteger(pageNumber) || pageNumber < 1) throw rejected(`there is no page ${pageNumber}`);
     if (bytes.length !== pageSize) {
-      throw refused(
+      throw rejected(
         `page ${pageNumber} has ${bytes.length} bytes, and pages of ${database.name} have ${pageSize}`,
       );
     }
@@ -57,27 +57,27 @@ export function checkOutsidePages(
   for (const [pageNumber, bytes] of frames) {
     if (pageNumber <= pageCount) inside.push({ pageNumber, bytes });
     // A transaction that made the database smaller may have written pages behind its new end before.
-    else if (changed === undefined) throw refused(`there is no page ${pageNumber} in ${pageCount}`);
+    else if (changed === undefined) throw rejected(`there is no page ${pageNumber} in ${pageCount}`);
   }
   return { frames: inside.sort((a, b) => a.pageNumber - b.pageNumber), pageCount };
 }
 
 /** SQLite never changes these parts of the header in a database that has any page. */
 function mustContinue(before: Uint8Array, after: Uint8Array): void {
-  if (pageSizeOf(after) === undefined) throw refused("page 1 does not begin with a SQLite header");
+  if (pageSizeOf(after) === undefined) throw rejected("page 1 does not begin with a SQLite header");
   const isSame = (from: number, to: number): boolean =>
     before.subarray(from, to).every((byte, i) => byte === after[from + i]);
   if (!isSame(0, 18)) {
-    throw refused("page 1 has another page size; it cannot be changed while the database is mounted");
+    throw rejected("page 1 has another page size; it cannot be changed while the database is mounted");
   }
   if (!isSame(Header.fixedFractions, Header.changeCounter)) {
-    throw refused("page 1 has other payload fractions, or other space reserved on each page");
+    throw rejected("page 1 has other payload fractions, or other space reserved on each page");
   }
-  if (!isSame(Header.encoding, Header.encoding + 4)) throw refused("page 1 has another text encoding");
+  if (!isSame(Header.encoding, Header.encoding + 4)) throw rejected("page 1 has another text encoding");
   // Otherwise SQLite would take the size of the file for the number of pages.
   const isCounted = readUint32(after, Header.changeCounter) === readUint32(after, Header.versionValidFor);
   if (!isCounted || readUint32(after, Header.pageCount) === 0) {
-    throw refused(
+    throw rejected(
       "page 1 does not say how many pages there are: its change counter and its version-valid-for differ",
     );
   }
@@ -101,6 +101,6 @@ function mustFit(count: number, addedCount: number, pageSize: number): void {
   });
 }
 
-function refused(reason: string): NodeError {
+function rejected(reason: string): NodeError {
   return new NodeError("bad_request", `Cannot commit pages: ${reason}; nothing was logged`);
 }

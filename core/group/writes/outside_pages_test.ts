@@ -50,7 +50,7 @@ Deno.test("pages from outside are completed for the log", () => {
 });
 
 Deno.test("pages that would make the database unreadable are refused", () => {
-  const refused: [string, Frame[]][] = [
+  const rejected: [string, Frame[]][] = [
     ["has 100 bytes", [{ pageNumber: 2, bytes: new Uint8Array(100) }]],
     ["no page 0", [page(0, 1)]],
     ["no page 4 in 3", [page(4, 1)]],
@@ -62,7 +62,7 @@ Deno.test("pages that would make the database unreadable are refused", () => {
     ["how many pages", [firstPage(3, (header) => header.setUint32(92, 99))]],
     ["how many pages", [firstPage(0)]],
   ];
-  for (const [message, pages] of refused) {
+  for (const [message, pages] of rejected) {
     throws(() => check(databaseOf(3), ...pages), { code: "bad_request", message: new RegExp(message) });
   }
   throws(() => check(databaseOf(3), firstPage(1_000_000)), { code: "transaction_too_large" });

@@ -7,8 +7,8 @@ import type { Database } from "../../pages/database.ts";
 import { encodeRollback } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { mustBeName } from "../database_name.ts";
-import type { NewEntries } from "../members/new_entries.ts";
-import type { OwnTableList } from "../own_tables/own_table_list.ts";
+import type { FeatureGate } from "../members/feature_gate.ts";
+import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { DatabaseWriters } from "./database_writer.ts";
@@ -22,8 +22,8 @@ export interface RollbackEntriesDeps {
   readonly events: EventSink;
   readonly reads: Pick<ReadPath, "copied">;
   readonly quotas: Pick<Quotas, "mustFit">;
-  readonly newEntries: Pick<NewEntries, "mustBeReadByAll">;
-  readonly ownTables: Pick<OwnTableList, "addFrom" | "keep">;
+  readonly featureGate: Pick<FeatureGate, "mustBeReadByAll">;
+  readonly systemTables: Pick<SystemTableList, "addFrom" | "keep">;
 }
 
 /** The names in a rollback. */
@@ -57,7 +57,7 @@ export class RollbackEntries {
 
   /** @param findStaged gives the copy of the past, or throws when it is gone; left out where `to` is named */
   async swap(names: RollbackNames, deadlineMs: Milliseconds, findStaged?: () => Database): Promise<LogIndex> {
-    const { log, writers, clock, events, ownTables, reads } = this.#deps;
+    const { log, writers, clock, events, systemTables, reads } = this.#deps;
     const { name, keepAs, to } = names;
     const find = () =>
       [this.#findUndone(names), findStaged?.() ?? this.#findVisible(name, to ?? "")] as const;
@@ -65,8 +65,8 @@ export class RollbackEntries {
     const [undone, next] = find();
     // Either may be a branch that this node has not copied yet.
     await Promise.all([name, to ?? name].map((each) => reads.copied(each, deadlineMs)));
-    const undoneTables = await ownTables.addFrom(undone, keepAs);
-    const nextTables = await ownTables.addFrom(next, name);
+    const undoneTables = await systemTables.addFrom(undone, keepAs);
+    const nextTables = await systemTables.addFrom(next, name);
     // From here to the entry nothing waits: every write lies before it, or is refused.
     const [undoneNow, nextNow] = find();
     if (undoneNow !== undone || nextNow !== next) throw replacedMeanwhile(name);
@@ -75,18 +75,18 @@ export class RollbackEntries {
     const moved = new NodeError("timeout", `Database ${name} was rolled back; nothing was logged; try again`);
     for (const { id } of [undone, next]) writers.close(id, moved);
     const committed = log.committed(entry, deadlineMs);
-    ownTables.keep(name, nextTables, committed);
-    ownTables.keep(keepAs, undoneTables, committed);
-    if (to !== undefined && to !== keepAs) ownTables.keep(to, [], committed);
+    systemTables.keep(name, nextTables, committed);
+    systemTables.keep(keepAs, undoneTables, committed);
+    if (to !== undefined && to !== keepAs) systemTables.keep(to, [], committed);
     const index = await committed;
     events.event("rolled_back", { database: name, keptAs: keepAs, index });
     // Both were written to until the entry. What cannot be read now is looked at with the next change of such a table.
-    await Promise.allSettled([ownTables.addFrom(undone), ownTables.addFrom(next)]);
+    await Promise.allSettled([systemTables.addFrom(undone), systemTables.addFrom(next)]);
     return index;
   }
 
   #findUndone({ name, keepAs, to, expectedId }: RollbackNames): Database {
-    const { log, store, newEntries } = this.#deps;
+    const { log, store, featureGate } = this.#deps;
     log.mustLead();
     mustBeName(keepAs);
     if (keepAs === name || to === name) {
@@ -116,7 +116,7 @@ export class RollbackEntries {
         `database ${keepAs} exists; choose another name for what is undone`,
       );
     }
-    newEntries.mustBeReadByAll(`Cannot roll back ${name}`);
+    featureGate.mustBeReadByAll(`Cannot roll back ${name}`);
     // The default name is exempt: the quota for all databases must not prevent the rollback of a larger one.
     if (!isUndoneNameOf(name, keepAs)) this.#mustFitAs(undone, keepAs);
     return undone;

@@ -10,9 +10,9 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { ActiveStatement } from "../../executor/active_statement.ts";
 import type { SlowStatements } from "../../executor/slow_statements.ts";
-import type { Suspects } from "../../executor/suspects.ts";
+import type { Quarantine } from "../../executor/quarantine.ts";
 import { CatalogChanges } from "./catalog_changes.ts";
-import { CommitNews } from "./commit_news.ts";
+import { CommitNotices } from "./commit_notices.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { mustBeName } from "../database_name.ts";
 import { DatabaseWriters } from "./database_writer.ts";
@@ -22,12 +22,12 @@ import type { Statement } from "../../sql/values.ts";
 import { statementsSize } from "../../sql/statement_size.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
 import type { ReadPath } from "../reads/read_path.ts";
-import type { OwnTableList } from "../own_tables/own_table_list.ts";
+import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import { RollbackEntries, type RollbackEntriesDeps } from "./rollback_entries.ts";
 import { LeaderLog } from "./leader_log.ts";
 import type { PageWriter, PageWriterOptions } from "../../service/pages.ts";
-import type { Transaction, TransactionOptions, WriteAnswer } from "../../service/sql.ts";
+import type { Transaction, TransactionOptions, WriteResponse } from "../../service/sql.ts";
 import type {
   Pending,
   PendingWrite,
@@ -37,7 +37,7 @@ import type {
   WriteResult,
 } from "./pending_write.ts";
 
-export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "newEntries"> {
+export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "featureGate"> {
   readonly driver: Driver;
   readonly reads: ReadPath;
   readonly store: PageStore;
@@ -49,9 +49,9 @@ export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "new
   readonly createDatabases: boolean;
   readonly versions: MemberVersions;
   readonly slow: SlowStatements;
-  readonly suspects: Suspects;
+  readonly quarantine: Quarantine;
   readonly quotas: Quotas;
-  readonly ownTables: OwnTableList;
+  readonly systemTables: SystemTableList;
 }
 
 /**
@@ -65,13 +65,13 @@ export class WritePath {
   readonly #deps: WritePathDeps;
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
-  readonly #news: CommitNews;
+  readonly #news: CommitNotices;
   #isStopped = false;
 
   constructor(deps: WritePathDeps) {
     this.#deps = deps;
     const { clock, driver } = deps;
-    this.#news = new CommitNews(clock, () => {
+    this.#news = new CommitNotices(clock, () => {
       driver.raft.greet();
       driver.schedule();
     });
@@ -103,19 +103,19 @@ export class WritePath {
   }
 
   /**
-   * @param isPassedOn by another member, for whose clock the moment of the commit means nothing
+   * @param isForwarded by another member, for whose clock the moment of the commit means nothing
    * @param onQueued called when the write waits for its turn
    */
   async write(
     request: WriteOrBundle,
     deadlineMs: Milliseconds,
-    isPassedOn: boolean,
+    isForwarded: boolean,
     onQueued: () => void = () => {},
-  ): Promise<WriteAnswer & Pick<WriteResult, "isCancelled">> {
-    const { clock, quotas, suspects } = this.#deps;
+  ): Promise<WriteResponse & Pick<WriteResult, "isCancelled">> {
+    const { clock, quotas, quarantine } = this.#deps;
     const queuedMs = clock.nowMs();
     this.#log.mustLead();
-    const runsAlone = suspects.admit(request);
+    const runsAlone = quarantine.admit(request);
     // No waiting between finding the database and queuing the write: it could be dropped meanwhile.
     const database = this.catalog.forWrite(request.database, request.isDry !== true) ??
       await this.catalog.notFound(request.database, deadlineMs);
@@ -128,13 +128,13 @@ export class WritePath {
         this.#writers.open(database).add(write);
         onQueued();
       });
-      if (runsAlone) suspects.acquit(request);
+      if (runsAlone) quarantine.exonerate(request);
       const hasFailed = bundle !== undefined && result.fields.count === 0;
       if (request.isDry === true || hasFailed) await this.catalog.dropUnused(database, deadlineMs);
       else this.catalog.keep(database);
       // Changed quotas apply before the answer.
       if (request.database === SETTINGS_DATABASE) await quotas.reading;
-      return { ...result, index, committedMs: isPassedOn ? undefined : committedMs };
+      return { ...result, index, committedMs: isForwarded ? undefined : committedMs };
     } catch (error) {
       throw await this.#afterFailure(database, error, deadlineMs);
     }
@@ -300,7 +300,7 @@ export class WritePath {
   /** Refuses writes that are not in the log; those that are in it wait for their outcome. */
   onLeadershipLost(): void {
     this.commits.forgetTimes();
-    this.#deps.ownTables.onLeadershipLost();
+    this.#deps.systemTables.onLeadershipLost();
     const error = new NodeError("not_leader", "Write refused: this node stopped leading; nothing was logged");
     this.catalog.onLeadershipLost();
     this.#writers.closeAll(error);

@@ -19,11 +19,11 @@ export class ExecutorFile {
   /**
    * Allocates all records now, so that a full disk cannot prevent an executor from starting.
    *
-   * @param dataFolder must be locked, with no executors of an earlier node still running
+   * @param dataDirectory must be locked, with no executors of an earlier node still running
    */
-  constructor(dataFolder: string, recordCount: number) {
+  constructor(dataDirectory: string, recordCount: number) {
     this.recordCount = recordCount;
-    this.#file = Deno.openSync(`${dataFolder}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
+    this.#file = Deno.openSync(`${dataDirectory}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
     // A longer file of an earlier node is cleared completely: its process ids may belong to other programs by now.
     this.#file.writeSync(new Uint8Array(Math.max(recordCount * RECORD_BYTES, this.#file.statSync().size)));
     // After a power failure its length still tells which versions have used the folder.
@@ -72,9 +72,9 @@ export class StopWord {
   readonly #value = new Uint32Array(1);
   #lookedMs = 0;
 
-  constructor(dataFolder: string, record: number, nodeProcessId: number) {
+  constructor(dataDirectory: string, record: number, nodeProcessId: number) {
     this.#nodeProcessId = nodeProcessId;
-    this.#file = Deno.openSync(`${dataFolder}/${FILE}`);
+    this.#file = Deno.openSync(`${dataDirectory}/${FILE}`);
     this.#file.lockSync(false);
     this.#offset = record * RECORD_BYTES;
   }
@@ -103,8 +103,8 @@ const PAUSE_MS = 5;
  * Ends the executors of a node that was killed. One may be inside a long operation, or copy pages into a `.db` file: nobody
  * else may use the folder before it is gone.
  */
-export function endLeftExecutors(dataFolder: string): void {
-  const path = `${dataFolder}/${FILE}`;
+export function endLeftExecutors(dataDirectory: string): void {
+  const path = `${dataDirectory}/${FILE}`;
   using file = Deno.openSync(path, { read: true, write: true, create: true, mode: FILE_MODE });
   const untilMs = performance.now() + ENDING_MS_MAX;
   while (!file.tryLockSync(true)) {
@@ -113,7 +113,7 @@ export function endLeftExecutors(dataFolder: string): void {
     if (performance.now() > untilMs) {
       throw new NodeError(
         "internal",
-        `Cannot use the data folder ${dataFolder}: of the processes ${
+        `Cannot use the data folder ${dataDirectory}: of the processes ${
           processIds.join(", ")
         }, which the node before ` +
           "started, one does not end; end it, then try again",

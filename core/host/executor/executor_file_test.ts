@@ -2,9 +2,9 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ExecutorFile } from "./executor_file.ts";
 
 Deno.test("ExecutorFile has the requested number of records, and clears a larger earlier pool's records", () => {
-  const folder = Deno.makeTempDirSync({ prefix: "walraft-executors-" });
+  const directory = Deno.makeTempDirSync({ prefix: "walraft-executors-" });
   try {
-    const large = new ExecutorFile(folder, 300);
+    const large = new ExecutorFile(directory, 300);
     for (let record = 0; record < 300; record++) {
       strictEqual(large.take(), record);
       large.started(record, 1_000 + record);
@@ -13,9 +13,9 @@ Deno.test("ExecutorFile has the requested number of records, and clears a larger
     large.ended(70);
     strictEqual(large.take(), 70);
 
-    new ExecutorFile(folder, 10);
-    deepStrictEqual(new Set(Deno.readFileSync(`${folder}/executors`)), new Set([0]));
+    new ExecutorFile(directory, 10);
+    deepStrictEqual(new Set(Deno.readFileSync(`${directory}/executors`)), new Set([0]));
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });

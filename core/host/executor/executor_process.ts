@@ -15,7 +15,7 @@ import { ProcessPipe } from "../process_pipe.ts";
 
 /** What an executor is told at its start, as JSON behind the command `executor`. */
 export interface ExecutorSettings {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** Of the file through which it is told to stop. */
   readonly record: number;
   readonly nodeProcessId: number;
@@ -52,9 +52,9 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
       "Cannot run SQL without processes of its own: start the program with `deno run --allow-run`",
     );
   }
-  const dataFolder = Deno.realPathSync(settings.dataFolder);
+  const dataDirectory = Deno.realPathSync(settings.dataDirectory);
   // An executor keeps its record until it has exited, which can be seconds after its replacement started.
-  const file = new ExecutorFile(dataFolder, 2 * countMax);
+  const file = new ExecutorFile(dataDirectory, 2 * countMax);
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
     let record: number | undefined;
@@ -62,11 +62,11 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
       record = file.take();
       if (record === undefined) throw new Error(`${file.recordCount} executors are running or still exiting`);
       const permissions = [
-        allow("read", dataFolder, settings.scriptFile, ...Object.values(settings.engineFiles)),
+        allow("read", dataDirectory, settings.scriptFile, ...Object.values(settings.engineFiles)),
       ];
-      if (options.mayWrite) permissions.push(allow("write", dataFolder));
+      if (options.mayWrite) permissions.push(allow("write", dataDirectory));
       const engine = settings.engine();
-      const given: ExecutorSettings = { ...settings, engine, dataFolder, record, nodeProcessId: Deno.pid };
+      const given: ExecutorSettings = { ...settings, engine, dataDirectory, record, nodeProcessId: Deno.pid };
       const command = [...selfArguments(program, permissions), "executor", JSON.stringify(given)];
       const [starter = "", ...words] = [...FIRST_TO_END, Deno.execPath(), ...command];
       const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
@@ -97,8 +97,8 @@ function connect(
   // Everything it said has arrived then.
   child.on("close", async (code, signal) => {
     file.ended(record);
-    const isToBlame = await wasComputing ?? (signal === null ? code !== 0 : FAULTS.has(signal));
-    onDied(`ended with ${signal ?? `code ${code}`}`, isToBlame);
+    const isCulprit = await wasComputing ?? (signal === null ? code !== 0 : FAULTS.has(signal));
+    onDied(`ended with ${signal ?? `code ${code}`}`, isCulprit);
   });
   return {
     post: (message: MessageToExecutor) => pipe.send(message),
@@ -170,9 +170,9 @@ function selfArguments(program: string, permissions: readonly string[]): string[
 }
 
 /** Where Deno looks: beside the nearest configuration. */
-function hasLockFile(folder: string): boolean {
-  if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${folder}/${name}`))) {
-    return existsSync(`${folder}/deno.lock`);
+function hasLockFile(directory: string): boolean {
+  if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${directory}/${name}`))) {
+    return existsSync(`${directory}/deno.lock`);
   }
-  return folder !== dirname(folder) && hasLockFile(dirname(folder));
+  return directory !== dirname(directory) && hasLockFile(dirname(directory));
 }

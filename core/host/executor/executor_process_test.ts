@@ -1,7 +1,7 @@
 /** Real processes of this program. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { MessageFromExecutor, ReadJob } from "../../executor/messages.ts";
-import { unpackAnswers } from "../../executor/packed_answers.ts";
+import { unpackResponses } from "../../executor/packed_results.ts";
 import { scriptFile } from "../../sql/procedures/script_file.ts";
 import { engineFiles } from "../../sql/wasm/engine_file.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
@@ -15,7 +15,7 @@ const COUNT =
 class Reader {
   readonly process: Executor;
   readonly death = Promise.withResolvers<string>();
-  readonly #answers = new Map<number, (answer: string) => void>();
+  readonly #responses = new Map<number, (response: string) => void>();
   #jobId = 0;
 
   constructor(start: StartExecutor) {
@@ -37,9 +37,9 @@ class Reader {
     if (message.kind === "cpu_used") this.cpuUsed.resolve(message.cpuMs);
     if (message.kind === "reads_returned") this.returned.resolve(message.jobIds);
     if (message.kind !== "read_results") return;
-    unpackAnswers(message.answers).forEach((outcome, i) => {
-      const answer = outcome.ok ? new TextDecoder().decode(outcome.value.bytes) : outcome.error.code;
-      this.#answers.get(message.jobIds[i]!)!(answer);
+    unpackResponses(message.responses).forEach((outcome, i) => {
+      const response = outcome.ok ? new TextDecoder().decode(outcome.value.bytes) : outcome.error.code;
+      this.#responses.get(message.jobIds[i]!)!(response);
     });
   }
 
@@ -60,11 +60,11 @@ class Reader {
       parameters,
       ...rest,
     }));
-    const answers = jobs.map(({ jobId }) =>
-      new Promise<string>((resolve) => this.#answers.set(jobId, resolve))
+    const responses = jobs.map(({ jobId }) =>
+      new Promise<string>((resolve) => this.#responses.set(jobId, resolve))
     );
     this.process.post({ kind: "read", groupId: 0, jobs, updates, segments: [] });
-    return answers;
+    return responses;
   }
 
   /** Resolves when a statement is about to begin that takes hours. */
@@ -80,18 +80,18 @@ class Reader {
   }
 }
 
-async function withFolder(
-  body: (folder: string, start: StartExecutor) => Promise<void>,
+async function withDirectory(
+  body: (directory: string, start: StartExecutor) => Promise<void>,
   options: Partial<ExecutorOptions> = {},
 ): Promise<void> {
-  const dataFolder = await Deno.makeTempDir({ prefix: "walraft-executor," });
+  const dataDirectory = await Deno.makeTempDir({ prefix: "walraft-executor," });
   const program = new URL("../../../main.ts", import.meta.url).href;
   try {
     await body(
-      dataFolder,
+      dataDirectory,
       executorProcesses({
         program,
-        dataFolder,
+        dataDirectory,
         engine: () => "sqlite-wasm",
         engineFiles: engineFiles(),
         scriptFile: scriptFile(),
@@ -102,12 +102,12 @@ async function withFolder(
       }),
     );
   } finally {
-    await Deno.remove(dataFolder, { recursive: true });
+    await Deno.remove(dataDirectory, { recursive: true });
   }
 }
 
 Deno.test("an executor answers, stops one job when it is told to, and can be ended while it runs one (promise 7)", async () => {
-  await withFolder(async (_folder, start) => {
+  await withDirectory(async (_folder, start) => {
     await using executor = new Reader(start);
     match(await executor.read(["SELECT ? + 1", [2n ** 60n]])[0]!, /1152921504606846977/);
     const [quick, stopped] = executor.read(["SELECT 1"], [COUNT, [1e12]], [COUNT, [10]]);
@@ -124,18 +124,18 @@ Deno.test("an executor answers, stops one job when it is told to, and can be end
 });
 
 Deno.test("an executor reports a statement that computes or sleeps for 100 ms", async () => {
-  await withFolder(async (_folder, start) => {
+  await withDirectory(async (_folder, start) => {
     for (const sql of [COUNT, "SELECT walraft_mysql_sleep(?)"]) {
       await using executor = new Reader(start);
-      const [answer] = executor.read([sql, [1e12]]);
-      const report = await Promise.race([executor.cpuUsed.promise, answer]);
+      const [response] = executor.read([sql, [1e12]]);
+      const report = await Promise.race([executor.cpuUsed.promise, response]);
       ok(typeof report === "number" && report >= 100, `${sql}: ${report}`);
     }
   });
 });
 
 Deno.test("a start without a free record is reported, and succeeds after an executor has exited", async () => {
-  await withFolder(async (_folder, start) => {
+  await withDirectory(async (_folder, start) => {
     await using _first = new Reader(start);
     {
       await using _second = new Reader(start);
@@ -152,7 +152,7 @@ Deno.test("a start without a free record is reported, and succeeds after an exec
 Deno.test("a process that cannot be created is reported, and its record is reused", async () => {
   // The operating system rejects an argument of this length.
   const scriptFile = "x".repeat(4_000_000);
-  await withFolder(async (_folder, start) => {
+  await withDirectory(async (_folder, start) => {
     for (let attempt = 0; attempt < 3; attempt++) {
       await using executor = new Reader(start);
       executor.read(["SELECT 1"]);
@@ -162,36 +162,39 @@ Deno.test("a process that cannot be created is reported, and its record is reuse
 });
 
 Deno.test("who takes the data folder of a killed node first ends the executors that it left", async () => {
-  await withFolder(async (folder, start) => {
+  await withDirectory(async (directory, start) => {
     const executor = new Reader(start);
     await executor.runForHours();
-    DataDirLock.take(folder).release();
+    DataDirLock.take(directory).release();
     match(await executor.death.promise, /SIGKILL/);
   });
 });
 
 Deno.test("signals that end a node do not end its executors", async () => {
-  await withFolder(async (folder, start) => {
+  await withDirectory(async (directory, start) => {
     await using executor = new Reader(start);
     await executor.read(["SELECT 1"])[0];
-    const [, processId = 0] = new Uint32Array(Deno.readFileSync(`${folder}/executors`).buffer);
+    const [, processId = 0] = new Uint32Array(Deno.readFileSync(`${directory}/executors`).buffer);
     ok(processId > 0);
     for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.kill(processId, signal);
-    deepStrictEqual(await executor.read([COUNT, [10_000]])[0]?.then((answer) => /10000/.test(answer)), true);
+    deepStrictEqual(
+      await executor.read([COUNT, [10_000]])[0]?.then((response) => /10000/.test(response)),
+      true,
+    );
   });
 });
 
 Deno.test("an executor whose node died while it started ends without a word", async () => {
-  const dataFolder = await Deno.makeTempDir({ prefix: "walraft-executor-" });
+  const dataDirectory = await Deno.makeTempDir({ prefix: "walraft-executor-" });
   try {
-    await Deno.writeFile(`${dataFolder}/executors`, new Uint8Array(8));
+    await Deno.writeFile(`${dataDirectory}/executors`, new Uint8Array(8));
     const engine = {
       engine: "sqlite-wasm",
       engineFiles: engineFiles(),
       scriptFile: scriptFile(),
       log: ["info", "text"],
     };
-    const settings = JSON.stringify({ ...engine, dataFolder, record: 0, nodeProcessId: 0, limits: {} });
+    const settings = JSON.stringify({ ...engine, dataDirectory, record: 0, nodeProcessId: 0, limits: {} });
     const main = new URL("../../../main.ts", import.meta.url).pathname;
     const { stderr } = await new Deno.Command("sh", {
       args: ["-c", '"$0" run -A "$1" executor "$2" | true', Deno.execPath(), main, settings],
@@ -199,6 +202,6 @@ Deno.test("an executor whose node died while it started ends without a word", as
     }).output();
     strictEqual(new TextDecoder().decode(stderr), "");
   } finally {
-    await Deno.remove(dataFolder, { recursive: true });
+    await Deno.remove(dataDirectory, { recursive: true });
   }
 });

@@ -31,11 +31,11 @@ export async function runExecutor(
   // They are meant for the node, which lets what runs come to its end.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
-  const stopWord = new StopWord(given.dataFolder, given.record, given.nodeProcessId);
+  const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
   // Before the first job, whose time is measured: one that seems slow is given another executor.
   void engineFor(false);
-  const disk = new DenoDisk(given.dataFolder);
+  const disk = new DenoDisk(given.dataDirectory);
   const events = new ConsoleEvents(...given.log);
   const core = new ExecutorCore({
     engineFor,
@@ -82,8 +82,8 @@ function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {
 
 function post(message: MessageFromExecutor): void {
   try {
-    for (const piece of encodeFrame(message)) {
-      for (let at = 0; at < piece.length;) at += Deno.stdout.writeSync(piece.subarray(at));
+    for (const chunk of encodeFrame(message)) {
+      for (let at = 0; at < chunk.length;) at += Deno.stdout.writeSync(chunk.subarray(at));
     }
   } catch (error) {
     // The node is gone, and with it whoever wanted to know.

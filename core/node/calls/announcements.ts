@@ -3,11 +3,12 @@ import type { Driver } from "../../group/driver.ts";
 import type { MemberVersions } from "../../group/members/member_versions.ts";
 import { hasAddresses, type Member, traitsOf } from "../../raft/membership.ts";
 import type { MemberCalls } from "./member_calls.ts";
-import type { MemberOptions } from "../member_options.ts";
+import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { NewMember } from "../../service/cluster.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 
-export interface AnnouncementsDeps extends Pick<MemberOptions, "clock" | "events" | "nodeId" | "addresses"> {
+export interface AnnouncementsDeps
+  extends Pick<NodeRuntimeOptions, "clock" | "events" | "nodeId" | "addresses"> {
   readonly driver: Pick<Driver, "role" | "raft">;
   readonly known: Pick<KnownMembers, "current">;
   readonly versions: MemberVersions;
@@ -21,7 +22,7 @@ const TO_MEMBERS_EVERY_MS = 1_000;
 /** Tells other members about this node without being asked. */
 export class Announcements {
   readonly #deps: AnnouncementsDeps;
-  #isUnderWay = false;
+  #isInFlight = false;
   #isDone = false;
   #nextMs: Milliseconds = 0;
   /** When to tell the leader again what it has refused. */
@@ -39,20 +40,20 @@ export class Announcements {
   toLeader(): void {
     const { clock, events, nodeId, addresses, known, calls } = this.#deps;
     const self = known.current.members.find(({ id }) => id === nodeId);
-    if (this.#isUnderWay || self === undefined) return;
+    if (this.#isInFlight || self === undefined) return;
     this.#againMs = Infinity;
     const { weight: _weight, failureDomain: _domain, ...lasting } = addresses;
     const member = this.#isDone ? lasting : addresses;
     this.#isDone = true;
     if (hasAddresses(self, member) && hasTraits(self, member)) return;
-    this.#isUnderWay = true;
+    this.#isInFlight = true;
     const deadlineMs = clock.nowMs() + TO_LEADER_MS_MAX;
     calls.atLeader("set_addresses", { id: nodeId, ...member }, deadlineMs).catch((error) => {
       this.#isDone = false;
       this.#againMs = clock.nowMs() + AGAIN_MS;
       events.event("addresses_not_announced", { reason: String(error) });
     }).finally(() => {
-      this.#isUnderWay = false;
+      this.#isInFlight = false;
     });
   }
 
@@ -72,9 +73,9 @@ export class Announcements {
       ? { index: raft.commitIndex, membership: raft.committedMembership() }
       : undefined;
     for (const { id: to } of members) {
-      const isToHear = news !== undefined && spares.includes(to);
-      if (to === id || !(isToHear || versions.lacksAddresses(to))) continue;
-      calls.to(to, "introduce", { id, raftAddress, ...(isToHear ? { news } : {}) }).catch(() => {});
+      const shouldReceive = news !== undefined && spares.includes(to);
+      if (to === id || !(shouldReceive || versions.lacksAddresses(to))) continue;
+      calls.to(to, "introduce", { id, raftAddress, ...(shouldReceive ? { news } : {}) }).catch(() => {});
     }
   }
 }

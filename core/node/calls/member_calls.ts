@@ -4,10 +4,10 @@ import type { Caller, Transport } from "../../base/ports.ts";
 import type { Driver } from "../../group/driver.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 import type { QuorumContact } from "../../group/members/quorum_contact.ts";
-import type { MemberOptions } from "../member_options.ts";
+import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { WriteRequest } from "../../service/sql.ts";
 import {
-  decodeAnswer,
+  decodeResponse,
   encodeRequest,
   type PeerHandlers,
   type PeerMethod,
@@ -15,7 +15,7 @@ import {
   servePeerCall,
 } from "./peer_calls.ts";
 
-export interface MemberCallsDeps extends Pick<MemberOptions, "clock" | "nodeId"> {
+export interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId"> {
   readonly transport: Pick<Transport, "doubt">;
   readonly remote: RemoteCalls;
   /** The answers of this node, also to itself. */
@@ -50,7 +50,7 @@ export class RemoteCalls {
     timeoutMs: Milliseconds = MEMBER_CALL_MS_MAX,
   ): Promise<PeerMethods[M]["answer"]> {
     const body = encodeRequest<M>(request, timeoutMs);
-    return decodeAnswer<M>(await this.#transport.call(member, method, body, timeoutMs + VERDICT_MS_MAX));
+    return decodeResponse<M>(await this.#transport.call(member, method, body, timeoutMs + VERDICT_MS_MAX));
   }
 }
 
@@ -104,7 +104,7 @@ export class MemberCalls {
         if (error.mayHaveCommitted && !READS.has(method)) unknown = error;
         const hasNotHappened = error.code === "not_leader" || error.code === "no_leader";
         const mayTryAgain = hasNotHappened ||
-          (error.code === "commit_unknown" && isRepeatable(method, request));
+          (error.code === "commit_unknown" && isRetryable(method, request));
         if (!mayTryAgain || clock.nowMs() + RETRY_MS >= deadlineMs) throw this.#withLeader(ofAll(error));
       }
       await this.#sleep();
@@ -185,6 +185,6 @@ const READS: ReadonlySet<PeerMethod> = new Set([
 ]);
 
 /** Whatever became of it the first time. */
-function isRepeatable<M extends PeerMethod>(method: M, request: PeerMethods[M]["request"]): boolean {
+function isRetryable<M extends PeerMethod>(method: M, request: PeerMethods[M]["request"]): boolean {
   return READS.has(method) || (request as Partial<WriteRequest>).idempotencyKey !== undefined;
 }

@@ -31,12 +31,12 @@ class Bench {
     known: { httpAddressOf: () => "127.0.0.1:4002" },
     quorum: this.quorum,
     transport: { doubt: (peer) => void this.doubted.push(peer) },
-    handlers: answerWith(1),
+    handlers: respondWith(1),
     remote: new RemoteCalls({
       call: (leader, method, body) => {
         this.asked.push(leader);
         if (this.remoteError !== undefined) return Promise.reject(this.remoteError);
-        return servePeerCall(answerWith(leader), { id: 1 }, method, body);
+        return servePeerCall(respondWith(leader), { id: 1 }, method, body);
       },
     }),
   });
@@ -47,7 +47,7 @@ class Bench {
   }
 }
 
-function answerWith(leaderId: number): PeerHandlers {
+function respondWith(leaderId: number): PeerHandlers {
   return { transfer: () => Promise.resolve({ leaderId }) } as unknown as PeerHandlers;
 }
 
@@ -168,9 +168,9 @@ Deno.test("RemoteCalls waits for the word of a member that gives up at the time 
       // The limit that it was told, and the way back.
       clock.after(1_050, () => reject(new NodeError("statement_timeout", "too long")));
     });
-  const answer = rejects(new RemoteCalls({ call }).to(2, "members", {}, 1_000), {
+  const response = rejects(new RemoteCalls({ call }).to(2, "members", {}, 1_000), {
     code: "statement_timeout",
   });
   clock.advance(2_000);
-  await answer;
+  await response;
 });

@@ -1,19 +1,19 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { PeerAddress, Transport } from "../../base/ports.ts";
-import { decodeAnswer, encodeRequest } from "./peer_calls.ts";
-import type { MemberOptions } from "../member_options.ts";
-import type { MemberReport } from "../start/founding.ts";
+import { decodeResponse, encodeRequest } from "./peer_calls.ts";
+import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
+import type { MemberReport } from "../start/bootstrap.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 
 export interface MemberSearchDeps
-  extends Pick<MemberOptions, "clock" | "clusterId" | "identity" | "addresses" | "join" | "callOnce"> {
+  extends Pick<NodeRuntimeOptions, "clock" | "clusterId" | "identity" | "addresses" | "join" | "callOnce"> {
   readonly transport: Pick<Transport, "reached">;
   readonly known: Pick<KnownMembers, "others" | "found">;
 }
 
 /** More than a connection takes that finds its member. While one is lost, each address costs an attempt in this time. */
 const EVERY_MS = 2_000;
-const ANSWER_MS_MAX = 1_500;
+const RESPONSE_MS_MAX = 1_500;
 
 /**
  * Looks for members that are not where they were: machines come back with other addresses, all at once perhaps. It asks at
@@ -43,11 +43,11 @@ export class MemberSearch {
     const { addresses: { raftAddress: own }, join, known } = this.#deps;
     const addresses = new Set([...join, ...[...missing, ...reached].map(({ raftAddress }) => raftAddress)]);
     addresses.delete(own);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [...addresses].map(async (address) => ({ address, ...await this.#ask(address) })),
     );
-    const seen = answers.flatMap(({ reached = [] }) => reached);
-    const met = answers.flatMap(({ address, nodeId }) =>
+    const seen = responses.flatMap(({ reached = [] }) => reached);
+    const met = responses.flatMap(({ address, nodeId }) =>
       nodeId === undefined ? [] : [{ id: nodeId, raftAddress: address }]
     );
     // Who has answered is there; a connection of somebody else may be to a machine that is gone.
@@ -60,8 +60,8 @@ export class MemberSearch {
   async #ask(address: string): Promise<MemberReport | undefined> {
     const { addresses: { raftAddress }, identity: { birthId = "" }, clusterId, callOnce } = this.#deps;
     try {
-      const request = encodeRequest<"who">({ raftAddress, birthId }, ANSWER_MS_MAX);
-      const report = decodeAnswer<"who">(await callOnce(address, "who", request, ANSWER_MS_MAX));
+      const request = encodeRequest<"who">({ raftAddress, birthId }, RESPONSE_MS_MAX);
+      const report = decodeResponse<"who">(await callOnce(address, "who", request, RESPONSE_MS_MAX));
       return report.kind === "member" && report.clusterId === clusterId ? report : undefined;
     } catch {
       return undefined;

@@ -3,7 +3,7 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { addressOf, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { PeerAddress } from "../../base/ports.ts";
 import { encode } from "@msgpack/msgpack";
-import type { SelfReport } from "../start/founding.ts";
+import type { SelfReport } from "../start/bootstrap.ts";
 import { MemberSearch } from "./member_search.ts";
 
 /** Address `n` is that of member `n`; others are new. */
@@ -45,7 +45,7 @@ for (const [title, { to, informed }] of Object.entries(MOVES)) {
 }
 
 Deno.test("MemberSearch takes nobody of another cluster for a member, and prefers who answers to hearsay", async () => {
-  const answers: Record<string, SelfReport> = {
+  const responses: Record<string, SelfReport> = {
     "a:2": { kind: "member", clusterId: "red", nodeId: 2, reached: [{ id: 3, raftAddress: "a:3" }] },
     "b:2": { kind: "member", clusterId: "blue", nodeId: 2 },
     "b:4": { kind: "member", clusterId: "blue", nodeId: 4, reached: [{ id: 2, raftAddress: "old:2" }] },
@@ -60,8 +60,8 @@ Deno.test("MemberSearch takes nobody of another cluster for a member, and prefer
     addresses: { raftAddress: "a:1", httpAddress: "" },
     join: ["a:1", "a:2", "b:2"],
     callOnce: (address) => {
-      const answer = answers[address];
-      return answer === undefined ? Promise.reject(new Error("silent")) : Promise.resolve(encode(answer));
+      const response = responses[address];
+      return response === undefined ? Promise.reject(new Error("silent")) : Promise.resolve(encode(response));
     },
     transport: { reached: () => [{ id: 4, raftAddress: "b:4" }] },
     known: {

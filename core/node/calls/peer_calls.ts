@@ -3,7 +3,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { type ErrorRecord, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Caller } from "../../base/ports.ts";
-import type { EndedExecutors } from "../../executor/suspects.ts";
+import type { EndedExecutors } from "../../executor/quarantine.ts";
 import type { GroupMethods } from "../../group/group_calls.ts";
 import type { Membership } from "../../raft/membership.ts";
 import type { DatabaseTraffic, MemberTraffic, NewMember, PassedMessage } from "../../service/cluster.ts";
@@ -12,11 +12,11 @@ import type {
   CancelOutcome,
   TransactionOptions,
   TransactionRunOptions,
-  WriteAnswer,
+  WriteResponse,
 } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { QueuedWrite, QueuedWriteState } from "./queued_writes.ts";
-import type { Asker, SelfReport } from "../start/founding.ts";
+import type { Asker, SelfReport } from "../start/bootstrap.ts";
 
 /** Requests and answers by method: those of the group, and those that concern the whole process. */
 export interface PeerMethods extends GroupMethods {
@@ -24,7 +24,7 @@ export interface PeerMethods extends GroupMethods {
   activity: { request: { database: string }; answer: readonly Activity[] | null };
   cancel: { request: { database: string; id: string }; answer: CancelOutcome };
   /** The leader answers when the write is in its queue. */
-  write_queued: { request: Omit<QueuedWrite, "timeoutMs">; answer: WriteAnswer };
+  write_queued: { request: Omit<QueuedWrite, "timeoutMs">; answer: WriteResponse };
   /** What the leader knows of such a write. */
   queued_write: { request: { database: string; key: string }; answer: QueuedWriteState };
   /** How busy the member asked is. */
@@ -34,14 +34,14 @@ export interface PeerMethods extends GroupMethods {
   /** The message of a client, for which the member asked has the state, or leads. */
   pass_on: { request: PassedMessage; answer: Uint8Array };
   /** A transaction of a client of the member that asks. */
-  transaction: { request: TransactionCall; answer: TransactionAnswer };
+  transaction: { request: TransactionCall; answer: TransactionResponse };
   /** Asked of any node by one that belongs to no cluster yet, or looks for a member that has moved. */
   who: { request: Asker; answer: SelfReport };
   /** Asked by a node that is not a member yet. Those of older versions listen only when they are, and name no birth id. */
-  join: { request: NewMember & { birthId?: string }; answer: JoinAnswer };
+  join: { request: NewMember & { birthId?: string }; answer: JoinResponse };
 }
 
-export interface JoinAnswer {
+export interface JoinResponse {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly membership: Membership;
@@ -76,7 +76,7 @@ export interface SentTransactionOptions extends Omit<TransactionOptions, "access
   readonly isReadOnly?: boolean | undefined;
 }
 
-export interface TransactionAnswer {
+export interface TransactionResponse {
   readonly holder: NodeId;
   readonly id: number;
   /** Whether the transaction is still open. After an error it may be. */
@@ -128,7 +128,7 @@ function hasNegativeZero(value: unknown): boolean {
   return !(value instanceof Uint8Array) && Object.values(value).some(hasNegativeZero);
 }
 
-export function decodeAnswer<M extends PeerMethod>(bytes: Uint8Array): PeerMethods[M]["answer"] {
+export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMethods[M]["answer"] {
   return decode(bytes, DECODE) as PeerMethods[M]["answer"];
 }
 

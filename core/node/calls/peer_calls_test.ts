@@ -1,6 +1,6 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import type { Caller } from "../../base/ports.ts";
-import { decodeAnswer, encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
+import { decodeResponse, encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
 
 Deno.test("servePeerCall() carries every kind of parameter and answer unchanged", async () => {
   const integers = [1, -1, 2 ** 40, 2 ** 53 - 1, 9_223_372_036_854_775_807n];
@@ -22,7 +22,7 @@ Deno.test("servePeerCall() carries every kind of parameter and answer unchanged"
     },
   } as unknown as PeerHandlers;
   const bytes = await servePeerCall(handlers, { id: 7 }, "write", encodeRequest<"write">(request, 250));
-  deepStrictEqual(decodeAnswer<"write">(bytes) as unknown, { received: request });
+  deepStrictEqual(decodeResponse<"write">(bytes) as unknown, { received: request });
 });
 
 Deno.test("servePeerCall() refuses a method it lacks, also one every object has", async () => {

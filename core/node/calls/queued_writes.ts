@@ -5,7 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { WriteAnswer, WriteRequest } from "../../service/sql.ts";
+import type { WriteRequest, WriteResponse } from "../../service/sql.ts";
 import { statementsSize } from "../../sql/statement_size.ts";
 import type { MemberCalls } from "./member_calls.ts";
 import { RememberedErrors } from "./remembered_errors.ts";
@@ -30,7 +30,7 @@ export interface QueuedWriteState {
 }
 
 /** Writes of which the leader of a term has said that they do not wait. */
-interface Told {
+interface Announced {
   readonly term: Term;
   /** `all`: too many to remember. */
   names: Set<string> | "all";
@@ -57,7 +57,7 @@ export class QueuedWrites {
   /** What is in progress for each token; see `ownerOf`. */
   readonly #shares = new Map<string, { readonly count: number; readonly bytes: number }>();
   readonly #moving = new Set<Promise<unknown>>();
-  #told: Told = { term: 0, names: new Set() };
+  #reported: Announced = { term: 0, names: new Set() };
   #count = 0;
   #bytes = 0;
   /** Set before the first write: it is made with the handlers, which need this. */
@@ -68,38 +68,38 @@ export class QueuedWrites {
   }
 
   /** Resolves when the write is in the queue. @throws NodeError what refuses it before, such as `queue_full` */
-  async add({ fromTerm, ...request }: QueuedWrite, deadlineMs: Milliseconds): Promise<WriteAnswer> {
+  async add({ fromTerm, ...request }: QueuedWrite, deadlineMs: Milliseconds): Promise<WriteResponse> {
     const { term } = this.#deps.raft;
     if (fromTerm !== undefined) this.#mustTakeOver(request, fromTerm);
     const bytes = statementsSize(request.statements);
-    this.#mustHaveRoom(request, bytes);
+    this.#requireFreeSpace(request, bytes);
     const { promise: isQueued, resolve } = Promise.withResolvers<void>();
-    const answer = this.#deps.writes.write(request, deadlineMs, true, () => {
+    const response = this.#deps.writes.write(request, deadlineMs, true, () => {
       this.#note(request, 1, bytes);
       resolve();
     });
-    await Promise.race([isQueued, answer]);
-    void this.#follow({ ...request, fromTerm: term }, bytes, answer, deadlineMs);
+    await Promise.race([isQueued, response]);
+    void this.#follow({ ...request, fromTerm: term }, bytes, response, deadlineMs);
     return NOTHING_YET;
   }
 
   #mustTakeOver({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
-    const { term, names } = this.#toldInTerm();
-    const isTold = names === "all" || names.has(nameOf(database, idempotencyKey));
+    const { term, names } = this.#announcedInTerm();
+    const isAnnounced = names === "all" || names.has(nameOf(database, idempotencyKey));
     // In the same term it comes from this node, whose leadership is about to move.
-    if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isTold)) return;
+    if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isAnnounced)) return;
     throw new NodeError(
       "timeout",
       "Cannot take the queued write over: its client may have heard that it is not done",
     );
   }
 
-  #toldInTerm(): Told {
+  #announcedInTerm(): Announced {
     const { term } = this.#deps.raft;
-    return this.#told = this.#told.term === term ? this.#told : { term, names: new Set() };
+    return this.#reported = this.#reported.term === term ? this.#reported : { term, names: new Set() };
   }
 
-  #mustHaveRoom(request: WriteRequest, bytes: number): void {
+  #requireFreeSpace(request: WriteRequest, bytes: number): void {
     const { queuedWritesMax: countMax, queuedWritesBytesMax: bytesMax } = LIMITS;
     const own = this.#shares.get(ownerOf(request)) ?? NO_SHARE;
     const fits = this.#bytes === 0 || isWithinFairShare(bytesMax, this.#bytes + bytes, own.bytes);
@@ -128,12 +128,12 @@ export class QueuedWrites {
   async #follow(
     request: QueuedWrite,
     bytes: number,
-    answer: Promise<WriteAnswer>,
+    response: Promise<WriteResponse>,
     deadlineMs: Milliseconds,
   ): Promise<void> {
     const { database, idempotencyKey: key = "" } = request;
     try {
-      await answer;
+      await response;
       this.#failed.delete(database, key);
     } catch (error) {
       const isOpen = error instanceof NodeError && (error.code === "not_leader" || error.mayHaveCommitted);
@@ -167,8 +167,10 @@ export class QueuedWrites {
     const { writes } = this.#deps;
     const name = nameOf(database, key);
     if (this.#waiting.has(name) || writes.hasKey(database, key)) return { isWaiting: true };
-    const told = this.#toldInTerm();
-    if (told.names !== "all" && told.names.add(name).size > LIMITS.queuedFailuresMax) told.names = "all";
+    const reported = this.#announcedInTerm();
+    if (reported.names !== "all" && reported.names.add(name).size > LIMITS.queuedFailuresMax) {
+      reported.names = "all";
+    }
     const error = this.#failed.get(database, key);
     // The write may be in the log, though nobody waits for it any more.
     await writes.confirmTip(deadlineMs);

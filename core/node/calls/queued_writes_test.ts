@@ -2,12 +2,12 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../base/errors.ts";
 import type { NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { WriteAnswer, WriteRequest } from "../../service/sql.ts";
+import type { WriteRequest, WriteResponse } from "../../service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { type QueuedWrite, QueuedWrites } from "./queued_writes.ts";
 
-const ANSWER: WriteAnswer = {
+const RESPONSE: WriteResponse = {
   fields: { format: "json", count: 0, bytes: new Uint8Array(0) },
   index: 1,
   replayed: false,
@@ -21,9 +21,9 @@ function request(key: string, sql = "DELETE FROM t WHERE id = 1"): WriteRequest 
 
 /** A writer that queues everything, and finishes when it is told to. */
 function slowWriter() {
-  const ends: PromiseWithResolvers<WriteAnswer>[] = [];
+  const ends: PromiseWithResolvers<WriteResponse>[] = [];
   const write = (_request: unknown, _deadline: number, _isPassedOn: boolean, onQueued = () => {}) => {
-    const end = Promise.withResolvers<WriteAnswer>();
+    const end = Promise.withResolvers<WriteResponse>();
     ends.push(end);
     onQueued();
     return end.promise;
@@ -43,7 +43,7 @@ Deno.test("QueuedWrites refuses what comes faster than it is written, until ther
   await rejects(async () => {
     for (let i = 0; i < 2; i++) await queued.add(request(`late${i}`, large), 1);
   }, { code: "queue_full" });
-  ends[0]?.resolve(ANSWER);
+  ends[0]?.resolve(RESPONSE);
   await ends[0]?.promise;
   await Promise.resolve();
   await queued.add(request("next", large), 1);
@@ -59,7 +59,7 @@ Deno.test("QueuedWrites tells why a write failed, until one with the same key su
   const { isWaiting, error } = await queued.stateOf("main", "k", 1);
   deepStrictEqual([isWaiting, error?.code], [false, "sql_error"]);
   await queued.add(request("k"), 1);
-  ends[1]?.resolve(ANSWER);
+  ends[1]?.resolve(RESPONSE);
   await settled();
   strictEqual((await queued.stateOf("main", "k", 1)).error, undefined);
 });
@@ -70,7 +70,7 @@ Deno.test("QueuedWrites hands what was not logged to the next leader", async () 
   queued.calls = {
     atLeader: (method, sent) => {
       passed.push([method, (sent as QueuedWrite).idempotencyKey, (sent as QueuedWrite).fromTerm]);
-      return Promise.resolve(ANSWER as never);
+      return Promise.resolve(RESPONSE as never);
     },
   };
   await queued.add(request("k"), 1);
@@ -84,16 +84,16 @@ Deno.test("QueuedWrites hands what was not logged to the next leader", async () 
 Deno.test("QueuedWrites takes over from the leader before only, and nothing that was reported as not done", async () => {
   const { raft, queued } = slowWriter();
   const handOver = (key: string, fromTerm: number) => queued.add({ ...request(key), fromTerm }, 1);
-  const refused = { message: /may have heard that it is not done/ };
+  const rejected = { message: /may have heard that it is not done/ };
   Object.assign(raft, { term: 4, termBefore: 2 });
   await queued.stateOf("main", "asked", 1);
-  await rejects(handOver("asked", 2), refused);
-  await rejects(handOver("other", 1), refused);
+  await rejects(handOver("asked", 2), rejected);
+  await rejects(handOver("other", 1), rejected);
   await handOver("other", 2);
   // Its client may send it again.
   await queued.add(request("asked"), 1);
   for (let i = 0; i < LIMITS.queuedFailuresMax; i++) await queued.stateOf("main", `k${i}`, 1);
-  await rejects(handOver("third", 2), refused);
+  await rejects(handOver("third", 2), rejected);
   Object.assign(raft, { term: 5, termBefore: 4 });
   await handOver("third", 4);
 });

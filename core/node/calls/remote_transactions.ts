@@ -9,7 +9,7 @@ import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
 import type { MemberCalls } from "./member_calls.ts";
 import { explainCall } from "./older_leader.ts";
-import type { SentStatement, TransactionAnswer, TransactionCall } from "./peer_calls.ts";
+import type { SentStatement, TransactionCall, TransactionResponse } from "./peer_calls.ts";
 
 type BeginCall = Extract<TransactionCall, { step: "begin" }>;
 
@@ -52,7 +52,7 @@ export class HeldTransactions {
   }
 
   /** Errors of a transaction that has begun are part of the answer. */
-  async answer(call: TransactionCall, timeoutMs: Milliseconds, from: NodeId): Promise<TransactionAnswer> {
+  async answer(call: TransactionCall, timeoutMs: Milliseconds, from: NodeId): Promise<TransactionResponse> {
     if (call.step === "begin") {
       const name = `${from} ${call.key}`;
       const stop = new AbortController();
@@ -62,15 +62,15 @@ export class HeldTransactions {
     const { id = 0 } = call;
     if (call.step === "stop" && id === 0) this.#beginning.get(`${from} ${call.key}`)?.abort();
     const held = this.#held.get(id);
-    if (held === undefined) return { ...this.#answerFor(id), error: toErrorRecord(rolledBack()) };
+    if (held === undefined) return { ...this.#responseFor(id), error: toErrorRecord(rolledBack()) };
     this.#held.delete(id);
     this.#held.set(id, held);
     held.usedMs = this.#clock.nowMs();
     try {
       const result = await this.#take(call, held, timeoutMs);
-      return { ...this.#answerFor(id, held.transaction), ...result };
+      return { ...this.#responseFor(id, held.transaction), ...result };
     } catch (error) {
-      return { ...this.#answerFor(id, held.transaction), error: toErrorRecord(error) };
+      return { ...this.#responseFor(id, held.transaction), error: toErrorRecord(error) };
     } finally {
       if (!held.transaction.isOpen) this.#held.delete(id);
     }
@@ -80,7 +80,7 @@ export class HeldTransactions {
     call: Exclude<TransactionCall, { step: "begin" }>,
     held: Held,
     timeoutMs: Milliseconds,
-  ): Promise<Pick<TransactionAnswer, "fields" | "index">> {
+  ): Promise<Pick<TransactionResponse, "fields" | "index">> {
     const { transaction, stop } = held;
     switch (call.step) {
       case "run":
@@ -104,7 +104,7 @@ export class HeldTransactions {
     timeoutMs: Milliseconds,
     from: NodeId,
     stop: AbortController,
-  ): Promise<TransactionAnswer> {
+  ): Promise<TransactionResponse> {
     await this.#dropForgotten();
     const { remoteTransactionsMax: value } = LIMITS;
     const { tokenId } = own;
@@ -128,7 +128,7 @@ export class HeldTransactions {
     const id = this.#lastId += 1;
     const held = { from, transaction, stop, usedMs, tokenId };
     this.#held.set(id, held);
-    if (first === undefined) return this.#answerFor(id, transaction);
+    if (first === undefined) return this.#responseFor(id, transaction);
     try {
       return await this.answer({ step: "run", id, ...first }, timeoutMs, from);
     } finally {
@@ -155,7 +155,7 @@ export class HeldTransactions {
     }
   }
 
-  #answerFor(id: number, transaction?: Transaction): TransactionAnswer {
+  #responseFor(id: number, transaction?: Transaction): TransactionResponse {
     const { isOpen = false, shownIndex: index } = transaction ?? {};
     return { holder: this.#nodeId, id, isOpen, index };
   }
@@ -176,7 +176,7 @@ export class RemoteTransaction implements Transaction {
   readonly #deps: RemoteTransactionDeps;
   readonly #beginning: BeginCall;
   /** The leader's last answer. */
-  #last: TransactionAnswer | undefined;
+  #last: TransactionResponse | undefined;
   #hasBegun = false;
   #isOpen = true;
 
@@ -249,7 +249,7 @@ export class RemoteTransaction implements Transaction {
   }
 
   /** @param first what it begins with; members of older versions leave it out of their answer */
-  async #begin(first: SentStatement | undefined, timeoutMs: Milliseconds): Promise<TransactionAnswer> {
+  async #begin(first: SentStatement | undefined, timeoutMs: Milliseconds): Promise<TransactionResponse> {
     if (!this.#isOpen) throw rolledBack();
     const { calls, clock } = this.#deps;
     this.#hasBegun = true;
@@ -270,7 +270,7 @@ export class RemoteTransaction implements Transaction {
   async #ask(
     callFor: (id: number) => TransactionCall,
     timeoutMs: Milliseconds,
-  ): Promise<TransactionAnswer> {
+  ): Promise<TransactionResponse> {
     if (this.#last === undefined) throw rolledBack();
     const { holder, id } = this.#last;
     const call = callFor(id);
@@ -283,10 +283,10 @@ export class RemoteTransaction implements Transaction {
     return this.#read(this.#last);
   }
 
-  #read(answer: TransactionAnswer): TransactionAnswer {
-    if (!answer.isOpen) this.#isOpen = false;
-    if (answer.error !== undefined) throw fromErrorRecord(answer.error);
-    return answer;
+  #read(response: TransactionResponse): TransactionResponse {
+    if (!response.isOpen) this.#isOpen = false;
+    if (response.error !== undefined) throw fromErrorRecord(response.error);
+    return response;
   }
 
   /** Where the holder does not answer, its time limits end the transaction. */
@@ -301,10 +301,10 @@ export class RemoteTransaction implements Transaction {
     if (!this.#hasBegun) return;
     const { calls, clock, key } = this.#deps;
     const call = { step: "stop", id: this.#last?.id, key } as const;
-    const told = this.#last === undefined
+    const reported = this.#last === undefined
       ? calls.atLeader("transaction", call, clock.nowMs() + STOP_MS_MAX)
       : calls.to(this.#last.holder, "transaction", call);
-    await told.catch(() => {});
+    await reported.catch(() => {});
   }
 }
 

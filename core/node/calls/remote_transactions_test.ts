@@ -31,8 +31,8 @@ function makeOlder(cluster: NodeCluster, id: number): void {
   const { transaction } = handlers;
   handlers.transaction = async (call, ...rest) => {
     const isBegin = call.step === "begin";
-    const answer = await transaction(isBegin ? { ...call, first: undefined, key: 0 } : call, ...rest);
-    return call.step === "commit" ? answer : { ...answer, index: undefined };
+    const response = await transaction(isBegin ? { ...call, first: undefined, key: 0 } : call, ...rest);
+    return call.step === "commit" ? response : { ...response, index: undefined };
   };
 }
 

@@ -8,7 +8,7 @@ import {
   type NodeIdentity,
   writeNodeIdentity,
 } from "../../log/node_identity.ts";
-import { LOG_FOLDER } from "../../log/segment_header.ts";
+import { LOG_DIRECTORY } from "../../log/segment_header.ts";
 import {
   type Asker,
   isOutdated,
@@ -17,10 +17,10 @@ import {
   type Reports,
   type SelfReport,
   type Undecided,
-} from "./founding.ts";
+} from "./bootstrap.ts";
 import { noteFirstRelease } from "./first_release.ts";
 import {
-  decodeAnswer,
+  decodeResponse,
   encodeRequest,
   type PeerMethod,
   type PeerMethods,
@@ -45,7 +45,7 @@ const WHO_MS_MAX = 2_000;
 const JOIN_MS_MAX = 10_000;
 /** Between two rounds of questions. */
 const PAUSE_MS = 200;
-const TELL_AFTER_MS = 1_000;
+const REPORT_AFTER_MS = 1_000;
 /** A follower names the leader; leadership may move meanwhile. */
 const HOPS_MAX = 2;
 /** Many more than ask during one round. */
@@ -56,7 +56,7 @@ type Place = Pick<NodeIdentity, "clusterId" | "nodeId" | "peers">;
 
 /**
  * The first start of a node, until it is a member: it asks the nodes it was told of who they are, answers the same question,
- * and does what `founding.ts` says. It listens all the while, so no cluster gets a member that cannot be reached.
+ * and does what `bootstrap.ts` says. It listens all the while, so no cluster gets a member that cannot be reached.
  */
 export class FirstStart {
   readonly #options: FirstStartOptions;
@@ -67,7 +67,7 @@ export class FirstStart {
   #askers: Asker[] = [];
   /** See `nextStep`. */
   readonly #savers = new Set<string>();
-  #waiting = { reason: "", sinceMs: 0, isTold: false };
+  #waiting = { reason: "", sinceMs: 0, isAnnounced: false };
 
   constructor(options: FirstStartOptions) {
     this.#options = options;
@@ -96,7 +96,7 @@ export class FirstStart {
         continue;
       }
       if (step.kind === "begin") return await this.#become(birthId, await this.#begin(birthId, step.first));
-      if (step.kind === "wait") this.#tell(step.reason);
+      if (step.kind === "wait") this.#notify(step.reason);
       const place = step.kind === "join" ? await this.#joinThrough(step.addresses, own.self) : undefined;
       if (place !== undefined) {
         if ([...reports.values()].some(isOfFirstRelease)) await noteFirstRelease(this.#options.disk);
@@ -124,7 +124,7 @@ export class FirstStart {
   async #askAll(own: Undecided): Promise<Reports> {
     const { raftAddress, birthId } = own.self;
     const first = own.kind === "founding" ? own.first : undefined;
-    const addresses = first?.founders.map((founder) => founder.raftAddress) ?? this.#join;
+    const addresses = first?.founders.map((initialNode) => initialNode.raftAddress) ?? this.#join;
     const asker = { raftAddress, birthId, founds: first?.clusterId };
     this.#askers = [];
     const reports = await Promise.all(
@@ -158,7 +158,7 @@ export class FirstStart {
         } catch (error) {
           const { message, details } = mustBePassing(address, error);
           address = details.leader;
-          if (address === undefined) this.#tell(`the members give this node no place yet: ${message}`);
+          if (address === undefined) this.#notify(`the members give this node no place yet: ${message}`);
         }
       }
     }
@@ -172,7 +172,7 @@ export class FirstStart {
     timeoutMs: Milliseconds,
   ): Promise<PeerMethods[M]["answer"]> {
     const body = encodeRequest<M>(request, timeoutMs);
-    return decodeAnswer<M>(await this.#options.callOnce(address, method, body, timeoutMs));
+    return decodeResponse<M>(await this.#options.callOnce(address, method, body, timeoutMs));
   }
 
   async #save(birthId: string, first: FirstMembership | undefined): Promise<Undecided> {
@@ -194,14 +194,14 @@ export class FirstStart {
     await beginGroup({ clusterId, disk, events }, new TextEncoder().encode(entry));
     events.event("cluster_founded", { clusterId, nodes: founders.length });
     const members = founders.map(({ raftAddress }, at) => ({ id: at + 1, raftAddress }));
-    const nodeId = founders.findIndex((founder) => founder.birthId === birthId) + 1;
+    const nodeId = founders.findIndex((initialNode) => initialNode.birthId === birthId) + 1;
     return { clusterId, nodeId, peers: members.filter(({ id }) => id !== nodeId) };
   }
 
   /** Before a founding is forgotten: a crash in `#begin` may have left the first entry of that cluster, and nothing else. */
   #removeLog(): void {
     const { disk } = this.#options;
-    for (const name of disk.list(LOG_FOLDER)) disk.remove(`${LOG_FOLDER}/${name}`);
+    for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
   }
 
   async #become(birthId: string, place: Place): Promise<NodeIdentity> {
@@ -213,14 +213,14 @@ export class FirstStart {
   }
 
   /** What passes by itself is not worth a line in the log. */
-  #tell(reason: string): void {
+  #notify(reason: string): void {
     const { clock, events, onWait } = this.#options;
     if (reason !== this.#waiting.reason) {
-      this.#waiting = { reason, sinceMs: clock.nowMs(), isTold: false };
+      this.#waiting = { reason, sinceMs: clock.nowMs(), isAnnounced: false };
       onWait?.(reason);
     }
-    if (this.#waiting.isTold || clock.nowMs() - this.#waiting.sinceMs < TELL_AFTER_MS) return;
-    this.#waiting.isTold = true;
+    if (this.#waiting.isAnnounced || clock.nowMs() - this.#waiting.sinceMs < REPORT_AFTER_MS) return;
+    this.#waiting.isAnnounced = true;
     events.event("waits_for_cluster", { reason });
   }
 }

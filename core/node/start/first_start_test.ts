@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { NODE_IDENTITY_PATH, type NodeIdentity, readNodeIdentity } from "../../log/node_identity.ts";
 import { FirstStart } from "./first_start.ts";
-import type { SelfReport } from "./founding.ts";
+import type { SelfReport } from "./bootstrap.ts";
 import { servePeerCall } from "../calls/peer_calls.ts";
 
 const OWN = "127.0.0.1:7001";
@@ -16,7 +16,7 @@ async function found(disk: SimDisk, birthId: string): Promise<NodeIdentity> {
   const self = { raftAddress: OTHER, httpAddress: "127.0.0.1:4002", birthId };
   const other = (): SelfReport => {
     const first = readNodeIdentity(disk)?.first;
-    return first?.founders.some((founder) => founder.birthId === birthId)
+    return first?.founders.some((initialNode) => initialNode.birthId === birthId)
       ? { kind: "founding", self, first }
       : { kind: "empty", self, join: [OWN, OTHER] };
   };

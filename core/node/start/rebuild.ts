@@ -6,7 +6,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { CallOnce, Clock, Disk, EventSink } from "../../base/ports.ts";
-import type { DamageError } from "../../log/damage.ts";
+import type { DamageError } from "../../log/corruption.ts";
 import type { HardStateFile } from "../../log/hard_state.ts";
 import { clusterIdBytes } from "../../log/node_identity.ts";
 import { LogRepair } from "../../log/repair_log.ts";
@@ -15,7 +15,7 @@ import { readCatalog } from "../../pages/catalog.ts";
 import { databaseFile, nameInFile } from "../../pages/checkpoint_meta.ts";
 import type { StoredCheckpoint } from "../../pages/page_store.ts";
 import { newestPublished, readCheckpoints } from "../../group/storage/checkpoints.ts";
-import { decodeAnswer, encodeRequest } from "../calls/peer_calls.ts";
+import { decodeResponse, encodeRequest } from "../calls/peer_calls.ts";
 import type { NewMember } from "../../service/cluster.ts";
 import { type OwnPages, SnapshotFetch } from "../../group/storage/snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, writeManifest } from "../../group/storage/snapshot_files.ts";
@@ -41,12 +41,12 @@ const RETRY_MS = 500;
 export async function rebuild(
   options: RebuildOptions,
   hardState: HardStateFile,
-  damage: DamageError,
+  corruption: DamageError,
 ): Promise<void> {
   const { disk, events, clock, clusterId, addresses: { raftAddress: own } } = options;
   const peers = [...new Set([...options.peers, ...options.join])].filter((address) => address !== own);
-  if (peers.length === 0) throw damage;
-  events.event("log_damaged", { reason: damage.message, highestIndex: damage.highestIndex });
+  if (peers.length === 0) throw corruption;
+  events.event("log_damaged", { reason: corruption.message, highestIndex: corruption.highestIndex });
   const base = hardState.base ?? LOG_BEGIN;
   const publishedIndex = newestPublished(readCheckpoints(disk), readCatalog(disk));
   const repair = new LogRepair(disk, { clusterId: clusterIdBytes(clusterId), base, publishedIndex });
@@ -57,7 +57,7 @@ export async function rebuild(
       if (await repair.run((index) => askForEntry(options, address, index))) {
         return events.event("log_repaired", { address });
       }
-      const manifest = await fetchFrom(options, address, damage.highestIndex);
+      const manifest = await fetchFrom(options, address, corruption.highestIndex);
       await writeManifest(disk, manifest);
       await placeSnapshot(disk, hardState, manifest);
       events.event("log_rebuilt", { index: manifest.metadata.index, databases: manifest.staged.length });
@@ -77,7 +77,7 @@ async function mustBeOfCluster(
   address: string,
 ): Promise<void> {
   const request = encodeRequest<"who">({ raftAddress, birthId: "" }, CALL_MS_MAX);
-  const report = decodeAnswer<"who">(await callOnce(address, "who", request, CALL_MS_MAX));
+  const report = decodeResponse<"who">(await callOnce(address, "who", request, CALL_MS_MAX));
   if (report.kind === "member" && report.clusterId === clusterId) return;
   throw new NodeError(
     "no_leader",
@@ -88,7 +88,7 @@ async function mustBeOfCluster(
 /** An entry as the member at this address has it: nobody has to lead for that. */
 async function askForEntry({ callOnce }: RebuildOptions, address: string, index: LogIndex) {
   const request = encodeRequest<"log_entry">({ index }, CALL_MS_MAX);
-  return decodeAnswer<"log_entry">(await callOnce(address, "log_entry", request, CALL_MS_MAX));
+  return decodeResponse<"log_entry">(await callOnce(address, "log_entry", request, CALL_MS_MAX));
 }
 
 function fetchFrom(options: RebuildOptions, address: string, atLeast: number): Promise<Manifest> {
@@ -99,7 +99,7 @@ function fetchFrom(options: RebuildOptions, address: string, atLeast: number): P
     events,
     member: nodeId,
     call: async (method, request) =>
-      decodeAnswer(await callOnce(address, method, encodeRequest(request, CALL_MS_MAX), CALL_MS_MAX)),
+      decodeResponse(await callOnce(address, method, encodeRequest(request, CALL_MS_MAX), CALL_MS_MAX)),
     isCurrent: ({ id, name, index }) => {
       const own = checkpoints.get(id);
       return Promise.resolve(

@@ -6,12 +6,12 @@ import { drawSuccessorId } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, LogPosition, NodeId, Term } from "../../base/ids.ts";
 import type { Disk, Random } from "../../base/ports.ts";
-import { type DamagedRange, DamageError } from "../../log/damage.ts";
+import { type CorruptRange, DamageError } from "../../log/corruption.ts";
 import { decodeState, HARD_STATE_PATH, HardStateFile } from "../../log/hard_state.ts";
 import { type NodeIdentity, readNodeIdentity, writeNodeIdentity } from "../../log/node_identity.ts";
 import { recoverLog, type RecoveryReport } from "../../log/recovery.ts";
 import { readWholeFile } from "../../log/replace_file.ts";
-import { LOG_BEGIN, LOG_FOLDER } from "../../log/segment_header.ts";
+import { LOG_BEGIN, LOG_DIRECTORY } from "../../log/segment_header.ts";
 import { SegmentReader } from "../../log/segment_reader.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
 import { type CatalogDatabase, readCatalog, toCatalog, writeCatalog } from "../../pages/catalog.ts";
@@ -47,7 +47,7 @@ export interface RecoveryPlan {
   /** Known here to be committed. Entries behind it are kept: clients may have been told that they were. */
   readonly commitIndex: LogIndex;
   /** Entries that cannot be read. */
-  readonly damaged: readonly DamagedRange[];
+  readonly damaged: readonly CorruptRange[];
   readonly databases: readonly RecoveredDatabase[];
   /** Members that do not belong to the new cluster. */
   readonly cutOff: readonly Member[];
@@ -83,7 +83,7 @@ export interface Remains {
  */
 export async function readRemains(disk: Disk): Promise<Remains> {
   const identity = mustBeMember(disk);
-  disk.makeDirectory(LOG_FOLDER);
+  disk.makeDirectory(LOG_DIRECTORY);
   await finishRenames(disk);
   const state = readState(disk);
   const checkpoints = readCheckpoints(disk);
@@ -96,7 +96,7 @@ export async function readRemains(disk: Disk): Promise<Remains> {
   const onEntry = (entry: Entry, bodyPosition: LogPosition) => salvage.take(entry, bodyPosition);
   const { segments } = await recoverLog(disk, { ...log, onEntry, takesAll: true });
   const known = Math.max(log.base.index, newestPublished(checkpoints, catalog));
-  const damaged = damagedIn(report, log.base.index, known);
+  const damaged = corruptIn(report, log.base.index, known);
   const lastIndex = Math.max(known, damaged.length === 0 ? report.lastIndex : report.highestIndex);
   store.publish(lastIndex);
   const { membership, lastTerm } = salvage;
@@ -186,8 +186,8 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
   const term = Math.max(hardState.value.term, lastTerm) + 1;
   await hardState.save({ term, vote: 0 });
   await hardState.saveBase({ index, term, hash: 0, membership: encodeMembership(alone) });
-  for (const name of disk.list(LOG_FOLDER)) disk.remove(`${LOG_FOLDER}/${name}`);
-  await disk.syncDirectory(LOG_FOLDER);
+  for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
+  await disk.syncDirectory(LOG_DIRECTORY);
 }
 
 /** Says line by line what will be there, what is lost, and what to do about it. */
@@ -241,9 +241,9 @@ class Salvage {
   readonly #store: PageStore;
   /** Branches without files whose first pages cannot be had. */
   readonly lost = new Set<Database>();
-  readonly #breaks: readonly DamagedRange[];
+  readonly #breaks: readonly CorruptRange[];
 
-  constructor(store: PageStore, breaks: readonly DamagedRange[], base: SnapshotMetadata | undefined) {
+  constructor(store: PageStore, breaks: readonly CorruptRange[], base: SnapshotMetadata | undefined) {
     this.#store = store;
     this.#breaks = breaks;
     this.membership = base === undefined ? EMPTY_MEMBERSHIP : decodeMembership(base.membership);
@@ -286,11 +286,11 @@ function inFile({ id, checkpoint }: Database): LogIndex {
 }
 
 /** Whether one of the entries behind `after`, up to `through`, is missing. */
-function lacks(missing: readonly DamagedRange[], after: LogIndex, through: LogIndex): boolean {
+function lacks(missing: readonly CorruptRange[], after: LogIndex, through: LogIndex): boolean {
   return missing.some(({ fromIndex, toIndex }) => toIndex > after && fromIndex <= through);
 }
 
-function describe(database: Database, damaged: readonly DamagedRange[]): RecoveredDatabase {
+function describe(database: Database, damaged: readonly CorruptRange[]): RecoveredDatabase {
   const { name, published, checkpoint: { index, copiedThrough = index } } = database;
   const isTorn = copiedThrough > index && lacks(damaged, index, copiedThrough);
   const isCut = lacks(damaged, inFile(database), Infinity);
@@ -298,10 +298,15 @@ function describe(database: Database, damaged: readonly DamagedRange[]): Recover
 }
 
 /** @param known what the `.db` files hold: a log that ends before has lost its end without a trace */
-function damagedIn(report: RecoveryReport, base: LogIndex, known: LogIndex): readonly DamagedRange[] {
+function corruptIn(report: RecoveryReport, base: LogIndex, known: LogIndex): readonly CorruptRange[] {
   const { damaged, lastIndex } = report;
   if (damaged.length > 0 || Math.max(lastIndex, base) >= known) return damaged;
-  return [{ segment: LOG_FOLDER, fromIndex: lastIndex + 1, toIndex: known, why: "the log ends before them" }];
+  return [{
+    segment: LOG_DIRECTORY,
+    fromIndex: lastIndex + 1,
+    toIndex: known,
+    why: "the log ends before them",
+  }];
 }
 
 /** A file whose database was created by an entry that cannot be read: nobody else will ever say what it is. */

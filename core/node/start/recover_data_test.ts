@@ -12,8 +12,8 @@ import { readRemains, recoverData, type RecoveryPlan } from "./recover_data.ts";
 const INSERT = "INSERT INTO t (bytes) VALUES (randomblob(3000))";
 
 /** Names and checksums of all files below a folder. */
-function filesIn(disk: SimDisk, folder: string): [string, number][] {
-  return disk.list(folder).map((name) => [name, crc32(disk.contentOf(`${folder}/${name}`))]);
+function filesIn(disk: SimDisk, directory: string): [string, number][] {
+  return disk.list(directory).map((name) => [name, crc32(disk.contentOf(`${directory}/${name}`))]);
 }
 
 /** Three members with 30 rows, ten of them in the log only, whose processes have ended. */
@@ -64,7 +64,7 @@ Deno.test("recoverData() makes a cluster of one member that has lost the others,
 
 /** One member alone with a damaged log. @param damage gets the newest segment and the bytes of it in use */
 async function recoveredAlone(
-  damage: (disk: SimDisk, path: string, used: number) => void,
+  corruption: (disk: SimDisk, path: string, used: number) => void,
 ): Promise<{ plan: RecoveryPlan; rows: unknown[][] }> {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));
@@ -74,7 +74,7 @@ async function recoveredAlone(
   cluster.crash(1);
   const { disk } = cluster.member(1);
   const path = `raft/log/${disk.list("raft/log").at(-1)}`;
-  damage(disk, path, disk.contentOf(path).findLastIndex((byte) => byte !== 0));
+  corruption(disk, path, disk.contentOf(path).findLastIndex((byte) => byte !== 0));
   await rejects(cluster.boot(1), /walraft recover/);
   const remains = await readRemains(disk);
   await recoverData(disk, remains, new SeededRandom(1));
@@ -130,12 +130,16 @@ Deno.test("recoverData() may be interrupted anywhere: the node does not start, a
     const { state, clusterId } = readNodeIdentity(copy) as NodeIdentity;
     if (state === "member" && clusterId === readNodeIdentity(disk)?.clusterId) {
       // It may still go on in its old cluster.
-      for (const folder of ["db", "raft/log"]) deepStrictEqual(filesIn(copy, folder), filesIn(disk, folder));
+      for (const directory of ["db", "raft/log"]) {
+        deepStrictEqual(filesIn(copy, directory), filesIn(disk, directory));
+      }
       continue;
     }
     if (state === "recovering") await recoverData(copy, await readRemains(copy), new SeededRandom(3));
     strictEqual(readNodeIdentity(copy)?.state, "member");
-    for (const folder of ["db", "raft/log"]) deepStrictEqual(filesIn(copy, folder), filesIn(whole, folder));
+    for (const directory of ["db", "raft/log"]) {
+      deepStrictEqual(filesIn(copy, directory), filesIn(whole, directory));
+    }
   }
   await writeNodeIdentity(disk, { ...(readNodeIdentity(disk) as NodeIdentity), state: "recovering" });
   await rejects(cluster.boot(2), /walraft recover was interrupted/);

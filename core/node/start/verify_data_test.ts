@@ -38,10 +38,10 @@ Deno.test("verifyData() names what is damaged", async () => {
         new TextEncoder().encode('{"nodeId":1,"index":7,"reason":"hash_differs","theirs":{"2":{}}}'),
       )],
   ];
-  for (const [what, damage] of cases) {
+  for (const [what, corruption] of cases) {
     const disk = await stoppedDisk();
-    damage(disk);
-    const damaged = (await verifyData(disk)).filter(({ state }) => state === "damaged");
-    ok(damaged.some((finding) => finding.what.startsWith(what)), `${what}: ${JSON.stringify(damaged)}`);
+    corruption(disk);
+    const corrupt = (await verifyData(disk)).filter(({ state }) => state === "damaged");
+    ok(corrupt.some((finding) => finding.what.startsWith(what)), `${what}: ${JSON.stringify(corrupt)}`);
   }
 });

@@ -29,9 +29,9 @@ export function countedTransaction(
     },
     async commit(timeoutMs) {
       const startMs = counts.nowMs();
-      const answer = await transaction.commit(timeoutMs);
+      const response = await transaction.commit(timeoutMs);
       if (hasWriter) counts.write(startMs);
-      return answer;
+      return response;
     },
   });
 }

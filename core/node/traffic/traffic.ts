@@ -7,7 +7,7 @@ import type { OwnTraffic } from "../calls/peer_calls.ts";
 import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
-import type { MemberOptions } from "../member_options.ts";
+import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { CallSeries, DatabaseTraffic, MemberTraffic, TrafficReport } from "../../service/cluster.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
@@ -16,7 +16,7 @@ import { type CallSummary, CallTimes } from "./call_times.ts";
 import { countedPageWriter, countedTransaction, type Counts } from "./counted_transaction.ts";
 
 export interface TrafficDeps
-  extends Pick<MemberOptions, "nodeId" | "clock" | "tickMs" | "disk" | "memoryBytes"> {
+  extends Pick<NodeRuntimeOptions, "nodeId" | "clock" | "tickMs" | "disk" | "memoryBytes"> {
   readonly store: Pick<PageStore, "find" | "visible">;
   readonly log: Pick<Log, "bytes">;
   readonly known: Pick<KnownMembers, "current" | "isSpare">;
@@ -134,11 +134,11 @@ export class Traffic {
     const members: MemberTraffic[] = [];
     const databases = new Map<string, DatabaseTraffic>();
     await Promise.all(known.current.members.map(async ({ id }) => {
-      const answer = id === nodeId
+      const response = id === nodeId
         ? this.here()
         : await remote.to(id, "traffic", {}, ASK_TICKS_MAX * tickMs).catch(() => undefined);
-      if (answer === undefined) return void silent.push(id);
-      const { databases: own, ...member } = answer;
+      if (response === undefined) return void silent.push(id);
+      const { databases: own, ...member } = response;
       members.push({ id, ...member });
       for (const { name, reads, writes } of own) {
         const other = databases.get(name) ?? { reads: 0, writes: 0 };

@@ -217,9 +217,9 @@ Deno.test("compareDatabases() finds what joins find, in any number of pieces", a
     const { tables: [table], unlisted } = await files.count(draw.pick([0, 3, 100]));
     const rows: RowDiff[] = [...table!.rows];
     for (let [start] = unlisted; start !== undefined;) {
-      const piece = await files.run({ kind: "list", start });
-      rows.push(..."rows" in piece.answer ? piece.answer.rows : []);
-      [start] = piece.unlisted;
+      const chunk = await files.run({ kind: "list", start });
+      rows.push(..."rows" in chunk.answer ? chunk.answer.rows : []);
+      [start] = chunk.unlisted;
     }
     const where = `seed ${seed}\n${from}\n${to}`;
     deepStrictEqual(table!.columns.toSorted(), columnsOf(x, y), where);

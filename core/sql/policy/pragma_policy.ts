@@ -95,7 +95,7 @@ const OFF = /^(?:0|off|no|false)$/i;
  * Settings that programs ask for when they open a database, and that hold here anyway or would change nothing that anybody could
  * see: the values that are taken, and the query whose answer is that of SQLite with such a setting. "" stands for no value.
  */
-const SETTLED: Readonly<Record<string, readonly [values: RegExp, answer: string]>> = {
+const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: string]>> = {
   journal_mode: [/^(wal)?$/i, "SELECT 'wal' AS journal_mode"],
   foreign_keys: [/^([1-9]\d*|on|yes|true)$/i, "SELECT 1 AS foreign_keys WHERE 0"],
   // sqlite-wasm has no such PRAGMA. The bytes of a text tell, once the schema is read.
@@ -143,12 +143,12 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, answer: string]
 /** The query that stands for a PRAGMA which would change nothing; undefined for every other text. */
 export function settledPragma(sql: string): string | undefined {
   const [, name = "", value = ""] = SETTING.exec(sql) ?? [];
-  const [values, answer] = SETTLED[name.toLowerCase()] ?? [];
-  return values?.test(value) ? answer?.replace("$value", value) : undefined;
+  const [values, response] = SETTLED[name.toLowerCase()] ?? [];
+  return values?.test(value) ? response?.replace("$value", value) : undefined;
 }
 
 /** Why the PRAGMA is refused; undefined when it is allowed. */
-export function refusePragma(name: string, argument: string): string | undefined {
+export function rejectPragma(name: string, argument: string): string | undefined {
   const pragma = name.toLowerCase();
   if (REPORTING.has(pragma) || CHANGING.has(pragma)) return undefined;
   if (argument === "" && REPORTING_WITHOUT_ARGUMENT.has(pragma)) return undefined;

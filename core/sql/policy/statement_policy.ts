@@ -1,5 +1,5 @@
 import type { Authorizer, AuthorizerVerdict } from "../engine.ts";
-import { refusePragma } from "./pragma_policy.ts";
+import { rejectPragma } from "./pragma_policy.ts";
 
 /** Authorizer actions (https://sqlite.org/c3ref/c_alter_table.html). */
 const Action = {
@@ -114,7 +114,7 @@ type Mode = "user" | "transaction" | "internal" | "vacuum";
  */
 export class StatementPolicy {
   #mode: Mode = "user";
-  #refusal: string | undefined;
+  #rejection: string | undefined;
   #hasAccess = false;
   #adds = false;
   #changesSchema = false;
@@ -136,26 +136,26 @@ export class StatementPolicy {
     this.#hasInner ||= inner !== "";
     this.#isPragma ||= action === Action.pragma;
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
-    const refusal = this.#refuse(action, first, second, database);
-    if (refusal === undefined) return "allow";
-    this.#refusal ??= refusal;
+    const rejection = this.#reject(action, first, second, database);
+    if (rejection === undefined) return "allow";
+    this.#rejection ??= rejection;
     return "deny";
   };
 
-  #refuse(action: number, first: string, second: string, database: string): string | undefined {
-    if (this.#mode === "vacuum") return refuseInVacuum(action, first);
+  #reject(action: number, first: string, second: string, database: string): string | undefined {
+    if (this.#mode === "vacuum") return rejectInVacuum(action, first);
     if (this.#mode === "transaction") {
       if (action === Action.savepoint) return isReservedName(second) ? reserved(second) : undefined;
       if (action === Action.transaction) {
         return `the transaction is ended by the calls for it, not by ${first}`;
       }
     }
-    return refuse(action, first, second, database);
+    return reject(action, first, second, database);
   }
 
   /** Forgets what was seen before; call it before each statement is compiled. */
   begin(): void {
-    this.#refusal = undefined;
+    this.#rejection = undefined;
     this.#hasAccess = false;
     this.#adds = false;
     this.#changesSchema = false;
@@ -181,7 +181,7 @@ export class StatementPolicy {
 
   /** Why something was denied since `begin`. */
   get refusal(): string | undefined {
-    return this.#refusal;
+    return this.#rejection;
   }
 
   /** Runs walraft's own statements. */
@@ -226,7 +226,7 @@ export function isReservedName(name: string): boolean {
   return RESERVED_NAME.test(name);
 }
 
-function refuse(action: number, first: string, second: string, database: string): string | undefined {
+function reject(action: number, first: string, second: string, database: string): string | undefined {
   if (action === Action.read && SHOWN_NAME.test(first)) return undefined;
   if (NAMES_FIRST.has(action) && action !== Action.alterTable && isReservedName(first)) {
     return reserved(first);
@@ -245,7 +245,7 @@ function refuse(action: number, first: string, second: string, database: string)
       return "each request is a transaction of its own; send several statements as one batch instead of " +
         `${action === Action.savepoint ? "SAVEPOINT" : first}`;
     case Action.pragma:
-      return refusePragma(first, second);
+      return rejectPragma(first, second);
     case Action.function:
       if (second.toLowerCase() === "load_extension") return "extensions cannot be loaded";
       return undefined;
@@ -255,7 +255,7 @@ function refuse(action: number, first: string, second: string, database: string)
 }
 
 /** VACUUM INTO attaches the file it would write; VACUUM attaches a nameless temporary database. */
-function refuseInVacuum(action: number, first: string): string | undefined {
+function rejectInVacuum(action: number, first: string): string | undefined {
   if (action !== Action.attach || first === "") return undefined;
   return "VACUUM INTO would write a file of this node; download a backup instead";
 }

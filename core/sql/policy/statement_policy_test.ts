@@ -7,7 +7,7 @@ import { codeOf, errorOf, queryJson, SqlDatabase } from "../../../tests/support/
 const ALONE = "PRAGMA foreign_keys = OFF";
 
 /** Statement by statement, with a word its refusal must contain. */
-const REFUSED: [string, RegExp][] = [
+const REJECTED: [string, RegExp][] = [
   ["ATTACH 'x.db' AS other", /one database/],
   ["ATTACH '' AS other", /one database/],
   ["DETACH main", /one database/],
@@ -72,7 +72,7 @@ async function openPrepared(): Promise<SqlDatabase> {
 Deno.test("statements that would break replication are refused with a reason, and nothing changes", async () => {
   const database = await openPrepared();
   const before = database.pages.toFile(database.pages.tip);
-  for (const [sql, reason] of REFUSED.filter(([, reason]) => reason.source !== "^$")) {
+  for (const [sql, reason] of REJECTED.filter(([, reason]) => reason.source !== "^$")) {
     const alone = errorOf(() => database.execute(sql));
     assert.equal(alone.code, "statement_refused", `${sql}: ${alone.message}`);
     assert.match(alone.message, reason);
@@ -108,7 +108,7 @@ Deno.test("a reader refuses the same, and everything that writes, naming the cal
       format: "json",
       rowShape: "arrays",
     });
-  for (const [sql] of REFUSED.filter(([, reason]) => reason.source !== "^$")) {
+  for (const [sql] of REJECTED.filter(([, reason]) => reason.source !== "^$")) {
     const { code } = errorOf(() => query(sql));
     assert.ok(code === "statement_refused" || code === "read_only", `${sql}: ${code}`);
   }

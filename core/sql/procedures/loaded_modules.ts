@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { refused } from "../sql_errors.ts";
+import { rejected } from "../sql_errors.ts";
 import { parseStoredFacts } from "./built_in/module_facts.ts";
 import { MODULE_TABLE } from "./built_in/modules.ts";
 import { ProcedureRun, type ProcedureRunDeps, type RunningScript, whileLoading } from "./procedure_run.ts";
@@ -119,7 +119,7 @@ export class LoadedModules {
     try {
       const [facts] = this.run(running, () => script.run("", ""));
       if (isObject(facts)) return facts;
-      throw refused(`the module ${name} does not say what it has: ${facts.slice(0, 100)}`);
+      throw rejected(`the module ${name} does not say what it has: ${facts.slice(0, 100)}`);
     } finally {
       script.close();
     }
@@ -132,7 +132,7 @@ export class LoadedModules {
 
   #start(running: RunningScript, code: string): Script {
     const memory = this.#memory;
-    if (this.#engine === undefined) throw refused("this program runs no procedures");
+    if (this.#engine === undefined) throw rejected("this program runs no procedures");
     if (memory === undefined || !this.isReady) throw new NotPrepared();
     const run = new ProcedureRun(running, this.#deps);
     const host = {

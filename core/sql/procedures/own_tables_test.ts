@@ -9,7 +9,7 @@ import { DenoDisk } from "../../host/deno_disk.ts";
 import { checkDatabaseFile } from "../check_file.ts";
 import { DEFAULT_ENGINE } from "../engine.ts";
 import { enginesOf } from "../wasm/load_engine.ts";
-import { OWN_TABLES } from "./built_in/built_in.ts";
+import { SYSTEM_TABLES } from "./built_in/built_in.ts";
 
 const SHOP = deployment("shop", "buy: () => 7", [], { buy: { every_ms: 60_000 } });
 
@@ -28,33 +28,35 @@ async function shop(): Promise<SqlDatabase> {
 
 /** What stock SQLite makes of the file, which is then checked as an upload. */
 async function elsewhere(database: SqlDatabase, change: (file: DatabaseSync) => void): Promise<void> {
-  const folder = Deno.makeTempDirSync();
+  const directory = Deno.makeTempDirSync();
   try {
-    Deno.writeFileSync(`${folder}/upload.db`, database.pages.toFile(database.pages.tip));
-    const file = new DatabaseSync(`${folder}/upload.db`, { defensive: false } as object);
+    Deno.writeFileSync(`${directory}/upload.db`, database.pages.toFile(database.pages.tip));
+    const file = new DatabaseSync(`${directory}/upload.db`, { defensive: false } as object);
     change(file);
     file.close();
     await checkDatabaseFile("upload.db", {
       engineFor: enginesOf(DEFAULT_ENGINE),
-      disk: new DenoDisk(folder),
+      disk: new DenoDisk(directory),
       clock: new ManualClock(),
       random: new SeededRandom(1),
     });
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 }
 
-const COUNTS = OWN_TABLES.map(({ name }) => `SELECT count(*) > 0 AS count FROM ${name}`).join(" UNION ALL ");
+const COUNTS = SYSTEM_TABLES.map(({ name }) => `SELECT count(*) > 0 AS count FROM ${name}`).join(
+  " UNION ALL ",
+);
 
 Deno.test("walraft's own tables pass through VACUUM, stock SQLite, and an upload", async () => {
   const database = await shop();
   database.execute("VACUUM");
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
-  assert.deepEqual(await database.rows(COUNTS), OWN_TABLES.map(() => [1]));
+  assert.deepEqual(await database.rows(COUNTS), SYSTEM_TABLES.map(() => [1]));
   database.execute("CALL shop.buy()");
   await elsewhere(database, (file) => {
-    assert.deepEqual(file.prepare(COUNTS).all().map(({ count }) => count), OWN_TABLES.map(() => 1));
+    assert.deepEqual(file.prepare(COUNTS).all().map(({ count }) => count), SYSTEM_TABLES.map(() => 1));
     file.exec("INSERT INTO item VALUES (8, 1); VACUUM");
     assert.deepEqual({ ...file.prepare("PRAGMA integrity_check").get() }, { integrity_check: "ok" });
   });
@@ -62,7 +64,7 @@ Deno.test("walraft's own tables pass through VACUUM, stock SQLite, and an upload
 
 Deno.test("an uploaded file whose own tables of walraft were changed by hand is refused", async () => {
   const database = await shop();
-  const { name } = OWN_TABLES[0]!;
+  const { name } = SYSTEM_TABLES[0]!;
   const write = (sql: string) => (file: DatabaseSync): void => {
     file.exec("PRAGMA writable_schema = ON");
     file.exec(sql);
@@ -89,12 +91,12 @@ Deno.test("a module whose stored code was damaged says so, and is deployed again
     const elsewhere = new DatabaseSync(path);
     elsewhere.exec("UPDATE sqlite_walraft_modules SET code = x'ff'");
     elsewhere.close();
-    const damaged = await SqlDatabase.open({ pages: MemoryPages.fromFile(Deno.readFileSync(path), 1) });
-    await damaged.writer.prepareCalls();
-    const { code, message } = errorOf(() => damaged.execute("CALL shop.buy()"));
+    const corrupt = await SqlDatabase.open({ pages: MemoryPages.fromFile(Deno.readFileSync(path), 1) });
+    await corrupt.writer.prepareCalls();
+    const { code, message } = errorOf(() => corrupt.execute("CALL shop.buy()"));
     assert.deepEqual([code, /deploy it again/.test(message)], ["statement_refused", true], message);
-    damaged.execute("CALL modules.deploy(?)", [SHOP]);
-    damaged.execute("CALL shop.buy()");
+    corrupt.execute("CALL modules.deploy(?)", [SHOP]);
+    corrupt.execute("CALL shop.buy()");
   } finally {
     Deno.removeSync(path);
   }

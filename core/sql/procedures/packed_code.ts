@@ -1,6 +1,6 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { LIMITS } from "../../base/limits.ts";
-import { refused } from "../sql_errors.ts";
+import { rejected } from "../sql_errors.ts";
 import type { SqlValue } from "../values.ts";
 
 const UTF8_BYTES_MAX = 3;
@@ -18,6 +18,6 @@ export function unpackCode(stored: SqlValue | undefined): string {
     });
     return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
   } catch {
-    throw refused("the code of the module is damaged: deploy it again");
+    throw rejected("the code of the module is damaged: deploy it again");
   }
 }

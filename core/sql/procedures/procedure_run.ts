@@ -2,10 +2,10 @@ import { type ErrorDetails, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { AnswerWriters } from "../answers/answer_formats.ts";
-import type { AnswerTarget } from "../answers/result_encoder.ts";
+import type { ResultWriters } from "../results/result_formats.ts";
+import type { ResponseTarget } from "../results/result_encoder.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
-import { refused } from "../sql_errors.ts";
+import { rejected } from "../sql_errors.ts";
 import { isOrdinary, type SqlSession } from "../sql_session.ts";
 import type { EncodedFields, SqlParameter, SqlParameters, Statement } from "../values.ts";
 import {
@@ -17,17 +17,17 @@ import {
 } from "./script_engine.ts";
 
 /** The columns of the row that CALL has: what the procedure has returned, as JSON, and the lines that it has printed, or null. */
-export type ProcedureAnswer = readonly [result: string, printed: string | null];
+export type ProcedureResponse = readonly [result: string, printed: string | null];
 
 export interface ProcedureRunDeps {
   readonly session: SqlSession;
   readonly clock: Clock;
-  readonly writers: AnswerWriters;
+  readonly writers: ResultWriters;
   readonly onPrinted?: ScriptEngine["onPrinted"];
 }
 
 /** Runs a statement of a procedure in the transaction that is open. */
-export type RunStatement = (statement: Statement, target: AnswerTarget) => EncodedFields;
+export type RunStatement = (statement: Statement, target: ResponseTarget) => EncodedFields;
 
 /** A call, or the first run of a module. */
 export interface RunningScript {
@@ -51,7 +51,7 @@ interface ThrownError {
   readonly statement?: number;
 }
 
-export const ANSWER_LIMITS = {
+export const RESPONSE_LIMITS = {
   rowsMax: LIMITS.resultRowsMax,
   bytesMax: LIMITS.procedureAnswerBytesMax,
   bytesName: "procedure_answer_bytes",
@@ -83,7 +83,7 @@ export class ProcedureRun implements ScriptHost {
   }
 
   /** @param run gives the text of the module: `=` and the result, or `!` and the error, both as JSON */
-  answer(run: () => string): ProcedureAnswer {
+  answer(run: () => string): ProcedureResponse {
     const text = this.guard(run);
     if (text.startsWith("=")) return [text.slice(1), this.#takePrinted() ?? null];
     const { statement, message, ...thrown } = toThrown(text);
@@ -143,9 +143,9 @@ export class ProcedureRun implements ScriptHost {
   }
 
   print(line: string): void {
-    const room = LIMITS.procedurePrintedLengthMax - this.#printedLength;
+    const space = LIMITS.procedurePrintedLengthMax - this.#printedLength;
     this.#printedLength += line.length + 1;
-    if (room > 0) this.#lines.push(line.slice(0, room));
+    if (space > 0) this.#lines.push(line.slice(0, space));
   }
 
   /** For its answer or its error. */
@@ -166,7 +166,7 @@ export class ProcedureRun implements ScriptHost {
     const isInTransaction = !connection.isAutocommit();
     try {
       const statement = { sql, parameters: parseValues(values) };
-      const target = { writer: writers.get("json", "objects"), format: "json", limits: ANSWER_LIMITS };
+      const target = { writer: writers.get("json", "objects"), format: "json", limits: RESPONSE_LIMITS };
       return `{${UTF8.decode(this.#script.runStatement(statement, target).bytes)}}`;
     } catch (error) {
       if (connection.failure !== undefined || !isOrdinary(error)) return this.#end(error);
@@ -200,11 +200,11 @@ const RANDOM_BYTES_MAX = 65_536;
 export function whileLoading(session: SqlSession): RunStatement {
   return ({ sql, parameters }) => {
     if (sql !== RANDOM_BYTES) {
-      throw refused("a module has no database while it is loaded, only its procedures have");
+      throw rejected("a module has no database while it is loaded, only its procedures have");
     }
     const [count] = Object.values(parameters ?? []);
     if (typeof count !== "number" || count > RANDOM_BYTES_MAX) {
-      throw refused(`a loading module requested ${count} random bytes; the limit is ${RANDOM_BYTES_MAX}`);
+      throw rejected(`a loading module requested ${count} random bytes; the limit is ${RANDOM_BYTES_MAX}`);
     }
     const hex = session.internal(sql, [count], (row) => UTF8.decode(row.columnText(0)));
     return { format: "json", count: 1, bytes: new TextEncoder().encode(`"rows":[{"hex":"${hex}"}]`) };
@@ -216,7 +216,7 @@ function parseValues(values: string): SqlParameters {
   try {
     return toParameters(JSON.parse(values));
   } catch {
-    throw refused("its values are neither a list nor an object in JSON, with each value as the API has it");
+    throw rejected("its values are neither a list nor an object in JSON, with each value as the API has it");
   }
 }
 

@@ -186,10 +186,10 @@ Deno.test("values that no statement takes are refused, whatever the module sends
   const database = await started(
     `raw: (values) => walraftAsk("SELECT ? AS v", values), nothing: () => walraftAsk()`,
   );
-  const answer = (procedure: string, input: unknown = null) =>
+  const respond = (procedure: string, input: unknown = null) =>
     JSON.parse(callModule(database, `m.${procedure}`, input).result as string);
   for (const values of ["", "{", `[{"int64":"x"}]`, `[{"base64":"?"}]`]) {
-    assert.equal(answer("raw", values).error.code, "statement_refused", values);
+    assert.equal(respond("raw", values).error.code, "statement_refused", values);
   }
   for (
     const values of [
@@ -202,16 +202,16 @@ Deno.test("values that no statement takes are refused, whatever the module sends
       `[]`,
     ]
   ) {
-    assert.equal(answer("raw", values).error.code, "parameter_mismatch", values);
+    assert.equal(respond("raw", values).error.code, "parameter_mismatch", values);
   }
-  assert.equal(answer("nothing").error.code, "statement_refused");
+  assert.equal(respond("nothing").error.code, "statement_refused");
   const [huge, bytes, infinite] = [
     `{"int64":"9223372036854775807"}`,
     `{"base64":"AP8="}`,
     `{"real":"-Infinity"}`,
   ];
   for (const value of [huge, bytes, infinite]) {
-    assert.deepEqual(answer("raw", `[${value}]`).rows, [{ v: JSON.parse(value) }]);
+    assert.deepEqual(respond("raw", `[${value}]`).rows, [{ v: JSON.parse(value) }]);
   }
 });
 
@@ -270,15 +270,15 @@ Deno.test("a module takes less room than its code, and one that was changed by h
   const [[size]] = await database.rows("SELECT length(code) FROM sqlite_walraft_modules") as [[number]];
   assert.ok(size < 1_000);
   assert.equal(callModule(database, "m.text").result, 8_000);
-  for (const damaged of [null, new Uint8Array([7]), packCode("x".repeat(4 * LIMITS.moduleLengthMax))]) {
-    assert.throws(() => unpackCode(damaged), { code: "statement_refused", message: /deploy it again/ });
+  for (const corrupt of [null, new Uint8Array([7]), packCode("x".repeat(4 * LIMITS.moduleLengthMax))]) {
+    assert.throws(() => unpackCode(corrupt), { code: "statement_refused", message: /deploy it again/ });
   }
 });
 
 Deno.test("an async procedure is refused with a word, whatever its types have said", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-async-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-async-" });
   try {
-    const file = `${folder}/late.js`;
+    const file = `${directory}/late.js`;
     await Deno.writeTextFile(
       file,
       `import { procedures } from "walraft/procedures";
@@ -290,7 +290,7 @@ Deno.test("an async procedure is refused with a word, whatever its types have sa
     assert.match(errorOf(() => callModule(database, "late.buy")).message, /no async and no await/);
     assert.equal(callModule(database, "late.ok").result, 1);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -3,19 +3,19 @@ import { isCall, parseCall, type ProcedureCall } from "../../base/call_statement
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
-import { AnswerWriters } from "../answers/answer_formats.ts";
+import { ResultWriters } from "../results/result_formats.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { ResultCode, SqliteError, StorageClass } from "../engine.ts";
 import { bindParameters } from "../parameters.ts";
-import { refused } from "../sql_errors.ts";
+import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
-import type { AnswerTarget } from "../answers/result_encoder.ts";
+import type { ResponseTarget } from "../results/result_encoder.ts";
 import type { EncodedFields, SqlParameters, SqlValue, Statement } from "../values.ts";
 import { BUILT_IN, type BuiltInModule, type OwnRow, type UserStatement } from "./built_in/built_in.ts";
 import { WriteFence } from "./built_in/write_fence.ts";
 import { CallCounts, type JobCount } from "./call_counts.ts";
 import { LoadedModules } from "./loaded_modules.ts";
-import { ANSWER_LIMITS, type ProcedureAnswer, type RunStatement, toParameters } from "./procedure_run.ts";
+import { type ProcedureResponse, RESPONSE_LIMITS, type RunStatement, toParameters } from "./procedure_run.ts";
 import type { ScriptEngine } from "./script_engine.ts";
 import { type OnOwnWrite, SessionTables } from "./session_tables.ts";
 import { SELECT_SHARED_MODULES, SharedCode, type SharedModule } from "./shared_code.ts";
@@ -24,7 +24,7 @@ import { SELECT_SHARED_MODULES, SharedCode, type SharedModule } from "./shared_c
 export interface ProcedureContext {
   readonly run: RunStatement;
   /** Runs a batch within the transaction that is open. Missing: nothing is run that needs it. */
-  readonly runBatch?: (statements: readonly Statement[], target: AnswerTarget) => EncodedFields;
+  readonly runBatch?: (statements: readonly Statement[], target: ResponseTarget) => EncodedFields;
   /** Called before walraft's own tables are written. Missing: only procedures run that read. */
   readonly onWrite?: OnOwnWrite;
   /** For procedures that are declared to read. Missing: this one. */
@@ -50,8 +50,8 @@ export function needsScripts(sql: string): boolean {
   return module === "modules" || !Object.hasOwn(BUILT_IN, module);
 }
 
-/** Makes the row of a CALL from a `ProcedureAnswer`. */
-export const PROCEDURE_ANSWER = "SELECT /*json|text*/ ? AS result, ? AS printed";
+/** Makes the row of a CALL from a `ProcedureResponse`. */
+export const PROCEDURE_RESPONSE = "SELECT /*json|text*/ ? AS result, ? AS printed";
 
 const UTF8 = new TextDecoder();
 const TIME_LIMIT = { name: "procedure_ms", value: LIMITS.procedureMsMax };
@@ -78,7 +78,7 @@ export class Procedures {
     this.#code = code;
     this.#counts = counts;
     this.#modules = new LoadedModules(
-      { session, clock, writers: new AnswerWriters(), onPrinted: engine?.onPrinted },
+      { session, clock, writers: new ResultWriters(), onPrinted: engine?.onPrinted },
       engine,
       code,
       onLoading,
@@ -104,7 +104,7 @@ export class Procedures {
    *
    * @throws NodeError, SqliteError, and whatever has ended the session
    */
-  call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureAnswer {
+  call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureResponse {
     const { length } = this.#uncommitted;
     try {
       return this.#call(sql, parameters, context);
@@ -129,17 +129,17 @@ export class Procedures {
     for (const [what, amount] of this.#uncommitted) this.#counts.add(what, amount);
   }
 
-  #call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureAnswer {
+  #call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureResponse {
     const call = parseCall(sql);
     if (call === undefined) {
-      throw refused("a call is written CALL module.procedure(input), where the input is a text of JSON");
+      throw rejected("a call is written CALL module.procedure(input), where the input is a text of JSON");
     }
     const input = this.#inputOf(call, parameters);
     const { module, procedure } = call;
     const builtIn = Object.hasOwn(BUILT_IN, module) ? BUILT_IN[module] : undefined;
     if (builtIn !== undefined) return [this.#runBuiltIn(builtIn, call, input, context), null];
     if (this.#modules.isRunning) {
-      throw refused("a procedure calls another one as a function of its own module");
+      throw rejected("a procedure calls another one as a function of its own module");
     }
     const known = this.#modules.find(module);
     const { procedures, reads, toSource } = known;
@@ -199,14 +199,14 @@ export class Procedures {
     if (argument === "(?)" && typeof only === "string") return only;
     return this.#readArgument(argument, ({ engine, isReadOnly }) => {
       if (!isReadOnly || engine.columnCount() !== 1) {
-        throw refused("a procedure has one argument, a text of JSON");
+        throw rejected("a procedure has one argument, a text of JSON");
       }
       bindParameters(engine, parameters);
       engine.step();
       const type = engine.columnType(0);
       if (type === StorageClass.null) return "null";
       if (type === StorageClass.blob) {
-        throw refused("the argument of a procedure is a text of JSON, not a blob");
+        throw rejected("the argument of a procedure is a text of JSON, not a blob");
       }
       return UTF8.decode(engine.columnText(0));
     });
@@ -217,7 +217,7 @@ export class Procedures {
       return this.#session.use(`SELECT ${argument}`, read);
     } catch (error) {
       if (!(error instanceof SqliteError) || error.primaryCode !== ResultCode.error) throw error;
-      throw refused(
+      throw rejected(
         `${
           argument.slice(0, 100)
         } is no input of a procedure (${error.message}): put the JSON in quotes, as in ` +
@@ -258,10 +258,10 @@ function rowsOfBatch(
   statements: readonly UserStatement[],
   runBatch: ProcedureContext["runBatch"],
 ): readonly (readonly OwnRow[])[] {
-  if (runBatch === undefined) throw refused("a procedure that only reads runs no batch");
-  const writer = new AnswerWriters().get("json", "objects");
+  if (runBatch === undefined) throw rejected("a procedure that only reads runs no batch");
+  const writer = new ResultWriters().get("json", "objects");
   const toRun = statements.map(({ sql, params = [] }) => ({ sql, parameters: toParameters(params) }));
-  const { bytes } = runBatch(toRun, { writer, format: "json", limits: ANSWER_LIMITS });
+  const { bytes } = runBatch(toRun, { writer, format: "json", limits: RESPONSE_LIMITS });
   const { results } = JSON.parse(`{${UTF8.decode(bytes)}}`) as { results: { rows?: OwnRow[] }[] };
   return results.map(({ rows = [] }) => rows);
 }

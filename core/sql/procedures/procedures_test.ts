@@ -82,11 +82,11 @@ Deno.test("what a procedure writes counts against the quota of its database, job
 
 Deno.test("a session says while it loads QuickJS or a module, also when that fails", async () => {
   const database = await shop(BUY);
-  const told: boolean[] = [];
-  database.onLoading = (isLoading) => told.push(isLoading);
+  const reported: boolean[] = [];
+  database.onLoading = (isLoading) => reported.push(isLoading);
   await database.reopenWriter();
   await database.writer.prepareCalls();
   for (let i = 0; i < 2; i++) call(database, "buy", { item: 7 });
   errorOf(() => deployModule(database, "broken", "throw 1"));
-  assert.deepEqual(told, [true, false, true, false, true, false]);
+  assert.deepEqual(reported, [true, false, true, false, true, false]);
 });

@@ -48,8 +48,11 @@ interface Heap {
  * is full, the build would write to address 0.
  */
 async function loadHeap(options: object): Promise<Heap> {
-  const silent = { print: () => {}, printErr: () => {} };
-  const heap = await (loadModule as unknown as (options: object) => Promise<Heap>)({ ...options, ...silent });
+  const unresponsive = { print: () => {}, printErr: () => {} };
+  const heap = await (loadModule as unknown as (options: object) => Promise<Heap>)({
+    ...options,
+    ...unresponsive,
+  });
   const allocate = heap._malloc;
   heap._malloc = (bytes) => {
     const address = allocate(bytes);

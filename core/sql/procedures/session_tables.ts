@@ -3,7 +3,7 @@ import { type EngineStatement, SqliteError, StorageClass } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlParameter, SqlValue } from "../values.ts";
 import { changeSchemaText } from "../writer/schema_text.ts";
-import type { OwnRow, OwnTable, OwnTables } from "./built_in/built_in.ts";
+import type { OwnRow, SystemTable, SystemTables } from "./built_in/built_in.ts";
 
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const RENAME =
@@ -14,19 +14,19 @@ const RENAME =
 export type OnOwnWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
 
 /** Walraft's own tables in the database of a session. */
-export class SessionTables implements OwnTables {
+export class SessionTables implements SystemTables {
   readonly #session: SqlSession;
   readonly #clock: Clock;
   readonly #onWrite: OnOwnWrite;
-  readonly count: OwnTables["count"];
-  readonly forbidOtherWrites: OwnTables["forbidOtherWrites"];
+  readonly count: SystemTables["count"];
+  readonly forbidOtherWrites: SystemTables["forbidOtherWrites"];
 
   constructor(
     session: SqlSession,
     clock: Clock,
     onWrite: OnOwnWrite = () => {},
-    count: OwnTables["count"] = () => {},
-    forbidOtherWrites: OwnTables["forbidOtherWrites"] = () => {},
+    count: SystemTables["count"] = () => {},
+    forbidOtherWrites: SystemTables["forbidOtherWrites"] = () => {},
   ) {
     this.forbidOtherWrites = forbidOtherWrites;
     this.count = count;
@@ -60,7 +60,7 @@ export class SessionTables implements OwnTables {
     return Number(connection.totalChanges()) - Number(before);
   }
 
-  open({ name, definition }: OwnTable): void {
+  open({ name, definition }: SystemTable): void {
     if (this.#has(name)) return;
     this.#onWrite("new_table");
     // SQLite gives nobody a name with its prefix, but takes one that is there.
@@ -69,7 +69,7 @@ export class SessionTables implements OwnTables {
     changeSchemaText(this.#session, RENAME, [plain, name]);
   }
 
-  close({ name }: OwnTable): void {
+  close({ name }: SystemTable): void {
     if (!this.#has(name) || this.all(`SELECT 1 FROM ${name} LIMIT 1`).length > 0) return;
     this.#onWrite("old_table");
     // Nor does it drop a table with such a name.
@@ -78,7 +78,7 @@ export class SessionTables implements OwnTables {
     this.#session.examine(`DROP TABLE ${plain}`, [], () => undefined);
   }
 
-  tellLeader(): void {
+  notifyLeader(): void {
     this.#onWrite("rows_for_leader");
   }
 

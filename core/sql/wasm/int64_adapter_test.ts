@@ -34,11 +34,11 @@ Deno.test("compileInt64Adapter(): halves arrive in C as the integer, the result 
     nothing: (value) => void (seen = [value!]),
   };
   const adapted = adapt({ calls, callbacks: { read: () => 0, tell: () => 0 } });
-  fc.assert(fc.property(int32, int64, int32, int64, int64, (a, b, c, d, answer) => {
-    result = answer;
-    const answerLow = adapted.mixed!(a, low(b), high(b), c, low(d), high(d));
+  fc.assert(fc.property(int32, int64, int32, int64, int64, (a, b, c, d, response) => {
+    result = response;
+    const responseLow = adapted.mixed!(a, low(b), high(b), c, low(d), high(d));
     assert.deepEqual(seen, [a, b, c, d]);
-    assert.deepEqual([answerLow, adapted.high!()], [low(answer), high(answer)]);
+    assert.deepEqual([responseLow, adapted.high!()], [low(response), high(response)]);
     adapted.nothing!(low(d), high(d));
     assert.deepEqual(seen, [d]);
   }));

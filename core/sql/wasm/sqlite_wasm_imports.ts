@@ -48,8 +48,8 @@ export function sqliteWasmImports(
   const imports: Record<string, Record<string, WebAssembly.ImportValue>> = {};
   for (const { module, name, kind } of WebAssembly.Module.imports(wasm)) {
     const namespace = imports[module] ??= {};
-    const refusal = module === "env" ? -NOT_IMPLEMENTED : NOT_IMPLEMENTED;
-    namespace[name] = kind === "memory" ? memory.memory : known[name] ?? (() => refusal);
+    const rejection = module === "env" ? -NOT_IMPLEMENTED : NOT_IMPLEMENTED;
+    namespace[name] = kind === "memory" ? memory.memory : known[name] ?? (() => rejection);
   }
   return imports;
 }

@@ -2,7 +2,7 @@ import {
   type EngineFile,
   type EngineFileKind,
   type EngineHost,
-  READ_REFUSED,
+  READ_REJECTED,
   ResultCode,
 } from "../engine.ts";
 import type { SqliteModule, SqliteVfs } from "./sqlite_module.ts";
@@ -133,7 +133,7 @@ export class VfsBridge implements SqliteVfs {
       const into = heap.subarray(data, data + bytes);
       const read = this.#file(file).read(into, (offsetLow >>> 0) + offsetHigh * TWO_POWER_32);
       if (read === bytes) return ResultCode.ok;
-      if (read === READ_REFUSED) return IO_ERROR_READ;
+      if (read === READ_REJECTED) return IO_ERROR_READ;
       into.fill(0, read);
       return IO_ERROR_SHORT_READ;
     } catch (error) {

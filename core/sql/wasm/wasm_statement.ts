@@ -51,15 +51,15 @@ export class WasmStatement implements EngineStatement {
 
   bindText(index: number, value: string): void {
     const module = this.#module;
-    const room = value.length * UTF8_BYTES_PER_UNIT_MAX + 1;
-    const pointer = this.#arena.take(room);
+    const space = value.length * UTF8_BYTES_PER_UNIT_MAX + 1;
+    const pointer = this.#arena.take(space);
     if (pointer === 0) {
       this.#bindOwned(index, TEXT.encode(value), true);
       return;
     }
     this.#holdArena();
-    const bytes = writeText(module.HEAPU8, pointer, value, room);
-    this.#arena.giveBack(room - bytes - 1);
+    const bytes = writeText(module.HEAPU8, pointer, value, space);
+    this.#arena.giveBack(space - bytes - 1);
     this.#check(module._sqlite3_bind_text(this.#pointer, index + 1, pointer, bytes, STATIC));
   }
 
@@ -186,7 +186,7 @@ export class WasmStatement implements EngineStatement {
 }
 
 /** Writes UTF-8 and returns its length; `room` bytes are there. */
-function writeText(heap: Uint8Array, pointer: number, value: string, room: number): number {
+function writeText(heap: Uint8Array, pointer: number, value: string, space: number): number {
   const length = value.length;
   if (length <= SHORT_TEXT_LENGTH) {
     let position = 0;
@@ -198,5 +198,5 @@ function writeText(heap: Uint8Array, pointer: number, value: string, room: numbe
     }
     if (position === length) return length;
   }
-  return TEXT.encodeInto(value, heap.subarray(pointer, pointer + room)).written;
+  return TEXT.encodeInto(value, heap.subarray(pointer, pointer + space)).written;
 }

@@ -24,7 +24,7 @@ export class DryRun {
   readonly #isWatching: boolean;
   readonly #tables = new Map<string, Counts>();
   /** Rows told of so far. */
-  #toldCount = 0;
+  #reportedCount = 0;
   /** Texts by type and name, as they were before the first change of the schema. */
   #schema: ReadonlyMap<string, string> | undefined;
 
@@ -58,7 +58,7 @@ export class DryRun {
   }
 
   #add(change: RowChange, table: string, count: number): void {
-    this.#toldCount += count;
+    this.#reportedCount += count;
     let counts = this.#tables.get(table);
     if (counts === undefined) {
       if (PASSED_OVER.has(table)) return;
@@ -99,11 +99,11 @@ export class DryRun {
   /** SQLite counts the rows of a table that it empties at once, and tells of none. */
   #countEmptied<T>([table, ...others]: readonly string[], work: () => T): T {
     const { connection } = this.#session;
-    const toldBefore = this.#toldCount;
+    const reportedBefore = this.#reportedCount;
     const totalBefore = Number(connection.totalChanges());
     const result = work();
     const changes = Number(connection.totalChanges()) - totalBefore;
-    const wasEmptied = others.length === 0 && this.#toldCount === toldBefore && changes > 0;
+    const wasEmptied = others.length === 0 && this.#reportedCount === reportedBefore && changes > 0;
     if (table !== undefined && wasEmptied) this.#add("removed", table, changes);
     return result;
   }

@@ -70,11 +70,11 @@ Deno.test("a dry run answers as the real one would, and the real one is not dist
   const [database, other] = [await open(), await open()];
   const returning = "INSERT INTO city(name) VALUES ('Voss') RETURNING id, name";
   const first = dry(database, job(returning));
-  const { would_change: _, ...answer } = first;
-  assert.deepEqual(answer, other.execute(returning));
+  const { would_change: _, ...response } = first;
+  assert.deepEqual(response, other.execute(returning));
   assert.deepEqual(dry(database, job(returning)), first);
   // The number that AUTOINCREMENT gave out is free again.
-  assert.deepEqual(database.execute(returning), answer);
+  assert.deepEqual(database.execute(returning), response);
   const state = "SELECT last_insert_rowid() AS id, changes() AS n";
   assert.deepEqual(database.execute(state).rows, other.execute(state).rows);
 });
@@ -210,10 +210,10 @@ Deno.test("what a dry run says is what the write then does, for drawn batches", 
       continue;
     }
     done += 1;
-    const { would_change: tables, ...answer } = JSON.parse(
+    const { would_change: tables, ...response } = JSON.parse(
       `{${new TextDecoder().decode(first.fields.bytes)}}`,
     );
-    assert.deepEqual(answer, JSON.parse(`{${new TextDecoder().decode(second.fields.bytes)}}`));
+    assert.deepEqual(response, JSON.parse(`{${new TextDecoder().decode(second.fields.bytes)}}`));
     const after = await count();
     for (const [i, table] of ["city", "house", "street", "log", "note"].entries()) {
       const { added = 0, removed = 0 } = tables.find((each: { table: string }) => each.table === table) ?? {};

@@ -92,7 +92,7 @@ Deno.test("a text with more than PRAGMA foreign_keys is refused, not run in part
 Deno.test("only violations that were not there before refuse a batch without foreign keys", async () => {
   const database = await openFamily();
   const ok = (...statements: string[]) => database.batch(statements, checked);
-  const refused = (...statements: string[]) =>
+  const rejected = (...statements: string[]) =>
     assert.equal(errorOf(() => ok(...statements)).code, "constraint_failed", statements.join("; "));
   // The child itself is rebuilt, with other row ids and another type.
   ok(
@@ -102,17 +102,17 @@ Deno.test("only violations that were not there before refuse a batch without for
     "ALTER TABLE new_child RENAME TO child",
   );
   // One violation goes and another one comes.
-  refused("DELETE FROM child WHERE parent_id = 99", "DELETE FROM parent WHERE id = 2");
-  refused("INSERT INTO child VALUES ('n', 77)");
-  refused("UPDATE parent SET id = 3 WHERE id = 2");
-  refused("ALTER TABLE parent RENAME TO mother", "DELETE FROM mother");
-  refused("DROP TABLE parent");
+  rejected("DELETE FROM child WHERE parent_id = 99", "DELETE FROM parent WHERE id = 2");
+  rejected("INSERT INTO child VALUES ('n', 77)");
+  rejected("UPDATE parent SET id = 3 WHERE id = 2");
+  rejected("ALTER TABLE parent RENAME TO mother", "DELETE FROM mother");
+  rejected("DROP TABLE parent");
   ok("DELETE FROM child WHERE parent_id = 2", 'DELETE FROM "odd ""child"', "DELETE FROM parent WHERE id = 2");
   // The names of SQLite are alike in ASCII only.
   ok("CREATE TABLE Été(id INTEGER PRIMARY KEY)", "CREATE TABLE jour(e REFERENCES ÉTÉ, f REFERENCES Été)");
   ok("INSERT INTO Été VALUES (1)", "INSERT INTO jour(f) VALUES (1)");
-  refused("DELETE FROM Été");
-  refused("UPDATE Jour SET f = 2");
+  rejected("DELETE FROM Été");
+  rejected("UPDATE Jour SET f = 2");
   // Somebody who wants no check gets none.
   const unchecked = { client: { foreignKeys: false } };
   database.batch(["PRAGMA foreign_keys = OFF", "DELETE FROM Été"], unchecked);

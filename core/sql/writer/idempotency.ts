@@ -66,13 +66,13 @@ export class IdempotencyStore {
    *
    * @param tableName the name that all members know; missing: as it is, since not all of them could be asked
    */
-  add(key: string, requestHash: Uint8Array, answer: Uint8Array, tableName: KeyTableName | undefined): void {
+  add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
     const createdMs = this.#nextTime(name);
     if (this.#writes % LIMITS.idempotencyWritesPerRemoval === 0) this.#removeOld(name, createdMs);
     this.#writes += 1;
     const add = `INSERT INTO ${name}(key, request_hash, answer, created_at_ms) VALUES (?, ?, ?, ?)`;
-    this.#session.internal(add, [key, requestHash, answer, createdMs]);
+    this.#session.internal(add, [key, requestHash, response, createdMs]);
   }
 
   /** The wall clock may step back, or be that of another leader. The time of keys goes on from the newest one then. */

@@ -58,10 +58,10 @@ Deno.test("the first answer comes in the format and shape of the repeat", async 
   ]);
   const result = database.runBatch([{ ...write, format: "msgpack" }]).results[0]!;
   assert.ok(result.ok && result.replayed);
-  const answer = decode(Uint8Array.of(0x80 | result.fields.count, ...result.fields.bytes), {
+  const response = decode(Uint8Array.of(0x80 | result.fields.count, ...result.fields.bytes), {
     useBigInt64: true,
   });
-  assert.deepEqual((answer as { results: { rows: unknown[] }[] }).results[0]!.rows, [[1, 2n ** 60n, 2]]);
+  assert.deepEqual((response as { results: { rows: unknown[] }[] }).results[0]!.rows, [[1, 2n ** 60n, 2]]);
 });
 
 Deno.test("a first keyed answer equals that of the same request without a key", async () => {

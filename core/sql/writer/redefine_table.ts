@@ -8,7 +8,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { ColumnSource } from "../../base/schema_statements.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
-import { refused } from "../sql_errors.ts";
+import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlParameters } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
@@ -47,7 +47,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
     const isThere = from === null || old.columns.some(({ name }) => isSame(name, from));
     if (!isThere) throw new SqliteError(1, `no such column: ${from}`, undefined);
   }
-  const isSound = hasSoundSchema(session, old);
+  const isIntact = hasIntactSchema(session, old);
   const draft = makeDraft(session, old.name, change.definition);
   const keepsRows = isStoredAlike(old, draft, change.sources);
   const check = isChecked && (!keepsRows || old.references !== draft.references)
@@ -72,7 +72,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
   }
   check?.finish(old.name);
   const lost = old.columns.some(({ name }) => !draft.columns.some((column) => isSame(column.name, name)));
-  if (lost && isSound) hasSoundSchema(session, storedTable(session, old.name)!, true);
+  if (lost && isIntact) hasIntactSchema(session, storedTable(session, old.name)!, true);
 }
 
 const isSame = (one: string, other: string): boolean => one.toLowerCase() === other.toLowerCase();
@@ -84,7 +84,7 @@ function makeDraft(session: SqlSession, table: string, definition: string): Stor
   while (session.examine(isThere, [name], () => true).length > 0) name += "~";
   session.use(`CREATE TABLE ${quoted(name)} ${definition}`, ({ engine }) => engine.step());
   const draft = storedTable(session, name);
-  if (draft === undefined) throw refused("a table has columns in parentheses");
+  if (draft === undefined) throw rejected("a table has columns in parentheses");
   return draft;
 }
 
@@ -225,7 +225,7 @@ function setLastNumber(session: SqlSession, table: string, last?: number | bigin
 }
 
 /** SQLite looks at all views and triggers when a column gets a name, also when it is the one that it has. */
-function hasSoundSchema(session: SqlSession, { name, columns }: StoredTable, isNeeded = false): boolean {
+function hasIntactSchema(session: SqlSession, { name, columns }: StoredTable, isNeeded = false): boolean {
   const run = (sql: string): void => void session.examine(sql, [], () => undefined);
   const column = quoted(columns[0]!.name);
   run(`SAVEPOINT ${SHORTENED}`);

@@ -58,12 +58,12 @@ async function openShop(engine?: EngineName): Promise<SqlDatabase> {
   return database;
 }
 
-const REFUSED = /^(?:statement_refused|sql_error)$/;
+const REJECTED = /^(?:statement_refused|sql_error)$/;
 const SCHEMA =
   `SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name <> 'order' ORDER BY type, name`;
 const ROWS = `SELECT * FROM "order" ORDER BY id`;
 
-async function assertSound(database: SqlDatabase): Promise<void> {
+async function assertIntact(database: SqlDatabase): Promise<void> {
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
   assert.deepEqual(await database.rows("PRAGMA foreign_key_check"), []);
 }
@@ -84,7 +84,7 @@ for (const engine of ENGINE_NAMES) {
     );
     assert.ok(pages < 6, `${pages} pages`);
     assert.deepEqual([await database.rows(SCHEMA), await database.rows(ROWS)], [schema, rows]);
-    await assertSound(database);
+    await assertIntact(database);
     for (const values of ["(3, 'a', 1)", "(1, NULL, 1)", "(1, 'a', 0)"]) {
       const error = errorOf(() =>
         database.execute(`INSERT INTO "order"(customer_id, note, n) VALUES ${values}`)
@@ -114,7 +114,7 @@ for (const engine of ENGINE_NAMES) {
     assert.deepEqual(later, schema);
     assert.deepEqual(await database.rows('SELECT id, n, note FROM "order" ORDER BY id'), rows);
     assert.deepEqual(await database.rows('SELECT DISTINCT at FROM "order"'), [["it's"]]);
-    await assertSound(database);
+    await assertIntact(database);
     database.batch(["INSERT INTO item VALUES (4990, 'c')", 'DELETE FROM "order" WHERE id = 1']);
     assert.deepEqual(await database.rows("SELECT order_id FROM item"), [[4990], [4990]]);
     assert.deepEqual(await database.rows("SELECT count(*) FROM log"), [[1]]);
@@ -146,7 +146,7 @@ Deno.test("rows from before an ADD COLUMN keep the default of that time", async 
   // A further column costs nothing either.
   assert.ok(define("state TEXT DEFAULT 'b', more INT NOT NULL DEFAULT 7") < 6);
   assert.deepEqual(await database.rows(`SELECT DISTINCT more FROM "order"`), [[7]]);
-  await assertSound(database);
+  await assertIntact(database);
 });
 
 Deno.test("a default that was a word or an expression is kept, too", async () => {
@@ -207,7 +207,7 @@ Deno.test("what the rows break is refused, and nothing has changed", async () =>
     assert.equal(error.details.sqlite_code ?? -1, code, `${name}: ${error.message}`);
     assert.deepEqual(await database.rows("SELECT * FROM sqlite_schema"), before, name);
   }
-  await assertSound(database);
+  await assertIntact(database);
   // A client that has switched foreign keys off brings the rows later.
   redefine(database, "order", `(${COLUMNS} VARCHAR(20), n INT REFERENCES customer(id))`, ALL, {
     foreignKeys: false,
@@ -221,20 +221,20 @@ Deno.test("only a definition of a user's table is taken", async () => {
   for (
     const table of ["sqlite_walraft_idempotency", "sqlite_schema", "sqlite_sequence", "large", "nowhere"]
   ) {
-    assert.match(errorOf(() => redefine(database, table, "(a)", [])).code, REFUSED, table);
+    assert.match(errorOf(() => redefine(database, table, "(a)", [])).code, REJECTED, table);
   }
   for (const definition of ["AS SELECT * FROM sqlite_walraft_idempotency", "", "(a) STRICT, b"]) {
-    assert.match(errorOf(() => redefine(database, "log", definition, [])).code, REFUSED, definition);
+    assert.match(errorOf(() => redefine(database, "log", definition, [])).code, REJECTED, definition);
   }
   for (const json of ["", "{}", "[1]", '[["a"]]', '[["a",null,{}]]']) {
     assert.match(
       errorOf(() => change(database, REDEFINE_TABLE, ["log", "(text TEXT)", json])).code,
-      REFUSED,
+      REJECTED,
       json,
     );
   }
   assert.deepEqual(await database.rows("SELECT * FROM log"), [["x"]]);
-  await assertSound(database);
+  await assertIntact(database);
 });
 
 Deno.test("an index gets another name", async () => {
@@ -242,10 +242,10 @@ Deno.test("an index gets another name", async () => {
   assert.ok(change(database, RENAME_INDEX, ["ORDER.note", 'a "new" name']) < 4);
   const named = `SELECT sql FROM sqlite_schema WHERE name = 'a "new" name'`;
   assert.deepEqual(await database.rows(named), [['CREATE INDEX "a ""new"" name" ON "order"(note DESC)']]);
-  await assertSound(database);
+  await assertIntact(database);
   database.execute('DROP INDEX "a ""new"" name"');
   for (const names of [["nothing", "b"], ["order", "b"], ["a"]]) {
-    assert.match(errorOf(() => change(database, RENAME_INDEX, names)).code, REFUSED, String(names));
+    assert.match(errorOf(() => change(database, RENAME_INDEX, names)).code, REJECTED, String(names));
   }
 });
 
@@ -255,9 +255,9 @@ Deno.test("an index gets another name however its text is written; what SQLite c
   for (const [text, name] of Object.entries(names)) {
     database.execute(`CREATE INDEX ${text}ON log(text)`);
     change(database, RENAME_INDEX, [name, `new ${name}`]);
-    await assertSound(database);
-    assert.match(errorOf(() => change(database, RENAME_INDEX, [`new ${name}`, "a\0b"])).code, REFUSED);
-    await assertSound(database);
+    await assertIntact(database);
+    assert.match(errorOf(() => change(database, RENAME_INDEX, [`new ${name}`, "a\0b"])).code, REJECTED);
+    await assertIntact(database);
     database.execute(`DROP INDEX "new ${name}"`);
   }
 });

@@ -2,9 +2,9 @@
 import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../base/schema_statements.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { isReservedName } from "../policy/statement_policy.ts";
-import { refused } from "../sql_errors.ts";
+import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
-import type { AnswerTarget } from "../answers/result_encoder.ts";
+import type { ResponseTarget } from "../results/result_encoder.ts";
 import type { EncodedFields, SqlParameters } from "../values.ts";
 import type { ForeignKeys } from "./foreign_keys.ts";
 import { redefineTable } from "./redefine_table.ts";
@@ -16,7 +16,7 @@ type Change = (session: SqlSession, foreignKeys: ForeignKeys) => void;
 export type SchemaChange = (
   session: SqlSession,
   foreignKeys: ForeignKeys,
-  target: AnswerTarget,
+  target: ResponseTarget,
 ) => EncodedFields;
 
 /** @returns undefined for every other text */
@@ -36,13 +36,13 @@ function changeOf(sql: string, parameters: SqlParameters): Change {
   const values = Array.isArray(parameters) ? parameters : [];
   const [first, second, third] = values.filter((value) => typeof value === "string") as string[];
   if (sql === RENAME_INDEX) {
-    if (first === undefined || second === undefined) throw refused(`${sql} needs two names`);
+    if (first === undefined || second === undefined) throw rejected(`${sql} needs two names`);
     return (session) => renameIndex(session, first, second);
   }
-  if (third === undefined) throw refused(`${sql} needs a name, a definition, and where values come from`);
+  if (third === undefined) throw rejected(`${sql} needs a name, a definition, and where values come from`);
   const change = { table: first!, definition: second!, sources: sourcesOf(third) };
   return (session, foreignKeys) => {
-    if (isReservedName(change.table)) throw refused(`the name ${change.table} belongs to walraft`);
+    if (isReservedName(change.table)) throw rejected(`the name ${change.table} belongs to walraft`);
     foreignKeys.without((isChecked) => redefineTable(session, change, isChecked));
   };
 }
@@ -54,7 +54,7 @@ function sourcesOf(json: string): readonly ColumnSource[] {
   } catch {
     // It is none.
   }
-  throw refused(`${REDEFINE_TABLE} needs a list of columns as JSON`);
+  throw rejected(`${REDEFINE_TABLE} needs a list of columns as JSON`);
 }
 
 function isSource(source: unknown): source is ColumnSource {
@@ -69,7 +69,7 @@ const INDEX =
   /^(CREATE (?:UNIQUE )?INDEX )(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]|'(?:[^']|'')*'|[\w$\u0080-\uffff]+)/i;
 
 function renameIndex(session: SqlSession, from: string, to: string): void {
-  if (isReservedName(to) || /^sqlite_/i.test(to)) throw refused(`the name ${to} is reserved`);
+  if (isReservedName(to) || /^sqlite_/i.test(to)) throw rejected(`the name ${to} is reserved`);
   const texts = session.examine(
     "SELECT sql FROM sqlite_schema WHERE type = 'index' AND name = ?1 COLLATE NOCASE AND sql IS NOT NULL",
     [from],

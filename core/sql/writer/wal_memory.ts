@@ -46,7 +46,7 @@ export class WalMemory implements EngineFile {
   /** Nothing can be committed: the last frame of each transaction is refused, after everything else that could fail. */
   isDry = false;
   /** It has refused such a frame; whoever sets `isDry` resets it. */
-  hasRefusedCommit = false;
+  hasRejectedCommit = false;
   /** The transaction has only deleted so far. That always fits: its idempotency key takes room before it has freed any. */
   onlyDeletes = false;
 
@@ -124,7 +124,7 @@ export class WalMemory implements EngineFile {
     }
     if (pageCount !== 0) {
       if (this.isDry) {
-        this.hasRefusedCommit = true;
+        this.hasRejectedCommit = true;
         return false;
       }
       this.#writtenFrames = frame + 1;

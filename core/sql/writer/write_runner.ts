@@ -3,31 +3,31 @@ import { isCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
-import { type AnswerFormats, AnswerWriters } from "../answers/answer_formats.ts";
+import { type ResultFormats, ResultWriters } from "../results/result_formats.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { EngineLimit, SqliteError } from "../engine.ts";
 import { DryRun } from "./dry_run.ts";
 import { ForeignKeys } from "./foreign_keys.ts";
 import type { IdempotencyStore } from "./idempotency.ts";
 import { bindParameters } from "../parameters.ts";
-import { OwnTableChanges } from "../procedures/own_table_changes.ts";
-import { PROCEDURE_ANSWER, type ProcedureContext, type Procedures } from "../procedures/procedures.ts";
+import { SystemTableChanges } from "../procedures/system_table_changes.ts";
+import { PROCEDURE_RESPONSE, type ProcedureContext, type Procedures } from "../procedures/procedures.ts";
 import { metOutdatedIndex, rebuildIndexes } from "./outdated_indexes.ts";
 import { newReservedName, reservedNames } from "./key_table.ts";
 import { hashRequest } from "./request_hash.ts";
 import { type SchemaChange, schemaChangeOf } from "./schema_changes.ts";
-import { withTableChanges } from "../answers/table_changes.ts";
-import { type AnswerTarget, writeRows } from "../answers/result_encoder.ts";
+import { withTableChanges } from "../results/table_changes.ts";
+import { type ResponseTarget, writeRows } from "../results/result_encoder.ts";
 import type { SessionLimits } from "../session_limits.ts";
-import { inBatch, refused, tooManyStatements } from "../sql_errors.ts";
+import { inBatch, rejected, tooManyStatements } from "../sql_errors.ts";
 import { finishing, isOrdinary, type SqlSession } from "../sql_session.ts";
 import { describeStatement } from "../statement_description.ts";
-import { writeStoredAnswer } from "../answers/stored_answer.ts";
+import { writeStoredResult } from "../results/stored_result.ts";
 import type { ClientState, EncodedFields, SqlParameters, Statement, StatementOutcome } from "../values.ts";
 import type { WalMemory } from "./wal_memory.ts";
 import type { TransactionJob, WriteJob } from "./writer_session.ts";
 
-interface Answer {
+interface Response {
   readonly fields: EncodedFields;
   readonly replayed: boolean;
 }
@@ -35,7 +35,7 @@ interface Answer {
 const MSGPACK_FIXED_MAP = 0x80;
 
 /** Up to this size a delete with its answer fits into a database that is full: a batch of a hundred, but not all that one may return. */
-const DELETE_ANSWER_BYTES_MAX = 4 * 1024;
+const DELETE_RESPONSE_BYTES_MAX = 4 * 1024;
 /** Around a statement of a transaction that could fail after it has changed something. */
 const STATEMENT_SAVEPOINT = "walraft_statement";
 
@@ -46,10 +46,10 @@ export class WriteRunner {
   readonly #keys: IdempotencyStore;
   readonly #limits: SessionLimits;
   readonly #clock: Clock;
-  readonly #writers: AnswerWriters;
+  readonly #writers: ResultWriters;
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
-  readonly ownTables: OwnTableChanges;
+  readonly systemTables: SystemTableChanges;
   /** Of the request that runs, or ran last. */
   #changedSchema = false;
   #isReadOnly = true;
@@ -61,14 +61,14 @@ export class WriteRunner {
     keys: IdempotencyStore,
     limits: SessionLimits,
     clock: Clock,
-    formats: AnswerFormats | undefined,
+    formats: ResultFormats | undefined,
     procedures: Procedures,
   ) {
-    this.#writers = new AnswerWriters(formats);
+    this.#writers = new ResultWriters(formats);
     this.#session = session;
     this.foreignKeys = new ForeignKeys(session);
     this.procedures = procedures;
-    this.ownTables = new OwnTableChanges(session);
+    this.systemTables = new SystemTableChanges(session);
     this.#wal = wal;
     this.#keys = keys;
     this.#limits = limits;
@@ -76,9 +76,9 @@ export class WriteRunner {
   }
 
   /** @throws NodeError, SqliteError; nothing was changed then */
-  run(job: WriteJob): Answer {
+  run(job: WriteJob): Response {
     const deadlineMs = this.#clock.nowMs() + job.runMsMax;
-    const run = (): Answer => {
+    const run = (): Response => {
       this.#forgetOutdated();
       this.#isReadOnly = true;
       this.#wal.onlyDeletes = true;
@@ -86,10 +86,10 @@ export class WriteRunner {
       return job.isDry === true ? this.#runDry(job) : this.#runJob(job);
     };
     const reindex = (sql: string) => this.#execute({ sql, parameters: [] }, this.#target(job));
-    return this.#session.withDeadline(deadlineMs, () => this.#withSoundIndexes(run, reindex));
+    return this.#session.withDeadline(deadlineMs, () => this.#withIntactIndexes(run, reindex));
   }
 
-  #runJob(job: WriteJob): Answer {
+  #runJob(job: WriteJob): Response {
     if (job.idempotencyKey !== undefined) return this.#runKeyed(job, job.idempotencyKey);
     return { fields: this.#runOnce(job, this.#target(job)), replayed: false };
   }
@@ -98,11 +98,11 @@ export class WriteRunner {
    * The WAL refuses the last step of the commit. So whatever could fail has had its chance, and nothing is left behind, however the
    * request came to its end.
    */
-  #runDry(job: WriteJob): Answer {
+  #runDry(job: WriteJob): Response {
     const { commits } = this.#wal;
     const dryRun = this.#dryRun = new DryRun(this.#session);
     this.#wal.isDry = true;
-    this.#wal.hasRefusedCommit = false;
+    this.#wal.hasRejectedCommit = false;
     try {
       const { fields, replayed } = this.#runJob(job);
       assert(this.#wal.commits === commits, "A dry run committed");
@@ -124,7 +124,7 @@ export class WriteRunner {
   }
 
   /** Runs it again if it meets an index that another build of SQLite has written. */
-  #withSoundIndexes<T>(run: () => T, reindex: (sql: string) => unknown): T {
+  #withIntactIndexes<T>(run: () => T, reindex: (sql: string) => unknown): T {
     try {
       return run();
     } catch (error) {
@@ -182,34 +182,34 @@ export class WriteRunner {
     }
   }
 
-  #inside(compiled: CompiledStatement, parameters: SqlParameters, target: AnswerTarget): EncodedFields {
+  #inside(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
     this.#note(compiled);
     // It may take changes of the schema back.
     this.#changedSchema ||= compiled.facts.savepoint === "ROLLBACK";
-    if (compiled.isVacuum) throw refused("VACUUM is a transaction of its own; send it outside of one");
+    if (compiled.isVacuum) throw rejected("VACUUM is a transaction of its own; send it outside of one");
     const run = () => this.#statement(compiled, parameters, target);
     const mayFailLate = !compiled.isReadOnly && (compiled.returnsRows || compiled.facts.altersTable);
     return mayFailLate ? this.#inSavepoint(compiled, run) : run();
   }
 
   /** Runs a procedure, whose statements are those of a transaction over several requests. */
-  #call(statement: Statement, target: AnswerTarget, context?: ProcedureContext): EncodedFields {
+  #call(statement: Statement, target: ResponseTarget, context?: ProcedureContext): EncodedFields {
     const outcome = this.#writeCall(statement, target, context);
     return { format: target.format, ...target.writer.take(), outcome };
   }
 
   #writeCall(
     { sql, parameters }: Statement,
-    target: AnswerTarget,
+    target: ResponseTarget,
     context: ProcedureContext = this.#procedureContext,
   ): StatementOutcome {
-    const answer = this.procedures.call(sql, parameters, context);
-    return this.#session.use(PROCEDURE_ANSWER, (compiled) => this.#writeResult(compiled, answer, target));
+    const response = this.procedures.call(sql, parameters, context);
+    return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#writeResult(compiled, response, target));
   }
 
   readonly #procedureContext: ProcedureContext = {
     onWrite: (what) => {
-      this.ownTables.onWrite(what);
+      this.systemTables.onWrite(what);
       this.#changedSchema ||= what !== "rows";
       this.#isReadOnly = this.#wal.onlyDeletes = false;
     },
@@ -233,7 +233,7 @@ export class WriteRunner {
     },
   };
 
-  #changeSchema(change: SchemaChange, target: AnswerTarget): EncodedFields {
+  #changeSchema(change: SchemaChange, target: ResponseTarget): EncodedFields {
     this.#changedSchema = true;
     this.#isReadOnly = this.#wal.onlyDeletes = false;
     return this.#inSavepoint(undefined, () => change(this.#session, this.foreignKeys, target));
@@ -277,7 +277,7 @@ export class WriteRunner {
     this.#changedSchema = false;
   }
 
-  #target(job: Pick<WriteJob, "format" | "rowShape">): AnswerTarget {
+  #target(job: Pick<WriteJob, "format" | "rowShape">): ResponseTarget {
     const limits = {
       rowsMax: this.#limits.resultRowsMax,
       bytesMax: this.#limits.resultBytesMax,
@@ -286,7 +286,7 @@ export class WriteRunner {
     return { writer: this.#writers.get(job.format, job.rowShape), format: job.format, limits };
   }
 
-  #runOnce(job: WriteJob, target: AnswerTarget): EncodedFields {
+  #runOnce(job: WriteJob, target: ResponseTarget): EncodedFields {
     if (job.kind === "batch") return this.#inTransaction(() => this.#batch(job, target));
     const statement = onlyStatement(job);
     if (this.#dryRun !== undefined) return this.#inTransaction(() => this.#insideOwn(statement, target));
@@ -301,7 +301,7 @@ export class WriteRunner {
   }
 
   /** A plain statement is a transaction by itself, which costs less than BEGIN and COMMIT around it. */
-  #execute(statement: Statement, target: AnswerTarget): EncodedFields {
+  #execute(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#inTransaction(() => this.#call(statement, target));
     return this.#session.use(sql, (compiled) => {
@@ -323,7 +323,7 @@ export class WriteRunner {
     this.#session.internal("COMMIT");
   }
 
-  #vacuum(compiled: CompiledStatement, parameters: SqlParameters, target: AnswerTarget): EncodedFields {
+  #vacuum(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
     const { connection, policy } = this.#session;
     connection.setLimit(EngineLimit.attached, 1);
     const run = () =>
@@ -333,7 +333,7 @@ export class WriteRunner {
 
   #batch(
     { statements, client }: Pick<WriteJob, "statements" | "client">,
-    target: AnswerTarget,
+    target: ResponseTarget,
   ): EncodedFields {
     const { writer } = target;
     if (statements.length > LIMITS.statementsPerBatchMax) throw tooManyStatements(statements.length);
@@ -354,20 +354,20 @@ export class WriteRunner {
     return { format: target.format, ...writer.take(), outcome };
   }
 
-  #batchStatement(statement: Statement, target: AnswerTarget): StatementOutcome {
+  #batchStatement(statement: Statement, target: ResponseTarget): StatementOutcome {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#writeCall(statement, target);
     return this.#use(this.foreignKeys.obey(sql), (compiled) => {
       this.#note(compiled);
       this.foreignKeys.beforeChange(compiled.facts);
       if (compiled.isVacuum) {
-        throw refused("VACUUM is a transaction of its own; send it with execute, without a key");
+        throw rejected("VACUUM is a transaction of its own; send it with execute, without a key");
       }
       return this.#writeResult(compiled, parameters, target);
     });
   }
 
-  #statement(compiled: CompiledStatement, parameters: SqlParameters, target: AnswerTarget): EncodedFields {
+  #statement(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
     const outcome = this.#writeResult(compiled, parameters, target);
     return { format: target.format, ...target.writer.take(), outcome };
   }
@@ -375,7 +375,7 @@ export class WriteRunner {
   #writeResult(
     compiled: CompiledStatement,
     parameters: SqlParameters,
-    target: AnswerTarget,
+    target: ResponseTarget,
   ): StatementOutcome {
     const { connection } = this.#session;
     const { writer } = target;
@@ -394,7 +394,7 @@ export class WriteRunner {
     }
     // SQLite does not tell its authorizer the new name of a table.
     const taken = reserved === undefined ? undefined : newReservedName(this.#session, reserved);
-    if (taken !== undefined) throw refused(`the name ${taken} belongs to walraft`);
+    if (taken !== undefined) throw rejected(`the name ${taken} belongs to walraft`);
     // Virtual tables and VACUUM insert rows for themselves.
     if (compiled.facts.changesSchema || compiled.isVacuum) connection.setLastInsertRowid(rowidBefore);
     // SQLite counts only INSERT, UPDATE and DELETE, and keeps the number of the last one.
@@ -406,7 +406,7 @@ export class WriteRunner {
     return { rowCount, changes, lastInsertRowid };
   }
 
-  #runKeyed(job: WriteJob, key: string): Answer {
+  #runKeyed(job: WriteJob, key: string): Response {
     const hash = hashRequest(job.kind, job.statements);
     let replayed = true;
     const stored = this.#inTransaction(() => {
@@ -419,7 +419,7 @@ export class WriteRunner {
   }
 
   #runAndStore(job: WriteJob, key: string, hash: Uint8Array): Uint8Array {
-    const target: AnswerTarget = {
+    const target: ResponseTarget = {
       writer: this.#writers.get("msgpack", "arrays"),
       format: "msgpack",
       limits: {
@@ -433,23 +433,23 @@ export class WriteRunner {
       ? this.#batch(job, target)
       : this.#insideOwn(onlyStatement(job), target);
     assert(this.#wal.commits === totalBefore, "A keyed request committed before its answer was stored");
-    const answer = new Uint8Array(bytes.length + 1);
-    answer[0] = MSGPACK_FIXED_MAP | count;
-    answer.set(bytes, 1);
-    if (answer.length > DELETE_ANSWER_BYTES_MAX) this.#wal.onlyDeletes = false;
+    const response = new Uint8Array(bytes.length + 1);
+    response[0] = MSGPACK_FIXED_MAP | count;
+    response.set(bytes, 1);
+    if (response.length > DELETE_RESPONSE_BYTES_MAX) this.#wal.onlyDeletes = false;
     // Reading again is harmless, and a better answer.
-    if (!this.#isReadOnly) this.#keys.add(key, hash, answer, job.keyTable);
-    return answer;
+    if (!this.#isReadOnly) this.#keys.add(key, hash, response, job.keyTable);
+    return response;
   }
 
   /** The only statement of a request, in a transaction that has more to do than run it. */
-  #insideOwn(statement: Statement, target: AnswerTarget): EncodedFields {
+  #insideOwn(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#call(statement, target);
     return this.#use(sql, (compiled) => {
       this.#note(compiled);
       if (compiled.isVacuum) {
-        throw refused(
+        throw rejected(
           this.#dryRun === undefined
             ? "VACUUM cannot have an idempotency key; send it without one, and again if there is no answer"
             : "VACUUM changes no rows, so that a dry run has nothing to tell",
@@ -461,7 +461,7 @@ export class WriteRunner {
 
   #fromStored(stored: Uint8Array, { format, rowShape }: WriteJob): EncodedFields {
     const writer = this.#writers.get(format, rowShape);
-    const outcome = writeStoredAnswer(stored, writer);
+    const outcome = writeStoredResult(stored, writer);
     return { format, ...writer.take(), outcome };
   }
 
@@ -480,7 +480,7 @@ export class WriteRunner {
     try {
       this.#session.internal("COMMIT");
     } catch (error) {
-      if (!this.#wal.hasRefusedCommit) throw error;
+      if (!this.#wal.hasRejectedCommit) throw error;
     }
   }
 

@@ -2,18 +2,18 @@ import { assert } from "../../base/assert.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Random } from "../../base/ports.ts";
-import type { AnswerFormats } from "../answers/answer_formats.ts";
+import type { ResultFormats } from "../results/result_formats.ts";
 import { type AddedFunctions, type EngineModule, SqliteError } from "../engine.ts";
 import { IdempotencyStore } from "./idempotency.ts";
 import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
 import { type PageSource, sqliteVersionIn } from "../page_source.ts";
-import type { OwnTableNews } from "../procedures/own_table_changes.ts";
+import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
 import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
 import { isShortText } from "../policy/short_program.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
-import type { AnswerFormat, ClientState, EncodedFields, RowShape, Statement } from "../values.ts";
+import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
 import { hasForeignIndexes, takeOverIndexes } from "./outdated_indexes.ts";
 import type { PageImage } from "./wal_memory.ts";
 import { WriteRunner } from "./write_runner.ts";
@@ -28,7 +28,7 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly random: Random;
   readonly cancel: CancelFlag;
   readonly limits?: Partial<SessionLimits>;
-  readonly formats?: AnswerFormats | undefined;
+  readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
   /**
    * A request may be stopped before each page that it reads, too. It is rolled back then. Such a session takes no time for indexes of
@@ -47,7 +47,7 @@ export interface WriteJob {
   readonly client?: ClientState | undefined;
   /** Run it and take everything back; the answer says what would change. */
   readonly isDry?: boolean | undefined;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   /** Time the request may run, from its start. */
   readonly runMsMax: Milliseconds;
@@ -57,7 +57,7 @@ export interface WriteJob {
 export interface TransactionJob {
   readonly statement: Statement;
   readonly isDescribed?: boolean | undefined;
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   readonly rowShape: RowShape;
   readonly runMsMax: Milliseconds;
 }
@@ -89,7 +89,7 @@ export interface WriteBatch {
    */
   readonly diedAt?: number;
   /** Walraft's own tables that the database has now, if that may have changed: `modules`, `jobs`. */
-  readonly ownTables?: OwnTableNews | undefined;
+  readonly systemTables?: SystemTableUpdate | undefined;
 }
 
 /**
@@ -175,8 +175,8 @@ export class WriterSession {
   }
 
   /** Why walraft's own tables cannot be made, from now on; undefined: they can. */
-  refuseOwnTables(reason: string | undefined): void {
-    this.#runner.ownTables.refusal = reason;
+  rejectSystemTables(reason: string | undefined): void {
+    this.#runner.systemTables.refusal = reason;
   }
 
   #exceeded(): { name: string; value: number } | undefined {
@@ -189,17 +189,17 @@ export class WriterSession {
    * Runs each request in its own transaction, in order; one that fails changes nothing and stops no other.
    *
    * @param batchNumber larger than that of the batch before
-   * @param isAnswer an error that is none ends the batch: its request and all behind it are left out of the results. So are those
+   * @param isResponse an error that is none ends the batch: its request and all behind it are left out of the results. So are those
    *   behind a procedure that has used up its memory: `prepareCalls` opens another one. And those behind a call that
    *   lacks the code of its module: it runs again, and has to run before them.
    */
   runBatch(
     jobs: readonly WriteJob[],
     batchNumber: BatchNumber,
-    isAnswer: (error: ErrorRecord) => boolean = () => true,
+    isResponse: (error: ErrorRecord) => boolean = () => true,
   ): WriteBatch {
     const results: WriteResult[] = [];
-    let answerBytes = 0;
+    let responseBytes = 0;
     assert(!this.hasTransaction, "A batch came while a transaction is open");
     this.#checkpointWhenLarge();
     if (this.#stopsAtPages && this.#leavesIndexes()) {
@@ -210,21 +210,21 @@ export class WriterSession {
     for (const job of jobs) {
       // One before it has used up the memory of the procedures.
       if (results.length > 0 && !this.#runner.procedures.isReady && runsScripts(job)) break;
-      const result = this.#session.isDead ? undefined : this.#runJob(job, answerBytes);
+      const result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
       if (result === undefined || this.#session.isDead) return this.#died(jobs, results.length, result);
-      if (result.ok) answerBytes += result.fields.bytes.length;
-      else if (!isAnswer(result.error)) break;
+      if (result.ok) responseBytes += result.fields.bytes.length;
+      else if (!isResponse(result.error)) break;
       results.push(result);
       if (!result.ok && result.error.details.module_code !== undefined) break;
     }
     return { results, ...this.#takeChanges(batchNumber) };
   }
 
-  #takeChanges(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "ownTables"> {
-    const { ownTables: changes, procedures } = this.#runner;
+  #takeChanges(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "systemTables"> {
+    const { systemTables: changes, procedures } = this.#runner;
     const deployed = procedures.takeDeployed();
-    const ownTables = changes.hasChanged ? this.#session.guard(() => changes.take(deployed)) : undefined;
-    return { ownTables, pages: this.#files.takePages(batchNumber), pageCount: this.#files.wal.pageCount };
+    const systemTables = changes.hasChanged ? this.#session.guard(() => changes.take(deployed)) : undefined;
+    return { systemTables, pages: this.#files.takePages(batchNumber), pageCount: this.#files.wal.pageCount };
   }
 
   /**
@@ -286,7 +286,7 @@ export class WriterSession {
    *
    * @throws NodeError; whether the transaction is open afterwards says `hasTransaction`
    */
-  commitTransaction(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "ownTables"> {
+  commitTransaction(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "systemTables"> {
     this.#files.wal.exceeded = undefined;
     this.#session.guard(() => this.#runner.commit());
     this.#runner.procedures.countCommitted();
@@ -299,11 +299,11 @@ export class WriterSession {
     this.#session.guard(() => this.#runner.rollBack());
   }
 
-  #runJob(job: WriteJob, answerBytes: number): WriteResult {
+  #runJob(job: WriteJob, responseBytes: number): WriteResult {
     const { wal } = this.#files;
     const { transactionBytesMax, resultBytesMax } = this.#limits;
     // One batch is held in memory as a whole, pages and answers.
-    if (wal.undeliveredBytes > transactionBytesMax || answerBytes > resultBytesMax) {
+    if (wal.undeliveredBytes > transactionBytesMax || responseBytes > resultBytesMax) {
       const error = new NodeError(
         "queue_full",
         "Cannot run the request now: the writes before it were very large",

@@ -23,15 +23,15 @@ Deno.test("the first batch of a new database carries page 1, and a native SQLite
   assert.equal(batch.pageCount, 1);
   assert.deepEqual([...batch.pages[0]!.bytes.subarray(18, 20)], [2, 2]);
   database.execute("CREATE TABLE t(a)");
-  const folder = Deno.makeTempDirSync();
+  const directory = Deno.makeTempDirSync();
   try {
-    Deno.writeFileSync(`${folder}/copy.db`, database.pages.toFile(2));
-    const native = new DatabaseSync(`${folder}/copy.db`);
+    Deno.writeFileSync(`${directory}/copy.db`, database.pages.toFile(2));
+    const native = new DatabaseSync(`${directory}/copy.db`);
     assert.deepEqual({ ...native.prepare("PRAGMA integrity_check").get() }, { integrity_check: "ok" });
     assert.deepEqual({ ...native.prepare("PRAGMA user_version").get() }, { user_version: 5 });
     native.close();
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });
 

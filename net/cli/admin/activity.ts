@@ -30,9 +30,9 @@ client goes on; others then wait for it. To cancel a transaction rolls it back. 
 });
 
 export function formatActivity({ entries, silentMembers }: Activity, columns: number | undefined): string {
-  const silent = silentMembers.map((id) => `node ${id} does not answer: what runs there is missing\n`)
+  const unresponsive = silentMembers.map((id) => `node ${id} does not answer: what runs there is missing\n`)
     .join("");
-  if (entries.length === 0) return `${silent}nothing runs or waits\n`;
+  if (entries.length === 0) return `${unresponsive}nothing runs or waits\n`;
   const rows = entries.map(({ id, kind, state, waitsFor, tokenId, ms, sql }) => [
     id,
     `${(ms / 1_000).toFixed(1)} s`,
@@ -42,5 +42,5 @@ export function formatActivity({ entries, silentMembers }: Activity, columns: nu
     visible(sql),
   ]);
   const [header, right] = [["id", "for", "what", "state", "token", "sql"], [false, true]];
-  return silent + alignTable(header, rows, right, columns);
+  return unresponsive + alignTable(header, rows, right, columns);
 }

@@ -71,11 +71,11 @@ function formatArchive(archive: ArchiveInfo | undefined): string {
   const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt, problem } = archive;
   const lag = behindMs === 0 ? "up to date" : `${roughDuration(behindMs)} behind`;
   const behind = problem === undefined ? lag : `not archiving${behindMs === 0 ? "" : `, ${lag}`}`;
-  const proven = provenAt === undefined ? "not proven yet" : `proven ${timeText(provenAt.getTime())}`;
+  const verified = provenAt === undefined ? "not proven yet" : `proven ${timeText(provenAt.getTime())}`;
   const stretched =
     `  each database is written every ${roughDuration(intervalMs)}, not every ${roughDuration(everyMs)}: ` +
     `${waitingDatabases} wait for their turn; --archive-requests allows more\n`;
-  return `archive ${url}  ${behind}  ${proven}\n${intervalMs > everyMs ? stretched : ""}`;
+  return `archive ${url}  ${behind}  ${verified}\n${intervalMs > everyMs ? stretched : ""}`;
 }
 
 function roughDuration(milliseconds: number): string {
@@ -141,17 +141,17 @@ export async function runStatus(
   const openMember = (address: string, timeoutMs: number): Client =>
     openClient({ ...options, urls: [`${scheme}://${address}`], timeoutMs }, output, { ...fetch, ...ONCE });
   const first = await openClient(options, output, fetch).cluster({ signal });
-  const answers = await askMembers(
+  const responses = await askMembers(
     first,
     (address) => openMember(address, Math.min(ASK_MS_MAX, options.timeoutMs)).cluster({ signal }),
   );
-  const cluster = newestView(first, answers);
+  const cluster = newestView(first, responses);
   const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
   const client = cluster === first || address === undefined
     ? openClient(options, output, fetch)
     : openMember(address, options.timeoutMs);
   const databases = await listDatabases(client, signal, options.prefix);
-  const trouble = findTrouble(cluster, answers, options.urls.join()).map(({ text }) => text);
+  const trouble = findTrouble(cluster, responses, options.urls.join()).map(({ text }) => text);
   const isLed = cluster.leaderId !== undefined;
   // A node that lists no databases for want of a leader says why there is none.
   if (!isLed && typeof databases === "string") trouble.unshift(databases);

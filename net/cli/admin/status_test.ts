@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import {
   answer,
-  clusterAnswer,
+  clusterResponse,
   deadUrl,
   failure,
   ScriptedNode,
@@ -41,7 +41,7 @@ Deno.test("status shows members and databases", async () => {
 
 Deno.test("status ends with 1 when no leader is known, and says which databases cannot be listed", async () => {
   await using node = new ScriptedNode((request, self) =>
-    request.path === "/v1/cluster" ? clusterAnswer([self], undefined) : failure("no_leader")
+    request.path === "/v1/cluster" ? clusterResponse([self], undefined) : failure("no_leader")
   );
   const context = capturedContext();
   assert.equal(await runStatus(options(node.url), context), 1);
@@ -61,7 +61,7 @@ Deno.test("status asks for a page of databases, and makes it itself where an old
   const sizes = { id: 2, page_size: 4_096, pages: 1, bytes: 4_096, index: 3, tip: 3, checkpoint_index: 0 };
   const asked: string[] = [];
   await using node = new ScriptedNode(({ path }, self) => {
-    if (path === "/v1/cluster") return clusterAnswer([self], self);
+    if (path === "/v1/cluster") return clusterResponse([self], self);
     asked.push(path);
     if (path === "/v1/databases") return answer({ databases: names.map((name) => ({ name, ...sizes })) });
     return failure("bad_request", { message: 'The query parameter "limit" is not known' }, 400);

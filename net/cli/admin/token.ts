@@ -7,7 +7,7 @@ import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 
 type TokenAction =
-  | { readonly action: "create"; readonly wish: NewToken }
+  | { readonly action: "create"; readonly tokenRequest: NewToken }
   | { readonly action: "list" }
   | { readonly action: "revoke"; readonly id: string };
 
@@ -76,21 +76,21 @@ the token. A revoked token ends at once, also for connections that are open.`,
     if ((role === undefined) === (database === undefined)) {
       throw new UsageError("Cannot create a token: say what it opens with --database NAME, or give --role");
     }
-    const wish = { note, lifetimeMs: expiresMs || undefined };
-    if (role !== undefined) return { action, wish: { ...wish, role } };
+    const tokenRequest = { note, lifetimeMs: expiresMs || undefined };
+    if (role !== undefined) return { action, tokenRequest: { ...tokenRequest, role } };
     if (call !== undefined && (readOnly || keepSchema)) {
       throw new UsageError("Cannot create a token: --call already says that it may do nothing else");
     }
-    const rights: Omit<Grant, "database"> = call === undefined
+    const permissions: Omit<Grant, "database"> = call === undefined
       ? { right: readOnly ? "read" : keepSchema ? "write" : "schema" }
       : { right: "call", ...(call === "*" ? {} : { modules: namesIn(call) }) };
-    const grants = namesIn(database ?? "").map((name) => ({ database: name, ...rights }));
-    return { action, wish: { ...wish, grants } };
+    const grants = namesIn(database ?? "").map((name) => ({ database: name, ...permissions }));
+    return { action, tokenRequest: { ...tokenRequest, grants } };
   },
   async run(options, { client, output, signal }) {
     switch (options.action) {
       case "create": {
-        const { id, token } = await client.createToken(options.wish, { signal });
+        const { id, token } = await client.createToken(options.tokenRequest, { signal });
         output.stderr(`Token ${id}, which is shown only now:\n`);
         output.stdout(`${token}\n`);
         if (options.token === undefined) {
@@ -115,15 +115,15 @@ the token. A revoked token ends at once, also for connections that are open.`,
 
 const namesIn = (text: string): string[] => text.split(",").map((name) => name.trim());
 
-const RIGHTS = { call: "call", read: "read", write: "change rows of", schema: "do all in" } as const;
+const PERMISSIONS = { call: "call", read: "read", write: "change rows of", schema: "do all in" } as const;
 
 function toRow({ id, role, grants, expires, created, note }: TokenInfo): string[] {
-  const rights = grants.map(({ database, right, modules }) =>
-    `${RIGHTS[right]} ${modules === undefined ? "" : `${modules.join(" and ")} in `}${database}`
+  const permissions = grants.map(({ database, right, modules }) =>
+    `${PERMISSIONS[right]} ${modules === undefined ? "" : `${modules.join(" and ")} in `}${database}`
   ).join(", ");
   return [
     id,
-    rights === "" ? role : rights,
+    permissions === "" ? role : permissions,
     expires?.toISOString() ?? "never",
     created.toISOString(),
     visible(note),

@@ -64,9 +64,9 @@ Deno.test("backup saves one database or all, and overwrites only what it is told
     assert.equal((await run("backup URL main DIR/a.db")).out, "main: saved as DIR/a.db, 8.0 KiB\n");
     assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o077, 0, "nobody else may read it");
     node.databases.get("main")?.exec("UPDATE t SET a = 'new'");
-    const refused = await run("backup URL main DIR/a.db");
-    assert.deepEqual([refused.code, refused.out], [1, ""]);
-    assert.equal(refused.err, "walraft backup: Cannot write DIR/a.db: it exists; --replace overwrites it\n");
+    const rejected = await run("backup URL main DIR/a.db");
+    assert.deepEqual([rejected.code, rejected.out], [1, ""]);
+    assert.equal(rejected.err, "walraft backup: Cannot write DIR/a.db: it exists; --replace overwrites it\n");
     assert.equal(valueIn(`${folder}/a.db`), "main");
     Deno.chmodSync(`${folder}/a.db`, 0o640);
     assert.equal((await run("backup URL --replace main DIR/a.db")).code, 0);
@@ -109,8 +109,8 @@ Deno.test("backup writes through links, and not where SQLite would change the fi
     // What another program left there, SQLite would write into the new file.
     const program = new DatabaseSync(`${folder}/b.db`);
     program.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (a); INSERT INTO t VALUES ('old')");
-    const refusal = /changes are still in DIR\/b\.db-wal/;
-    assert.match((await run("backup URL main DIR/b.db --replace")).err, refusal);
+    const rejection = /changes are still in DIR\/b\.db-wal/;
+    assert.match((await run("backup URL main DIR/b.db --replace")).err, rejection);
     await Deno.copyFile(`${folder}/b.db-wal`, `${folder}/c.db-wal`);
     program.close();
     assert.match(
@@ -196,10 +196,10 @@ Deno.test("restore replaces a database only when told to, and says what it repla
     await run("backup URL --all DIR");
     node.databases.get("main")?.exec("UPDATE t SET a = 'new'");
     const value = () => node.rows("main", "SELECT a FROM t");
-    const refused = await run("restore URL main DIR/main.db");
-    assert.deepEqual([refused.code, refused.out], [1, ""]);
+    const rejected = await run("restore URL main DIR/main.db");
+    assert.deepEqual([rejected.code, rejected.out], [1, ""]);
     assert.equal(
-      refused.err,
+      rejected.err,
       "walraft restore: Cannot restore main: it exists, with 12.0 KiB; --replace replaces it by DIR/main.db\n",
     );
     assert.deepEqual(value(), [{ a: "new" }]);

@@ -1,9 +1,9 @@
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { TIME_EXAMPLE } from "../options/moment.ts";
+import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { readState } from "./file_options.ts";
-import { noteDamagedFiles } from "./restore_past.ts";
+import { noteCorruptFiles } from "./restore_past.ts";
 
 export const BRANCH = clientCommand({
   name: "branch",
@@ -30,7 +30,7 @@ export const BRANCH = clientCommand({
       ? ""
       : ` with its last change at ${shows.time?.toISOString() ?? `index ${shows.index}`}`;
     output.stdout(`${branch}: a branch of ${database}${state}; ${pages} pages, index ${index}\n`);
-    noteDamagedFiles(damagedFiles, output);
+    noteCorruptFiles(damagedFiles, output);
     return EXIT.ok;
   },
 });

@@ -43,8 +43,8 @@ export async function runBackup(
   return await copyEach(copies, context, async ({ name }) => {
     const file = entries === undefined ? path : await pathForName(path, entries, name, ".db");
     using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name)?.bytes : undefined);
-    const moment = asOf === undefined ? {} : { asOf };
-    const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...moment };
+    const pointInTime = asOf === undefined ? {} : { asOf };
+    const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...pointInTime };
     const bytes = await saveDatabase(client.database(name), file, call, output, (n) => bar.update(n));
     if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
@@ -81,22 +81,22 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
   });
 }
 
-async function copiesIn(folder: string): Promise<Copy[]> {
+async function copiesIn(directory: string): Promise<Copy[]> {
   const files = new Map<string, string>();
-  for await (const { name: file } of Deno.readDir(folder)) {
+  for await (const { name: file } of Deno.readDir(directory)) {
     if (!file.endsWith(".db")) continue;
     const name = withoutCaseSuffix(file.slice(0, -".db".length));
     const other = files.get(name);
     if (other !== undefined) {
       const both = [file, other].sort().join(" and ");
       throw new Error(
-        `Cannot restore from ${folder}: ${both} are both backups of ${name}; remove one of them`,
+        `Cannot restore from ${directory}: ${both} are both backups of ${name}; remove one of them`,
       );
     }
     files.set(name, file);
   }
-  if (files.size === 0) throw new Error(`Nothing to restore: ${folder} has no file NAME.db`);
-  return [...files.keys()].sort().map((name) => ({ name, file: `${folder}/${files.get(name)}` }));
+  if (files.size === 0) throw new Error(`Nothing to restore: ${directory} has no file NAME.db`);
+  return [...files.keys()].sort().map((name) => ({ name, file: `${directory}/${files.get(name)}` }));
 }
 
 /** One that fails does not keep the others from being copied. */

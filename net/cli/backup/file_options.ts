@@ -1,7 +1,7 @@
 /** Options of commands that write databases into files, and back. */
 import type { AsOf } from "../../client/mod.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { mustBePast, readMoment, TIME_EXAMPLE } from "../options/moment.ts";
+import { mustBePast, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -39,7 +39,7 @@ export function readState(
   { level, asOf: given }: OptionValues<typeof STATE>,
   reader: OptionReader,
 ): StateOptions {
-  const asOf = given === undefined ? undefined : readMoment(given);
+  const asOf = given === undefined ? undefined : readPointInTime(given);
   if (asOf !== undefined) mustBePast(asOf);
   if (given === undefined || asOf !== undefined) return { level, asOf };
   throw new UsageError(

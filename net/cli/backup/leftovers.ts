@@ -38,12 +38,12 @@ function howToCopy(path: string): string {
 /** Names in the folder of a file that are the same file and have a journal or a WAL. */
 async function namesWithLeftovers(path: string): Promise<string[]> {
   const { ino, dev } = await Deno.stat(path);
-  const folder = path.slice(0, path.lastIndexOf("/") + 1);
+  const directory = path.slice(0, path.lastIndexOf("/") + 1);
   const found: string[] = [];
-  for await (const entry of Deno.readDir(folder)) {
+  for await (const entry of Deno.readDir(directory)) {
     const [, name] = /^(.+)-(?:wal|journal)$/.exec(entry.name) ?? [];
-    const other = name === undefined ? undefined : await statOf(folder + name);
-    if (other?.ino === ino && other.dev === dev) found.push(folder + name);
+    const other = name === undefined ? undefined : await statOf(directory + name);
+    if (other?.ino === ino && other.dev === dev) found.push(directory + name);
   }
   return found;
 }

@@ -142,9 +142,9 @@ async function uploadOwnFile(
   context: CommandContext,
   build: (path: string) => Promise<void>,
 ): Promise<Uploaded> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-load-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-load-" });
   try {
-    const path = `${folder}/script.db`;
+    const path = `${directory}/script.db`;
     await build(path);
     const result = await openSource(path, context);
     const ifUnchangedSince = replace
@@ -152,6 +152,6 @@ async function uploadOwnFile(
       : await mustStillBeEmpty(client, database, { timeoutMs, signal: context.signal });
     return await upload(client, database, result, { timeoutMs, ifUnchangedSince }, context);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }

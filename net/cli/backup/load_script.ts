@@ -3,7 +3,7 @@ import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
-import { isSent, refuseOtherFiles, type ScriptBatch, ScriptBatches } from "./script_batches.ts";
+import { isSent, rejectOtherFiles, type ScriptBatch, ScriptBatches } from "./script_batches.ts";
 import type { Source } from "./source.ts";
 import { adviceForError } from "../scripts/script_origin.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
@@ -45,7 +45,7 @@ export async function buildNativeFile(
   using db = new PrivateDatabase(path);
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
   const count = await eachStatement(reader, context.signal, (statement) => {
-    refuseOtherFiles(statement);
+    rejectOtherFiles(statement);
     db.run({ sql: statement.text }, statement.keyword);
   });
   try {

@@ -408,7 +408,7 @@ Deno.test("load says how rows may come before those they refer to", async () => 
 
 Deno.test("load says what to do with a script that is none for SQLite, and leaves nothing out of it", async () => {
   await withScene(async ({ node, load }) => {
-    const refused: [string, RegExp][] = [
+    const rejected: [string, RegExp][] = [
       [".headers on\nSELECT 1;", /:1: "\.headers on" is a command for a shell.*remove the line/],
       ["CREATE TABLE u (a);\r\n.mode csv\r\n", /:2: "\.mode csv" is a command/],
       ["CREATE TABLE u (a);\n\0\nINSERT INTO u VALUES (1);", /:2: it has a NUL character/],
@@ -424,7 +424,7 @@ Deno.test("load says what to do with a script that is none for SQLite, and leave
     ];
     for (const state of ["new", "with tables"]) {
       if (state !== "new") await load("good.sql", "CREATE TABLE t (a);");
-      for (const [script, message] of refused) {
+      for (const [script, message] of rejected) {
         await assert.rejects(load("script.sql", script), (error: Error) => {
           assert.match(error.message, message, state);
           if (state !== "new") assert.match(error.message, /; nothing was loaded/);

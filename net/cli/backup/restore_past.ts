@@ -2,7 +2,7 @@
 import { type AsOf, isWalraftError } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
-import { TIME_EXAMPLE } from "../options/moment.ts";
+import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
@@ -63,15 +63,15 @@ export async function restorePast(
       const other = `walraft restore ${database}-before --from ${from ?? database} --as-of …`;
       throw new Error(`Cannot restore ${database}: it exists; --replace replaces it, and ${other} leaves it`);
     });
-  const moment = shows.time?.toISOString() ?? `index ${shows.index}`;
+  const pointInTime = shows.time?.toISOString() ?? `index ${shows.index}`;
   output.stdout(
-    `${database}: restored from the ${shows.source}, with its last change at ${moment}; ${pages} pages, index ${index}\n`,
+    `${database}: restored from the ${shows.source}, with its last change at ${pointInTime}; ${pages} pages, index ${index}\n`,
   );
-  noteDamagedFiles(damagedFiles, output);
+  noteCorruptFiles(damagedFiles, output);
   return EXIT.ok;
 }
 
-export function noteDamagedFiles(files: readonly string[], output: ClientContext["output"]): void {
+export function noteCorruptFiles(files: readonly string[], output: ClientContext["output"]): void {
   if (files.length === 0) return;
   const names = files.join(", ");
   output.stderr(

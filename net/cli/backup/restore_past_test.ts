@@ -10,7 +10,7 @@ interface Asked {
 }
 
 /** Runs a command line against a node that has the database `shop`, and restores what it is asked for. */
-async function run(words: readonly string[], damagedFiles: readonly string[] = []) {
+async function run(words: readonly string[], corruptFiles: readonly string[] = []) {
   await using node = new SqliteNode();
   const asked: Asked[] = [];
   const whole = node.script;
@@ -21,7 +21,7 @@ async function run(words: readonly string[], damagedFiles: readonly string[] = [
       return failure("database_exists", {}, 409);
     }
     const shows = { time: "2025-12-20T09:59:58.120Z", index: 7, source: "archive" };
-    return answer({ index: 12, pages: 3, page_size: 4096, shows, damaged_files: damagedFiles });
+    return answer({ index: 12, pages: 3, page_size: 4096, shows, damaged_files: corruptFiles });
   };
   const context = capturedContext({});
   const code = await runCommandLine(["restore", node.url, ...words], context);
@@ -42,10 +42,10 @@ Deno.test("restore --as-of needs no file, and says which state it found", async 
 });
 
 Deno.test("restore --as-of replaces nothing unless it is told to, and says how to go on", async () => {
-  const refused = await run(["shop", "--as-of", "7"]);
-  assert.equal(refused.code, 1);
+  const rejected = await run(["shop", "--as-of", "7"]);
+  assert.equal(rejected.code, 1);
   assert.match(
-    refused.err,
+    rejected.err,
     /it exists; --replace replaces it, and walraft restore shop-before --from shop --as-of … leaves it/,
   );
   const other = await run(["shop-before", "--from", "shop", "--as-of", "7"], ["shop/0000/x.ltx"]);

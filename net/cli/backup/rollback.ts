@@ -2,10 +2,10 @@ import type { RollbackResult, RollbackTarget } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { TIME_EXAMPLE } from "../options/moment.ts";
+import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
-import { noteDamagedFiles } from "./restore_past.ts";
+import { noteCorruptFiles } from "./restore_past.ts";
 
 export const ROLLBACK = clientCommand({
   name: "rollback",
@@ -51,7 +51,7 @@ in which the past gets its name. Open transactions that have written fail; their
     const options = { ...target, timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
     const result = await client.database(database).rollback(options);
     output.stdout(explain(database, urls.join(), target, result));
-    noteDamagedFiles(result.damagedFiles, output);
+    noteCorruptFiles(result.damagedFiles, output);
     return EXIT.ok;
   },
 });

@@ -32,12 +32,12 @@ export function isSent(statement: StatementText): boolean {
   if (statement.keyword === "ROLLBACK") {
     throw new Error("ROLLBACK cannot be loaded: the script is sent in batches, and those before it stay");
   }
-  refuseOtherFiles(statement);
+  rejectOtherFiles(statement);
   return !DROPPED.has(statement.keyword);
 }
 
 /** A script may not reach other files of the machine it is loaded on. */
-export function refuseOtherFiles({ keyword, text }: StatementText): void {
+export function rejectOtherFiles({ keyword, text }: StatementText): void {
   if (keyword === "ATTACH" || keyword === "DETACH" || /^VACUUM\b.*\bINTO\b/is.test(text)) {
     throw new Error(`${keyword} cannot be loaded: a script works on one database`);
   }

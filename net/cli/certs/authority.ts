@@ -5,7 +5,7 @@ import * as x509 from "@peculiar/x509";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const DAY_MS = 86_400_000;
-const AUTHORITY_DAYS = 3_650;
+const CA_VALIDITY_DAYS = 3_650;
 /** Clocks of machines differ. */
 const CLOCK_SKEW_MS = DAY_MS;
 /** First, and for clients too: go-dqlite expects of a node the first name in the certificate that it shows itself. */
@@ -17,7 +17,7 @@ export interface SignedCertificate {
 }
 
 /** Signs certificates; everything in it is PEM. */
-export class Authority implements SignedCertificate {
+export class CertificateAuthority implements SignedCertificate {
   readonly certificate: string;
   readonly key: string;
   readonly #parsed: x509.X509Certificate;
@@ -31,12 +31,12 @@ export class Authority implements SignedCertificate {
     this.key = key;
   }
 
-  static async create(): Promise<Authority> {
+  static async create(): Promise<CertificateAuthority> {
     const keys = await newKeys();
     const parsed = await x509.X509CertificateGenerator.createSelfSigned({
       // Each is another one, also for people who look at two of them.
       name: [{ CN: [`walraft authority ${crypto.randomUUID().slice(0, 8)}`] }],
-      ...validFor(AUTHORITY_DAYS),
+      ...validFor(CA_VALIDITY_DAYS),
       keys,
       signingAlgorithm: ALGORITHM,
       extensions: [
@@ -45,14 +45,14 @@ export class Authority implements SignedCertificate {
         await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       ],
     });
-    return new Authority(parsed, keys.privateKey, await keyText(keys.privateKey));
+    return new CertificateAuthority(parsed, keys.privateKey, await keyText(keys.privateKey));
   }
 
   /** Throws when the texts are not what `create` has made. */
-  static async open(certificate: string, key: string): Promise<Authority> {
+  static async open(certificate: string, key: string): Promise<CertificateAuthority> {
     const pkcs8 = x509.PemConverter.decodeFirst(key);
     const signingKey = await crypto.subtle.importKey("pkcs8", pkcs8, ALGORITHM, true, ["sign"]);
-    return new Authority(new x509.X509Certificate(certificate), signingKey, key);
+    return new CertificateAuthority(new x509.X509Certificate(certificate), signingKey, key);
   }
 
   /**

@@ -5,7 +5,7 @@ import { foldCaseBelow } from "../../../tests/support/case_folding_directory.ts"
 import { hostsOf } from "./authority.ts";
 import { CERTS } from "./certs.ts";
 
-async function withFolder(run: (folder: string) => Promise<void>): Promise<void> {
+async function withDirectory(run: (folder: string) => Promise<void>): Promise<void> {
   const parent = await Deno.makeTempDir({ prefix: "walraft-certs-" });
   try {
     await run(`${parent}/certs`);
@@ -18,7 +18,7 @@ const CONTEXT = { ...capturedContext(), readFile: Deno.readTextFileSync };
 const parsed = (path: string) => new X509Certificate(Deno.readTextFileSync(path));
 
 Deno.test("certs makes an authority once, and a certificate at each call", async () => {
-  await withFolder(async (folder) => {
+  await withDirectory(async (folder) => {
     await CERTS.run({ folder, name: "node-1", hosts: ["10.0.0.1", "one.example"], days: 10 }, CONTEXT);
     const authority = Deno.readTextFileSync(`${folder}/ca.pem`);
     await CERTS.run({ folder, name: "alice", hosts: [], days: 10 }, CONTEXT);
@@ -39,7 +39,7 @@ Deno.test("certs makes an authority once, and a certificate at each call", async
 });
 
 Deno.test("certs renews the certificate of a node for the same hosts, unless others are named", async () => {
-  await withFolder(async (folder) => {
+  await withDirectory(async (folder) => {
     const hostsAfter = async (name: string, ...hosts: string[]): Promise<string | undefined> => {
       await CERTS.run({ folder, name, hosts, days: 10 }, CONTEXT);
       return parsed(`${folder}/${name}/cert.pem`).subjectAltName;
@@ -53,7 +53,7 @@ Deno.test("certs renews the certificate of a node for the same hosts, unless oth
 });
 
 Deno.test("certs never replaces half of an authority", async () => {
-  await withFolder(async (folder) => {
+  await withDirectory(async (folder) => {
     const options = { folder, name: "node-1", hosts: ["localhost"], days: 10 };
     await CERTS.run(options, CONTEXT);
     Deno.removeSync(`${folder}/ca-key.pem`);
@@ -62,7 +62,7 @@ Deno.test("certs never replaces half of an authority", async () => {
 });
 
 Deno.test("certs does not replace the certificate of a name that differs only in case", async () => {
-  await withFolder(async (folder) => {
+  await withDirectory(async (folder) => {
     using _ = foldCaseBelow(folder);
     for (const name of ["admin", "Admin", "Admin"]) {
       await CERTS.run({ folder, name, hosts: [], days: 1 }, CONTEXT);

@@ -1,7 +1,7 @@
 import { chmod, mkdir, rename, writeFile } from "node:fs/promises";
 import { entriesOf, pathForName } from "../backup/named_files.ts";
 import { type CommandContext, EXIT } from "../command.ts";
-import { Authority, hostsOf } from "./authority.ts";
+import { CertificateAuthority, hostsOf } from "./authority.ts";
 import type { CertsOptions } from "./certs.ts";
 
 const PUBLIC = 0o644;
@@ -12,7 +12,7 @@ export async function runCerts(
   { folder, name, hosts: named, days }: CertsOptions,
   { output, readFile }: CommandContext,
 ): Promise<number> {
-  const authority = await openAuthority(folder, readFile);
+  const authority = await openCertificateAuthority(folder, readFile);
   const own = await pathForName(folder, await entriesOf(folder), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
   // A node would be refused with the certificate of a client, which this would be without hosts.
@@ -28,17 +28,22 @@ export async function runCerts(
   return EXIT.ok;
 }
 
-async function openAuthority(folder: string, readFile: CommandContext["readFile"]): Promise<Authority> {
+async function openCertificateAuthority(
+  folder: string,
+  readFile: CommandContext["readFile"],
+): Promise<CertificateAuthority> {
   const [path, keyPath] = [`${folder}/ca.pem`, `${folder}/ca-key.pem`];
   const [certificate, key] = [readIfThere(path, readFile), readIfThere(keyPath, readFile)];
-  if (certificate !== undefined && key !== undefined) return await Authority.open(certificate, key);
+  if (certificate !== undefined && key !== undefined) {
+    return await CertificateAuthority.open(certificate, key);
+  }
   if (certificate !== undefined || key !== undefined) {
     const [there, missing] = key === undefined ? [path, keyPath] : [keyPath, path];
     throw new Error(
       `Cannot use the authority in ${folder}: there is ${there}, but not ${missing}; bring it back, or name a new folder`,
     );
   }
-  const made = await Authority.create();
+  const made = await CertificateAuthority.create();
   await mkdir(folder, { recursive: true });
   await place(keyPath, made.key, PRIVATE);
   await place(path, made.certificate, PUBLIC);
@@ -56,9 +61,9 @@ function readIfThere(path: string, readFile: CommandContext["readFile"]): string
 
 /** Complete or not at all: a node may be using the old file. */
 async function place(path: string, text: string, mode: number): Promise<void> {
-  const besidePath = `${path}.new`;
-  await writeFile(besidePath, text, { mode });
+  const siblingPath = `${path}.new`;
+  await writeFile(siblingPath, text, { mode });
   // Where an older one was left behind with other modes.
-  await chmod(besidePath, mode);
-  await rename(besidePath, path);
+  await chmod(siblingPath, mode);
+  await rename(siblingPath, path);
 }

@@ -2,7 +2,7 @@ import { type HostPort, isLoopback } from "../../common/host_port.ts";
 import { command } from "../command.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning, tuningFlags } from "../node/node_options.ts";
 import { type NodeTuning, type StartWarning } from "../../server/serve_options.ts";
-import { Insistence } from "../node/older_folder.ts";
+import { Insistence } from "../node/older_directory.ts";
 import { checkArchive } from "../../server/open_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../node/port_options.ts";
 import { OLD_CLUSTER_OPTIONS } from "../options/old_options.ts";
@@ -77,7 +77,7 @@ SIGTERM stop all nodes cleanly (exit code 0); the nodes also stop when this proc
     const { token, clusterSecrets } = tuning;
     checkListeners(listen, tuning);
     const dataDirectory = reader.required("data");
-    const insistence = new Insistence(reader.isOlderFolder(`${dataDirectory}/node-1`), reader.warnings);
+    const insistence = new Insistence(reader.isOlderDirectory(`${dataDirectory}/node-1`), reader.warnings);
     checkClusterSecret(tuning, insistence);
     checkArchive(tuning, `${dataDirectory}/node-1`);
     return {

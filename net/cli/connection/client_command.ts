@@ -14,7 +14,7 @@ import type { OptionSpec } from "../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
-import { untilFirstAnswer } from "./first_answer.ts";
+import { untilFirstResponse } from "./first_response.ts";
 import { readUrls } from "./url_argument.ts";
 
 export interface ConnectionOptions {
@@ -82,7 +82,7 @@ export function clientCommand<
     options: [...definition.options, ...connection, CONFIG],
     read: (reader) => {
       const { url, timeoutMs } = reader.valuesOf(connection);
-      const [urls, token, authority] = [readUrls(url), reader.secret("token"), readAuthority(reader)];
+      const [urls, token, authority] = [readUrls(url), reader.secret("token"), readCaCertificate(reader)];
       return { ...readGiven(definition, reader), urls, token, authority, timeoutMs };
     },
     run: (options, context) =>
@@ -90,7 +90,7 @@ export function clientCommand<
   };
 }
 
-function readAuthority(reader: OptionReader): string | undefined {
+function readCaCertificate(reader: OptionReader): string | undefined {
   const text = reader.fileText("tls-ca");
   if (text === undefined || text.includes("-----BEGIN CERTIFICATE-----")) return text;
   throw new UsageError(
@@ -112,7 +112,7 @@ export function openClient(
     // Who asks a member once wants to know only whether it answers.
     fetch: tries.attemptsMax === 1
       ? trusted
-      : untilFirstAnswer(trusted, () => client.nodes.urls, timeoutMs, output),
+      : untilFirstResponse(trusted, () => client.nodes.urls, timeoutMs, output),
     timeoutMs,
     ...(token === undefined ? {} : { token }),
   });

@@ -35,7 +35,7 @@ export class Outage {
   readonly #awayMs: number;
   readonly #signal: AbortSignal;
   readonly #say: (text: string) => void;
-  #isUnderWay = false;
+  #isInFlight = false;
 
   /** @param awayMs how long the node stays away, so that people see it */
   constructor(
@@ -53,11 +53,11 @@ export class Outage {
   }
 
   async begin(): Promise<void> {
-    if (this.#isUnderWay) {
+    if (this.#isInFlight) {
       this.#say("One node is away already: without a second one, nobody could write");
       return;
     }
-    this.#isUnderWay = true;
+    this.#isInFlight = true;
     try {
       const { name, nextWriteMs, nextLeader } = await killLeader(this.#cluster, this.#database);
       this.#say(`${name}, the leader, is killed; the next write took ${nextWriteMs} ms, ${nextLeader} leads`);
@@ -68,7 +68,7 @@ export class Outage {
     } catch (error) {
       if (!this.#signal.aborted) this.#say(String(error));
     } finally {
-      this.#isUnderWay = false;
+      this.#isInFlight = false;
     }
   }
 }

@@ -24,11 +24,11 @@ const SEARCH = `
  */
 export async function runDemo(options: DemoOptions, context: CommandContext): Promise<number> {
   const isTemporary = options.dataDirectory === undefined;
-  const folder = options.dataDirectory ?? await Deno.makeTempDir({ prefix: "walraft-demo-" });
+  const directory = options.dataDirectory ?? await Deno.makeTempDir({ prefix: "walraft-demo-" });
   const describeStart = ({ name, url }: { name: string; url: string }, pid: number) =>
     `  ${name} ${url} pid ${pid}`;
-  const cluster = new DevelopmentCluster(clusterOptions(options, folder), context, describeStart);
-  const demo = new Demo(cluster, folder, context);
+  const cluster = new DevelopmentCluster(clusterOptions(options, directory), context, describeStart);
+  const demo = new Demo(cluster, directory, context);
   try {
     await demo.run();
     if (options.stay) await demo.stay();
@@ -36,7 +36,7 @@ export async function runDemo(options: DemoOptions, context: CommandContext): Pr
     if (!context.signal.aborted) throw error;
   } finally {
     await cluster.stop();
-    if (isTemporary) await Deno.remove(folder, { recursive: true });
+    if (isTemporary) await Deno.remove(directory, { recursive: true });
   }
   return EXIT.ok;
 }
@@ -59,17 +59,17 @@ function clusterOptions(options: DemoOptions, dataDirectory: string): ClusterOpt
 
 class Demo {
   readonly #cluster: DevelopmentCluster;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #context: CommandContext;
 
-  constructor(cluster: DevelopmentCluster, folder: string, context: CommandContext) {
+  constructor(cluster: DevelopmentCluster, directory: string, context: CommandContext) {
     this.#cluster = cluster;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#context = context;
   }
 
   async run(): Promise<void> {
-    this.#say(`Three nodes, each a process of its own, with data in ${this.#folder}`);
+    this.#say(`Three nodes, each a process of its own, with data in ${this.#directory}`);
     await this.#cluster.start();
     const nodes = this.#cluster.urls.map((url) => connect(url).database(DATABASE));
     await this.#load();
@@ -79,7 +79,7 @@ class Demo {
   }
 
   async #load(): Promise<void> {
-    const path = `${this.#folder}/cities-to-load.db`;
+    const path = `${this.#directory}/cities-to-load.db`;
     await Deno.remove(path).catch(() => {});
     const count = writeCitiesDatabase(path);
     const startMs = performance.now();

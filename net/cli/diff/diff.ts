@@ -7,11 +7,11 @@ import {
   type RowDiff,
   type TableDiff,
 } from "../../client/mod.ts";
-import { noteDamagedFiles } from "../backup/restore_past.ts";
+import { noteCorruptFiles } from "../backup/restore_past.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { mustBePast, readMoment, TIME_EXAMPLE } from "../options/moment.ts";
+import { mustBePast, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { AS_JSON } from "./diff_json.ts";
@@ -99,7 +99,7 @@ If <from> names a time before the database was created, the comparison starts at
     output.stdout(format.head(diff, from.database, to.database));
     if (whole === undefined) printListed(diff, format, output);
     else await printAll(whole.rows, format, output);
-    noteDamagedFiles([...diff.from.damagedFiles, ...diff.to.damagedFiles], output);
+    noteCorruptFiles([...diff.from.damagedFiles, ...diff.to.damagedFiles], output);
     return exitCode && diff.schema.length + diff.tables.length > 0 ? EXIT_DIFFERENT : EXIT.ok;
   },
 });
@@ -108,7 +108,7 @@ If <from> names a time before the database was created, the comparison starts at
 function readSide(word: string): Side {
   const at = word.indexOf("@");
   if (at === -1) return { database: word, asOf: undefined };
-  const asOf = readMoment(word.slice(at + 1));
+  const asOf = readPointInTime(word.slice(at + 1));
   if (asOf !== undefined) mustBePast(asOf);
   if (at > 0 && asOf !== undefined) return { database: word.slice(0, at), asOf };
   throw new UsageError(

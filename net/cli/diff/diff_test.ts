@@ -81,13 +81,13 @@ Deno.test("diff prints a line for each row, in which types can be told apart and
 
 Deno.test("diff --json --all-rows prints each row with its values by name, and fails when rows are missing", async () => {
   const head = (added: number) => ({ ...SIDES, schema: [], tables: [{ ...TABLE, added, rows: [] }] });
-  const pieces = [ROWS.slice(0, 2), ROWS.slice(2)].map((rows) => ({ table: TABLE.table, rows }));
-  const { code, out } = await run(["a", "b", "--json", "--all-rows"], head(1), ...pieces);
+  const chunks = [ROWS.slice(0, 2), ROWS.slice(2)].map((rows) => ({ table: TABLE.table, rows }));
+  const { code, out } = await run(["a", "b", "--json", "--all-rows"], head(1), ...chunks);
   const lines = out.trimEnd().split("\n").map((line) => JSON.parse(line));
   assert.deepEqual([code, ...lines.map(({ kind }) => kind)], [0, "sides", "table", "row", "row", "row"]);
   assert.deepEqual([lines[1].key, lines[2].after.v, lines[2].differs], [["id"], { real: 1 }, ["v", "note"]]);
   assert.deepEqual(lines[4].after, { id: 3, v: { base64: "AP8=" }, note: { begins: "ab", bytes: 5_120 } });
-  const broken = await run(["a", "b", "--all-rows"], head(2), ...pieces);
+  const broken = await run(["a", "b", "--all-rows"], head(2), ...chunks);
   assert.equal(broken.code, 1);
   assert.match(broken.err, /the answer has ended early/);
 });
@@ -98,8 +98,8 @@ Deno.test("diff --exit-code tells a difference from a failure; one side at a tim
   assert.deepEqual([code, asked[0]], [0, "/v1/databases/shop/diff"]);
   assert.match(out, /\nNo differences\.\n$/);
   for (const words of [["shop"], ["shop@soon"], ["@10m", "shop"], ["a", "b", "--limit", "-1"]]) {
-    const refused = await run(words);
-    assert.deepEqual([refused.code, refused.asked], [2, []], words.join(" "));
+    const rejected = await run(words);
+    assert.deepEqual([rejected.code, rejected.asked], [2, []], words.join(" "));
   }
 });
 

@@ -6,7 +6,7 @@ import type { OptionReader } from "../options/option_reader.ts";
 import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import type { Insistence } from "./older_folder.ts";
+import type { Insistence } from "./older_directory.ts";
 
 const MIB = 1024 * 1024;
 
@@ -260,8 +260,8 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, insi
 
 /** What was given of these options, as flags for the nodes of a cluster. Secrets are not among them: process lists show flags. */
 export function tuningFlags(reader: OptionReader): string[] {
-  const passedOn: readonly OptionSpec[] = TUNING;
-  return reader.given.filter(({ spec }) => passedOn.includes(spec)).map((option) =>
+  const forwarded: readonly OptionSpec[] = TUNING;
+  return reader.given.filter(({ spec }) => forwarded.includes(spec)).map((option) =>
     `--${option.spec.name}=${optionText(option)}`
   );
 }

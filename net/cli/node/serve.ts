@@ -15,7 +15,7 @@ import { CONFIG } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { memberTraits } from "./member_traits.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning } from "./node_options.ts";
-import { Insistence } from "./older_folder.ts";
+import { Insistence } from "./older_directory.ts";
 import { checkArchive } from "../../server/open_archive.ts";
 import {
   checkListeners,
@@ -157,7 +157,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
   const { role, weight, failureDomain, exitWithParent } = given;
   const tuning = readNodeTuning(reader);
   const dataDirectory = reader.required("data");
-  const insistence = new Insistence(reader.isOlderFolder(dataDirectory), reader.warnings);
+  const insistence = new Insistence(reader.isOlderDirectory(dataDirectory), reader.warnings);
   checkClusterSecret(tuning, insistence);
   checkArchive(tuning, dataDirectory);
   const certificates = given.raftTls;
@@ -186,7 +186,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
     failureDomain,
     allowOldMembers: readAllowOldMembers(given, reader, tuning, insistence),
     exitWithParent,
-    isOlderFolder: insistence.isOlder,
+    isOlderDirectory: insistence.isOlder,
     warnings: insistence.warnings,
   };
   if (options.role !== undefined && options.join.length === 0) {
@@ -243,14 +243,16 @@ function readListeners(given: Given, reader: OptionReader): readonly ProtocolLis
     throw new UsageError(`Cannot use --advertise for ${protocol}: no --listen opens it`);
   }
   return [...listeners].map(([protocol, address]) => {
-    const told = advertise.get(protocol) ?? address;
-    if (told.port === 0 || isWildcard(told.host)) {
+    const reported = advertise.get(protocol) ?? address;
+    if (reported.port === 0 || isWildcard(reported.host)) {
       throw new UsageError(
-        `Cannot listen on ${protocol}=${formatHostPort(address)} and tell clients ${formatHostPort(told)}: ` +
+        `Cannot listen on ${protocol}=${formatHostPort(address)} and tell clients ${
+          formatHostPort(reported)
+        }: ` +
           `nobody can connect to it; name the address that they use with --advertise ${protocol}=HOST:PORT`,
       );
     }
-    return { protocol, ...address, advertised: formatHostPort(told) };
+    return { protocol, ...address, advertised: formatHostPort(reported) };
   });
 }
 
@@ -265,17 +267,17 @@ function readAdvertised(text: string | undefined, origin: string): string | unde
 
 /** Where others may be, a node must not found a cluster by itself: one whose disk was lost would found a second one. */
 function readStart(
-  { join, bootstrap: isTold }: Given,
+  { join, bootstrap: isAnnounced }: Given,
   reader: OptionReader,
   hasSecret: boolean,
 ): Pick<ServeOptions, "join" | "bootstrap"> {
   for (const address of join) parseHostPort(address, reader.origin("join"));
-  if (isTold && join.length > 0) {
+  if (isAnnounced && join.length > 0) {
     throw new UsageError(
       "Cannot use --bootstrap with --join: a node either founds a cluster alone or is one of several",
     );
   }
-  return { join, bootstrap: isTold || (join.length === 0 && !hasSecret) };
+  return { join, bootstrap: isAnnounced || (join.length === 0 && !hasSecret) };
 }
 
 function checkExposed(

@@ -8,16 +8,16 @@ import { DenoDisk } from "../../../core/host/deno_disk.ts";
 /** @param what is done with it, for messages */
 export async function withDataOf<T>(
   what: string,
-  folder: string,
+  directory: string,
   action: (disk: Disk) => Promise<T>,
 ): Promise<T> {
   // To lock a folder would create it.
-  if (!existsSync(folder)) {
-    throw new NodeError("not_found", `Cannot ${what} ${folder}: there is no such folder`);
+  if (!existsSync(directory)) {
+    throw new NodeError("not_found", `Cannot ${what} ${directory}: there is no such folder`);
   }
-  const lock = DataDirLock.take(folder);
+  const lock = DataDirLock.take(directory);
   try {
-    return await action(new DenoDisk(folder));
+    return await action(new DenoDisk(directory));
   } finally {
     lock.release();
   }

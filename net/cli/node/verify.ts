@@ -27,12 +27,12 @@ export function printFindings(
   asJson: boolean,
   { output }: Pick<CommandContext, "output">,
 ): number {
-  const isSound = findings.every(({ state }) => state !== "damaged");
+  const isIntact = findings.every(({ state }) => state !== "damaged");
   if (asJson) {
-    output.stdout(`${JSON.stringify({ sound: isSound, findings })}\n`);
+    output.stdout(`${JSON.stringify({ sound: isIntact, findings })}\n`);
   } else {
     for (const { what, state, text } of findings) output.stdout(`${state.padEnd(8)} ${what}: ${text}\n`);
-    output.stdout(isSound ? "The data folder is sound.\n" : "The data folder is damaged.\n");
+    output.stdout(isIntact ? "The data folder is sound.\n" : "The data folder is damaged.\n");
   }
-  return isSound ? EXIT.ok : EXIT.failure;
+  return isIntact ? EXIT.ok : EXIT.failure;
 }

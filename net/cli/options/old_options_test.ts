@@ -1,6 +1,6 @@
 /** Command lines of earlier versions. */
 import assert from "node:assert/strict";
-import { options, parse, refuses } from "../../../tests/support/parsed_line.ts";
+import { mustReject, options, parse } from "../../../tests/support/parsed_line.ts";
 import type { Command } from "../command.ts";
 import { SERVE } from "../node/serve.ts";
 import { CLUSTER } from "../cluster/cluster.ts";
@@ -80,7 +80,7 @@ Deno.test("parseCommandLine() takes --wire and its like, and names what they are
       "--wire-insecure: --insecure dqlite",
     ],
   });
-  refuses(/accept it with --insecure dqlite/, `serve --data d ${far}`);
+  mustReject(/accept it with --insecure dqlite/, `serve --data d ${far}`);
   const both = serve("--listen dqlite=127.0.0.1:9001 mysql=127.0.0.1:3306", { WALRAFT_WIRE: "127.0.0.1:5" });
   assert.deepEqual(both.listeners.map(({ port }) => port), [9001, 3306], "the present name counts");
   const cluster = options(CLUSTER, "cluster --data d --wire-port 9001 --token t");
@@ -105,8 +105,8 @@ Deno.test("parseCommandLine(): a folder of version 0.1 goes on with its options,
     ["--cluster-secret short", /at least 32 random ones/],
   ] as const;
   for (const [line, reason] of lines) {
-    refuses(/Cannot/, `serve --data d ${line}`);
-    refuses(/Cannot/, `serve --data d ${line}`, {}, { ...OLDER, "d/executors": "" });
+    mustReject(/Cannot/, `serve --data d ${line}`);
+    mustReject(/Cannot/, `serve --data d ${line}`, {}, { ...OLDER, "d/executors": "" });
     const { warnings } = options(SERVE, `serve --data d ${line}`, {}, OLDER);
     assert.ok(warnings.some(({ facts }) => reason.test(facts.reason ?? "")), JSON.stringify(warnings));
     const later = { ...OLDER, "d/executors": "", "d/options-as-in-0.1": "" };
@@ -128,5 +128,5 @@ Deno.test("parseCommandLine(): a folder of version 0.1 goes on with its options,
   ]);
   const { bootstrap } = options(SERVE, `serve --data d --cluster-secret ${SECRET}`, {}, OLDER);
   assert.equal(bootstrap, false, "no second cluster is founded");
-  refuses(/without --token/, "serve --data d --http 10.0.0.1:4001", {}, OLDER);
+  mustReject(/without --token/, "serve --data d --http 10.0.0.1:4001", {}, OLDER);
 });

@@ -1,6 +1,6 @@
 /** What one command line gives a command, and where each value came from. */
 import { messageOf } from "../terminal/describe_error.ts";
-import { isOlderFolder } from "../node/older_folder.ts";
+import { isOlderDirectory } from "../node/older_directory.ts";
 import { withPresentNames } from "./old_options.ts";
 import type { StartWarning } from "../../server/serve_options.ts";
 import {
@@ -49,8 +49,8 @@ export class OptionReader {
   }
 
   /** Whether version 0.1 made the data folder. */
-  isOlderFolder(folder: string): boolean {
-    return isOlderFolder(folder, (path) => this.#readFile(path));
+  isOlderDirectory(directory: string): boolean {
+    return isOlderDirectory(directory, (path) => this.#readFile(path));
   }
 
   /** Where the value came from, for errors. */

@@ -122,35 +122,35 @@ export function isTruthValue(word: string | undefined): boolean {
 
 /** Turns what was given into a value of the option's kind. `origin` names the place in errors. Throws UsageError. */
 export function readOptionValue(spec: OptionSpec, given: unknown, origin: string): OptionValue {
-  const refuse = (must: string): never => {
+  const reject = (must: string): never => {
     throw new UsageError(`Cannot use ${describe(given)} for ${origin}: it must be ${must}`);
   };
   switch (spec.kind) {
     case "boolean":
-      return BOOLEANS.get(given) ?? refuse("true or false");
+      return BOOLEANS.get(given) ?? reject("true or false");
     case "integer": {
       const value = typeof given === "string" && /^-?\d+$/.test(given) ? Number(given) : given;
       if (
         typeof value === "number" && Number.isSafeInteger(value) && value >= spec.min && value <= spec.max
       ) return value;
-      return refuse(`a whole number from ${spec.min} to ${spec.max}`);
+      return reject(`a whole number from ${spec.min} to ${spec.max}`);
     }
     case "duration": {
       const value = parseDuration(written(given));
       if (value !== undefined && value >= spec.min && value <= spec.max) return value;
       const bounds = `from ${formatDuration(spec.min)} to ${formatDuration(spec.max)}`;
-      return refuse(`a duration ${bounds} with its unit (ms, s, m, h, d), such as 30s or 24h`);
+      return reject(`a duration ${bounds} with its unit (ms, s, m, h, d), such as 30s or 24h`);
     }
     case "size": {
       const value = parseSize(written(given));
       if (value !== undefined && value >= spec.min && value <= spec.max) return value;
       const bounds = `from ${formatSize(spec.min)} to ${formatSize(spec.max)}`;
-      return refuse(`a size ${bounds}, in bytes or with its unit (KiB, MiB, GiB, TiB), such as 256MiB`);
+      return reject(`a size ${bounds}, in bytes or with its unit (KiB, MiB, GiB, TiB), such as 256MiB`);
     }
     case "list": {
       const parts = typeof given === "string" ? given.split(",") : given;
       if (!Array.isArray(parts) || parts.some((part) => typeof part !== "string")) {
-        return refuse("a list of texts");
+        return reject("a list of texts");
       }
       return parts.flatMap((part: string) => part.split(",")).map((part) => part.trim()).filter((part) =>
         part !== ""
@@ -159,12 +159,12 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
     case "texts": {
       const texts = typeof given === "string" ? [given] : given;
       const isUsable = Array.isArray(texts) && texts.every((text) => typeof text === "string" && text !== "");
-      return isUsable ? texts : refuse("a text that is not empty, or a list of them");
+      return isUsable ? texts : reject("a text that is not empty, or a list of them");
     }
     case "text":
-      if (typeof given !== "string" || given === "") return refuse("a text that is not empty");
+      if (typeof given !== "string" || given === "") return reject("a text that is not empty");
       if (spec.choices !== undefined && !spec.choices.includes(given)) {
-        return refuse(`one of ${spec.choices.join(", ")}`);
+        return reject(`one of ${spec.choices.join(", ")}`);
       }
       return given;
   }

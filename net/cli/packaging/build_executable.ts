@@ -19,10 +19,10 @@ export interface BuildOptions {
 
 /** The file appears under its name at once and complete; an executable that runs meanwhile is not disturbed. */
 export async function buildExecutable(options: BuildOptions): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-build-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-build-" });
   try {
-    const { programName, assetNames } = await bundleProgram(options.entryPath, folder);
-    const read = async (name: string) => ({ name, bytes: await Deno.readFile(`${folder}/${name}`) });
+    const { programName, assetNames } = await bundleProgram(options.entryPath, directory);
+    const read = async (name: string) => ({ name, bytes: await Deno.readFile(`${directory}/${name}`) });
     const executable = selfExtracting({
       target: options.target,
       runtime: await denoBinary(options.target),
@@ -32,16 +32,16 @@ export async function buildExecutable(options: BuildOptions): Promise<void> {
     }, options.compressionLevel);
     await place(executable, options.outputPath);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
 async function place(executable: Uint8Array, path: string): Promise<void> {
   await Deno.mkdir(path.replace(/[^/]*$/, "") || ".", { recursive: true });
-  const besidePath = `${path}.${Deno.pid}.tmp`;
-  await Deno.writeFile(besidePath, executable);
-  await Deno.chmod(besidePath, 0o755);
-  await Deno.rename(besidePath, path);
+  const siblingPath = `${path}.${Deno.pid}.tmp`;
+  await Deno.writeFile(siblingPath, executable);
+  await Deno.chmod(siblingPath, 0o755);
+  await Deno.rename(siblingPath, path);
 }
 
 async function main(): Promise<void> {

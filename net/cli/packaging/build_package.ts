@@ -37,20 +37,20 @@ const TSC_OPTIONS =
   "--module esnext --moduleResolution bundler --lib es2023,dom,dom.iterable,dom.asynciterable";
 
 /** Gives the path of the package. */
-export async function buildPackage(outputFolder: string): Promise<string> {
-  return await withBuiltFiles(async (folder) => {
+export async function buildPackage(outputDirectory: string): Promise<string> {
+  return await withBuiltFiles(async (directory) => {
     const version = await programVersion(import.meta.url);
     const text = `${JSON.stringify({ ...manifest, version }, null, 2)}\n`;
     const files = [...ALWAYS_PACKED, ...manifest.files].flatMap((name) =>
       name === BUILT
-        ? filesBelow(folder).map((below) =>
-          toFile(`${BUILT}${below}`, Deno.readFileSync(`${folder}/${below}`))
+        ? filesBelow(directory).map((below) =>
+          toFile(`${BUILT}${below}`, Deno.readFileSync(`${directory}/${below}`))
         )
         : [toFile(name, Deno.readFileSync(`${ROOT}${name}`))]
     );
     const archive = tarArchive([toFile("package.json", new TextEncoder().encode(text)), ...files]);
-    const path = `${outputFolder}/${manifest.name}-${version}.tgz`;
-    await Deno.mkdir(outputFolder, { recursive: true });
+    const path = `${outputDirectory}/${manifest.name}-${version}.tgz`;
+    await Deno.mkdir(outputDirectory, { recursive: true });
     await Deno.writeFile(path, gzipSync(archive));
     return path;
   });
@@ -62,7 +62,7 @@ export async function buildPackage(outputFolder: string): Promise<string> {
  *
  * @param ifMissing keep an existing build, such as the one that a concurrent first run just finished
  */
-async function buildFolder(ifMissing: boolean): Promise<string> {
+async function buildDirectory(ifMissing: boolean): Promise<string> {
   const path = `${ROOT}${BUILT}`;
   const staging = `${ROOT}dist/npm.tmp/`;
   await Deno.mkdir(`${ROOT}dist`, { recursive: true });
@@ -70,11 +70,11 @@ async function buildFolder(ifMissing: boolean): Promise<string> {
   using lock = await Deno.open(`${ROOT}dist/npm.lock`, { create: true, write: true });
   await lock.lock(true);
   if (ifMissing && existsSync(`${path}program/launch.json`)) return path;
-  return await withBuiltFiles(async (folder) => {
+  return await withBuiltFiles(async (directory) => {
     rmSync(staging, { recursive: true, force: true });
-    for (const name of filesBelow(folder)) {
+    for (const name of filesBelow(directory)) {
       await Deno.mkdir(`${staging}${name}`.replace(/[^/]*$/, ""), { recursive: true });
-      await Deno.copyFile(`${folder}/${name}`, `${staging}${name}`);
+      await Deno.copyFile(`${directory}/${name}`, `${staging}${name}`);
     }
     rmSync(path, { recursive: true, force: true });
     await Deno.rename(staging, path);
@@ -82,8 +82,8 @@ async function buildFolder(ifMissing: boolean): Promise<string> {
   });
 }
 
-async function withBuiltFiles<T>(use: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-package-" });
+async function withBuiltFiles<T>(use: (directory: string) => Promise<T>): Promise<T> {
+  const directory = await Deno.makeTempDir({ prefix: "walraft-package-" });
   try {
     const sources = CLIENT_SOURCES.map((name) => `${ROOT}${name}`);
     const compiled = await runDeno([
@@ -92,16 +92,16 @@ async function withBuiltFiles<T>(use: (folder: string) => Promise<T>): Promise<T
       "--rootDir",
       ROOT,
       "--outDir",
-      folder,
+      directory,
       ...sources,
     ]);
     if (!compiled.success) throw new Error(`Cannot compile the client: ${compiled.output}`);
-    await Deno.mkdir(`${folder}/program`);
-    const { programName } = await bundleProgram(`${ROOT}main.ts`, `${folder}/program`);
-    await Deno.writeTextFile(`${folder}/program/launch.json`, launchText(programName));
-    return await use(folder);
+    await Deno.mkdir(`${directory}/program`);
+    const { programName } = await bundleProgram(`${ROOT}main.ts`, `${directory}/program`);
+    await Deno.writeTextFile(`${directory}/program/launch.json`, launchText(programName));
+    return await use(directory);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -112,9 +112,9 @@ function launchText(programName: string): string {
   return `${JSON.stringify({ deno: Deno.version.deno, args, program: programName }, null, 2)}\n`;
 }
 
-function filesBelow(folder: string, prefix = ""): string[] {
-  return [...Deno.readDirSync(`${folder}/${prefix}`)].flatMap(({ name, isDirectory }) =>
-    isDirectory ? filesBelow(folder, `${prefix}${name}/`) : [`${prefix}${name}`]
+function filesBelow(directory: string, prefix = ""): string[] {
+  return [...Deno.readDirSync(`${directory}/${prefix}`)].flatMap(({ name, isDirectory }) =>
+    isDirectory ? filesBelow(directory, `${prefix}${name}/`) : [`${prefix}${name}`]
   ).sort();
 }
 
@@ -133,7 +133,7 @@ if (import.meta.main) {
     },
   });
   if (values.folder) {
-    console.log(await buildFolder(values["if-missing"]));
+    console.log(await buildDirectory(values["if-missing"]));
   } else {
     const path = await buildPackage(values.output);
     console.log(`${path}: ${((await Deno.stat(path)).size / 1_000).toFixed(0)} kB`);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { toolFolder } from "../../../tests/build/built_executable.ts";
+import { toolDirectory } from "../../../tests/build/built_executable.ts";
 import { selfExtracting } from "./self_extracting.ts";
 import { ownTarget } from "./targets.ts";
 
@@ -25,7 +25,7 @@ class Machine {
   readonly #tools: Promise<string>;
 
   constructor(readonly folder: string, executableName = "walraft") {
-    this.#tools = toolFolder(`${folder}/tools`);
+    this.#tools = toolDirectory(`${folder}/tools`);
     this.#executable = `${folder}/${executableName}`;
   }
 
@@ -85,11 +85,11 @@ async function withMachine(
   }
 }
 
-const unpackedFolders = (root: string): string[] =>
+const unpackedDirectories = (root: string): string[] =>
   [...Deno.readDirSync(root)].map((entry) => entry.name).sort();
 
-function onlyFolder(root: string): string {
-  const names = unpackedFolders(root);
+function onlyDirectory(root: string): string {
+  const names = unpackedDirectories(root);
   assert.equal(names.length, 1, `${root} holds ${names}`);
   return `${root}/${names[0]}`;
 }
@@ -99,7 +99,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
     await machine.install();
     const cache = `${machine.folder}/cache`;
     const run = await machine.run({ XDG_CACHE_HOME: cache }, ["serve", "--data", "a b", "$HOME", ""]);
-    const home = onlyFolder(`${cache}/walraft`);
+    const home = onlyDirectory(`${cache}/walraft`);
     assert.deepEqual(run.out, [
       `self=["${machine.folder}/walraft"]`,
       `cache=${home}/deno_dir`,
@@ -154,13 +154,13 @@ Deno.test("stub.sh unpacks once, and another version beside it", async () => {
     const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
     await machine.install("one");
     await machine.run(env);
-    const home = onlyFolder(`${machine.folder}/cache/walraft`);
+    const home = onlyDirectory(`${machine.folder}/cache/walraft`);
     await Deno.writeTextFile(`${home}/walraft.js`, "kept");
     await machine.run(env);
     assert.equal(await Deno.readTextFile(`${home}/walraft.js`), "kept");
     await machine.install("two");
     await machine.run(env);
-    assert.equal(unpackedFolders(`${machine.folder}/cache/walraft`).length, 2);
+    assert.equal(unpackedDirectories(`${machine.folder}/cache/walraft`).length, 2);
   });
 });
 
@@ -169,7 +169,7 @@ Deno.test("stub.sh repairs an unpacked folder that lost a file", async () => {
     await machine.install("program");
     const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
     await machine.run(env);
-    const home = onlyFolder(`${machine.folder}/cache/walraft`);
+    const home = onlyDirectory(`${machine.folder}/cache/walraft`);
     const runtime = (await Deno.stat(`${home}/deno`)).ino;
     await Deno.remove(`${home}/walraft.js`);
     await machine.run(env);
@@ -195,16 +195,16 @@ Deno.test("stub.sh survives first runs at the same moment and leaves nothing ove
     const runs = await Promise.all(Array.from({ length: 8 }, () => machine.run(env)));
     assert.deepEqual(runs.map((run) => run.code), runs.map(() => 7));
     for (const { error } of runs) assert.match(error, /^(walraft: Unpacking .*)?$/);
-    onlyFolder(`${machine.folder}/cache/walraft`);
+    onlyDirectory(`${machine.folder}/cache/walraft`);
   });
 });
 
 Deno.test("stub.sh refuses to unpack a damaged or cut file", async () => {
   await withMachine(async (machine) => {
     const bytes = executable("program");
-    const damaged = bytes.slice();
-    damaged[bytes.length - 40] = (damaged[bytes.length - 40] ?? 0) ^ 1;
-    for (const broken of [damaged, bytes.slice(0, -1)]) {
+    const corrupt = bytes.slice();
+    corrupt[bytes.length - 40] = (corrupt[bytes.length - 40] ?? 0) ^ 1;
+    for (const broken of [corrupt, bytes.slice(0, -1)]) {
       await machine.install("", broken);
       const run = await machine.run({ XDG_CACHE_HOME: `${machine.folder}/cache` });
       assert.equal(run.code, 70);
@@ -234,7 +234,7 @@ Deno.test("stub.sh tries HOME, then TMPDIR", async () => {
     await Deno.mkdir(`${folder}/home`);
     await Deno.mkdir(`${folder}/tmp`);
     await machine.run({ HOME: `${folder}/home`, TMPDIR: `${folder}/tmp` });
-    onlyFolder(`${folder}/home/.cache/walraft`);
+    onlyDirectory(`${folder}/home/.cache/walraft`);
     // A file where a folder should be cannot be written to by anyone, root included.
     await Deno.writeTextFile(`${folder}/file`, "");
     for (
@@ -269,7 +269,7 @@ Deno.test("stub.sh does not follow a link that stands where its folder should", 
     await Deno.symlink(`${machine.folder}/elsewhere`, `${cache}/walraft`);
     const run = await machine.run({ XDG_CACHE_HOME: cache, TMPDIR: machine.folder });
     assert.equal(run.code, 7);
-    assert.deepEqual(unpackedFolders(`${machine.folder}/elsewhere`), []);
+    assert.deepEqual(unpackedDirectories(`${machine.folder}/elsewhere`), []);
   });
 });
 

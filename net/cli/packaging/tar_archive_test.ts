@@ -4,7 +4,7 @@ import { tarArchive } from "./tar_archive.ts";
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 Deno.test("tarArchive() is unpacked by tar with contents and modes intact", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-tar-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-tar-" });
   try {
     const block = new Uint8Array(512).fill(7);
     const files = [
@@ -12,18 +12,21 @@ Deno.test("tarArchive() is unpacked by tar with contents and modes intact", asyn
       { name: "empty", bytes: new Uint8Array(), executable: false },
       { name: "one_block", bytes: block, executable: false },
     ];
-    await Deno.writeFile(`${folder}/archive.tar`, tarArchive(files));
-    const { success, stderr } = await new Deno.Command("tar", { args: ["-xof", "archive.tar"], cwd: folder })
+    await Deno.writeFile(`${directory}/archive.tar`, tarArchive(files));
+    const { success, stderr } = await new Deno.Command("tar", {
+      args: ["-xof", "archive.tar"],
+      cwd: directory,
+    })
       .output();
     assert.equal(new TextDecoder().decode(stderr), "");
     assert.ok(success);
     for (const file of files) {
-      assert.deepEqual(await Deno.readFile(`${folder}/${file.name}`), file.bytes);
-      const { mode } = await Deno.stat(`${folder}/${file.name}`);
+      assert.deepEqual(await Deno.readFile(`${directory}/${file.name}`), file.bytes);
+      const { mode } = await Deno.stat(`${directory}/${file.name}`);
       assert.equal(((mode ?? 0) & 0o100) !== 0, file.executable, file.name);
     }
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -32,16 +32,19 @@ Deno.test("bundleModule() makes a text that runs in a database", async () => {
 
 /** Deploys a module with this source as `m`. */
 async function deployed(source: string): Promise<SqlDatabase> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-bundle-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-bundle-" });
   try {
-    await Deno.writeTextFile(`${folder}/m.js`, `import { procedures } from "walraft/procedures";\n${source}`);
-    const { code } = await bundleModule(`${folder}/m.js`);
+    await Deno.writeTextFile(
+      `${directory}/m.js`,
+      `import { procedures } from "walraft/procedures";\n${source}`,
+    );
+    const { code } = await bundleModule(`${directory}/m.js`);
     const database = await SqlDatabase.open();
     await database.writer.prepareCalls();
     deployModule(database, "m", code);
     return database;
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { lendEsbuild } from "./esbuild.ts";
-import { denoFolder, runDeno } from "./own_deno.ts";
+import { denoDirectory, runDeno } from "./own_deno.ts";
 
 /** What only Deno finds. */
 const DENO_IMPORT = /\b(?:from|import)\s*\(?\s*["'](?:npm|jsr|https?):/;
@@ -9,9 +9,9 @@ const DENO_IMPORT = /\b(?:from|import)\s*\(?\s*["'](?:npm|jsr|https?):/;
 /** Whether Deno has to find what a file imports: the closest configuration is Deno's, or an import says so. */
 export function needsDeno(file: string): boolean {
   for (let at = file; at !== dirname(at);) {
-    const folder = at = dirname(at);
-    if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${folder}/${name}`))) return true;
-    if (existsSync(`${folder}/package.json`)) break;
+    const directory = at = dirname(at);
+    if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${directory}/${name}`))) return true;
+    if (existsSync(`${directory}/package.json`)) break;
   }
   return DENO_IMPORT.test(Deno.readTextFileSync(file));
 }
@@ -19,7 +19,7 @@ export function needsDeno(file: string): boolean {
 /** Joins a file with what it imports, but for `walraft/procedures`. @throws Error with the words of Deno */
 export async function joinWithDeno(file: string, output: string, esbuild: string): Promise<void> {
   // Programs that bring their own Deno keep its files elsewhere, and remember here what the user had set.
-  const denoDir = await denoFolder({
+  const denoDir = await denoDirectory({
     denoDir: Deno.env.get("WALRAFT_USER_DENO_DIR") ?? Deno.env.get("DENO_DIR") ?? "",
   });
   lendEsbuild(esbuild, denoDir);

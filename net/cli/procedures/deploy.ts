@@ -69,7 +69,7 @@ what is left: who has this very module is not changed.`,
     const isOne = databases.length === 1 && !databases[0]!.includes("*");
     const send = deploying<Deployed>(module, { signal });
     const deploy = (database: string) => send(client.database(database));
-    const tell = ({ database, result, error }: DatabaseOutcome<Deployed>, left: number): void => {
+    const notify = ({ database, result, error }: DatabaseOutcome<Deployed>, left: number): void => {
       counts.left = left;
       counts[result === undefined ? "failed" : result.changed ? "changed" : "same"]++;
       if (result?.changed || (result && isOne)) output.stdout(`${database}: ${describe(name, result)}\n`);
@@ -77,7 +77,7 @@ what is left: who has this very module is not changed.`,
     };
     const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
     try {
-      await eachDatabase(client, databases, "deploy to", { concurrency, signal, onPatterns }, deploy, tell);
+      await eachDatabase(client, databases, "deploy to", { concurrency, signal, onPatterns }, deploy, notify);
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof AggregateError)) throw error;

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { denoFolder, runDeno } from "./own_deno.ts";
+import { denoDirectory, runDeno } from "./own_deno.ts";
 
 /** The folder in which Deno keeps esbuild, and the file that the one-file executable has beside its program. */
 const VERSION = /^esbuild-[\d.]+-\d+$/;
@@ -13,15 +13,15 @@ const VERSION = /^esbuild-[\d.]+-\d+$/;
  * @param folder of the module: where npm cannot be reached, the esbuild of the project does as well
  * @throws Error that says how to get it
  */
-export async function findEsbuild(folder: string): Promise<string> {
-  const denoDir = await denoFolder();
+export async function findEsbuild(directory: string): Promise<string> {
+  const denoDir = await denoDirectory();
   const kept = keptIn(denoDir) ?? placeOwn(denoDir);
   if (kept !== undefined) return kept;
   const file = await Deno.makeTempFile({ prefix: "walraft-deploy-", suffix: ".js" });
   const { error } = await runDeno(["bundle", "--quiet", "--no-config", file]).finally(() =>
     Deno.remove(file)
   );
-  const found = keptIn(denoDir) ?? ofProject(folder);
+  const found = keptIn(denoDir) ?? ofProject(directory);
   if (found !== undefined) return found;
   throw new Error(
     "the first deploy gets esbuild from npm, which did not answer; try again when it does, or install esbuild in the " +
@@ -36,10 +36,10 @@ export function lendEsbuild(esbuild: string, denoDir: string): void {
 }
 
 function keptIn(denoDir: string): string | undefined {
-  const folder = `${denoDir}/dl`;
-  const versions = existsSync(folder) ? [...Deno.readDirSync(folder)] : [];
+  const directory = `${denoDir}/dl`;
+  const versions = existsSync(directory) ? [...Deno.readDirSync(directory)] : [];
   return versions.filter(({ name }) => VERSION.test(name)).map(({ name }) =>
-    `${folder}/${name}/${binaryName()}`
+    `${directory}/${name}/${binaryName()}`
   )
     .find((path) => existsSync(path));
 }
@@ -67,8 +67,8 @@ function place(source: string, denoDir: string, version: string): string {
   return path;
 }
 
-function ofProject(folder: string): string | undefined {
-  for (let at = folder; at !== dirname(at); at = dirname(at)) {
+function ofProject(directory: string): string | undefined {
+  for (let at = directory; at !== dirname(at); at = dirname(at)) {
     const path = `${at}/node_modules/esbuild/bin/esbuild`;
     if (existsSync(path)) return path;
   }

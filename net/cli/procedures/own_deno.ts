@@ -1,6 +1,6 @@
 /** The Deno that runs this program, for what only its commands can do. */
 
-export interface DenoAnswer {
+export interface DenoResponse {
   readonly success: boolean;
   readonly output: string;
   readonly error: string;
@@ -15,7 +15,7 @@ export interface DenoOptions {
 export async function runDeno(
   args: readonly string[],
   { cwd, denoDir }: DenoOptions = {},
-): Promise<DenoAnswer> {
+): Promise<DenoResponse> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [...args],
     env: {
@@ -31,7 +31,7 @@ export async function runDeno(
 }
 
 /** Where Deno keeps its files, and esbuild below `dl`. */
-export async function denoFolder(options: DenoOptions = {}): Promise<string> {
+export async function denoDirectory(options: DenoOptions = {}): Promise<string> {
   const { output } = await runDeno(["info", "--json", "--no-config"], options);
   return (JSON.parse(output) as { denoDir: string }).denoDir;
 }

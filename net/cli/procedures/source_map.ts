@@ -19,10 +19,10 @@ const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
  * @param folder that the map was written into
  * @param file of the module
  */
-export function storedMap(text: string, folder: string, file: string): string {
+export function storedMap(text: string, directory: string, file: string): string {
   const { version, sources, mappings } = JSON.parse(text) as SourceMap;
   const root = projectOf(file);
-  const paths = sources.map((source) => resolve(folder, source));
+  const paths = sources.map((source) => resolve(directory, source));
   const own = paths.filter((path) => path.startsWith(`${root}/`) && !path.includes("/node_modules/"));
   const places = paths.map((path) => own.indexOf(path));
   return JSON.stringify({

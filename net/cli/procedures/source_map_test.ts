@@ -3,20 +3,20 @@ import { SourceMap } from "node:module";
 import { bundleModule } from "./bundle_module.ts";
 
 Deno.test("a stored source map leads to the lines of the author, and has no others", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-map-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-map-" });
   try {
-    await Deno.mkdir(`${folder}/node_modules/far`, { recursive: true });
-    await Deno.writeTextFile(`${folder}/package.json`, "{}");
+    await Deno.mkdir(`${directory}/node_modules/far`, { recursive: true });
+    await Deno.writeTextFile(`${directory}/package.json`, "{}");
     await Deno.writeTextFile(
-      `${folder}/node_modules/far/index.js`,
+      `${directory}/node_modules/far/index.js`,
       `export const far = (x) => x.far("from far");`,
     );
     await Deno.writeTextFile(
-      `${folder}/near.ts`,
+      `${directory}/near.ts`,
       `\n\nexport const near = (x: string) => x.concat("from near");\n`,
     );
     await Deno.writeTextFile(
-      `${folder}/orders.ts`,
+      `${directory}/orders.ts`,
       `import { procedures } from "walraft/procedures";
       import { far } from "far";
       import { near } from "./near.ts";
@@ -25,7 +25,7 @@ Deno.test("a stored source map leads to the lines of the author, and has no othe
         sell: (_db, input: string) => input.concat("from orders"),
       });`,
     );
-    const { code, map } = await bundleModule(`${folder}/orders.ts`);
+    const { code, map } = await bundleModule(`${directory}/orders.ts`);
     const payload = JSON.parse(map);
     assert.deepEqual(payload.sources, ["near.ts", "orders.ts"]);
     const placeOf = (text: string) => {
@@ -37,6 +37,6 @@ Deno.test("a stored source map leads to the lines of the author, and has no othe
     assert.equal(placeOf(`"from orders"`), "orders.ts:6");
     assert.equal(placeOf(`"from far"`), "");
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });

@@ -4,7 +4,7 @@ import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect } from "../../client/mod.ts";
 
 /** A folder with these files, which is removed at the end. */
-async function folderOf(files: Readonly<Record<string, string | Uint8Array>>) {
+async function directoryOf(files: Readonly<Record<string, string | Uint8Array>>) {
   const path = await Deno.makeTempDir({ prefix: "walraft-schema-" });
   for (const [name, content] of Object.entries(files)) {
     await Deno.mkdir(`${path}/${name}`.replace(/\/[^/]*$/, ""), { recursive: true });
@@ -15,7 +15,7 @@ async function folderOf(files: Readonly<Record<string, string | Uint8Array>>) {
 
 Deno.test("migrate applies the files of a folder in the order that people read, without those that undo", async () => {
   await using node = new SqliteNode();
-  await using folder = await folderOf({
+  await using directory = await directoryOf({
     "10_add.sql": "INSERT INTO note VALUES ('ten')",
     "9_add.sql": "INSERT INTO note VALUES ('nine');\r\nINSERT INTO note VALUES ('and');\r\n",
     "9_add.down.sql": "DELETE FROM note",
@@ -27,7 +27,7 @@ Deno.test("migrate applies the files of a folder in the order that people read, 
     "1_create/migration.sql": "CREATE TABLE note (text)",
     "meta/journal.json": "{}",
   });
-  deepEqual(await runCommand("migrate", node.url, folder.path, "--databases", "shop"), {
+  deepEqual(await runCommand("migrate", node.url, directory.path, "--databases", "shop"), {
     code: 0,
     out: "shop: applied 6 migrations\ndatabases: 1 changed, 0 unchanged, 0 failed\n",
     err: "",
@@ -37,10 +37,10 @@ Deno.test("migrate applies the files of a folder in the order that people read, 
     ["nine", "and", "ten", "more", "a list that drops down", "last"],
   );
   await Deno.writeTextFile(
-    `${folder.path}/9_add.sql`,
+    `${directory.path}/9_add.sql`,
     "INSERT INTO note VALUES ('nine');\nINSERT INTO note VALUES ('and');\n",
   );
-  const again = await runCommand("migrate", node.url, folder.path, "--databases", "shop");
+  const again = await runCommand("migrate", node.url, directory.path, "--databases", "shop");
   equal(
     again.out,
     "databases: 0 changed, 1 unchanged, 0 failed\n",
@@ -50,14 +50,14 @@ Deno.test("migrate applies the files of a folder in the order that people read, 
 
 Deno.test("migrate names the database, the file and the statement that failed, and does the others", async () => {
   await using node = new SqliteNode();
-  await using folder = await folderOf({
+  await using directory = await directoryOf({
     "1.sql": "CREATE TABLE a (x)",
     "2.sql": "CREATE TABLE b (x); CREATE TABLE c (x)",
   });
   const client = connect(node.url);
   for (const name of ["c-1", "c-2", "other"]) await client.database(name).execute("CREATE TABLE z (x)");
   await client.database("c-2").execute("CREATE TABLE c (x)");
-  const { code, out, err } = await runCommand("migrate", node.url, folder.path, "--databases", "c-*");
+  const { code, out, err } = await runCommand("migrate", node.url, directory.path, "--databases", "c-*");
   equal(code, 1);
   match(err, /^c-2: 2\.sql: Cannot apply migration 2, statement 2 of 2: .*already exists.*\n$/);
   match(out, /databases: 1 changed, 0 unchanged, 1 failed\n$/);
@@ -66,19 +66,22 @@ Deno.test("migrate names the database, the file and the statement that failed, a
 
 Deno.test("migrate needs databases and files, and says so", async () => {
   await using node = new SqliteNode();
-  await using folder = await folderOf({ "notes.txt": "" });
+  await using directory = await directoryOf({ "notes.txt": "" });
   match(
-    (await runCommand("migrate", node.url, folder.path)).err,
+    (await runCommand("migrate", node.url, directory.path)).err,
     /specify the databases, such as --database shop/,
   );
-  match((await runCommand("migrate", node.url, folder.path, "--databases", "a")).err, /has no \.sql files/);
   match(
-    (await runCommand("migrate", node.url, `${folder.path}/none`, "--databases", "a")).err,
+    (await runCommand("migrate", node.url, directory.path, "--databases", "a")).err,
+    /has no \.sql files/,
+  );
+  match(
+    (await runCommand("migrate", node.url, `${directory.path}/none`, "--databases", "a")).err,
     /Cannot read the migrations: No such file.*none/,
   );
-  await Deno.writeTextFile(`${folder.path}/1.sql`, "SELECT 1");
+  await Deno.writeTextFile(`${directory.path}/1.sql`, "SELECT 1");
   match(
-    (await runCommand("migrate", node.url, folder.path, "--databases", "a*")).err,
+    (await runCommand("migrate", node.url, directory.path, "--databases", "a*")).err,
     /^No database matches a\*; a name without \* creates a database\n$/,
   );
 });
@@ -102,8 +105,8 @@ Deno.test("migrate skips the undo files of other tools", async () => {
     ["1_a.sql", "._1_a.sql"],
   ];
   for (const [i, [up, down]] of layouts.entries()) {
-    await using folder = await folderOf({ [up!]: CREATE, [down!]: DROP });
-    const { out, err } = await runCommand("migrate", node.url, folder.path, "--database", `d${i}`);
+    await using directory = await directoryOf({ [up!]: CREATE, [down!]: DROP });
+    const { out, err } = await runCommand("migrate", node.url, directory.path, "--database", `d${i}`);
     deepEqual([out.split("\n")[0], err, node.rows(`d${i}`, TABLES)], [`d${i}: applied 1 migration`, "", [{
       name: "a",
     }]], down);
@@ -112,7 +115,7 @@ Deno.test("migrate skips the undo files of other tools", async () => {
 
 Deno.test("migrate applies files that only resemble undo files, and reports the files it skips", async () => {
   await using node = new SqliteNode();
-  await using folder = await folderOf({
+  await using directory = await directoryOf({
     "1_empty.sql": "-- Nothing to do.\n",
     "2_revert_prices.sql": CREATE,
     "2_taxes.SQL": "-- An old Mac file\rCREATE TABLE b (id);\r",
@@ -122,7 +125,7 @@ Deno.test("migrate applies files that only resemble undo files, and reports the 
     "add_payment.sql": "BEGIN;\nCREATE TABLE d (id);\nCOMMIT;\n",
     "README.md": "",
   });
-  deepEqual(await runCommand("migrate", node.url, folder.path, "--database", "shop"), {
+  deepEqual(await runCommand("migrate", node.url, directory.path, "--database", "shop"), {
     code: 0,
     out: "shop: applied 5 migrations\ndatabases: 1 changed, 0 unchanged, 0 failed\n",
     err: "Skipped 3_seed.go: only .sql files are applied\n" +
@@ -137,8 +140,8 @@ Deno.test("migrate records the whole file, and never rejects a file that is alre
     "1.sql": `-- +goose Up\n${CREATE}\n-- +goose Down\n${DROP}\n`,
     "2.sql": "SELECT 1;\n-- Undo\nSELECT 2;",
   };
-  await using folder = await folderOf(files);
-  const migrate = () => runCommand("migrate", node.url, folder.path, "--database", "shop");
+  await using directory = await directoryOf(files);
+  const migrate = () => runCommand("migrate", node.url, directory.path, "--database", "shop");
   match(
     (await migrate()).err,
     /^shop: 2\.sql: Cannot apply migration 2: the comment on line 2 may start a section/,
@@ -153,15 +156,18 @@ Deno.test("migrate records the whole file, and never rejects a file that is alre
 
 Deno.test("migrate --baseline takes over a database that another tool has migrated", async () => {
   await using node = new SqliteNode();
-  await using folder = await folderOf({ "1_a/up.sql": CREATE, "2_b.sql": "CREATE TABLE b (id)" });
+  await using directory = await directoryOf({ "1_a/up.sql": CREATE, "2_b.sql": "CREATE TABLE b (id)" });
   await connect(node.url).database("shop").execute(CREATE);
   const migrate = (...flags: string[]) =>
-    runCommand("migrate", node.url, folder.path, "--database", "shop", ...flags);
+    runCommand("migrate", node.url, directory.path, "--database", "shop", ...flags);
   match((await migrate()).err, /already exists.*--baseline FILE\n$/);
   match((await migrate("--baseline", "1")).err, /name one of the migrations, such as 2_b\.sql/);
   match((await migrate("--baseline", "1_a")).out, /^shop: recorded 1 migration as applied\n/);
   deepEqual(node.rows("shop", TABLES), [{ name: "a" }]);
-  match((await migrate("--baseline", `${folder.path}/1_a/up.sql`)).out, /^databases: 0 changed, 1 unchanged/);
+  match(
+    (await migrate("--baseline", `${directory.path}/1_a/up.sql`)).out,
+    /^databases: 0 changed, 1 unchanged/,
+  );
   match((await migrate()).out, /^shop: applied 1 migration\n/);
   deepEqual(node.rows("shop", TABLES), [{ name: "a" }, { name: "b" }]);
 });

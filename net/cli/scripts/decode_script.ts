@@ -58,7 +58,7 @@ class ScriptDecoder {
       return text;
     } catch (cause) {
       const [before = ""] = new TextDecoder(this.#encoding.label).decode(bytes).split("\uFFFD", 1);
-      throw this.#refusal(this.#line + countLines(before), cause);
+      throw this.#rejection(this.#line + countLines(before), cause);
     }
   }
 
@@ -66,11 +66,11 @@ class ScriptDecoder {
     try {
       return this.#decoder.decode();
     } catch (cause) {
-      throw this.#refusal(this.#line, cause);
+      throw this.#rejection(this.#line, cause);
     }
   }
 
-  #refusal(line: number, cause: unknown): Error {
+  #rejection(line: number, cause: unknown): Error {
     const { name } = this.#encoding;
     const dumped = adviceFor(this.#beginning);
     const advice = dumped !== undefined

@@ -106,23 +106,23 @@ function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   let [depth, isAtRow] = [0, false];
   const token = new RegExp(TOKEN);
   for (let found = token.exec(sql); found !== null; found = token.exec(sql)) {
-    const [[piece], at] = [found, found.index];
-    const closing = CLOSINGS[piece];
+    const [[chunk], at] = [found, found.index];
+    const closing = CLOSINGS[chunk];
     if (closing !== undefined) {
-      token.lastIndex = piece === "'" ? endOfText(sql, at) : endOf(sql, closing, token.lastIndex);
-      if (piece === "'" && takesParameters) takeLiteral(builder, sql, at, token.lastIndex);
-    } else if (piece === "(") {
+      token.lastIndex = chunk === "'" ? endOfText(sql, at) : endOf(sql, closing, token.lastIndex);
+      if (chunk === "'" && takesParameters) takeLiteral(builder, sql, at, token.lastIndex);
+    } else if (chunk === "(") {
       if (depth === 0 && isAtRow && head === undefined) head = builder.cut(at);
       else if (depth === 0 && isAtRow) builder.skipTo(at);
       depth++;
-    } else if (piece === ")") {
+    } else if (chunk === ")") {
       depth--;
       if (depth === 0 && isAtRow) rows.push(builder.cut(at + 1));
-    } else if (isAtRow && /^select$/i.test(piece)) return undefined;
-    else if (depth === 0 && piece !== ",") {
-      if (isAtRow && !/^(?:on|returning)$/i.test(piece)) return undefined;
+    } else if (isAtRow && /^select$/i.test(chunk)) return undefined;
+    else if (depth === 0 && chunk !== ",") {
+      if (isAtRow && !/^(?:on|returning)$/i.test(chunk)) return undefined;
       if (isAtRow) break;
-      isAtRow = hasRows && /^values$/i.test(piece);
+      isAtRow = hasRows && /^values$/i.test(chunk);
     }
   }
   const rest = builder.cut(sql.length);

@@ -40,9 +40,9 @@ Deno.test("ScriptTranslator sets the counters of .dump --preserve-rowids under n
 });
 
 Deno.test("PrivateDatabase takes the output of .schema", () => {
-  const folder = Deno.makeTempDirSync();
+  const directory = Deno.makeTempDirSync();
   try {
-    using db = new PrivateDatabase(`${folder}/new.db`);
+    using db = new PrivateDatabase(`${directory}/new.db`);
     db.run({ sql: "CREATE TABLE sqlite_sequence(name,seq)" });
     db.run({ sql: "CREATE TABLE sqlite_stat1(tbl,idx,stat)" });
     db.run({ sql: "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT)" });
@@ -51,6 +51,6 @@ Deno.test("PrivateDatabase takes the output of .schema", () => {
     db.run({ sql: 'CREATE TABLE b (a CHECK (a <> ""))' });
     db.finish();
   } finally {
-    Deno.removeSync(folder, { recursive: true });
+    Deno.removeSync(directory, { recursive: true });
   }
 });

@@ -20,7 +20,7 @@ interface VirtualTable {
  */
 export class VirtualTables implements Disposable {
   readonly #tables = new Map<string, VirtualTable>();
-  readonly #folder = Deno.makeTempDirSync({ prefix: "walraft-load-" });
+  readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-load-" });
   #db: DatabaseSync;
 
   constructor() {
@@ -32,7 +32,7 @@ export class VirtualTables implements Disposable {
 
   #open(): DatabaseSync {
     const options = { defensive: false, enableForeignKeyConstraints: false };
-    return new DatabaseSync(`${this.#folder}/tables.db`, options);
+    return new DatabaseSync(`${this.#directory}/tables.db`, options);
   }
 
   /**
@@ -89,7 +89,7 @@ export class VirtualTables implements Disposable {
 
   [Symbol.dispose](): void {
     this.#db.close();
-    Deno.removeSync(this.#folder, { recursive: true });
+    Deno.removeSync(this.#directory, { recursive: true });
   }
 }
 

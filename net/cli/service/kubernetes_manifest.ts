@@ -3,9 +3,9 @@ import { parseHostPort } from "../../common/host_port.ts";
 import { CONTAINER_USER } from "./containerfile.ts";
 import {
   archiveKeysNote,
-  CERTIFICATES_FOLDER,
+  CERTIFICATES_DIRECTORY,
   PODS,
-  SECRETS_FOLDER,
+  SECRETS_DIRECTORY,
   type ServiceFlag,
   type ServiceOptions,
 } from "./service.ts";
@@ -81,12 +81,12 @@ function secretsOf({ flags, memberCertificates }: ServiceOptions): readonly Secr
   return [
     {
       name: "walraft",
-      mountPath: SECRETS_FOLDER,
+      mountPath: SECRETS_DIRECTORY,
       files: flags.flatMap(({ name, source }) => source === undefined ? [] : [{ key: name, source }]),
     },
     {
       name: "walraft-members",
-      mountPath: CERTIFICATES_FOLDER,
+      mountPath: CERTIFICATES_DIRECTORY,
       files: PODS.flatMap((pod) =>
         names.map((name) => ({
           key: `${pod}.${name}`,

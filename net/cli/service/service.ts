@@ -93,8 +93,8 @@ const SECRETS: ReadonlySet<string> = new Set(["token", "cluster-secret"]);
 
 /** Where a container has its data, below the volume: the root of one may hold `lost+found`. */
 const CONTAINER_DATA = "/data/walraft";
-export const SECRETS_FOLDER = "/run/secrets/walraft";
-export const CERTIFICATES_FOLDER = "/run/secrets/walraft-members";
+export const SECRETS_DIRECTORY = "/run/secrets/walraft";
+export const CERTIFICATES_DIRECTORY = "/run/secrets/walraft-members";
 export const PODS = [0, 1, 2].map((i) => `walraft-${i}`);
 /** What Kubernetes puts in place of these: `kubernetes_manifest.ts` sets the variables. */
 const DOMAIN = "walraft.$(NAMESPACE).svc";
@@ -115,24 +115,24 @@ function readServiceOptions(
   };
   const { dataDirectory, archive: url } = SERVE.read(reader.with(chosen));
   const archive = url === undefined ? undefined : archivePlace(url);
-  const archiveFolder = archive !== undefined && "folder" in archive
+  const archiveDirectory = archive !== undefined && "folder" in archive
     ? { archive: archive.folder }
     : undefined;
-  if (isKubernetes && archiveFolder !== undefined) {
+  if (isKubernetes && archiveDirectory !== undefined) {
     throw new UsageError(
       `Cannot use the folder ${url} as an archive in Kubernetes: each pod would have its own, and lose it; use s3://BUCKET/PREFIX`,
     );
   }
   // A service starts in another folder.
-  const placed = reader.with({ ...chosen, ...archiveFolder });
+  const placed = reader.with({ ...chosen, ...archiveDirectory });
   const flags = placed.given.filter(({ spec, source }) => source !== "file" && !NOT_WRITTEN.has(spec.name))
     .map((option) => toFlag(option, option.spec.name in chosen, form !== "systemd"));
   const secret = flags.find(({ name }) => SECRETS.has(name))?.name;
   if (secret !== undefined) {
     throw new UsageError(`Cannot write --${secret} where everybody can read it: use --${secret}-file`);
   }
-  const folder = isKubernetes ? reader.valuesOf(SERVE_OPTIONS).raftTls : undefined;
-  const memberCertificates = folder === undefined ? undefined : resolve(folder);
+  const directory = isKubernetes ? reader.valuesOf(SERVE_OPTIONS).raftTls : undefined;
+  const memberCertificates = directory === undefined ? undefined : resolve(directory);
   const texts = [
     image,
     memberCertificates ?? "",
@@ -168,7 +168,7 @@ function addressesOfPod(reader: OptionReader): Record<string, OptionValue> {
 function certificatesOfPod(reader: OptionReader): Record<string, OptionValue> {
   const { raftTls, tlsCert, insecure } = reader.valuesOf(SERVE_OPTIONS);
   if (raftTls === undefined) return {};
-  const own = `${CERTIFICATES_FOLDER}/${POD}`;
+  const own = `${CERTIFICATES_DIRECTORY}/${POD}`;
   const servesClients = tlsCert === undefined && !insecure.includes("http");
   return {
     "raft-tls": own,
@@ -184,7 +184,7 @@ function toFlag(option: GivenOption, isChosen: boolean, isContainer: boolean): S
     // A service starts in another folder.
     const source = resolve(value as string);
     return isContainer
-      ? { name, isChosen, source, value: `${SECRETS_FOLDER}/${name}` }
+      ? { name, isChosen, source, value: `${SECRETS_DIRECTORY}/${name}` }
       : { name, isChosen, value: source };
   }
   return { name, isChosen, value: optionText(option) };

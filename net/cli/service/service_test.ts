@@ -105,22 +105,24 @@ Deno.test("service gives each form a way to the keys of a bucket, and prints non
 });
 
 Deno.test("service keeps the folder of an archive where it was meant, and outside containers", async () => {
-  const folder = `${Deno.cwd()}/old`;
+  const directory = `${Deno.cwd()}/old`;
   const { unit } = await print(["--data", "d", "--archive", "old"]);
-  ok(unit.includes(` --archive=${folder}\n`) && unit.includes(`700 ${Deno.cwd()}/d ${folder}\n`), unit);
-  ok((await print(["--container", "--archive", "old"])).unit.includes(` --volume ${folder}:${folder} `));
+  ok(unit.includes(` --archive=${directory}\n`) && unit.includes(`700 ${Deno.cwd()}/d ${directory}\n`), unit);
+  ok(
+    (await print(["--container", "--archive", "old"])).unit.includes(` --volume ${directory}:${directory} `),
+  );
   match((await print([...SAFE_PODS, "--archive", "old"])).error, /each pod would have its own/);
 });
 
 Deno.test("systemd understands the unit", async (test) => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-test-" });
-  const path = `${folder}/walraft.service`;
+  const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
+  const path = `${directory}/walraft.service`;
   await Deno.writeTextFile(path, (await print(GIVEN)).unit);
   const analyze = new Deno.Command("systemd-analyze", { args: ["verify", path] });
   const result = await analyze.output().catch((error) => {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
   });
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
   await test.step({
     name: result === undefined ? "skipped: there is no systemd-analyze here" : "systemd-analyze verify",
     ignore: result === undefined,

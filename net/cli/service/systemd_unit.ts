@@ -14,14 +14,14 @@ export function systemdUnit(
   { flags, dataDirectory, archive }: ServiceOptions,
   program: readonly string[],
 ): string {
-  const folders = [
+  const directories = [
     resolve(dataDirectory),
     ...(archive !== undefined && "folder" in archive ? [archive.folder] : []),
   ];
   const needsKeys = archive !== undefined && "bucket" in archive;
   return `# Save as /etc/systemd/system/walraft.service. Then, once:
 #   useradd --system walraft
-#   install -d -o walraft -m 700 ${folders.map(shellWord).join(" ")}
+#   install -d -o walraft -m 700 ${directories.map(shellWord).join(" ")}
 #   systemctl enable --now walraft
 # The user walraft must be able to read the files named below.
 ${needsKeys ? `${archiveKeysNote(`${KEYS_FILE} (mode 600)`)}\n` : ""}[Unit]

@@ -58,7 +58,7 @@ function withoutPipe(path: string | undefined): string | undefined {
 }
 
 /** What queries see, for calls that take all of a database. */
-function momentOf({ runner }: ShellSession) {
+function pointInTimeOf({ runner }: ShellSession) {
   const { level, asOf } = runner;
   return {
     level: level === "stale" ? "stale" : "linearizable",
@@ -67,10 +67,10 @@ function momentOf({ runner }: ShellSession) {
 }
 
 async function dump(session: ShellSession, tables: readonly string[], signal: AbortSignal): Promise<void> {
-  await withCopy(session.runner.database, { ...momentOf(session), signal }, (copy) => {
-    for (const piece of dumpDatabase(copy, tables)) {
+  await withCopy(session.runner.database, { ...pointInTimeOf(session), signal }, (copy) => {
+    for (const chunk of dumpDatabase(copy, tables)) {
       signal.throwIfAborted();
-      session.results.write(piece);
+      session.results.write(chunk);
     }
   });
 }
@@ -78,7 +78,7 @@ async function dump(session: ShellSession, tables: readonly string[], signal: Ab
 async function backup(session: ShellSession, args: readonly string[], signal: AbortSignal): Promise<void> {
   const path = required(args, ".backup FILE");
   const { database, asOf } = session.runner;
-  const options = { ...momentOf(session), replace: true, signal };
+  const options = { ...pointInTimeOf(session), replace: true, signal };
   const bytes = await saveDatabase(database, path, options, session.output);
   const past = asOf === undefined ? "" : `, as of ${asOf}`;
   session.output.stderr(`${targetName(path)}: ${formatBytes(bytes)}${past}\n`);

@@ -6,15 +6,15 @@ import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 async function withShell(
   run: (
     shell: (input: string) => Promise<{ code: number; out: string; err: string }>,
-    folder: string,
+    directory: string,
   ) => Promise<void>,
 ): Promise<void> {
   await using node = new SqliteNode();
-  const folder = await Deno.makeTempDir();
+  const directory = await Deno.makeTempDir();
   try {
-    await run((input) => shell(node, input), folder);
+    await run((input) => shell(node, input), directory);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -42,31 +42,31 @@ Deno.test("results take the forms that sqlite3 has", async () => {
 });
 
 Deno.test("results go into files, and back to the screen", async () => {
-  await withShell(async (shell, folder) => {
+  await withShell(async (shell, directory) => {
     const { out, err } = await shell(`CREATE TABLE t (a);
 .headers off
-.once ${folder}/once
+.once ${directory}/once
 .mode csv
 SELECT 1, 'a,b';
 SELECT 2;
-.output ${folder}/all
+.output ${directory}/all
 SELECT 3;
 .print four
 .output
 SELECT 5;`);
     assert.deepEqual([out, err], ["2\n5\n", ""]);
-    assert.equal(await Deno.readTextFile(`${folder}/once`), '1,"a,b"\n');
-    assert.equal(await Deno.readTextFile(`${folder}/all`), "3\nfour\n");
+    assert.equal(await Deno.readTextFile(`${directory}/once`), '1,"a,b"\n');
+    assert.equal(await Deno.readTextFile(`${directory}/all`), "3\nfour\n");
   });
 });
 
 Deno.test(".import makes a table with names, and adds to one by position as sqlite3 does", async () => {
-  await withShell(async (shell, folder) => {
-    const file = `${folder}/people.csv`;
+  await withShell(async (shell, directory) => {
+    const file = `${directory}/people.csv`;
     await Deno.writeTextFile(file, "id,name\n1,Zoë\n2,Ann\n");
     assert.equal((await shell(`.import --csv ${file} people`)).code, 0);
-    const refused = await shell(`.import ${file} people`);
-    assert.match(refused.err, /line 1 has "id".*when the first row has names, say \.import --skip 1/);
+    const rejected = await shell(`.import ${file} people`);
+    assert.match(rejected.err, /line 1 has "id".*when the first row has names, say \.import --skip 1/);
     await Deno.writeTextFile(file, "nr,called\n3,Bo\n");
     const added = await shell(`.import --csv --skip 1 ${file} people\nSELECT * FROM people;`);
     assert.deepEqual(added, { code: 0, out: "id|name\n1|Zoë\n2|Ann\n3|Bo\n", err: "" });

@@ -7,9 +7,9 @@ const LINE_LENGTH_MAX = 10_000;
 export function defaultHistoryFile(
   environment: Readonly<Record<string, string | undefined>>,
 ): string | undefined {
-  const folder = environment.XDG_CACHE_HOME || environment.LOCALAPPDATA ||
+  const directory = environment.XDG_CACHE_HOME || environment.LOCALAPPDATA ||
     (environment.HOME ? `${environment.HOME}/.cache` : undefined);
-  return folder === undefined ? undefined : `${folder}/walraft/history`;
+  return directory === undefined ? undefined : `${directory}/walraft/history`;
 }
 
 /** Newest line first, as line editors want it. */
@@ -31,9 +31,9 @@ export async function writeHistory(path: string | undefined, lines: readonly str
     LINES_MAX,
   );
   const text = [...kept].reverse().map((line) => `${line.replaceAll(/[\r\n]/g, " ")}\n`).join("");
-  const folder = path.replace(/[/\\][^/\\]*$/, "");
+  const directory = path.replace(/[/\\][^/\\]*$/, "");
   try {
-    if (folder !== path) await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+    if (directory !== path) await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
     await Deno.writeTextFile(path, text, { mode: 0o600 });
   } catch {
     // A read-only home is no reason to end with an error.

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { defaultHistoryFile, readHistory, writeHistory } from "./history_file.ts";
 
 Deno.test("writeHistory() and readHistory() keep the newest lines, for the user only", async () => {
-  const folder = await Deno.makeTempDir();
-  const path = `${folder}/deep/er/history`;
+  const directory = await Deno.makeTempDir();
+  const path = `${directory}/deep/er/history`;
   try {
     assert.deepEqual(await readHistory(path), []);
     await writeHistory(path, ["newest", " ", "x".repeat(20_000), "oldest"]);
@@ -13,7 +13,7 @@ Deno.test("writeHistory() and readHistory() keep the newest lines, for the user 
     const lines = await readHistory(path);
     assert.deepEqual([lines.length, lines[0]], [1_000, "line 0"]);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -8,8 +8,8 @@ import { PrivateDatabase } from "../scripts/private_database.ts";
  * here, and uploaded in one atomic step.
  */
 export class LargeTransaction implements Disposable {
-  readonly #folder = Deno.makeTempDirSync({ prefix: "walraft-shell-" });
-  readonly #path = `${this.#folder}/transaction.db`;
+  readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-shell-" });
+  readonly #path = `${this.#directory}/transaction.db`;
   readonly #db = new PrivateDatabase(this.#path);
   count = 0;
 
@@ -30,6 +30,6 @@ export class LargeTransaction implements Disposable {
 
   [Symbol.dispose](): void {
     this.#db[Symbol.dispose]();
-    Deno.removeSync(this.#folder, { recursive: true });
+    Deno.removeSync(this.#directory, { recursive: true });
   }
 }

@@ -81,12 +81,12 @@ function formatFrame(names: readonly string[], rows: Rows, style: ResultStyle): 
     names.map(visible),
     ...rows.map((row) => row.map((value) => formatCell(value, style.nullText ?? "NULL"))),
   ];
-  const room = style.columns === undefined || !isBox ? undefined : style.columns - names.length - 3;
+  const space = style.columns === undefined || !isBox ? undefined : style.columns - names.length - 3;
   const right = numberColumns(names, rows);
   const { cells: [header = [], ...body], widths } = alignCells(
     all.map((row) => row.map(escape)),
     right,
-    room,
+    space,
     style.widths,
   );
   const rule = (left: string, middle: string, end: string) =>

@@ -1,5 +1,5 @@
 /** Commands that change how the shell works and shows results. */
-import { readMoment, TIME_EXAMPLE } from "../options/moment.ts";
+import { readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { OUTPUT_MODES } from "./result_format.ts";
 import { choose, type DotCommands, required, toggle } from "./dot_command.ts";
 import { SHELL_LEVELS } from "./shell.ts";
@@ -68,7 +68,7 @@ export const SETTING_COMMANDS: DotCommands = [
   ["asof", {
     usage: ".asof [INDEX|TIME|off]",
     help: "show the past: a log index, or a time such as 2026-11-21T10:00:00Z",
-    run: showMoment,
+    run: showPointInTime,
   }],
   ["print", {
     usage: ".print [TEXT…]",
@@ -82,16 +82,16 @@ export const SETTING_COMMANDS: DotCommands = [
   }],
 ];
 
-function showMoment(session: ShellSession, [given]: readonly string[]): void {
+function showPointInTime(session: ShellSession, [given]: readonly string[]): void {
   const { runner, results } = session;
   if (given === undefined) return results.write(`asof ${runner.asOf ?? "off"}\n`);
-  const moment = given === "off" ? undefined : readMoment(given);
-  if (moment === undefined && given !== "off") {
+  const pointInTime = given === "off" ? undefined : readPointInTime(given);
+  if (pointInTime === undefined && given !== "off") {
     throw new Error(
       `Cannot use "${given}" for .asof: give a log index, a time such as ${TIME_EXAMPLE}, or off`,
     );
   }
-  runner.showMoment(moment);
+  runner.showPointInTime(pointInTime);
 }
 
 function describe(

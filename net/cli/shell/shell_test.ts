@@ -32,13 +32,13 @@ Deno.test("the shell runs piped statements and ends at the end of input", async 
 Deno.test("--guard and .guard refuse what means every row, also in a transaction", async () => {
   await using node = new SqliteNode();
   await shell(node, "CREATE TABLE t (a); INSERT INTO t VALUES (1), (2)");
-  const refused = await shell(
+  const rejected = await shell(
     node,
     "BEGIN; UPDATE t SET a = 3 WHERE a = 1; DELETE FROM t; COMMIT",
     { guard: true },
   );
-  assert.match(refused.err, /^Error: line 1: .*DELETE FROM t: it has no WHERE of its own.*WHERE true/);
-  assert.equal(refused.code, 1);
+  assert.match(rejected.err, /^Error: line 1: .*DELETE FROM t: it has no WHERE of its own.*WHERE true/);
+  assert.equal(rejected.code, 1);
   const { code, err } = await shell(
     node,
     ".guard on\n.guard off\nDELETE FROM t WHERE a = 1;\nDELETE FROM t;",
@@ -129,29 +129,29 @@ Deno.test("several -c run in order in one session, and the first failure ends th
 Deno.test("after .asof, .backup saves the past, and commands about the present say so", async () => {
   await using node = new SqliteNode();
   await shell(node, "CREATE TABLE t (a)");
-  const folder = await Deno.makeTempDir();
+  const directory = await Deno.makeTempDir();
   const time = "2026-11-21T10:00:00+01:00";
   const { code, err } = await shell(
     node,
     [
       `.asof ${time}`,
-      `.backup ${folder}/a.db`,
+      `.backup ${directory}/a.db`,
       ".databases",
       ".status",
       ".asof 12",
-      `.backup ${folder}/a.db`,
+      `.backup ${directory}/a.db`,
       ".asof off",
-      `.backup ${folder}/a.db`,
+      `.backup ${directory}/a.db`,
       ".databases",
     ].join("\n"),
   );
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
   assert.equal(code, 0, err);
   const asked = node.requests.filter(({ path }) => path.includes("/backup")).map(({ path }) =>
     new URL(path, node.url).searchParams.get("as_of")
   );
   assert.deepEqual(asked, [time, "12", null]);
-  assert.deepEqual(err.replaceAll(folder, "DIR").split("\n"), [
+  assert.deepEqual(err.replaceAll(directory, "DIR").split("\n"), [
     `DIR/a.db: 8.0 KiB, as of ${time}`,
     "Note: .databases is about the present; .asof is for queries, .dump and .backup",
     "Note: .status is about the present; .asof is for queries, .dump and .backup",
@@ -223,7 +223,7 @@ Deno.test("BEGIN … COMMIT is sent as one batch, ROLLBACK sends nothing", async
   );
   assert.equal(node.rows("main", "SELECT * FROM t").length, 2);
   for (
-    const refused of [
+    const rejected of [
       "COMMIT;",
       "ROLLBACK;",
       "SAVEPOINT a;",
@@ -232,7 +232,7 @@ Deno.test("BEGIN … COMMIT is sent as one batch, ROLLBACK sends nothing", async
       "BEGIN;\n.open x",
     ]
   ) {
-    assert.equal((await shell(node, refused)).code, 1, refused);
+    assert.equal((await shell(node, rejected)).code, 1, rejected);
   }
 });
 
@@ -243,9 +243,9 @@ Deno.test("dot commands show and set", async () => {
     "CREATE TABLE a (x); CREATE VIEW b AS SELECT x FROM a; INSERT INTO a VALUES (1.5), (NULL);",
   );
   await shell(node, "CREATE TABLE c (y)", { database: "second" });
-  const folder = await Deno.makeTempDir();
+  const directory = await Deno.makeTempDir();
   try {
-    await Deno.writeTextFile(`${folder}/in put.sql`, "SELECT 'from file' AS f;\nSELECT 2 AS g");
+    await Deno.writeTextFile(`${directory}/in put.sql`, "SELECT 'from file' AS f;\nSELECT 2 AS g");
     const { code, out, err } = await shell(
       node,
       [
@@ -256,13 +256,13 @@ Deno.test("dot commands show and set", async () => {
         "SELECT * FROM a;",
         ".headers on",
         ".mode line",
-        `.read '${folder}/in put.sql'`,
+        `.read '${directory}/in put.sql'`,
         ".level stale",
         ".level",
         ".open second",
         ".tables",
         ".open main",
-        `.backup ${folder}/copy.db`,
+        `.backup ${directory}/copy.db`,
         ".mode list",
         ".timer on",
         "SELECT 3 AS h;",
@@ -277,16 +277,20 @@ Deno.test("dot commands show and set", async () => {
     );
     assert.equal(node.requests.filter((request) => request.json?.level === "stale").length, 2);
     const { DatabaseSync } = await import("node:sqlite");
-    const copy = new DatabaseSync(`${folder}/copy.db`);
+    const copy = new DatabaseSync(`${directory}/copy.db`);
     assert.deepEqual({ ...copy.prepare("SELECT count(*) AS n FROM a").get() }, { n: 2 });
     copy.close();
-    assert.equal((Deno.statSync(`${folder}/copy.db`).mode ?? 0) & 0o077, 0, "nobody else may read the copy");
-    assert.deepEqual([...Deno.readDirSync(folder)].map((entry) => entry.name).sort(), [
+    assert.equal(
+      (Deno.statSync(`${directory}/copy.db`).mode ?? 0) & 0o077,
+      0,
+      "nobody else may read the copy",
+    );
+    assert.deepEqual([...Deno.readDirSync(directory)].map((entry) => entry.name).sort(), [
       "copy.db",
       "in put.sql",
     ]);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 
@@ -305,8 +309,8 @@ Deno.test("the shell shows the past and does not write there", async () => {
   assert.deepEqual(sent, [["as_of", 12], ["as_of", time], ["stale", undefined]]);
   const writes = ["DELETE FROM t;", "BEGIN;", "WITH n AS (SELECT 1) DELETE FROM t;"];
   for (const write of writes) {
-    const refused = await shell(node, `.asof 12\n${write}`);
-    assert.deepEqual([refused.code, /Cannot write in the past/.test(refused.err)], [1, true], write);
+    const rejected = await shell(node, `.asof 12\n${write}`);
+    assert.deepEqual([rejected.code, /Cannot write in the past/.test(rejected.err)], [1, true], write);
   }
   assert.match((await shell(node, "BEGIN;\n.asof 12")).err, /Cannot change the moment in a transaction/);
   assert.deepEqual(node.rows("main", "SELECT a FROM t"), [{ a: 1 }]);

@@ -36,7 +36,7 @@ const TRANSACTION_STATEMENTS_MAX = 100_000;
 /** Columns of the same name survive, and a REAL is told from an INTEGER. */
 const EXACT_ROWS = { rows: "arrays", integers: "bigint" } as const;
 
-function refuse(message: string): WalraftError {
+function reject(message: string): WalraftError {
   return new WalraftError({ code: "invalid_argument", message, retry: "never", mayHaveCommitted: false });
 }
 
@@ -96,22 +96,22 @@ export class StatementRunner implements Disposable {
   /** Throws when a transaction is being gathered. */
   useDatabase(name: string): void {
     if (this.#transaction !== undefined) {
-      throw refuse("Cannot change the database in a transaction: COMMIT or ROLLBACK first");
+      throw reject("Cannot change the database in a transaction: COMMIT or ROLLBACK first");
     }
     this.#database = this.#client.database(name);
     this.#lastWrite = new LastWrite();
   }
 
   /** Throws when a transaction is being gathered: it is for the present. */
-  showMoment(asOf: AsOf | undefined): void {
+  showPointInTime(asOf: AsOf | undefined): void {
     if (this.#transaction !== undefined) {
-      throw refuse("Cannot change the moment in a transaction: COMMIT or ROLLBACK first");
+      throw reject("Cannot change the moment in a transaction: COMMIT or ROLLBACK first");
     }
     this.#asOf = asOf;
   }
 
   #mustBePresent(): void {
-    if (this.#asOf !== undefined) throw refuse("Cannot write in the past: .asof off returns to the present");
+    if (this.#asOf !== undefined) throw reject("Cannot write in the past: .asof off returns to the present");
   }
 
   /** As `PRAGMA foreign_keys` does, and in a transaction as well. */
@@ -135,7 +135,7 @@ export class StatementRunner implements Disposable {
         return [this.#rollback(statement.text)];
       case "SAVEPOINT":
       case "RELEASE":
-        throw refuse(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
+        throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#gather({ sql: statement.text }, signal)];
     // A batch cannot hold VACUUM, and a query breaks no foreign key.
@@ -159,7 +159,7 @@ export class StatementRunner implements Disposable {
 
   #begin(): StatementOutcome {
     if (this.#transaction !== undefined) {
-      throw refuse("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
+      throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
     }
     this.#mustBePresent();
     this.#transaction = [];
@@ -181,13 +181,13 @@ export class StatementRunner implements Disposable {
 
   async #becomeLarge(transaction: SqlStatement[], signal: AbortSignal): Promise<void> {
     if (this.dryRun) {
-      throw refuse("Cannot run so many statements dry: a transaction of this size is uploaded");
+      throw reject("Cannot run so many statements dry: a transaction of this size is uploaded");
     }
     const { name } = this.#database;
     const { bytes } = await findContent(this.#client, name, { signal });
     if (bytes !== undefined) {
       this.#transaction = undefined;
-      throw refuse(
+      throw reject(
         `Cannot gather more than ${TRANSACTION_STATEMENTS_MAX} statements or ${TRANSACTION_BYTES_MAX} bytes ` +
           `in one transaction, because ${name} has tables: it was rolled back; use walraft load for such scripts`,
       );
@@ -205,9 +205,9 @@ export class StatementRunner implements Disposable {
 
   #rollback(text: string): StatementOutcome {
     if (/\bTO\b/i.test(text)) {
-      throw refuse("Cannot ROLLBACK TO a savepoint: a transaction is sent as a whole at COMMIT");
+      throw reject("Cannot ROLLBACK TO a savepoint: a transaction is sent as a whole at COMMIT");
     }
-    if (this.#transaction === undefined) throw refuse("Cannot ROLLBACK: no transaction was begun");
+    if (this.#transaction === undefined) throw reject("Cannot ROLLBACK: no transaction was begun");
     const count = this.#large?.count ?? this.#transaction.length;
     this[Symbol.dispose]();
     return noted(`${countStatements(count)} dropped, nothing was sent.`);
@@ -215,7 +215,7 @@ export class StatementRunner implements Disposable {
 
   async #commit(signal: AbortSignal): Promise<StatementOutcome[]> {
     const statements = this.#transaction;
-    if (statements === undefined) throw refuse("Cannot COMMIT: no transaction was begun");
+    if (statements === undefined) throw reject("Cannot COMMIT: no transaction was begun");
     if (this.#large !== undefined) return [await this.#upload(this.#large, signal)];
     this.#transaction = undefined;
     if (statements.length === 0) return [noted("Nothing to commit.")];
@@ -238,8 +238,8 @@ export class StatementRunner implements Disposable {
     signal: AbortSignal,
   ): Promise<StatementOutcome[]> {
     const options = { signal, ...EXACT_ROWS, foreignKeys, dryRun: this.dryRun } as const;
-    const told = this.#lastWrite.tell(statements);
-    const batch = await this.#database.batch<SqlRowArray>(told, options).catch(
+    const reported = this.#lastWrite.tell(statements);
+    const batch = await this.#database.batch<SqlRowArray>(reported, options).catch(
       (error) => {
         throw nameStatement(error, statements);
       },
@@ -273,17 +273,17 @@ export class StatementRunner implements Disposable {
     const [{ sql } = { sql: text }] = this.#lastWrite.tell([{ sql: text }]);
     const options = { ...EXACT_ROWS, ...this.view, dryRun: this.dryRun, signal } as const;
     try {
-      const answer = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {
+      const response = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {
         // One that sets something creates the database, as every write does.
         const isFirst = keyword === "PRAGMA" && isWalraftError(error, "database_not_found");
         if (isFirst) return this.#database.execute<SqlRowArray>(text, [], options);
         throw error;
       });
-      this.#lastWrite.note([{ sql: text }], [answer]);
-      const { rows, changes, index, timeMs } = answer;
-      const columns = answer.columns.map(LastWrite.columnOf);
+      this.#lastWrite.note([{ sql: text }], [response]);
+      const { rows, changes, index, timeMs } = response;
+      const columns = response.columns.map(LastWrite.columnOf);
       const note = columns.length > 0 ? undefined : `${countRows(changes)}.`;
-      return [{ columns, rows, index, nodeMs: timeMs, note, changes }, ...toOutcomes(answer)];
+      return [{ columns, rows, index, nodeMs: timeMs, note, changes }, ...toOutcomes(response)];
     } catch (error) {
       if (isWalraftError(error, "read_only")) this.#mustBePresent();
       throw error;

@@ -1,5 +1,5 @@
 /** What a file does not tell is asked in a terminal, and refused where nobody can answer. */
-import { type Question, type ReadOptions, toAnswer } from "../../client/tabular/tabular_types.ts";
+import { type Question, type ReadOptions, toResponse } from "../../client/tabular/tabular_types.ts";
 import type { CommandContext } from "../command.ts";
 import { visible } from "../../common/table_format.ts";
 import { optionFor } from "./table_options.ts";
@@ -18,16 +18,16 @@ export async function askQuestions(
     throw new Error(`Cannot load ${name}: ${all.join("\nAlso: ")}`);
   }
   const lines = readLines(input.bytes());
-  let answers: ReadOptions = {};
+  let responses: ReadOptions = {};
   try {
     for (const question of questions) {
       const value = await ask(question, lines, output);
-      answers = { ...answers, ...toAnswer(question.option, value) };
+      responses = { ...responses, ...toResponse(question.option, value) };
     }
   } finally {
     await lines.return(undefined);
   }
-  return answers;
+  return responses;
 }
 
 async function ask(

@@ -13,15 +13,15 @@ export async function withCopy<T>(
   options: BackupOptions & { readonly onBytes?: (bytes: number) => void },
   use: (copy: CopiedDatabase) => Promise<T> | T,
 ): Promise<T> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-export-" });
-  const path = `${folder}/copy.db`;
+  const directory = await Deno.makeTempDir({ prefix: "walraft-export-" });
+  const path = `${directory}/copy.db`;
   try {
     using file = await Deno.open(path, { write: true, createNew: true, mode: 0o600 });
     await writeChunks(file, database.backup(options), options.onBytes);
     using copy = new CopiedDatabase(path);
     return await use(copy);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -40,7 +40,7 @@ export class CopiedDatabase implements Disposable {
       // Missing from the types of this Deno.
       (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
       const columns = statement.columns().map(({ name }) => name);
-      return { columns, rows: inPieces(statement.iterate(...params) as Iterable<unknown>) };
+      return { columns, rows: inChunks(statement.iterate(...params) as Iterable<unknown>) };
     } catch (cause) {
       throw new Error(`Cannot run the query: ${messageOf(cause)}`, { cause });
     }
@@ -55,13 +55,13 @@ export class CopiedDatabase implements Disposable {
   }
 }
 
-function* inPieces(rows: Iterable<unknown>): Generator<SqlRowArray[]> {
-  let piece: SqlRowArray[] = [];
+function* inChunks(rows: Iterable<unknown>): Generator<SqlRowArray[]> {
+  let chunk: SqlRowArray[] = [];
   for (const row of rows) {
-    piece.push(row as SQLOutputValue[] as SqlRowArray);
-    if (piece.length < BATCH_ROWS) continue;
-    yield piece;
-    piece = [];
+    chunk.push(row as SQLOutputValue[] as SqlRowArray);
+    if (chunk.length < BATCH_ROWS) continue;
+    yield chunk;
+    chunk = [];
   }
-  if (piece.length > 0) yield piece;
+  if (chunk.length > 0) yield chunk;
 }

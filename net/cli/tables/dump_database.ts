@@ -78,7 +78,7 @@ function* dumpRows(db: CopiedDatabase, table: string): Generator<string> {
     `iif(typeof(${name}) = 'text' AND (instr(CAST(${name} AS BLOB), x'00') OR ${name} GLOB ${NON_ASCII}), hex(${name}), '')`
   ).join(" || ',' || ");
   const { rows } = db.query(`SELECT ${names.join(", ")}, ${bytes} FROM ${quoteName(table)}`);
-  for (const piece of rows) yield piece.map((row) => `${start}${toLiterals(row, names.length)});\n`).join("");
+  for (const chunk of rows) yield chunk.map((row) => `${start}${toLiterals(row, names.length)});\n`).join("");
 }
 
 function toLiterals(row: SqlRowArray, width: number): string {

@@ -84,7 +84,7 @@ a blob in a TEXT column. A note names each column that \`walraft load\` would no
     const byName = /\.jsonl$/i.test(file)
       ? "ndjson"
       : FORMATS.find((format) => file.toLowerCase().endsWith(`.${format}`));
-    if (given.format === undefined) refuseOtherFile(file, database);
+    if (given.format === undefined) rejectOtherFile(file, database);
     const format = given.format ?? byName ?? (isWhole ? "sql" : "csv");
     if (isWhole && format !== "sql") {
       throw new UsageError(
@@ -104,7 +104,7 @@ a blob in a TEXT column. A note names each column that \`walraft load\` would no
 });
 
 /** Throws UsageError for the name of a file that other programs would not open as what it is called. */
-function refuseOtherFile(file: string, database: string): void {
+function rejectOtherFile(file: string, database: string): void {
   const [, stem = "", end = ""] = /([^/]*)\.(\w+)$/.exec(file) ?? [];
   if (/^(?:xlsx?|xlsm|ods|numbers)$/i.test(end)) {
     throw new UsageError(`Cannot write a workbook: call it ${stem}.csv and add --spreadsheet`);

@@ -6,20 +6,20 @@ import { connect } from "../../client/mod.ts";
 Deno.test("export writes over a file only when it is told to, and never over what is no file", async () => {
   await using node = new SqliteNode();
   await connect(node.url).database("shop").batch(["CREATE TABLE t (a)", "INSERT INTO t VALUES ('ä')"]);
-  const folder = await Deno.makeTempDir({ prefix: "walraft-export-test-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-export-test-" });
   const write = (name: string, ...options: string[]) =>
-    runCommand("export", node.url, "shop", `${folder}/${name}`, "--table", "t", ...options);
+    runCommand("export", node.url, "shop", `${directory}/${name}`, "--table", "t", ...options);
   try {
     equal((await write("t.csv")).code, 0);
     match((await write("t.csv")).err, /it exists; --replace overwrites it/);
     equal((await write("t.csv", "--replace", "--spreadsheet")).code, 0);
-    deepEqual(await Deno.readFile(`${folder}/t.csv`), new TextEncoder().encode("\ufeffa\nä\n"));
+    deepEqual(await Deno.readFile(`${directory}/t.csv`), new TextEncoder().encode("\ufeffa\nä\n"));
     // As a device such as /dev/null, which an administrator could replace.
-    await new Deno.Command("mkfifo", { args: [`${folder}/pipe`] }).output();
+    await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
     match((await write("pipe", "--replace")).err, /it is not a file; for a pipe use -/);
-    equal((await Deno.stat(`${folder}/pipe`)).isFifo, true);
+    equal((await Deno.stat(`${directory}/pipe`)).isFifo, true);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -73,7 +73,7 @@ export async function loadTable(
       inspection = await inspect(file, options, context);
     }
     if (!isQuiet) context.output.stderr(describePlan(inspection, context.output.columns));
-    tell(context.output, [
+    report(context.output, [
       ...inspection.notes,
       ...encodingAdvice(inspection, read),
       ...headerAdvice(inspection),
@@ -89,7 +89,7 @@ export async function loadTable(
       beforeEnd: () => source.mustBeUnchanged(),
     });
     bar.end();
-    tell(context.output, result.notes);
+    report(context.output, result.notes);
     return summaryOf(result, table);
   });
 }
@@ -125,7 +125,7 @@ export function headerAdvice({ layout, columns, options }: Inspection): string[]
     : [];
 }
 
-function tell(output: CommandContext["output"], notes: readonly string[]): void {
+function report(output: CommandContext["output"], notes: readonly string[]): void {
   for (const note of notes) output.stderr(`Note: ${visible(note)}\n`);
 }
 

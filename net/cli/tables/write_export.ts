@@ -58,9 +58,9 @@ async function writeExport(
   const { file, replace, query, table } = options;
   const database = client.database(options.database);
   const sql = query ?? (table === undefined ? undefined : `SELECT * FROM ${quoteName(table)}`);
-  const answer = sql === undefined ? undefined : await askDatabase(database, sql, options, signal);
-  if (answer !== undefined) {
-    return await saveText(file, toText(answer.columns, [answer.rows], options), replace, output);
+  const response = sql === undefined ? undefined : await askDatabase(database, sql, options, signal);
+  if (response !== undefined) {
+    return await saveText(file, toText(response.columns, [response.rows], options), replace, output);
   }
   const { level, asOf, timeoutMs } = options;
   if (table !== undefined && level !== "stale") {
@@ -70,11 +70,11 @@ async function writeExport(
     }
   }
   using bar = new ProgressBar(output, "copying", undefined);
-  const moment = asOf === undefined ? {} : { asOf };
-  const copying = { level, timeoutMs, signal, onBytes: (bytes: number) => bar.update(bytes), ...moment };
+  const pointInTime = asOf === undefined ? {} : { asOf };
+  const copying = { level, timeoutMs, signal, onBytes: (bytes: number) => bar.update(bytes), ...pointInTime };
   return await withCopy(database, copying, async (copy) => {
     bar.end();
-    return await saveText(file, toPieces(copy, sql, options, signal), replace, output);
+    return await saveText(file, toChunks(copy, sql, options, signal), replace, output);
   });
 }
 
@@ -85,10 +85,10 @@ async function askDatabase(
   { asOf, level, timeoutMs }: ExportOptions,
   signal: AbortSignal,
 ): Promise<{ readonly columns: readonly string[]; readonly rows: readonly SqlRowArray[] } | undefined> {
-  const moment = asOf === undefined ? { level } : { asOf };
+  const pointInTime = asOf === undefined ? { level } : { asOf };
   try {
     const exact = { rows: "arrays", integers: "bigint" } as const;
-    return await database.query(sql, [], { ...exact, ...moment, timeoutMs, signal });
+    return await database.query(sql, [], { ...exact, ...pointInTime, timeoutMs, signal });
   } catch (error) {
     if (isWalraftError(error, "result_too_large")) return undefined;
     throw error;
@@ -106,8 +106,8 @@ export async function* tablePages(
 ): AsyncGenerator<string> {
   const { readable, writable } = new TransformStream<string, string>();
   const writer = writable.getWriter();
-  const moment = asOf === undefined ? {} : { asOf };
-  const writing = { header, delimiter, guardsFormulas: spreadsheet, table, signal, ...moment };
+  const pointInTime = asOf === undefined ? {} : { asOf };
+  const writing = { header, delimiter, guardsFormulas: spreadsheet, table, signal, ...pointInTime };
   const done = exportRows(database, { table }, format, (text) => writer.write(text), writing).then(
     ({ notes }) => {
       onNotes?.(notes);
@@ -119,23 +119,25 @@ export async function* tablePages(
   await done;
 }
 
-async function* toPieces(
+async function* toChunks(
   copy: CopiedDatabase,
   sql: string | undefined,
   options: WritingOptions,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
-  const answer = sql === undefined ? undefined : copy.query(sql);
-  const pieces = answer === undefined ? dumpDatabase(copy) : toText(answer.columns, answer.rows, options);
-  for await (const piece of pieces) {
+  const response = sql === undefined ? undefined : copy.query(sql);
+  const chunks = response === undefined
+    ? dumpDatabase(copy)
+    : toText(response.columns, response.rows, options);
+  for await (const chunk of chunks) {
     signal.throwIfAborted();
-    yield piece;
+    yield chunk;
   }
 }
 
 async function* toText(
   columns: readonly string[],
-  pieces: Iterable<readonly SqlRowArray[]>,
+  chunks: Iterable<readonly SqlRowArray[]>,
   options: WritingOptions,
 ): AsyncGenerator<string> {
   const { format, header, delimiter, spreadsheet, table = "result", definition } = options;
@@ -143,7 +145,7 @@ async function* toText(
   const writer = rowWriter(format, columns, writing);
   const notes = new ExportNotes(format, columns, writing);
   yield writer.begin();
-  for (const rows of pieces) {
+  for (const rows of chunks) {
     notes.add(rows);
     yield writer.rows(rows);
   }

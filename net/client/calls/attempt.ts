@@ -2,7 +2,7 @@
 import { readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
-import { answersBlindly, type ProbeOptions, type Probes } from "./probe.ts";
+import { type ProbeOptions, type Probes, respondsBlindly } from "./probe.ts";
 import type { Runtime } from "./runtime.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
 
@@ -81,7 +81,7 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   let text: string;
   try {
     response = await runtime.fetch(attempt.url + attempt.call.path, toInit(attempt, controller.signal));
-    probes.onAnswer(url);
+    probes.onResponse(url);
     attempt.cluster.check(attempt.url, response);
     if (response.ok && attempt.wantsStream) return response;
     text = await readBoundedText(response, attempt.answerBytesMax);
@@ -94,7 +94,7 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     stopProbe();
     attempt.signal.removeEventListener("abort", abort);
   }
-  return toAnswer(attempt, response, text);
+  return toResponse(attempt, response, text);
 }
 
 function toInit({ call, token, cluster, remainingMs }: Attempt, signal: AbortSignal): RequestInit {
@@ -111,12 +111,12 @@ function toInit({ call, token, cluster, remainingMs }: Attempt, signal: AbortSig
   return { ...init, body: body as BodyInit, ...duplex };
 }
 
-function toAnswer(attempt: Attempt, response: Response, text: string): Json {
+function toResponse(attempt: Attempt, response: Response, text: string): Json {
   let value: unknown;
   try {
     value = text === "" ? {} : JSON.parse(attempt.call.marksReals ? markReals(text) : text);
   } catch (cause) {
-    throw invalidAnswer(attempt, response.status, "is not JSON", cause);
+    throw invalidResponse(attempt, response.status, "is not JSON", cause);
   }
   if (response.ok && value !== null && typeof value === "object") return value as Json;
   const error = toWalraftError(response.status, value);
@@ -124,17 +124,17 @@ function toAnswer(attempt: Attempt, response: Response, text: string): Json {
     throw wrongCluster(attempt.url, "another cluster than the nodes that answered before");
   }
   throw error ??
-    invalidAnswer(attempt, response.status, "does not have the shape of walraft's answers", undefined);
+    invalidResponse(attempt, response.status, "does not have the shape of walraft's answers", undefined);
 }
 
 /** A proxy in between, or another program: a status of 5xx says nothing about what happened behind it. */
-function invalidAnswer({ url, call }: Attempt, status: number, problem: string, cause: unknown) {
-  const refused = status >= 400 && status < 500;
+function invalidResponse({ url, call }: Attempt, status: number, problem: string, cause: unknown) {
+  const rejected = status >= 400 && status < 500;
   return new WalraftError({
     code: "invalid_answer",
     message: `Cannot use the answer of ${url}${call.path}: HTTP ${status} ${problem}`,
-    retry: refused ? "never" : call.isWrite ? "with_key" : "safe",
-    mayHaveCommitted: !refused && call.isWrite,
+    retry: rejected ? "never" : call.isWrite ? "with_key" : "safe",
+    mayHaveCommitted: !rejected && call.isWrite,
     status,
     cause,
   });
@@ -154,8 +154,8 @@ function toFailure({ url, call, signal: callSignal }: Attempt, signal: AbortSign
   if (callSignal.aborted) {
     return new WalraftError({ code: "cancelled", message: "The abort signal fired", ...fields });
   }
-  const refusal = handshakeRefusal(error);
-  if (refusal !== undefined) return tlsError(url, refusal, error);
+  const rejection = handshakeRejection(error);
+  if (rejection !== undefined) return tlsError(url, rejection, error);
   const message = `Cannot reach ${url}: ${describe(error)}`;
   return new WalraftError({ code: "network_error", message, ...fields, cause: error });
 }
@@ -168,8 +168,8 @@ async function asBrowserFailure(
   { message, retry, mayHaveCommitted, cause }: WalraftError,
 ): Promise<WalraftError> {
   const fields = { retry, mayHaveCommitted, cause };
-  const isRefused = !cluster.isKnown && await answersBlindly(runtime, url);
-  return isRefused
+  const isRejected = !cluster.isKnown && await respondsBlindly(runtime, url);
+  return isRejected
     ? new WalraftError({
       code: "origin_refused",
       message:
@@ -184,7 +184,7 @@ async function asBrowserFailure(
 }
 
 /** Undefined for every error after which something may have been sent. Browsers tell nothing. */
-function handshakeRefusal(error: unknown): string | undefined {
+function handshakeRejection(error: unknown): string | undefined {
   const { cause = error } = error as { readonly cause?: unknown };
   const { message = "", code = "" } = cause as { readonly message?: string; readonly code?: string };
   if (/CERT|UNABLE_TO_VERIFY|WRONG_VERSION_NUMBER/.test(code)) return message;
@@ -193,9 +193,9 @@ function handshakeRefusal(error: unknown): string | undefined {
     ?.[1];
 }
 
-function tlsError(url: string, refusal: string, cause: unknown): WalraftError {
-  const message = refusal.includes("certificate")
-    ? `Cannot trust ${url}: ${refusal}`
+function tlsError(url: string, rejection: string, cause: unknown): WalraftError {
+  const message = rejection.includes("certificate")
+    ? `Cannot trust ${url}: ${rejection}`
     : `Cannot reach ${url}: it does not speak TLS; use http:// in the URL`;
   return new WalraftError({ code: "tls_error", message, retry: "safe", mayHaveCommitted: false, cause });
 }

@@ -73,9 +73,9 @@ export class CallRunner {
 
   /** @throws WalraftError only */
   async run(call: Call): Promise<Json> {
-    const answer = await this.#run(call, false) as Json;
-    if (typeof answer.index === "number") this.sawIndex(answer.index);
-    return answer;
+    const response = await this.#run(call, false) as Json;
+    if (typeof response.index === "number") this.sawIndex(response.index);
+    return response;
   }
 
   /** Resolves with the head of the answer. @throws WalraftError only */
@@ -104,9 +104,9 @@ export class CallRunner {
       progress.tried.add(url);
       const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
       try {
-        const answer = await this.#send(url, call, { timeoutMs, remainingMs, signal, wantsStream });
-        this.#topology.onAnswer(url);
-        return answer;
+        const response = await this.#send(url, call, { timeoutMs, remainingMs, signal, wantsStream });
+        this.#topology.onResponse(url);
+        return response;
       } catch (error) {
         await this.#afterFailure(url, error as WalraftError, progress);
       }
@@ -168,7 +168,7 @@ export class CallRunner {
     if (error.status === 0 || (isOfOneNode(error.code) && !isHealthy(error.code))) {
       this.#topology.onFailure(url, this.runtime.nowMs());
     } else {
-      this.#topology.onAnswer(url);
+      this.#topology.onResponse(url);
     }
     if (error.code !== "not_leader" && typeof leader !== "string") return false;
     return this.#topology.onLeaderHint(url, typeof leader === "string" ? leader : undefined);
@@ -213,7 +213,7 @@ export class CallRunner {
   async #discoverFrom(url: string, timeoutMs: number, signal: AbortSignal): Promise<void> {
     const limits = { timeoutMs, remainingMs: timeoutMs, signal, wantsStream: false };
     const { members, leaderHttpAddress } = toClusterInfo(await this.#send(url, DISCOVERY, limits));
-    this.#topology.onAnswer(url);
+    this.#topology.onResponse(url);
     this.#topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
   }
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
 import {
   answer,
-  clusterAnswer,
+  clusterResponse,
   deadUrl,
   failure,
   type Script,
@@ -48,7 +48,7 @@ const bodies = (requests: readonly SeenRequest[]) =>
 Deno.test("the first write asks who leads and goes there, also to a node it was not told about", async () => {
   await using s = scene();
   const [a, b, c] = s.nodes;
-  a.script = () => clusterAnswer(s.nodes, c);
+  a.script = () => clusterResponse(s.nodes, c);
   c.script = () => answer(WRITTEN);
   const client = s.client({}, [a.url]);
   await client.database("main").execute("DELETE FROM t");
@@ -76,7 +76,7 @@ Deno.test("a leader that handed over without an error is asked for from time to 
   let leader = a;
   for (const node of s.nodes) {
     node.script = (request) =>
-      request.path === "/v1/cluster" ? clusterAnswer(s.nodes, leader) : answer(WRITTEN);
+      request.path === "/v1/cluster" ? clusterResponse(s.nodes, leader) : answer(WRITTEN);
   }
   const db = s.client().database("main");
   await db.execute("DELETE FROM t");
@@ -89,8 +89,8 @@ Deno.test("a leader that handed over without an error is asked for from time to 
 
 Deno.test("no leader: the call waits for the election with growing pauses", async () => {
   await using s = scene();
-  let refusals = 5;
-  for (const node of s.nodes) node.script = () => refusals-- > 0 ? failure("no_leader") : answer(WRITTEN);
+  let rejections = 5;
+  for (const node of s.nodes) node.script = () => rejections-- > 0 ? failure("no_leader") : answer(WRITTEN);
   await s.client({ discover: false }).database("main").execute("DELETE FROM t", [], {
     idempotencyKey: false,
   });
@@ -150,7 +150,7 @@ Deno.test("a dead first URL costs reads and writes one attempt", async () => {
   const [a] = s.nodes;
   a.script = (request, node) =>
     request.path === "/v1/cluster"
-      ? clusterAnswer([node], node)
+      ? clusterResponse([node], node)
       : answer(request.path === QUERY ? READ : WRITTEN);
   const urls = [await deadUrl(), a.url];
   await s.client({ discover: false }, urls).database("main").query("SELECT 1");
@@ -218,7 +218,7 @@ Deno.test("reads go to another node when one is stopping, too old or behind", as
 Deno.test("stale reads spread over the nodes, linearizable ones go to the leader", async () => {
   await using s = scene();
   for (const node of s.nodes) {
-    node.script = (request) => request.path === QUERY ? answer(READ) : clusterAnswer(s.nodes, s.nodes[1]);
+    node.script = (request) => request.path === QUERY ? answer(READ) : clusterResponse(s.nodes, s.nodes[1]);
   }
   const db = s.client().database("main");
   for (let i = 0; i < 6; i++) await db.query("SELECT 1", [], { level: "stale" });
@@ -230,15 +230,15 @@ Deno.test("stale reads spread over the nodes, linearizable ones go to the leader
 Deno.test("retries end: by count, and before the time of the call is over", async () => {
   await using s = scene();
   for (const node of s.nodes) node.script = () => failure("no_leader");
-  const refused = (error: unknown) => isWalraftError(error, "no_leader") && !error.mayHaveCommitted;
+  const rejected = (error: unknown) => isWalraftError(error, "no_leader") && !error.mayHaveCommitted;
   await assert.rejects(
     s.client({ discover: false, attemptsMax: 4 }).database("main").query("SELECT 1"),
-    refused,
+    rejected,
   );
   assert.equal(s.nodes.reduce((sum, node) => sum + node.requests.length, 0), 4);
   await assert.rejects(
     s.client({ discover: false, timeoutMs: 1_000 }).database("main").query("SELECT 1"),
-    refused,
+    rejected,
   );
   assert.ok(s.runtime.pauses.slice(3).reduce((sum, ms) => sum + ms, 0) < 1_000);
 });
@@ -264,7 +264,7 @@ Deno.test("a leader that went silent is left as soon as another node names a new
   const [a, b, c] = s.nodes;
   let leader: ScriptedNode = a;
   for (const node of s.nodes) {
-    node.script = ({ path }) => path === "/v1/cluster" ? clusterAnswer(s.nodes, leader) : answer(WRITTEN);
+    node.script = ({ path }) => path === "/v1/cluster" ? clusterResponse(s.nodes, leader) : answer(WRITTEN);
   }
   const db = s.client({}, [a.url, b.url]).database("main");
   await db.execute("DELETE FROM t");

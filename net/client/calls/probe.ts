@@ -32,15 +32,15 @@ export class Probes {
   readonly #runtime: Runtime;
   /** By URL, as both below. */
   readonly #running = new Map<string, Probe>();
-  readonly #answeredMs = new Map<string, number>();
+  readonly #respondedMs = new Map<string, number>();
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime;
   }
 
   /** The node has answered some request. */
-  onAnswer(url: string): void {
-    this.#answeredMs.set(url, this.#runtime.nowMs());
+  onResponse(url: string): void {
+    this.#respondedMs.set(url, this.#runtime.nowMs());
     this.#end(url, true);
   }
 
@@ -52,9 +52,10 @@ export class Probes {
       else onDead();
     };
     const look = (): void => {
-      const silentMs = runtime.nowMs() - (this.#answeredMs.get(url) ?? -Infinity);
-      if (silentMs < PROBE_AFTER_MS) stopTimer = runtime.startTimer(PROBE_AFTER_MS - silentMs, look);
-      else (this.#running.get(url) ?? this.#start(url, isReplaced)).listeners.add(listener);
+      const unresponsiveMs = runtime.nowMs() - (this.#respondedMs.get(url) ?? -Infinity);
+      if (unresponsiveMs < PROBE_AFTER_MS) {
+        stopTimer = runtime.startTimer(PROBE_AFTER_MS - unresponsiveMs, look);
+      } else (this.#running.get(url) ?? this.#start(url, isReplaced)).listeners.add(listener);
     };
     let stopTimer = runtime.startTimer(patienceMs, look);
     return () => {
@@ -79,7 +80,7 @@ export class Probes {
     this.#running.set(url, probe);
     after(PROBE_MS_MAX, () => end(false));
     if (isReplaced !== undefined) after(ASK_OTHERS_MS, askOthers);
-    void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onAnswer(url) : end(false));
+    void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onResponse(url) : end(false));
     return probe;
   }
 
@@ -102,7 +103,7 @@ export class Probes {
 }
 
 /** Whether a node answers a request whose answer nobody wants to read: browsers let pages send those anywhere. */
-export async function answersBlindly(runtime: Runtime, url: string): Promise<boolean> {
+export async function respondsBlindly(runtime: Runtime, url: string): Promise<boolean> {
   const end = new AbortController();
   const stopTimer = runtime.startTimer(PROBE_MS_MAX, () => end.abort());
   try {

@@ -82,8 +82,8 @@ export function planRetry(failed: FailedAttempt, state: RetryState): RetryPlan {
   const safe = isOlder || failed.retry === "safe" || (failed.retry === "with_key" && state.repeatable);
   if (!safe) return { again: false, reason: "not_safe" };
   if (state.attempts >= state.attemptsMax) return { again: false, reason: "attempts" };
-  const atOnce = state.freshNodes > 0 && (isOlder || failed.namedNewLeader || isOfOneNode(failed.code));
-  const pause = atOnce ? 0 : pauseMs(state.attempts, state.random);
+  const immediately = state.freshNodes > 0 && (isOlder || failed.namedNewLeader || isOfOneNode(failed.code));
+  const pause = immediately ? 0 : pauseMs(state.attempts, state.random);
   if (state.elapsedMs + pause >= state.timeoutMs) return { again: false, reason: "time" };
   return { again: true, pauseMs: pause };
 }

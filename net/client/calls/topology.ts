@@ -94,7 +94,7 @@ export class Topology {
   }
 
   /** The node answered, with whatever answer. */
-  onAnswer(url: string): void {
+  onResponse(url: string): void {
     for (const node of this.#nodes) {
       if (node.url !== url) continue;
       node.failures = 0;

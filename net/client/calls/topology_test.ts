@@ -43,7 +43,7 @@ Deno.test("Topology puts failed nodes last, for longer after each failure in a r
   for (let i = 0; i < 20; i++) topology.onFailure(A, 0);
   assert.equal(topology.isPaused(A, 4_999), true);
   assert.equal(topology.isPaused(A, 5_000), false, "the pause is bounded");
-  topology.onAnswer(A);
+  topology.onResponse(A);
   assert.equal(topology.isPaused(A, 0), false);
 });
 

@@ -182,7 +182,7 @@ function toMemberInfo(value: unknown): MemberInfo {
   };
 }
 
-function toRefusedStatement(value: unknown): RefusedStatement {
+function toRejectedStatement(value: unknown): RefusedStatement {
   const json = asObject(value);
   return {
     database: asString(json.database),
@@ -211,7 +211,7 @@ export function toClusterInfo(value: unknown): ClusterInfo {
     ...(typeof json.retain_ms === "number" ? { retainMs: json.retain_ms } : {}),
     ...(json.refused_statements === undefined
       ? {}
-      : { refusedStatements: asArray(json.refused_statements).map(toRefusedStatement) }),
+      : { refusedStatements: asArray(json.refused_statements).map(toRejectedStatement) }),
     ...(json.archive === undefined ? {} : { archive: toArchiveInfo(json.archive) }),
     members: asArray(json.members).map(toMemberInfo),
   };

@@ -19,33 +19,33 @@ export interface Health {
 export const ASK_MS_MAX = 3_000;
 
 /** Heartbeats come many times a second, also from a leader that is busy. */
-const SILENT_MS = 3_000;
+const UNRESPONSIVE_MS = 3_000;
 /** Then a node calls itself not ready, too. */
 const AGE_MS_MAX = 5_000;
 /** What may be under way to a healthy member when much is written. */
 const LAG_MAX = 1_000;
 
 /** What each member says of the cluster and itself, or why it could not be asked, by its id. */
-export type MemberAnswers = ReadonlyMap<number, ClusterInfo | string>;
+export type MemberResponses = ReadonlyMap<number, ClusterInfo | string>;
 
 /** Asks every member, since each knows its own disk and data best. */
 export async function askMembers(
   { members }: ClusterInfo,
   ask: (httpAddress: string) => Promise<ClusterInfo>,
-): Promise<MemberAnswers> {
+): Promise<MemberResponses> {
   return new Map(
     await Promise.all(members.map(async ({ id, httpAddress }) => {
-      const answer = await ask(httpAddress).catch((error) =>
+      const response = await ask(httpAddress).catch((error) =>
         error instanceof Error ? error.message : String(error)
       );
-      return [id, answer] as const;
+      return [id, response] as const;
     })),
   );
 }
 
 /** The answer of whoever knows most: a member that is cut off knows no leader, or an earlier one. */
-export function newestView(first: ClusterInfo, answers: MemberAnswers): ClusterInfo {
-  const views = [...answers.values()].filter((answer) => typeof answer !== "string");
+export function newestView(first: ClusterInfo, responses: MemberResponses): ClusterInfo {
+  const views = [...responses.values()].filter((response) => typeof response !== "string");
   const own = views.find(({ nodeId }) => nodeId === first.nodeId) ?? first;
   const rank = ({ leaderId, term }: ClusterInfo): number => leaderId === undefined ? -1 : term;
   return views.reduce((best, view) => rank(view) > rank(best) ? view : best, own);
@@ -55,13 +55,13 @@ export function newestView(first: ClusterInfo, answers: MemberAnswers): ClusterI
  * @param cluster as `newestView` gives it
  * @param url for commands that people copy
  */
-export function findTrouble(cluster: ClusterInfo, answers: MemberAnswers, url: string): Trouble[] {
+export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, url: string): Trouble[] {
   const ofMembers = cluster.members.flatMap((member) => {
-    const trouble = troubleOf(member, answers.get(member.id), cluster.leaderId !== undefined, url);
+    const trouble = troubleOf(member, responses.get(member.id), cluster.leaderId !== undefined, url);
     if (trouble === undefined) return [];
     return [{ memberId: member.id, text: `member ${member.id} (${member.httpAddress}) ${trouble}` }];
   });
-  const refused = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
+  const rejected = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
     memberId: undefined,
     text:
       `database ${database} refuses a statement for ${
@@ -69,12 +69,12 @@ export function findTrouble(cluster: ClusterInfo, answers: MemberAnswers, url: s
       } min, because with its values it has ` +
       `ended ${endedExecutors} processes that run SQL: change it, or the program that sends it: ${sql}`,
   }));
-  return [...ofMembers, ...refused, ...archiveTrouble(cluster, answers)];
+  return [...ofMembers, ...rejected, ...archiveTrouble(cluster, responses)];
 }
 
 /** A leader without an archive says nothing of one. */
-function archiveTrouble(cluster: ClusterInfo, answers: MemberAnswers): Trouble[] {
-  const views = [cluster, ...answers.values()].filter((answer) => typeof answer !== "string");
+function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Trouble[] {
+  const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");
   const { problem, flaw } = views.find(({ archive }) => archive !== undefined)?.archive ?? {};
   return [
     ...problem === undefined ? [] : [`changes are not archived: ${problem}`],
@@ -85,7 +85,7 @@ function archiveTrouble(cluster: ClusterInfo, answers: MemberAnswers): Trouble[]
 /** The cause, not what follows from it: a member with another secret is silent as well. */
 function troubleOf(
   { id, role, trouble, lag, lastContactMs }: MemberInfo,
-  answer: ClusterInfo | string | undefined,
+  response: ClusterInfo | string | undefined,
   hasLeader: boolean,
   url: string,
 ): string | undefined {
@@ -99,23 +99,23 @@ function troubleOf(
   if (trouble === "too_old") {
     return "runs a version of walraft that cannot read a rollback or a branch in the log, and gets no more entries: upgrade it";
   }
-  if (role !== "leader" && (lastContactMs ?? 0) > SILENT_MS) {
-    if (typeof answer === "object") {
+  if (role !== "leader" && (lastContactMs ?? 0) > UNRESPONSIVE_MS) {
+    if (typeof response === "object") {
       return "runs, but the leader does not hear it: see whether its log has peer_refused, then check the network between " +
         "them and its --advertise-raft";
     }
     return `is silent: start it again, or remove it for good with walraft member ${url} ${id} --remove`;
   }
-  if (typeof answer === "object" && answer.diskFull) {
+  if (typeof response === "object" && response.diskFull) {
     return "has a full disk and refuses writes: make room there, and it goes on by itself";
   }
-  const ageMs = typeof answer === "object" && hasLeader ? answer.ageMs ?? 0 : 0;
+  const ageMs = typeof response === "object" && hasLeader ? response.ageMs ?? 0 : 0;
   if (ageMs > AGE_MS_MAX || (lag ?? 0) > LAG_MAX) {
     return "lags behind: it catches up by itself, unless its disk or its network is too slow for what is written";
   }
   // Without a leader its silence is part of a greater trouble, which the nodes explain.
-  if (typeof answer === "string" && hasLeader) {
-    return `cannot be asked from here: see whether it runs, and whether its HTTP address can be reached (${answer})`;
+  if (typeof response === "string" && hasLeader) {
+    return `cannot be asked from here: see whether it runs, and whether its HTTP address can be reached (${response})`;
   }
   return undefined;
 }

@@ -15,9 +15,9 @@ Deno.test("Client.health() says what status says, with the members it is about",
   deepStrictEqual([trouble, leaderId], [[], 1]);
   cluster.crash(3);
   await cluster.advance(4_000);
-  const silent = (await health([3])).trouble;
-  deepStrictEqual(silent.map(({ memberId }) => memberId), [3]);
-  match(silent[0]?.text ?? "", /^member 3 .* is silent: start it again/);
+  const unresponsive = (await health([3])).trouble;
+  deepStrictEqual(unresponsive.map(({ memberId }) => memberId), [3]);
+  match(unresponsive[0]?.text ?? "", /^member 3 .* is silent: start it again/);
   cluster.crash(2);
   await cluster.advance(4_000);
   const lost = (await health([2, 3])).trouble;

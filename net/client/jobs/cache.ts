@@ -13,7 +13,7 @@ export interface Cache {
 }
 
 /** What was used is written down so seldom, with one call for all keys, because a write costs more than hundreds of reads. */
-const TOLD_EVERY_MS = 60_000;
+const REPORTED_EVERY_MS = 60_000;
 const KEYS_MAX = 1_000;
 
 /** `db.cache` */
@@ -21,11 +21,11 @@ export function cacheOf(db: Pick<Database, "execute" | "query">, runtime: Runtim
   const write = <Result>(procedure: string, input: object): Promise<Result> =>
     callBuiltIn<Result>((sql, values) => db.execute(sql, values), procedure, input);
   let used = new Set<string>();
-  let toldMs = runtime.nowMs();
+  let reportedMs = runtime.nowMs();
   const use = (key: string): void => {
     if (used.size < KEYS_MAX) used.add(key);
-    if (runtime.nowMs() - toldMs < TOLD_EVERY_MS) return;
-    toldMs = runtime.nowMs();
+    if (runtime.nowMs() - reportedMs < REPORTED_EVERY_MS) return;
+    reportedMs = runtime.nowMs();
     const keys = [...used];
     used = new Set();
     // A client that may only read has no say in what stays.

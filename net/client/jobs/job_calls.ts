@@ -16,7 +16,7 @@ const TIMEOUT_MS = 30_000;
 export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, "transaction">): JobCalls {
   /** @returns the result of the last call */
   const batch = async (statementsOf: () => object[], timeoutMs: number): Promise<unknown> => {
-    const answer = await runner.run({
+    const response = await runner.run({
       method: "POST",
       path: `${path}/batch`,
       body: (remainingMs) =>
@@ -30,7 +30,7 @@ export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, 
       purpose: "leader",
       timeoutMs,
     });
-    const { rows } = (answer.results as { rows: [[string]] }[]).at(-1)!;
+    const { rows } = (response.results as { rows: [[string]] }[]).at(-1)!;
     return readResult(rows[0][0]);
   };
   return {

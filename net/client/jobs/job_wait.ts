@@ -6,7 +6,7 @@ export type WaitForJobs = (names: string | readonly string[], signal: AbortSigna
 
 const WAIT_MS = 20_000;
 /** For the answer to come back. */
-const ANSWER_MS = 5_000;
+const RESPONSE_MS = 5_000;
 const PATIENCE_MS = 5_000;
 
 /** Has some node look for jobs in its own copy. @param path of the database */
@@ -20,7 +20,7 @@ export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
         isWrite: false,
         repeat: "always",
         purpose: "any",
-        timeoutMs: WAIT_MS + ANSWER_MS,
+        timeoutMs: WAIT_MS + RESPONSE_MS,
         patienceMs: PATIENCE_MS,
         signal,
       });

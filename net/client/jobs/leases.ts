@@ -60,8 +60,8 @@ export class Leases {
     if (jobs.length === 0) return new Set();
     try {
       const input = { jobs: jobs.map(({ held }) => held), lease_ms: this.#leaseMs };
-      const answer = await this.#calls.call("jobs.extend", input, this.#leaseMs * EXTENDED_AFTER);
-      return new Set((answer as { lost: number[] }).lost);
+      const response = await this.#calls.call("jobs.extend", input, this.#leaseMs * EXTENDED_AFTER);
+      return new Set((response as { lost: number[] }).lost);
     } catch {
       return undefined;
     }

@@ -56,7 +56,7 @@ export function usesOfModules(calls: Calls): void {
   reads({ stock: (db) => db.run("DELETE FROM item").changes });
 }
 
-const REFUSED: readonly (readonly [source: string, word: RegExp])[] = [
+const REJECTED: readonly (readonly [source: string, word: RegExp])[] = [
   ["async buy(db) { await db.run('') }", /"A procedure has no async and no await: the database is beside it/],
   ["buy: () => ({ at: new Date() })", /"A Date does not arrive as one: take and return a text/],
   ["buy: (_db, input: { at: Date[] }) => input.at.length", /"A Date does not arrive as one/],
@@ -65,11 +65,11 @@ const REFUSED: readonly (readonly [source: string, word: RegExp])[] = [
 ];
 
 Deno.test("procedures() says in the words of the compiler's error what cannot work", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-types-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-types-" });
   try {
     const library = new URL("./mod.ts", import.meta.url);
-    const lines = REFUSED.map(([source]) => `procedures({ ${source} });`);
-    const file = `${folder}/refused.ts`;
+    const lines = REJECTED.map(([source]) => `procedures({ ${source} });`);
+    const file = `${directory}/refused.ts`;
     await Deno.writeTextFile(file, [`import { procedures } from "${library}";`, ...lines].join("\n"));
     const { success, stderr } = await new Deno.Command(Deno.execPath(), {
       args: ["check", "--quiet", file],
@@ -77,9 +77,9 @@ Deno.test("procedures() says in the words of the compiler's error what cannot wo
     }).output();
     assert.ok(!success);
     const errors = new TextDecoder().decode(stderr).split(/^TS\d+ \[ERROR\]: (?=\S)/m).slice(1);
-    assert.equal(errors.length, REFUSED.length);
-    for (const [index, [, words]] of REFUSED.entries()) assert.match(errors[index]!, words);
+    assert.equal(errors.length, REJECTED.length);
+    for (const [index, [, words]] of REJECTED.entries()) assert.match(errors[index]!, words);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });

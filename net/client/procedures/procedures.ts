@@ -1,5 +1,5 @@
 import type { Module, ModuleOptions, ProcedureReader, Procedures } from "./procedure_types.ts";
-import type { Checked } from "./refused_types.ts";
+import type { Checked } from "./rejected_types.ts";
 
 /** On functions that only read. Survives several copies of the package. */
 const READS = Symbol.for("walraft.reads.v1");

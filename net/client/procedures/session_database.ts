@@ -6,7 +6,7 @@ import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 /** Runs a statement with its values, an array or an object as JSON; answers in JSON. */
 export type Ask = (sql: string, values: string) => string;
 
-interface Answer {
+interface Response {
   readonly error?: { readonly code: string; readonly message: string };
   readonly changes?: number;
   readonly last_insert_rowid?: unknown;
@@ -15,14 +15,14 @@ interface Answer {
 
 /** The `db` of a procedure over what the node gives to a module. */
 export function sessionDatabase(ask: Ask): ProcedureDatabase {
-  const run = (text: ProcedureSql<object>, params?: SqlParameters): Answer => {
+  const run = (text: ProcedureSql<object>, params?: SqlParameters): Response => {
     const { sql, params: values = [] } = typeof text === "string" ? { sql: text, params } : text;
     if (sql.includes("\0")) {
       throw new Error("Cannot run the statement: its text holds a NUL character: pass such text as a value");
     }
-    const answer = JSON.parse(ask(sql, JSON.stringify(toParameters(values)))) as Answer;
-    if (answer.error === undefined) return answer;
-    throw Object.assign(new Error(answer.error.message), answer.error);
+    const response = JSON.parse(ask(sql, JSON.stringify(toParameters(values)))) as Response;
+    if (response.error === undefined) return response;
+    throw Object.assign(new Error(response.error.message), response.error);
   };
   const all = <Row>(text: ProcedureSql<object>, params?: SqlParameters): Row[] => {
     const rows = run(text, params).rows ?? [];

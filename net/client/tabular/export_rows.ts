@@ -65,7 +65,7 @@ export async function exportRows(
   } as const;
   const past = asOf === undefined ? {} : { asOf };
   const query: Run = (sql, params) => database.query(sql, params, { ...call, ...past });
-  if ("sql" in subject) return await writeAnswer(query, subject, format, take, options);
+  if ("sql" in subject) return await writeResponse(query, subject, format, take, options);
   if (asOf !== undefined) return await writeTable(query, subject.table, format, take, options);
   let attempts = 0;
   return await database.transaction((tx) => {
@@ -83,7 +83,7 @@ export async function exportRows(
   }, { timeoutMs: TRANSACTION_MS_MAX, ...(signal === undefined ? {} : { signal }) });
 }
 
-async function writeAnswer(
+async function writeResponse(
   run: Run,
   { sql, params = [] }: { readonly sql: string; readonly params?: readonly SqlParameter[] },
   format: ExportFormat,
@@ -112,7 +112,7 @@ async function writeTable(
   const from = `FROM ${quoteName(table)}`;
   // A view has no key: its answer must fit into one.
   if (keys.length === 0) {
-    return await writeAnswer(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
+    return await writeResponse(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
   }
   const writing = { table, ...options, definition: await describeTable(run, table) };
   const writer = rowWriter(format, names, writing);
@@ -126,7 +126,7 @@ async function writeTable(
   for (;;) {
     options.signal?.throwIfAborted();
     const sql = `${select} ${last === undefined ? "" : after} ORDER BY ${keyList} LIMIT ${size}`;
-    const rows = await run(sql, last ?? []).then((answer) => answer.rows, (error) => {
+    const rows = await run(sql, last ?? []).then((response) => response.rows, (error) => {
       // Long rows: fewer of them.
       if (size === 1 || !isWalraftError(error, "result_too_large")) throw error;
       return undefined;

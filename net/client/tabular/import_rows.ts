@@ -234,12 +234,12 @@ class ImportJob {
     const width = this.#inspection.layout.names.length;
     const skipsUneven = this.#inspection.layout.format === "csv" && this.#inspection.uneven === "skip";
     let [rows, characters, parts] = [0, 0, [] as string[]];
-    for await (const piece of readRows(source, this.#inspection.layout)) {
+    for await (const chunk of readRows(source, this.#inspection.layout)) {
       signal?.throwIfAborted();
-      for (let i = 0; i < piece.cells.length; i++) {
-        const cells = piece.cells[i] as (string | null)[];
+      for (let i = 0; i < chunk.cells.length; i++) {
+        const cells = chunk.cells[i] as (string | null)[];
         if (skipsUneven && isUneven(cells, width)) continue;
-        const line = piece.lines[i] as number;
+        const line = chunk.lines[i] as number;
         const values = encoder.encode(cells, line);
         const text = this.#target === undefined ? values : `${values.slice(0, -1)},${line}]`;
         parts.push(text);
@@ -249,7 +249,7 @@ class ImportJob {
         await this.#add(parts, rows);
         [characters, parts] = [0, []];
       }
-      onProgress?.({ rows, bytes: piece.bytes });
+      onProgress?.({ rows, bytes: chunk.bytes });
     }
     await this.#add(parts, rows);
     this.#rowCount = rows;

@@ -125,7 +125,7 @@ Deno.test("exportRows() writes the answer of a query in each format", async () =
     const sql = "SELECT 9007199254740993 AS n, 3.0 AS r, x'00ff' AS b, '' AS e, NULL AS e, '=1' AS f";
     const write = async (format: Parameters<typeof exportRows>[2]) => {
       let text = "";
-      await exportRows(database, { sql }, format, (piece) => void (text += piece), { guardsFormulas: true });
+      await exportRows(database, { sql }, format, (chunk) => void (text += chunk), { guardsFormulas: true });
       return text;
     };
     assert.equal(await write("csv"), "\ufeffn,r,b,e,e,f\n9007199254740993,3.0,x'00ff',\"\",,'=1\n");

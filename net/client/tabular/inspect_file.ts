@@ -106,10 +106,10 @@ async function inspectAs(
   const columns = found === undefined ? new JsonColumns(options) : new CsvColumns(found, options);
   const survey = new Survey(layout, isAssumed, columns, options.uneven);
   const names = [...layout.names];
-  for await (const piece of readRows(source, layout, names, survey.leftOut)) {
+  for await (const chunk of readRows(source, layout, names, survey.leftOut)) {
     call.signal?.throwIfAborted();
-    survey.add(piece.cells, piece.lines);
-    call.onBytes?.(piece.bytes);
+    survey.add(chunk.cells, chunk.lines);
+    call.onBytes?.(chunk.bytes);
   }
   return survey.conclude(names, options, found ?? { questions: [], notes: [] });
 }

@@ -5,7 +5,7 @@ import { fileText } from "./file_text.ts";
 import { JsonScanner } from "./json_rows.ts";
 import type { FileLayout, FileSource } from "./tabular_types.ts";
 
-export interface RowPiece extends Rows {
+export interface RowChunk extends Rows {
   /** Bytes of the file that have been read. */
   readonly bytes: number;
 }
@@ -32,14 +32,14 @@ export async function* readRows(
   layout: FileLayout,
   names: string[] = [...layout.names],
   leftOut: LeftOut = { blank: 0, headers: [] },
-): AsyncGenerator<RowPiece> {
+): AsyncGenerator<RowChunk> {
   let bytes = 0;
   const text = fileText(source, layout, (read) => bytes = read);
   if (layout.format !== "csv") {
     const scanner = new JsonScanner(layout.rowDepth, names, layout.key);
     leftOut.keys = scanner.keys;
-    for await (const piece of text) {
-      const rows = scanner.push(piece);
+    for await (const chunk of text) {
+      const rows = scanner.push(chunk);
       for (const name of scanner.names.slice(names.length)) names.push(name);
       if (rows.cells.length > 0) yield { ...rows, bytes };
     }
@@ -48,8 +48,8 @@ export async function* readRows(
   }
   const scanner = new CsvScanner(layout);
   const filter = new RowFilter(layout, leftOut);
-  for await (const piece of text) {
-    const rows = filter.keep(scanner.push(piece));
+  for await (const chunk of text) {
+    const rows = filter.keep(scanner.push(chunk));
     if (rows.cells.length > 0) yield { ...rows, bytes };
   }
   yield { ...filter.keep(scanner.finish()), bytes };

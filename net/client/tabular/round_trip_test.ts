@@ -85,8 +85,8 @@ Deno.test("a table written as CSV in any dialect and encoding is read as the sam
         assert.deepEqual(plan.questions, []);
         const encoder = new RowEncoder(plan.columns, plan);
         const read: unknown[][] = [];
-        for await (const piece of readRows(file, plan.layout)) {
-          piece.cells.forEach((row, i) => read.push(parse(encoder.encode(row, piece.lines[i] as number))));
+        for await (const chunk of readRows(file, plan.layout)) {
+          chunk.cells.forEach((row, i) => read.push(parse(encoder.encode(row, chunk.lines[i] as number))));
         }
         const expected = all.map((row) =>
           plan.columns.map(({ position, type }) => {

@@ -164,7 +164,7 @@ export interface Inspection {
 }
 
 /** The option that a choice sets. */
-export function toAnswer(option: Question["option"], value: string): ReadOptions {
+export function toResponse(option: Question["option"], value: string): ReadOptions {
   return { [option]: option === "header" ? value === "true" : option === "skip" ? Number(value) : value };
 }
 

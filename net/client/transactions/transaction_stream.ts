@@ -95,10 +95,10 @@ export class TransactionStream {
       return result.response.result;
     } catch (thrown) {
       // Its member was started again; or the platform has sent the request twice, as browsers do when a connection breaks.
-      const isBatonRefused = (thrown as WalraftError).details.field === "baton";
-      const error = isLast && isBatonRefused ? commitUnknown(thrown) : thrown as WalraftError;
+      const isBatonRejected = (thrown as WalraftError).details.field === "baton";
+      const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
       const isUndone = !isLast || !error.mayHaveCommitted;
-      this.#end(error, isUndone && (error.retry !== "never" || isBatonRefused));
+      this.#end(error, isUndone && (error.retry !== "never" || isBatonRejected));
       throw error;
     }
   }
@@ -113,7 +113,7 @@ export class TransactionStream {
   > {
     const baton = this.#baton;
     const text = JSON.stringify({ baton, requests: isLast ? [...requests, { type: "close" }] : requests });
-    const answer = await this.#options.runner.run({
+    const response = await this.#options.runner.run({
       method: "POST",
       path: `${this.#options.path}/v3/pipeline`,
       body: () => text,
@@ -124,8 +124,8 @@ export class TransactionStream {
       timeoutMs,
       signal,
     });
-    this.#baton = (answer.baton ?? undefined) as string | undefined;
-    return answer.results as [];
+    this.#baton = (response.baton ?? undefined) as string | undefined;
+    return response.results as [];
   }
 
   #end(failure: WalraftError, isLost: boolean): void {

@@ -131,7 +131,7 @@ Deno.test("transaction() says that it may have committed when nobody heard the a
   withCluster(1, async (fixture) => {
     const { db } = fixture;
     let runs = 0;
-    fixture.onAnswer = (body) => {
+    fixture.onResponse = (body) => {
       if (body.includes("COMMIT")) throw new TypeError("connection reset");
     };
     const work = db.transaction(async (tx) => {

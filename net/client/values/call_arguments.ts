@@ -29,7 +29,7 @@ export function toStatement(text: SqlText<object>, params: SqlParameters | undef
 }
 
 /** A log index, or a time in ISO 8601. @throws WalraftError invalid_argument */
-export function toMoment(asOf: AsOf): number | string {
+export function toPointInTime(asOf: AsOf): number | string {
   const isUsable = typeof asOf === "number"
     ? Number.isSafeInteger(asOf) && asOf >= 0
     : typeof asOf === "string" || (asOf instanceof Date && !Number.isNaN(asOf.getTime()));

@@ -1,6 +1,6 @@
 /** What has changed between two databases, or two moments of one. */
 import { decodeValue } from "./json_values.ts";
-import { type MomentAnswer, type PastMoment, toPastMoment } from "./past.ts";
+import { type PastMoment, type PointInTimeResponse, toPastPointInTime } from "./past.ts";
 import type { AsOf, CallOptions, SqlValue } from "./row_types.ts";
 
 export interface DiffAllOptions extends CallOptions {
@@ -75,18 +75,18 @@ export type DiffValue = SqlValue | { readonly real: number } | {
   readonly bytes: number;
 };
 
-type Answer = Readonly<Record<string, unknown>>;
+type Response = Readonly<Record<string, unknown>>;
 
-export function toDiff(answer: Answer): Diff {
+export function toDiff(response: Response): Diff {
   const toSide = (side: unknown): DiffSide => ({
-    ...toPastMoment(side as MomentAnswer),
-    damagedFiles: (side as Answer).damaged_files as string[],
+    ...toPastPointInTime(side as PointInTimeResponse),
+    damagedFiles: (side as Response).damaged_files as string[],
   });
   return {
-    from: toSide(answer.from),
-    to: toSide(answer.to),
-    schema: answer.schema as SchemaDiff[],
-    tables: (answer.tables as TableDiff[]).map((table) => ({ ...table, rows: table.rows.map(toRowDiff) })),
+    from: toSide(response.from),
+    to: toSide(response.to),
+    schema: response.schema as SchemaDiff[],
+    tables: (response.tables as TableDiff[]).map((table) => ({ ...table, rows: table.rows.map(toRowDiff) })),
   };
 }
 

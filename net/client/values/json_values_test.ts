@@ -53,7 +53,7 @@ Deno.test("encodeParameter() writes the documented forms", () => {
 });
 
 Deno.test("encodeParameters() names the parameter it refuses", () => {
-  const refused: [unknown, RegExp][] = [
+  const rejected: [unknown, RegExp][] = [
     [[1, undefined], /params\[1\]: undefined/],
     // deno-lint-ignore no-sparse-arrays
     [[1, , 3], /params\[1\]/],
@@ -63,7 +63,7 @@ Deno.test("encodeParameters() names the parameter it refuses", () => {
     [[[1]], /params\[0\]/],
     [[() => 1], /params\[0\]: function/],
   ];
-  for (const [params, message] of refused) {
+  for (const [params, message] of rejected) {
     assert.throws(() => encodeParameters(params as SqlParameter[]), (error) => {
       assert.ok(isWalraftError(error, "invalid_argument"));
       assert.match(error.message, message);

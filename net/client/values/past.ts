@@ -68,39 +68,39 @@ export interface PastChange {
   readonly source: PastSource;
 }
 
-export interface MomentAnswer {
+export interface PointInTimeResponse {
   readonly time: string | null;
   readonly index: number | null;
   readonly source: PastSource;
 }
 
-type Answer = Readonly<Record<string, unknown>>;
+type Response = Readonly<Record<string, unknown>>;
 
-export function toPastMoment({ time, index, source }: MomentAnswer): PastMoment {
+export function toPastPointInTime({ time, index, source }: PointInTimeResponse): PastMoment {
   return { time: time === null ? undefined : new Date(time), index: index ?? undefined, source };
 }
 
-export function toRestoreAsOfResult(answer: Answer): RestoreAsOfResult {
+export function toRestoreAsOfResult(response: Response): RestoreAsOfResult {
   return {
-    index: answer.index as number,
-    pages: answer.pages as number,
-    shows: toPastMoment(answer.shows as MomentAnswer),
-    damagedFiles: answer.damaged_files as string[],
+    index: response.index as number,
+    pages: response.pages as number,
+    shows: toPastPointInTime(response.shows as PointInTimeResponse),
+    damagedFiles: response.damaged_files as string[],
   };
 }
 
-export function toRollbackResult(answer: Answer): RollbackResult {
+export function toRollbackResult(response: Response): RollbackResult {
   return {
-    index: answer.index as number,
-    keptAs: answer.kept_as as string,
-    shows: answer.shows === null ? undefined : toPastMoment(answer.shows as MomentAnswer),
-    damagedFiles: answer.damaged_files as string[],
+    index: response.index as number,
+    keptAs: response.kept_as as string,
+    shows: response.shows === null ? undefined : toPastPointInTime(response.shows as PointInTimeResponse),
+    damagedFiles: response.damaged_files as string[],
   };
 }
 
-export function toPastChanges(answer: Answer): PastChange[] {
-  const changes = answer
-    .changes as readonly (MomentAnswer & { readonly time: string; readonly bytes: number })[];
+export function toPastChanges(response: Response): PastChange[] {
+  const changes = response
+    .changes as readonly (PointInTimeResponse & { readonly time: string; readonly bytes: number })[];
   return changes.map(({ time, index, bytes, source }) => ({
     time: new Date(time),
     index: index ?? undefined,

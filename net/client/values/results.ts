@@ -6,25 +6,25 @@ import type { QueryOptions, SqlValue, StatementResult, TableChanges, WriteFacts 
 /** How callers want their rows. */
 export type RowOptions = Pick<QueryOptions, "rows" | "integers">;
 
-export function toRows<Row extends object>(answer: Json, { rows, integers }: RowOptions): Row[] {
-  const arrays = decodeRowArrays((answer.rows ?? []) as unknown[], integers === "bigint");
-  return (rows === "arrays" ? arrays : toRowObjects(arrays, toColumns(answer))) as unknown as Row[];
+export function toRows<Row extends object>(response: Json, { rows, integers }: RowOptions): Row[] {
+  const arrays = decodeRowArrays((response.rows ?? []) as unknown[], integers === "bigint");
+  return (rows === "arrays" ? arrays : toRowObjects(arrays, toColumns(response))) as unknown as Row[];
 }
 
-export const toColumns = (answer: Json): string[] => (answer.columns ?? []) as string[];
+export const toColumns = (response: Json): string[] => (response.columns ?? []) as string[];
 export const toNumber = (value: unknown): number => (typeof value === "number" ? value : 0);
 
 export function toStatementResult<Row extends object>(
-  answer: Json,
+  response: Json,
   options: RowOptions,
 ): StatementResult<Row> {
-  const rowid: SqlValue = decodeValue(answer.last_insert_rowid ?? 0);
+  const rowid: SqlValue = decodeValue(response.last_insert_rowid ?? 0);
   return {
-    changes: toNumber(answer.changes),
+    changes: toNumber(response.changes),
     lastInsertRowid: typeof rowid === "bigint" || typeof rowid === "number" ? rowid : 0,
-    rows: toRows<Row>(answer, options),
-    columns: toColumns(answer),
-    types: (answer.types ?? []) as (string | null)[],
+    rows: toRows<Row>(response, options),
+    columns: toColumns(response),
+    types: (response.types ?? []) as (string | null)[],
   };
 }
 

@@ -13,7 +13,7 @@ import type {
   Outcome,
 } from "../../protocols/dqlite/call.ts";
 import type { Failure } from "../../protocols/dqlite/failure.ts";
-import { FailureCode, isRepeatedByClients } from "../../protocols/dqlite/failure_codes.ts";
+import { FailureCode, isRetriedByClients } from "../../protocols/dqlite/failure_codes.ts";
 import { type Parameter, tupleOf } from "../../protocols/dqlite/parameters.ts";
 import type { Response as Message } from "../../protocols/dqlite/response.ts";
 
@@ -70,9 +70,9 @@ function asStatement({ href, pathname, searchParams }: URL, init: RequestInit): 
 }
 
 /** The answer to that statement as the one to the call. */
-export async function asAnswerToCall({ pathname }: URL, answer: Response): Promise<Response> {
-  if (!answer.ok || !PROCEDURE.test(pathname)) return answer;
-  const { rows: [[result, printed]], columns: _, types: __, ...facts } = await answer.json();
+export async function asResponseToCall({ pathname }: URL, response: Response): Promise<Response> {
+  if (!response.ok || !PROCEDURE.test(pathname)) return response;
+  const { rows: [[result, printed]], columns: _, types: __, ...facts } = await response.json();
   return Response.json({ ...facts, result: JSON.parse(result), printed });
 }
 
@@ -163,7 +163,7 @@ export class CallAnswer {
       case "error":
         return errorOf(message);
       case "failure":
-        return refusalOf(message);
+        return rejectionOf(message);
     }
     if (this.#rows !== undefined || this.#results.length < (this.#head?.outcomes ?? Infinity)) {
       return undefined;
@@ -193,11 +193,11 @@ export class CallAnswer {
 const toJson = (value: SqlValue | boolean): unknown => encodeParameter(value, "a value");
 
 function errorOf({ error: { code, message, details }, retry, mayHaveCommitted }: ErrorResponse): Response {
-  return errorAnswer({ code, message, details: { ...details }, retry, mayHaveCommitted });
+  return errorResponse({ code, message, details: { ...details }, retry, mayHaveCommitted });
 }
 
 /** An error as the answer of a node: the client then takes it as it is. */
-export function errorAnswer(
+export function errorResponse(
   { code, message, details, retry, mayHaveCommitted }: WalraftErrorFields,
 ): Response {
   const error = { ...details, code, message, retry, may_have_committed: mayHaveCommitted };
@@ -205,8 +205,8 @@ export function errorAnswer(
 }
 
 /** A Failure as the error that the HTTP client would give, as far as its code tells: of a node too busy for a call, say. */
-function refusalOf({ code, message }: Failure): Response {
-  return errorAnswer({ message, ...meaningOf(code), details: { sqlite_code: code } });
+function rejectionOf({ code, message }: Failure): Response {
+  return errorResponse({ message, ...meaningOf(code), details: { sqlite_code: code } });
 }
 
 function meaningOf(code: number): Pick<WalraftErrorFields, "code" | "retry" | "mayHaveCommitted"> {
@@ -214,7 +214,7 @@ function meaningOf(code: number): Pick<WalraftErrorFields, "code" | "retry" | "m
     return { code: "commit_unknown", retry: "with_key", mayHaveCommitted: true };
   }
   // A walraft node sends these only when nothing was written.
-  if (isRepeatedByClients(code)) return { code: "not_leader", retry: "safe", mayHaveCommitted: false };
+  if (isRetriedByClients(code)) return { code: "not_leader", retry: "safe", mayHaveCommitted: false };
   switch (code & 0xff) {
     case FailureCode.busy:
       return { code: "queue_full", retry: "safe", mayHaveCommitted: false };

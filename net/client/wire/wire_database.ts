@@ -8,7 +8,7 @@ import { clientDeps, type SqlClientOptions } from "../client.ts";
 import { Database, type SqlDatabase } from "../database.ts";
 import type { Fetch } from "../calls/runtime.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
-import { asAnswerToCall, CallAnswer, errorAnswer, toCallRequest } from "./call_of_http.ts";
+import { asResponseToCall, CallAnswer, errorResponse, toCallRequest } from "./call_of_http.ts";
 import { type WireDial, type WireSocket, WireSockets } from "./wire_sockets.ts";
 
 export type { SqlDatabase, WireDial, WireSocket };
@@ -24,7 +24,7 @@ export interface WireOptions extends SqlClientOptions {
 const MIB = 1024 * 1024;
 const CONNECTIONS_MAX = 32;
 /** Above what a node sends: eight bytes a value. */
-const ANSWER_BYTES_MAX = 640 * MIB;
+const RESPONSE_BYTES_MAX = 640 * MIB;
 
 /** One database of a cluster, through the addresses where its nodes speak dqlite's protocol. */
 export class WireDatabase extends Database {
@@ -37,7 +37,7 @@ export class WireDatabase extends Database {
     const sockets = new WireSockets(dial, connectionsMax);
     const list = typeof addresses === "string" ? addresses.split(",") : addresses;
     const { runner, defaults } = clientDeps(list.map(toUrl), {
-      answerBytesMax: ANSWER_BYTES_MAX,
+      answerBytesMax: RESPONSE_BYTES_MAX,
       ...others,
       fetch: fetchOver(sockets),
     });
@@ -66,14 +66,14 @@ function fetchOver(sockets: WireSockets): Fetch {
     try {
       if (pathname === "/livez" || pathname === "/v1/cluster") return await members(sockets, host, signal);
       const request = toCallRequest(whole, init);
-      const answer = new CallAnswer(request);
-      return await asAnswerToCall(
+      const response = new CallAnswer(request);
+      return await asResponseToCall(
         whole,
-        await sockets.call(host, request, (message) => answer.add(message), signal),
+        await sockets.call(host, request, (message) => response.add(message), signal),
       );
     } catch (error) {
       // Those of a socket are the client's to explain.
-      if (isWalraftError(error)) return errorAnswer(error);
+      if (isWalraftError(error)) return errorResponse(error);
       throw error;
     }
   };
@@ -84,13 +84,13 @@ async function members(sockets: WireSockets, host: string, signal: AbortSignal):
   const leader = await sockets.call(
     host,
     { kind: "leader" },
-    (answer) => answer.kind === "node" ? answer : undefined,
+    (response) => response.kind === "node" ? response : undefined,
     signal,
   );
   const nodes = await sockets.call(
     host,
     { kind: "cluster", format: 1 },
-    (answer) => answer.kind === "nodes" ? answer.nodes : undefined,
+    (response) => response.kind === "nodes" ? response.nodes : undefined,
     signal,
   );
   return Response.json({

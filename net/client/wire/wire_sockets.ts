@@ -3,7 +3,7 @@ import { FrameReader } from "../../protocols/dqlite/frame_reader.ts";
 import { encodeHandshake } from "../../protocols/dqlite/handshake.ts";
 import type { Request } from "../../protocols/dqlite/request.ts";
 import { writeRequest } from "../../protocols/dqlite/request_codec.ts";
-import type { Response as Answer } from "../../protocols/dqlite/response.ts";
+import type { Response as Result } from "../../protocols/dqlite/response.ts";
 import { decodeResponse } from "../../protocols/dqlite/response_codec.ts";
 import { TupleWriter } from "../../protocols/dqlite/tuple/tuple_writer.ts";
 
@@ -50,7 +50,7 @@ export class WireSockets {
   async call<T>(
     address: string,
     request: Request,
-    complete: (answer: Answer) => T | undefined,
+    complete: (response: Result) => T | undefined,
     signal: AbortSignal,
   ): Promise<T> {
     if (this.#isClosed) throw invalidArgument("Cannot call: the client is closed");
@@ -67,11 +67,11 @@ export class WireSockets {
       signal.throwIfAborted();
       await send(connection, request);
       for (;;) {
-        const answer = complete(await receive(connection));
-        if (answer === undefined) continue;
+        const response = complete(await receive(connection));
+        if (response === undefined) continue;
         if (this.#isClosed) close();
         else this.#idle.set(address, [...this.#idle.get(address) ?? [], connection]);
-        return answer;
+        return response;
       }
     } catch (error) {
       close();
@@ -123,7 +123,7 @@ async function writeAll(socket: WireSocket, bytes: Uint8Array): Promise<void> {
   for (let rest = bytes; rest.length > 0;) rest = rest.subarray(await socket.write(rest));
 }
 
-async function receive({ socket, frames }: Connection): Promise<Answer> {
+async function receive({ socket, frames }: Connection): Promise<Result> {
   for (;;) {
     const frame = frames.next();
     if (frame !== undefined) return decodeResponse(frame);

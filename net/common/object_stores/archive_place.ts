@@ -10,12 +10,12 @@ const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9._-]+)(?:\/+([^?#%]*?))?\/*$/i;
 
 /** Reads `s3://BUCKET/PREFIX`, `file:///DIR` or a folder. Throws Error for other texts. */
 export function archivePlace(url: string): ArchivePlace {
-  const refusal = (reason: string) => new Error(`Cannot use "${url}" as an archive: ${reason}`);
-  if (/^~(\/|$)/.test(url)) throw refusal("no shell has replaced the ~; write the whole path");
+  const rejection = (reason: string) => new Error(`Cannot use "${url}" as an archive: ${reason}`);
+  if (/^~(\/|$)/.test(url)) throw rejection("no shell has replaced the ~; write the whole path");
   if (!LIKE_URL.test(url)) return { folder: resolve(url) };
   if (/^file:\/\/(localhost)?\//.test(url)) return { folder: resolve(fileURLToPath(url)) };
   const [, bucket, prefix = ""] = S3_URL.exec(url) ?? [];
   if (bucket !== undefined) return { bucket, prefix };
   const advice = /^https?:/i.test(url) ? "; the address of a store belongs in AWS_ENDPOINT_URL_S3" : "";
-  throw refusal(`it must be s3://BUCKET/PREFIX, or a folder${advice}`);
+  throw rejection(`it must be s3://BUCKET/PREFIX, or a folder${advice}`);
 }

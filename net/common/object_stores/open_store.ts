@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { ObjectStore } from "../../../core/archive/object_store.ts";
 import { archivePlace } from "./archive_place.ts";
-import { FolderStore } from "./folder_store.ts";
+import { DirectoryStore } from "./directory_store.ts";
 import { type AwsSources, readAwsSettings } from "./s3/aws_settings.ts";
 import { S3Store } from "./s3/s3_store.ts";
 import type { StoreDeps } from "./store_deps.ts";
@@ -12,7 +12,7 @@ import type { StoreDeps } from "./store_deps.ts";
  */
 export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM): ObjectStore {
   const place = archivePlace(url);
-  if ("folder" in place) return new FolderStore(place.folder, deps.clock);
+  if ("folder" in place) return new DirectoryStore(place.folder, deps.clock);
   try {
     return new S3Store(place.bucket, place.prefix, () => readAwsSettings(sources), deps);
   } catch (cause) {

@@ -29,14 +29,14 @@ export interface AcceptorOptions extends TlsDemands {
    */
   readonly refuse?: (stream: ByteStream) => ServedConnection | undefined;
   /** Tells a client that it has to speak TLS; without this, or with undefined, its socket is closed. */
-  readonly refuseInClear?: (stream: ByteStream) => ServedConnection | undefined;
+  readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
   readonly onAcceptFailed: (error: unknown) => void;
   /** Called with every look at the deadlines. */
-  readonly onSweep?: (nowMs: Milliseconds) => void;
+  readonly onTick?: (nowMs: Milliseconds) => void;
 }
 
 /** How often deadlines are looked at: they pass late by up to twice this. */
-const SWEEP_MS = 250;
+const TICK_MS = 250;
 /** After `accept` failed, usually for want of file descriptors. */
 const ACCEPT_RETRY_MS = 100;
 
@@ -46,7 +46,7 @@ export class Acceptor {
   readonly #connections = new Set<ServedConnection>();
   readonly #places: Places;
   readonly #accepting: Promise<void>;
-  #cancelSweep: () => void = () => {};
+  #cancelTick: () => void = () => {};
   #endPause: () => void = () => {};
   #isStopping = false;
   #onEmpty: (() => void) | undefined;
@@ -86,7 +86,7 @@ export class Acceptor {
     await this.#accepting;
     await Promise.race([this.#untilEmpty(), deadline]);
     cancel();
-    this.#cancelSweep();
+    this.#cancelTick();
   }
 
   async #acceptAll(): Promise<void> {
@@ -133,7 +133,7 @@ export class Acceptor {
   #place(socket: Deno.TcpConn): ServedConnection | undefined {
     const { hostname } = socket.remoteAddr;
     const { tls, open, refuse } = this.#options;
-    if (!this.#places.makeRoomFor(hostname)) return tls === undefined ? refuse?.(socket) : undefined;
+    if (!this.#places.makeSpaceFor(hostname)) return tls === undefined ? refuse?.(socket) : undefined;
     const connection = tls === undefined
       ? open(socket, hostname)
       : new TlsConnection(socket, hostname, tls, this.#options);
@@ -142,11 +142,11 @@ export class Acceptor {
   }
 
   #sweep(): void {
-    const { clock, onSweep } = this.#options;
+    const { clock, onTick } = this.#options;
     const nowMs = clock.nowMs();
-    onSweep?.(nowMs);
+    onTick?.(nowMs);
     for (const connection of this.#connections) connection.expire(nowMs);
-    this.#cancelSweep = clock.after(SWEEP_MS, () => this.#sweep());
+    this.#cancelTick = clock.after(TICK_MS, () => this.#sweep());
   }
 
   #untilEmpty(): Promise<void> {

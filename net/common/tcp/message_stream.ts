@@ -62,7 +62,7 @@ export class MessageStream<T> {
   #isClosed = false;
   /** Whether the client may be silent between two messages, for as long as it likes. */
   mayPause = true;
-  #refusal: MessageError | undefined;
+  #rejection: MessageError | undefined;
   readonly #reading = new Deadline();
   readonly #writing = new Deadline();
 
@@ -89,7 +89,7 @@ export class MessageStream<T> {
 
   /** Why there is no next message; undefined while there may be one, and when the client has left. */
   get refusal(): MessageError | undefined {
-    return this.#refusal;
+    return this.#rejection;
   }
 
   /** Reads until `take` finds what it looks for, for what is no message. */
@@ -104,7 +104,7 @@ export class MessageStream<T> {
       }
     } catch (error) {
       // A broken socket is an ended one.
-      if (error instanceof MessageError) this.#refusal = error;
+      if (error instanceof MessageError) this.#rejection = error;
       return undefined;
     }
   }

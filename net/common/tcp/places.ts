@@ -26,7 +26,7 @@ export class Places {
   }
 
   /** Whether a connection from this address has a place now; another one may have been closed for it. */
-  makeRoomFor(address: string): boolean {
+  makeSpaceFor(address: string): boolean {
     const source = sourceOf(address);
     const isShareTaken = (this.#countBySource.get(source) ?? 0) >= this.#countOfSourceMax;
     if (!isShareTaken && this.#taken.size < this.#countMax) return true;

@@ -13,9 +13,9 @@ class Guests {
   /** @returns whether there was a place, and who was closed for it */
   arrives(name: string, address: string, givesWay = true): [boolean, ...string[]] {
     this.#closed.length = 0;
-    const hasRoom = this.places.makeRoomFor(address);
-    if (hasRoom) this.places.take({ givesWay, close: () => this.#closed.push(name) }, address);
-    return [hasRoom, ...this.#closed];
+    const hasSpace = this.places.makeSpaceFor(address);
+    if (hasSpace) this.places.take({ givesWay, close: () => this.#closed.push(name) }, address);
+    return [hasSpace, ...this.#closed];
   }
 }
 
@@ -63,8 +63,8 @@ Deno.test("Places: who leaves makes room, once", () => {
   const places = new Places(1);
   const connection = { givesWay: false, close: () => {} };
   places.take(connection, "::1");
-  equal(places.makeRoomFor("::1"), false);
+  equal(places.makeSpaceFor("::1"), false);
   places.leave(connection);
   places.leave(connection);
-  equal(places.makeRoomFor("::1"), true);
+  equal(places.makeSpaceFor("::1"), true);
 });

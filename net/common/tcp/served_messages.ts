@@ -11,7 +11,7 @@ export interface ServedMessagesDeps {
   readonly memory: {
     readonly requests: ByteBudget;
     /** Answers that clients have not taken yet. */
-    readonly answers: { bytes: number; refusal(): NodeError | undefined };
+    readonly responses: { bytes: number; refusal(): NodeError | undefined };
   };
   /** Hears of a defect; the client is only told that there was one. */
   onFailure(error: unknown): void;
@@ -101,16 +101,16 @@ export abstract class ServedMessages<T> implements ServedConnection {
         return await stream.linger();
       }
       const interruption = this.#interruption = new Interruption(this.#readNext, this.#isInterrupt);
-      const goesOn = await this.#answer(message, interruption);
+      const continues = await this.#respond(message, interruption);
       this.#interruption = undefined;
       stream.release(this.sizeOf(message));
       if (this.#isDraining) return;
-      if (!goesOn) return await stream.linger();
+      if (!continues) return await stream.linger();
       next = interruption.next;
     }
   }
 
-  async #answer(message: T, signal: CancelSignal): Promise<boolean> {
+  async #respond(message: T, signal: CancelSignal): Promise<boolean> {
     try {
       return await this.serve(message, signal);
     } catch (error) {
@@ -134,9 +134,9 @@ export abstract class ServedMessages<T> implements ServedConnection {
   }
 
   /** To be asked before anything is done for a message. @throws NodeError queue_full */
-  protected mustHaveRoom(): void {
-    const refusal = this.#deps.memory.answers.refusal();
-    if (refusal !== undefined) throw refusal;
+  protected requireFreeSpace(): void {
+    const rejection = this.#deps.memory.responses.refusal();
+    if (rejection !== undefined) throw rejection;
   }
 
   /**
@@ -145,13 +145,13 @@ export abstract class ServedMessages<T> implements ServedConnection {
    * @param length of all pieces
    * @throws SendError
    */
-  protected async send(length: number, pieces: Iterable<Uint8Array>): Promise<void> {
-    const { answers } = this.#deps.memory;
-    answers.bytes += length;
+  protected async send(length: number, chunks: Iterable<Uint8Array>): Promise<void> {
+    const { responses } = this.#deps.memory;
+    responses.bytes += length;
     try {
-      for (const piece of pieces) await this.stream.write(piece);
+      for (const chunk of chunks) await this.stream.write(chunk);
     } finally {
-      answers.bytes -= length;
+      responses.bytes -= length;
     }
   }
 

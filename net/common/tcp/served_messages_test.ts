@@ -65,10 +65,10 @@ class Capitals extends ServedMessages<string> {
   hasEnded = false;
 
   constructor(client: Letters) {
-    const answers = { bytes: 0, refusal: () => undefined };
+    const responses = { bytes: 0, refusal: () => undefined };
     const defects: unknown[] = [];
     super(new MessageStream(client, STREAM_LIMITS, Capitals.budget, client), {
-      memory: { requests: Capitals.budget, answers },
+      memory: { requests: Capitals.budget, responses },
       onFailure: (error) => defects.push(error),
     });
     this.defects = defects;

@@ -37,10 +37,10 @@ export class ServerTls {
       rejectUnauthorized: requestCert,
       ...(alpn === undefined ? {} : { ALPNProtocols: [alpn] }),
     });
-    const refusal = requestCert ? refusalOf(socket) : undefined;
-    if (refusal === undefined) return new TlsStream(encrypted, socket);
+    const rejection = requestCert ? rejectionOf(socket) : undefined;
+    if (rejection === undefined) return new TlsStream(encrypted, socket);
     socket.destroy();
-    throw new Error(`The certificate of the client is refused: ${refusal}`);
+    throw new Error(`The certificate of the client is refused: ${rejection}`);
   }
 
   /** Time until the certificate for new connections expires. */
@@ -71,7 +71,7 @@ export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketO
  * Why the certificate of the client is not to be trusted; undefined: it is. The handshake has proved that the client has a
  * certificate and its key, and not yet whose.
  */
-export function refusalOf(socket: TLSSocket): unknown {
+export function rejectionOf(socket: TLSSocket): unknown {
   // As `tls.Server` does, which alone sets `authorized`. It has no way to say which of its connections has become secure.
   const { _handle: handle } = socket as unknown as { readonly _handle: { verifyError(): unknown } };
   return handle.verifyError() || undefined;

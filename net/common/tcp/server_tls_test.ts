@@ -89,11 +89,11 @@ Deno.test("ServerTls makes a writer wait for a client that does not read", async
   using authority = await TestAuthority.create();
   using fixture = new TlsFixture(await authority.sign("node-1"));
   const [server, client] = await fixture.pair({ caCerts: [authority.text] });
-  const piece = new Uint8Array(64 * 1024);
+  const part = new Uint8Array(64 * 1024);
   let written = 0;
   const writing = (async () => {
     // More than systems keep for a connection on loopback.
-    while (written < 64 * 1024 * 1024) written += await server.write(piece);
+    while (written < 64 * 1024 * 1024) written += await server.write(part);
   })();
   let before = -1;
   while (before !== written) {
@@ -186,8 +186,10 @@ Deno.test("ServerTls lets in whom its authority knows, where clients are asked",
   equal(text(await readAll(server, 5)), "alice");
   server.close();
   client.close();
-  for (const refused of [{ caCerts: [authority.text] }, await shows(await other.sign("mallory", "client"))]) {
-    const stranger = await fixture.connect(refused);
+  for (
+    const rejected of [{ caCerts: [authority.text] }, await shows(await other.sign("mallory", "client"))]
+  ) {
+    const stranger = await fixture.connect(rejected);
     const accepted = fixture.accept().then((socket) => fixture.tls.accept(socket, { asksClient: true }));
     await Promise.all([rejects(accepted), stranger.handshake().catch(() => {})]);
     // With TLS 1.3 a client hears of it after its own part of the handshake.

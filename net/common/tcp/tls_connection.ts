@@ -65,7 +65,7 @@ export class TlsConnection implements ServedConnection {
   }
 
   async #open(): Promise<ServedConnection | undefined> {
-    const { open, refuseInClear } = this.#protocol;
+    const { open, rejectUnencrypted } = this.#protocol;
     const bytes = new Uint8Array(BEGIN_BYTES);
     const count = await this.#socket.read(bytes);
     if (count === null) return undefined;
@@ -73,6 +73,6 @@ export class TlsConnection implements ServedConnection {
     if (bytes[0] === HANDSHAKE_RECORD) {
       return open(await this.#tls.server.accept(begun, this.#protocol), this.#from);
     }
-    return this.#tls.allowsClear ? open(begun, this.#from) : refuseInClear?.(begun);
+    return this.#tls.allowsClear ? open(begun, this.#from) : rejectUnencrypted?.(begun);
   }
 }

@@ -32,7 +32,7 @@ async function withPort(
     tls: { server: new ServerTls({ files, clock, events: { event: () => {} } }), allowsClear },
     alpn: "h2",
     open: (stream) => saying("served", stream),
-    refuseInClear: (stream) => saying("refused", stream),
+    rejectUnencrypted: (stream) => saying("refused", stream),
     onAcceptFailed: () => {},
   });
   try {
@@ -54,11 +54,11 @@ for (const [allowsClear, inClear] of [[false, "refused"], [true, "served"]] as c
   Deno.test(`a port with TLS: who speaks in clear is ${inClear} when allowsClear is ${allowsClear}`, () =>
     withPort(allowsClear, async (port, authority) => {
       const hostname = "127.0.0.1";
-      const answers = [
+      const responses = [
         await ask(await Deno.connectTls({ hostname, port, caCerts: [authority] })),
         await ask(await Deno.connect({ hostname, port })),
       ];
-      deepEqual(answers, ["served", inClear]);
+      deepEqual(responses, ["served", inClear]);
     }));
 }
 
@@ -90,12 +90,12 @@ Deno.test("a port with TLS names its protocol to clients that ask", () =>
 async function clientHello(): Promise<Uint8Array> {
   using listener = listen("127.0.0.1", 0, "--http");
   const client = await Deno.connectTls({ hostname: "127.0.0.1", port: listener.addr.port });
-  const refused = client.handshake().catch(() => {});
+  const rejected = client.handshake().catch(() => {});
   const socket = await listener.accept();
   const bytes = new Uint8Array(4_096);
   const count = await socket.read(bytes) ?? 0;
   socket.close();
-  await refused;
+  await rejected;
   client.close();
   return bytes.slice(0, count);
 }

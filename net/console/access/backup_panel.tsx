@@ -2,9 +2,9 @@ import { useState } from "preact/hooks";
 import type { Client } from "../../client/mod.ts";
 import type { ClusterWatch } from "../cluster/cluster_watch.ts";
 import { useWatch } from "../cluster/use_watched.ts";
-import { wordMoment } from "../frame/moment.ts";
+import { describePointInTime } from "../frame/point_in_time.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { tell, tellError } from "../parts/messages.ts";
+import { report, showError } from "../parts/messages.ts";
 import { go } from "../place.ts";
 import { hasRight, type ViewProps } from "../session.ts";
 import { UploadDialog } from "./upload_dialog.tsx";
@@ -21,7 +21,7 @@ export function BackupPanel(props: ViewProps) {
     try {
       await downloadBackup(client, watch, name, moment);
     } catch (error) {
-      tellError(`Cannot download ${name}`, error);
+      showError(`Cannot download ${name}`, error);
     }
   };
   return (
@@ -31,7 +31,7 @@ export function BackupPanel(props: ViewProps) {
       </header>
       <p class="quiet">
         A backup is a plain SQLite file of one moment. Nobody waits while it is made.
-        {moment === undefined ? "" : ` This one is as of ${wordMoment(moment, new Date())}.`}
+        {moment === undefined ? "" : ` This one is as of ${describePointInTime(moment, new Date())}.`}
       </p>
       <div class="row">
         {database === undefined || !hasRight(me, "read", database)
@@ -79,7 +79,7 @@ interface DropDialogProps {
 function DropDialog({ client, database, onDropped, onClose }: DropDialogProps) {
   const drop = async () => {
     await client.dropDatabase(database);
-    tell(`Dropped database ${database}`);
+    report(`Dropped database ${database}`);
     onDropped();
     go({ view: "access", database: undefined, rest: [] });
   };

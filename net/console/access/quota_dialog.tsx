@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Client, DatabaseQuota } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import {
   type Limit,
   LIMIT_NAMES,
@@ -30,7 +30,7 @@ export function QuotaDialog({ client, quota, ofAll, onChanged, onClose }: QuotaD
   }));
   const save = async () => {
     await client.setQuota(database, toChange(fields));
-    tell(`Changed the limits of ${isForAll ? "each database" : database}`);
+    report(`Changed the limits of ${isForAll ? "each database" : database}`);
     onChanged();
   };
   return (

@@ -3,7 +3,7 @@ import type { Client, Grant } from "../../client/mod.ts";
 import { CopyButton } from "../parts/copy_button.tsx";
 import { ConfirmDialog, Dialog } from "../parts/dialog.tsx";
 import { TextField } from "../parts/text_field.tsx";
-import { type TokenForm, toWish } from "./token_wish.ts";
+import { type TokenForm, toTokenRequest } from "./token_wish.ts";
 
 interface TokenDialogProps {
   readonly client: Client;
@@ -25,7 +25,7 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
   const [token, setToken] = useState<string>();
   if (token !== undefined) return <SecretDialog token={token} onClose={onClose} />;
   const create = async () => {
-    const created = await client.createToken(toWish(form));
+    const created = await client.createToken(toTokenRequest(form));
     setToken(created.token);
     onCreated();
   };

@@ -13,7 +13,7 @@ export interface TokenForm {
 
 const DAY_MS = 86_400_000;
 
-export function toWish({ role, databases, right, days, note }: TokenForm): NewToken {
+export function toTokenRequest({ role, databases, right, days, note }: TokenForm): NewToken {
   const names = databases.split(/[\s,]+/).filter((name) => name !== "");
   return {
     role,
@@ -23,7 +23,7 @@ export function toWish({ role, databases, right, days, note }: TokenForm): NewTo
   };
 }
 
-const RIGHTS: Readonly<Record<Grant["right"], string>> = {
+const PERMISSIONS: Readonly<Record<Grant["right"], string>> = {
   call: "call procedures of",
   read: "read",
   write: "read and write",
@@ -31,12 +31,12 @@ const RIGHTS: Readonly<Record<Grant["right"], string>> = {
 };
 
 /** `may read and write shop, eu-*` */
-export function wordRights({ role, grants }: Pick<TokenInfo, "role" | "grants">): string {
+export function describePermissions({ role, grants }: Pick<TokenInfo, "role" | "grants">): string {
   if (role === "admin") return "everything";
   if (role === "monitor") return "watch the cluster, no data";
   const byRight = Map.groupBy(grants, ({ right }) => right);
   return [...byRight].map(([right, own]) =>
-    `${RIGHTS[right]} ${own.map(({ database }) => database).join(", ")}`
+    `${PERMISSIONS[right]} ${own.map(({ database }) => database).join(", ")}`
   )
     .join("; ");
 }

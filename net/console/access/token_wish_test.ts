@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { type TokenForm, toWish, wordRights } from "./token_wish.ts";
+import { describePermissions, type TokenForm, toTokenRequest } from "./token_wish.ts";
 
 const form: TokenForm = {
   role: "client",
@@ -9,26 +9,26 @@ const form: TokenForm = {
   note: " Anna ",
 };
 
-Deno.test("toWish() grants the same right in each database that is named", () => {
-  deepEqual(toWish(form), {
+Deno.test("toTokenRequest() grants the same right in each database that is named", () => {
+  deepEqual(toTokenRequest(form), {
     role: "client",
     note: "Anna",
     lifetimeMs: 30 * 86_400_000,
     grants: [{ database: "shop", right: "write" }, { database: "eu-*", right: "write" }],
   });
-  deepEqual(toWish({ ...form, role: "monitor", days: "" }), {
+  deepEqual(toTokenRequest({ ...form, role: "monitor", days: "" }), {
     role: "monitor",
     note: "Anna",
     lifetimeMs: undefined,
   });
 });
 
-Deno.test("wordRights() says what a token may do", () => {
-  equal(wordRights({ role: "admin", grants: [] }), "everything");
+Deno.test("describePermissions() says what a token may do", () => {
+  equal(describePermissions({ role: "admin", grants: [] }), "everything");
   const grants = [
     { database: "shop", right: "write" },
     { database: "bank", right: "read" },
     { database: "eu-*", right: "write" },
   ] as const;
-  equal(wordRights({ role: "client", grants }), "read and write shop, eu-*; read bank");
+  equal(describePermissions({ role: "client", grants }), "read and write shop, eu-*; read bank");
 });

@@ -2,10 +2,10 @@ import { useState } from "preact/hooks";
 import type { Client, Me, TokenInfo } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatDay, formatTime } from "../parts/format.ts";
-import { messageOf, tell } from "../parts/messages.ts";
+import { messageOf, report } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { TokenDialog } from "./token_dialog.tsx";
-import { wordRights } from "./token_wish.ts";
+import { describePermissions } from "./token_wish.ts";
 
 interface TokensPanelProps {
   readonly client: Client;
@@ -96,7 +96,7 @@ function TokenRow({ token, isOwn, onRevoke }: TokenRowProps) {
         {note === "" ? "–" : note}
         <small title={`Created ${formatTime(created)}`}>{id}</small>
       </th>
-      <td>{wordRights(token)}</td>
+      <td>{describePermissions(token)}</td>
       <td class="when">{wordExpiry(expires)}</td>
       <td class="end">
         {isOwn
@@ -122,7 +122,7 @@ interface RevokeDialogProps {
 function RevokeDialog({ client, token: { id, note }, onRevoked, onClose }: RevokeDialogProps) {
   const revoke = async () => {
     await client.revokeToken(id);
-    tell(`Revoked token ${id}`);
+    report(`Revoked token ${id}`);
     onRevoked();
   };
   return (

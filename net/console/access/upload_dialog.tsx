@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { useWatch } from "../cluster/use_watched.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatBytes } from "../parts/format.ts";
-import { tell } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
 import { clientFor, keptToken, type ViewProps } from "../session.ts";
@@ -33,7 +33,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
     } finally {
       setShare(undefined);
     }
-    tell(`${exists ? "Replaced" : "Created"} database ${name} from ${file.name}`);
+    report(`${exists ? "Replaced" : "Created"} database ${name} from ${file.name}`);
     onDatabasesChanged();
     go({ view: "data", database: name, rest: [] });
   };

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { ActivityEntry, CancelOutcome } from "../../client/mod.ts";
 import { formatDuration } from "../parts/format.ts";
-import { tell, tellError } from "../parts/messages.ts";
+import { report, showError } from "../parts/messages.ts";
 import { type Running, SHOWN_FROM_MS, useRunning } from "./use_running.ts";
 import { hasRight, type ViewProps } from "../session.ts";
 
@@ -30,9 +30,9 @@ export function ActivityTable({ client, database, me, busy }: ActivityTableProps
   if (database === undefined) return null;
   const end = async ({ database, entry: { id } }: Running) => {
     try {
-      tell(`${id} ${OUTCOMES[await client.database(database).cancel(id)]}`);
+      report(`${id} ${OUTCOMES[await client.database(database).cancel(id)]}`);
     } catch (error) {
-      tellError(`Cannot end ${id}`, error);
+      showError(`Cannot end ${id}`, error);
     }
   };
   return (

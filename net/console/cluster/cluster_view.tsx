@@ -11,18 +11,18 @@ import "./cluster.css";
 
 export function ClusterView(props: ViewProps) {
   const { client, me } = props;
-  const answer = useTraffic(client);
-  const busy = answer.traffic?.databases ?? [];
+  const response = useTraffic(client);
+  const busy = response.traffic?.databases ?? [];
   return (
     <div class="cluster">
       <Headline />
       <MembersTable
         client={me.role === "admin" ? client : undefined}
-        traffic={answer.traffic}
+        traffic={response.traffic}
         hasDisks={me.role !== "client"}
       />
       <ArchiveState />
-      {me.role === "client" ? null : <TrafficCharts {...answer} />}
+      {me.role === "client" ? null : <TrafficCharts {...response} />}
       <div class="below">
         <StoryList />
         <BusyDatabases databases={busy} />

@@ -1,9 +1,9 @@
 /** Asks every node several times a second how it is, as long as the page is open. */
 import { findTrouble } from "../../client/cluster/health.ts";
 import { type ClusterInfo, isWalraftError, type Trouble, type WalraftError } from "../../client/mod.ts";
-import { answersWithin, Questions } from "./questions.ts";
+import { Questions, respondsWithin } from "./questions.ts";
 import { type ClusterPicture, type MemberPicture, type Reply, toPicture } from "./picture.ts";
-import { EMPTY_STORY, type Story, tellOn } from "./story.ts";
+import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
 
 const PAUSE_MS = 400;
 /** A healthy node answers in milliseconds. */
@@ -117,7 +117,7 @@ export class ClusterWatch {
       { id: servedBy, url: origin },
       ...others.map(({ id, httpAddress }) => ({ id, url: `${new URL(origin).protocol}//${httpAddress}` })),
     ].map((node) => ({ ...node, info: this.#infos.ask(node.url), life: this.#lives.ask(node.url) }));
-    await answersWithin(nodes.flatMap(({ info, life }) => [info, life]), LATE_MS);
+    await respondsWithin(nodes.flatMap(({ info, life }) => [info, life]), LATE_MS);
     if (signal?.aborted) return;
     const replies = new Map<number, Reply>();
     for (const { id: expectedId, info, life } of nodes) {
@@ -127,15 +127,15 @@ export class ClusterWatch {
       replies.set(id, this.#toReply(id, info.answer, life.answer === true));
     }
     const own = nodes[0]?.info.answer;
-    const refusal = isRefusal(own) ? own : undefined;
+    const refusal = isRejection(own) ? own : undefined;
     const id = infoOf(own)?.nodeId ?? servedBy;
     this.#current = next(this.#current, replies, { refusal, servedBy: id, atMs: nowMs(), origin });
     for (const listener of this.#listeners) listener();
   }
 
-  #toReply(id: number, answer: ClusterInfo | WalraftError | undefined, isAlive: boolean): Reply {
+  #toReply(id: number, response: ClusterInfo | WalraftError | undefined, isAlive: boolean): Reply {
     const before = this.#lastInfos.get(id);
-    const info = infoOf(answer);
+    const info = infoOf(response);
     if (info !== undefined) {
       this.#lastInfos.set(id, info);
       return info;
@@ -143,16 +143,16 @@ export class ClusterWatch {
     if (before === undefined) return "hidden";
     // Followers ask the leader before they answer, and wait for one that is dead.
     if (isAlive) return before;
-    return isWalraftError(answer, "network_error") ? "gone" : "late";
+    return isWalraftError(response, "network_error") ? "gone" : "late";
   }
 }
 
-function infoOf(answer: ClusterInfo | WalraftError | undefined): ClusterInfo | undefined {
-  return isWalraftError(answer) ? undefined : answer;
+function infoOf(response: ClusterInfo | WalraftError | undefined): ClusterInfo | undefined {
+  return isWalraftError(response) ? undefined : response;
 }
 
-function isRefusal(answer: ClusterInfo | WalraftError | undefined): answer is WalraftError {
-  return isWalraftError(answer, "unauthorized") || isWalraftError(answer, "forbidden");
+function isRejection(response: ClusterInfo | WalraftError | undefined): response is WalraftError {
+  return isWalraftError(response, "unauthorized") || isWalraftError(response, "forbidden");
 }
 
 interface Look {
@@ -169,16 +169,16 @@ function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look):
   const same = { ...before, servedBy, isServedByLost };
   if (refusal !== undefined) return { ...same, refusal, connection: "refused" };
   const known = new Map([...before.samples].flatMap(([id, own]) => own.slice(-1).map((last) => [id, last])));
-  const answered = toPicture(replies, known);
-  const picture = answered ?? allSilent(before.picture);
+  const responded = toPicture(replies, known);
+  const picture = responded ?? allUnresponsive(before.picture);
   if (picture === undefined) return { ...same, connection: "lost" };
   const samples = new Map(picture.members.map(({ info: { id }, state, index }) => [
     id,
     extend(before.samples.get(id), { atMs, state, index }),
   ]));
-  const story = tellOn(before.story, before.picture, picture, new Date(atMs));
-  const connection = answered === undefined ? "lost" : "connected";
-  const trouble = answered === undefined ? [] : troubleOf(picture, replies, origin);
+  const story = extendStory(before.story, before.picture, picture, new Date(atMs));
+  const connection = responded === undefined ? "lost" : "connected";
+  const trouble = responded === undefined ? [] : troubleOf(picture, replies, origin);
   return { ...same, refusal, connection, picture, trouble, story, samples };
 }
 
@@ -189,12 +189,12 @@ function troubleOf(
   origin: string,
 ): Trouble[] {
   // Addresses that only other nodes reach are no trouble.
-  const answers = new Map(
+  const responses = new Map(
     [...replies].filter((entry): entry is [number, ClusterInfo] => typeof entry[1] === "object"),
   );
   // A new leader does not know at once how far the others are.
   const known = members.map((member) => ({ ...member.info, lag: member.behind }));
-  return findTrouble({ ...info, members: known }, answers, origin);
+  return findTrouble({ ...info, members: known }, responses, origin);
 }
 
 function extend(samples: readonly Sample[] = [], sample: Sample): readonly Sample[] {
@@ -202,7 +202,7 @@ function extend(samples: readonly Sample[] = [], sample: Sample): readonly Sampl
   return [...(oldest < 0 ? [] : samples.slice(oldest)), sample];
 }
 
-function allSilent(picture: ClusterPicture | undefined): ClusterPicture | undefined {
+function allUnresponsive(picture: ClusterPicture | undefined): ClusterPicture | undefined {
   if (picture === undefined) return undefined;
   const members = picture.members.map((member): MemberPicture => ({ ...member, state: "silent" }));
   return { ...picture, leaderId: undefined, unreachableLeaderId: undefined, members, votersWorking: 0 };

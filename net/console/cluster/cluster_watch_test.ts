@@ -3,7 +3,7 @@ import { type ClusterInfo, WalraftError } from "../../client/mod.ts";
 import { ClusterWatch } from "./cluster_watch.ts";
 import { said } from "../../../tests/support/cluster_pictures.ts";
 
-const refused = (code: string) =>
+const rejected = (code: string) =>
   new WalraftError({ code, message: code, retry: "safe", mayHaveCommitted: false });
 
 type Nodes = Record<number, ClusterInfo | WalraftError | "frozen" | "waits">;
@@ -13,7 +13,7 @@ function watchOn(nodes: Nodes) {
   const asked: string[] = [];
   const ask = (url: string): Promise<ClusterInfo> => {
     asked.push(url);
-    const reply = nodes[Number(new URL(url).port)] ?? refused("network_error");
+    const reply = nodes[Number(new URL(url).port)] ?? rejected("network_error");
     if (reply === "frozen" || reply === "waits") return new Promise(() => {});
     return reply instanceof Error ? Promise.reject(reply) : Promise.resolve(reply);
   };
@@ -60,7 +60,7 @@ Deno.test("ClusterWatch goes on at the other nodes when the one that served the 
 });
 
 Deno.test("ClusterWatch tells when the token does not do", async () => {
-  const { watch } = watchOn({ 4001: refused("unauthorized") });
+  const { watch } = watchOn({ 4001: rejected("unauthorized") });
   let changes = 0;
   watch.listen(() => changes++);
   await watch.look();

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Client, MemberChange } from "../../client/mod.ts";
 import { ConfirmDialog, Dialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import type { MemberPicture } from "./picture.ts";
 
 type Role = NonNullable<MemberChange["role"]>;
@@ -122,7 +122,7 @@ interface StepProps extends Pick<MemberDialogProps, "client" | "onClose"> {
 function LeadStep({ client, id, onClose }: StepProps) {
   const transfer = async () => {
     await client.transfer(id);
-    tell(`Node ${id} leads now`);
+    report(`Node ${id} leads now`);
   };
   return (
     <ConfirmDialog title={`Let node ${id} lead`} action="Hand over" onConfirm={transfer} onClose={onClose}>
@@ -134,7 +134,7 @@ function LeadStep({ client, id, onClose }: StepProps) {
 function RoleStep({ client, id, role, onClose }: StepProps & { readonly role: Role }) {
   const change = async () => {
     await client.changeMember(id, { role });
-    tell(`Node ${id} has its new role`);
+    report(`Node ${id} has its new role`);
   };
   const { title, meaning } = ROLES.find((each) => each.role === role)!;
   return (
@@ -154,7 +154,7 @@ function RoleStep({ client, id, role, onClose }: StepProps & { readonly role: Ro
 function RemoveStep({ client, id, onClose }: StepProps) {
   const remove = async () => {
     await client.removeMember(id);
-    tell(`Removed node ${id}`);
+    report(`Removed node ${id}`);
   };
   return (
     <ConfirmDialog

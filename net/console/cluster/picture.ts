@@ -49,7 +49,7 @@ export interface ClusterPicture {
 export type Known = Pick<MemberPicture, "state" | "index">;
 
 /** Heartbeats come ten times a second. */
-const SILENT_MS = 900;
+const UNRESPONSIVE_MS = 900;
 /** What is under way to a healthy node when much is written. */
 const BEHIND_MAX = 500;
 
@@ -61,11 +61,11 @@ export function toPicture(
   replies: Replies,
   before: ReadonlyMap<number, Known>,
 ): ClusterPicture | undefined {
-  const newest = newestOf(answersOf(replies));
+  const newest = newestOf(responsesOf(replies));
   if (newest === undefined) return undefined;
   const leaderId = leaderOf(newest, replies);
   const info = leaderId === newest.leaderId ? newest : { ...newest, leaderId };
-  const tip = answersOf(replies).reduce((highest, answer) => Math.max(highest, answer.tip), newest.tip);
+  const tip = responsesOf(replies).reduce((highest, response) => Math.max(highest, response.tip), newest.tip);
   const members = newest.members.map((member) =>
     toMember(member, replies.get(member.id), info, { tip, before: before.get(member.id) })
   );
@@ -82,13 +82,13 @@ export function toPicture(
 }
 
 /** Who is cut off knows no leader, or an earlier one. The leader itself knows best how far the others are. */
-function newestOf(answers: readonly ClusterInfo[]): ClusterInfo | undefined {
+function newestOf(responses: readonly ClusterInfo[]): ClusterInfo | undefined {
   const rank = ({ leaderId, nodeId, term }: ClusterInfo): number =>
     leaderId === undefined ? -1 : term + (leaderId === nodeId ? 0.5 : 0);
-  return answers.toSorted((a, b) => rank(b) - rank(a))[0];
+  return responses.toSorted((a, b) => rank(b) - rank(a))[0];
 }
 
-function answersOf(replies: Replies): ClusterInfo[] {
+function responsesOf(replies: Replies): ClusterInfo[] {
   return [...replies.values()].filter((reply) => typeof reply !== "string");
 }
 
@@ -104,18 +104,20 @@ function toMember(
   { leaderId }: ClusterInfo,
   { tip, before }: { readonly tip: number; readonly before: Known | undefined },
 ): MemberPicture {
-  const answer = typeof reply === "object" ? reply : undefined;
+  const response = typeof reply === "object" ? reply : undefined;
   const unheardMs = leaderId === undefined ? undefined : member.lastContactMs;
-  const isUnheard = (unheardMs ?? 0) > SILENT_MS && member.id !== leaderId;
-  const index = member.role === "spare" ? undefined : answer?.tip ?? (member.matchIndex || before?.index);
+  const isUnheard = (unheardMs ?? 0) > UNRESPONSIVE_MS && member.id !== leaderId;
+  const index = member.role === "spare" ? undefined : response?.tip ?? (member.matchIndex || before?.index);
   const behind = index === undefined ? undefined : Math.max(0, tip - index);
   const state = ((): MemberState => {
-    if (answer === undefined) {
-      const isHeard = leaderId !== undefined && !isUnheard;
-      if (reply === "gone" || !isHeard || (reply === "late" && before?.state === "silent")) return "silent";
+    if (response === undefined) {
+      const isReachable = leaderId !== undefined && !isUnheard;
+      if (reply === "gone" || !isReachable || (reply === "late" && before?.state === "silent")) {
+        return "silent";
+      }
     } else if (isUnheard) return "cut_off";
     if (member.id === leaderId) return "leads";
-    if (answer?.role === "candidate") return "stands";
+    if (response?.role === "candidate") return "stands";
     return (behind ?? 0) > BEHIND_MAX || member.role === "learner" ? "catches_up" : "follows";
   })();
   return {
@@ -123,7 +125,7 @@ function toMember(
     state,
     index,
     behind,
-    isDiskFull: answer?.diskFull === true,
+    isDiskFull: response?.diskFull === true,
   };
 }
 

@@ -21,7 +21,7 @@ export class Questions<T> {
   ask(url: string): Question<T> {
     const last = this.#last.get(url);
     if (last !== undefined && last.answer === undefined) return last;
-    const settled = this.#ask(url).then((answer) => void (question.answer = answer));
+    const settled = this.#ask(url).then((response) => void (question.answer = response));
     const question: Question<T> = { answer: undefined, isLate: false, settled };
     this.#last.set(url, question);
     return question;
@@ -29,7 +29,7 @@ export class Questions<T> {
 }
 
 /** Waits until all are answered, but not longer than this, and never again for those that are late. */
-export async function answersWithin(questions: readonly Question<unknown>[], ms: number): Promise<void> {
+export async function respondsWithin(questions: readonly Question<unknown>[], ms: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, ms);
   const awaited = questions.filter(({ isLate }) => !isLate).map(({ settled }) => settled);

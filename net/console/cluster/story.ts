@@ -37,7 +37,7 @@ type Say = (mood: StoryLine["mood"], text: string) => void;
  * @param before undefined for the first picture
  * @param at wall clock
  */
-export function tellOn(
+export function extendStory(
   story: Story,
   before: ClusterPicture | undefined,
   now: ClusterPicture,
@@ -58,11 +58,11 @@ export function tellOn(
   const returned = new Map(story.returned);
   const past = new Map(before.members.map((member) => [member.info.id, member]));
   for (const member of now.members) {
-    tellMember(past.get(member.info.id), member, say, returned, at.getTime());
+    describeMember(past.get(member.info.id), member, say, returned, at.getTime());
     past.delete(member.info.id);
   }
   for (const id of past.keys()) say("plain", `Node ${id} was removed from the cluster`);
-  const leaderlessSince = tellLeader(story, now, say, at.getTime());
+  const leaderlessSince = notifyLeader(story, now, say, at.getTime());
   const isSame = lines.length === story.lines.length;
   return {
     lines: isSame ? story.lines : lines.slice(-LINES_MAX),
@@ -75,7 +75,7 @@ export function tellOn(
 
 const isDown = (member: MemberPicture): boolean => member.state === "silent" || member.state === "cut_off";
 
-function tellMember(
+function describeMember(
   past: MemberPicture | undefined,
   now: MemberPicture,
   say: Say,
@@ -135,7 +135,7 @@ const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
  *
  * @returns when this page stopped seeing a leader
  */
-function tellLeader(
+function notifyLeader(
   { leader, leaderlessSince: since }: Story,
   { leaderId, info: { term } }: ClusterPicture,
   say: Say,

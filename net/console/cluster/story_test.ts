@@ -1,20 +1,20 @@
 import { deepEqual, equal } from "node:assert/strict";
 import type { ClusterPicture } from "./picture.ts";
 import { pictureOf, said } from "../../../tests/support/cluster_pictures.ts";
-import { EMPTY_STORY, type Story, tellOn } from "./story.ts";
+import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
 
 /** One picture every 400 ms. */
-function tell(pictures: readonly ClusterPicture[]): Story {
+function report(pictures: readonly ClusterPicture[]): Story {
   return pictures.reduce<Story>(
-    (story, picture, i) => tellOn(story, pictures[i - 1], picture, new Date(i * 400)),
+    (story, picture, i) => extendStory(story, pictures[i - 1], picture, new Date(i * 400)),
     EMPTY_STORY,
   );
 }
 
-Deno.test("tellOn() tells how a leader dies, another one follows, and it comes back", () => {
+Deno.test("extendStory() tells how a leader dies, another one follows, and it comes back", () => {
   const old = { leader: 3 };
   const next = { leader: 1, term: 3, tip: 900 };
-  const story = tell([
+  const story = report([
     pictureOf(said(1, old), said(2, old), said(3, old)),
     pictureOf(said(1, old), said(2, old), "gone"),
     pictureOf(said(1, { leader: undefined }), said(2, { leader: undefined }), "gone"),
@@ -31,8 +31,8 @@ Deno.test("tellOn() tells how a leader dies, another one follows, and it comes b
   equal(story.downSince.size, 0);
 });
 
-Deno.test("tellOn() says nothing of what was so when the page was opened, and tells a handover", () => {
-  const story = tell([
+Deno.test("extendStory() says nothing of what was so when the page was opened, and tells a handover", () => {
+  const story = report([
     pictureOf(said(1, { leader: 1 }), said(2, { leader: 1 }), "gone"),
     pictureOf(said(1, { leader: 2, term: 3 }), said(2, { leader: 2, term: 3 }), "gone"),
   ]);
@@ -43,17 +43,17 @@ Deno.test("tellOn() says nothing of what was so when the page was opened, and te
 const allSay = (leader: number, term: number) =>
   pictureOf(...[1, 2, 3].map((id) => said(id, { leader, term })));
 
-Deno.test("tellOn() reports no election when only this page got no response from the leader", () => {
+Deno.test("extendStory() reports no election when only this page got no response from the leader", () => {
   const late = pictureOf(said(1, { leader: 2 }), "late", said(3, { leader: 2 }));
-  deepEqual(tell([allSay(2, 2), late, late, allSay(2, 2)]).lines.map(({ text }) => text), [
+  deepEqual(report([allSay(2, 2), late, late, allSay(2, 2)]).lines.map(({ text }) => text), [
     "This page got no response from node 2, the leader",
     "Node 2 is reachable again",
     "No election took place: node 2 is still the leader, but this page got no response for 800 ms",
   ]);
-  equal(tell([late, allSay(2, 2)]).lines.some(({ text }) => text.includes("elected")), false);
+  equal(report([late, allSay(2, 2)]).lines.some(({ text }) => text.includes("elected")), false);
 });
 
-Deno.test("tellOn() reports a reelection, and ignores a response from an earlier term", () => {
-  const story = tell([allSay(2, 2), allSay(2, 3), allSay(1, 1), allSay(2, 3)]);
+Deno.test("extendStory() reports a reelection, and ignores a response from an earlier term", () => {
+  const story = report([allSay(2, 2), allSay(2, 3), allSay(1, 1), allSay(2, 3)]);
   deepEqual(story.lines.map(({ text }) => text), ["Node 2 was elected leader in term 3"]);
 });

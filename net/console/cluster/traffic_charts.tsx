@@ -2,11 +2,11 @@ import { useMemo, useState } from "preact/hooks";
 import { formatClock, formatDuration, formatRate } from "../parts/format.ts";
 import { Curve } from "./curve.tsx";
 import { type CallCurves, toSeries } from "./traffic_series.ts";
-import type { TrafficAnswer } from "./use_traffic.ts";
+import type { TrafficResponse } from "./use_traffic.ts";
 import "./traffic.css";
 
 /** What clients ask of all nodes together. */
-export function TrafficCharts({ traffic, memory, problem }: TrafficAnswer) {
+export function TrafficCharts({ traffic, memory, problem }: TrafficResponse) {
   const [pointed, setPointed] = useState<number>();
   const series = useMemo(() => traffic === undefined ? undefined : toSeries(memory, traffic.stepMs), [
     memory,

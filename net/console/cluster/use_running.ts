@@ -13,7 +13,7 @@ export interface Running {
   readonly entry: ActivityEntry;
 }
 
-export interface RunningAnswer {
+export interface RunningResponse {
   /** Undefined until the first answer. */
   readonly running: readonly Running[] | undefined;
   readonly silentMembers: readonly number[];
@@ -21,8 +21,8 @@ export interface RunningAnswer {
 }
 
 /** What runs and waits in these databases, on all nodes; the longest first. */
-export function useRunning(client: Client, databases: readonly string[]): RunningAnswer {
-  const [answer, setAnswer] = useState<RunningAnswer>({
+export function useRunning(client: Client, databases: readonly string[]): RunningResponse {
+  const [response, setResponse] = useState<RunningResponse>({
     running: undefined,
     silentMembers: [],
     problem: undefined,
@@ -34,30 +34,30 @@ export function useRunning(client: Client, databases: readonly string[]): Runnin
     const ask = async () => {
       try {
         const all = await askAll(client, latest.current, end.signal);
-        setAnswer({ ...all, problem: undefined });
+        setResponse({ ...all, problem: undefined });
       } catch (error) {
-        if (!end.signal.aborted) setAnswer((before) => ({ ...before, problem: messageOf(error) }));
+        if (!end.signal.aborted) setResponse((before) => ({ ...before, problem: messageOf(error) }));
       }
       if (!end.signal.aborted) setTimeout(ask, PAUSE_MS);
     };
     ask();
     return () => end.abort();
   }, [client]);
-  return answer;
+  return response;
 }
 
 async function askAll(
   client: Client,
   databases: readonly string[],
   signal: AbortSignal,
-): Promise<Omit<RunningAnswer, "problem">> {
-  const answers = await Promise.all(databases.map(async (database) => {
+): Promise<Omit<RunningResponse, "problem">> {
+  const responses = await Promise.all(databases.map(async (database) => {
     const { entries, silentMembers } = await client.database(database).activity({ signal });
     const shown = entries.filter(({ ms }) => ms >= SHOWN_FROM_MS);
     return { running: shown.map((entry) => ({ database, entry })), silentMembers };
   }));
   return {
-    running: answers.flatMap(({ running }) => running).toSorted((a, b) => b.entry.ms - a.entry.ms),
-    silentMembers: [...new Set(answers.flatMap(({ silentMembers }) => silentMembers))],
+    running: responses.flatMap(({ running }) => running).toSorted((a, b) => b.entry.ms - a.entry.ms),
+    silentMembers: [...new Set(responses.flatMap(({ silentMembers }) => silentMembers))],
   };
 }

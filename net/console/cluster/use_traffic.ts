@@ -6,7 +6,7 @@ import { remember, type TrafficMemory } from "./traffic_series.ts";
 /** Nodes have a new step every 5 s. */
 const PAUSE_MS = 2_500;
 
-export interface TrafficAnswer {
+export interface TrafficResponse {
   /** Undefined until the first answer. */
   readonly traffic: Traffic | undefined;
   /** With what silent nodes said before. */
@@ -15,8 +15,8 @@ export interface TrafficAnswer {
   readonly problem: string | undefined;
 }
 
-export function useTraffic(client: Client): TrafficAnswer {
-  const [answer, setAnswer] = useState<TrafficAnswer>({
+export function useTraffic(client: Client): TrafficResponse {
+  const [response, setResponse] = useState<TrafficResponse>({
     traffic: undefined,
     memory: new Map(),
     problem: undefined,
@@ -26,14 +26,14 @@ export function useTraffic(client: Client): TrafficAnswer {
     const ask = async () => {
       try {
         const traffic = await client.traffic({ signal: end.signal });
-        setAnswer(({ memory }) => ({ traffic, memory: remember(memory, traffic), problem: undefined }));
+        setResponse(({ memory }) => ({ traffic, memory: remember(memory, traffic), problem: undefined }));
       } catch (error) {
-        if (!end.signal.aborted) setAnswer((before) => ({ ...before, problem: messageOf(error) }));
+        if (!end.signal.aborted) setResponse((before) => ({ ...before, problem: messageOf(error) }));
       }
       if (!end.signal.aborted) setTimeout(ask, PAUSE_MS);
     };
     ask();
     return () => end.abort();
   }, [client]);
-  return answer;
+  return response;
 }

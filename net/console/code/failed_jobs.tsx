@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
-import { tell, tellError } from "../parts/messages.ts";
+import { report, showError } from "../parts/messages.ts";
 import { JobDialog } from "./job_dialog.tsx";
 import type { FailedJob } from "./job_list.ts";
 
@@ -25,14 +25,14 @@ export function FailedJobs(props: FailedJobsProps) {
   const close = () => setOpen(undefined);
   const retry = async (which: number | { readonly names: string }) => {
     try {
-      tell(`${formatNumberOf(await database.jobs.retry(which), "job")} will be tried again`);
+      report(`${formatNumberOf(await database.jobs.retry(which), "job")} will be tried again`);
     } catch (error) {
-      tellError("Cannot try again", error);
+      showError("Cannot try again", error);
     }
     onChanged();
   };
   const remove = async (which: number | { readonly names: string; readonly state: "failed" }) => {
-    tell(`Removed ${formatNumberOf(await database.jobs.remove(which), "job")}`);
+    report(`Removed ${formatNumberOf(await database.jobs.remove(which), "job")}`);
     onChanged();
   };
   return (

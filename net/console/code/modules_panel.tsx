@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
-import { wordMoment } from "../frame/moment.ts";
+import { describePointInTime } from "../frame/point_in_time.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatDuration, formatTime } from "../parts/format.ts";
-import { messageOf, tell } from "../parts/messages.ts";
+import { messageOf, report } from "../parts/messages.ts";
 import type { Loaded } from "../parts/use_loaded.ts";
 import { BeginNote } from "./begin_note.tsx";
 import { CallDialog } from "./call_dialog.tsx";
@@ -105,7 +105,7 @@ function TimerNote({ timer }: Pick<ProcedureInfo, "timer">) {
   if (timer === undefined) return null;
   const now = new Date();
   const { everyMs, last, next, error } = timer;
-  const word = (time: Date) => wordMoment(time.toISOString(), now);
+  const word = (time: Date) => describePointInTime(time.toISOString(), now);
   return (
     <>
       <p class="quiet">
@@ -131,7 +131,7 @@ interface RemoveDialogProps {
 function RemoveDialog({ database, module, onRemoved, onClose }: RemoveDialogProps) {
   const remove = async () => {
     await database.execute("CALL modules.remove(?)", [JSON.stringify({ name: module })]);
-    tell(`Removed module ${module}`);
+    report(`Removed module ${module}`);
     onRemoved();
   };
   return (

@@ -1,7 +1,7 @@
 import type { Database } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
-import { tell, tellError } from "../parts/messages.ts";
+import { report, showError } from "../parts/messages.ts";
 import { toCellText } from "../grid/cell.ts";
 import type { Row } from "./row_edit.ts";
 import { deleteRows } from "./row_writer.ts";
@@ -22,9 +22,9 @@ export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRow
   const text = formatNumberOf(rows.length, "row");
   const confirm = async () => {
     const kept = await deleteRows(database, table, rows);
-    if (kept < rows.length) tell(`Deleted ${formatNumberOf(rows.length - kept, "row")} of ${table.name}`);
+    if (kept < rows.length) report(`Deleted ${formatNumberOf(rows.length - kept, "row")} of ${table.name}`);
     if (kept > 0) {
-      tellError(`Cannot delete ${formatNumberOf(kept, "row")}`, "somebody changed or deleted them meanwhile");
+      showError(`Cannot delete ${formatNumberOf(kept, "row")}`, "somebody changed or deleted them meanwhile");
     }
     onDone();
   };

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { messageOf, tell } from "../parts/messages.ts";
+import { messageOf, report } from "../parts/messages.ts";
 import { useSave } from "../parts/use_save.ts";
 import { addRow } from "./row_writer.ts";
 import { rowKeyOf, type Table, type TableColumn } from "./table_schema.ts";
@@ -25,7 +25,7 @@ export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
     );
     start(async () => {
       await addRow(database, table, new Map(values));
-      tell(`Added a row to ${table.name}`);
+      report(`Added a row to ${table.name}`);
       onDone();
     });
   };

@@ -4,7 +4,7 @@ import { exportRows, type ExportSubject } from "../../client/tabular/export_rows
 import type { ExportFormat } from "../../client/tabular/row_writer.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
-import { tell } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { saveFile } from "./save_file.ts";
 
 interface ExportDialogProps {
@@ -56,8 +56,8 @@ export function ExportDialog({ database, asOf, name, subjects, onClose }: Export
     const take = (text: string) => void parts.push(new Blob([text]));
     const done = await exportRows(database, subject, format, take, options);
     saveFile(`${name}.${format}`, new Blob(parts));
-    tell(`Saved ${formatNumberOf(done.rows, "row")} as ${name}.${format}`);
-    for (const note of done.notes) tell(note);
+    report(`Saved ${formatNumberOf(done.rows, "row")} as ${name}.${format}`);
+    for (const note of done.notes) report(note);
   };
   return (
     <ConfirmDialog title="Export rows" action="Export" onConfirm={save} onClose={onClose}>

@@ -6,7 +6,7 @@ import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/t
 import { readTable } from "../../client/tabular/target_table.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
-import { messageOf, tell } from "../parts/messages.ts";
+import { messageOf, report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { ImportPlan } from "./import_plan.tsx";
 import { tableNameOf } from "./table_name.ts";
@@ -38,8 +38,8 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
       signal,
       onProgress: (progress) => setRows(progress.rows),
     });
-    tell(`Added ${formatNumberOf(done.rows, "row")} to ${name}`);
-    for (const note of done.notes) tell(withoutFlags(note));
+    report(`Added ${formatNumberOf(done.rows, "row")} to ${name}`);
+    for (const note of done.notes) report(withoutFlags(note));
     onDone(name);
   };
   return (
@@ -72,7 +72,7 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
         <ImportPlan
           plan={plan}
           isNew={table === undefined}
-          onAnswer={(answer) => setOptions({ ...options, ...answer })}
+          onResponse={(response) => setOptions({ ...options, ...response })}
           onPlan={setPlan}
         />
       )}

@@ -6,7 +6,7 @@ import {
   type ColumnType,
   type Inspection,
   type ReadOptions,
-  toAnswer,
+  toResponse,
 } from "../../client/tabular/tabular_types.ts";
 import { withoutFlags } from "./without_flags.ts";
 
@@ -14,20 +14,20 @@ interface ImportPlanProps {
   readonly plan: Inspection;
   /** Names and types of a new table can be changed. */
   readonly isNew: boolean;
-  readonly onAnswer: (answer: ReadOptions) => void;
+  readonly onResponse: (response: ReadOptions) => void;
   readonly onPlan: (plan: Inspection) => void;
 }
 
 const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];
 
 /** What was found in a file, and what somebody has to decide. */
-export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
+export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps) {
   const change = (column: ColumnPlan, change: Partial<ColumnPlan>) =>
     onPlan({ ...plan, columns: plan.columns.map((each) => each === column ? { ...each, ...change } : each) });
   const chooseType = (column: ColumnPlan, type: ColumnType) => {
     if (isNew) return change(column, { type, why: CHOSEN });
     const name = nameColumns(plan.layout.names, plan.layout.names.length)[column.position] ?? column.name;
-    onAnswer({ types: { ...plan.options.types, [name]: type } });
+    onResponse({ types: { ...plan.options.types, [name]: type } });
   };
   return (
     <>
@@ -38,7 +38,7 @@ export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
             <button
               key={value}
               type="button"
-              onClick={() => onAnswer(toAnswer(option, value))}
+              onClick={() => onResponse(toResponse(option, value))}
             >
               {meaning}
             </button>
@@ -46,7 +46,7 @@ export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
         </fieldset>
       ))}
       {plan.notes.map((note) => <p key={note} class="quiet">{withoutFlags(note)}</p>)}
-      <EncodingChoice encoding={plan.layout.encoding} onAnswer={onAnswer} />
+      <EncodingChoice encoding={plan.layout.encoding} onResponse={onResponse} />
       <div class="import-columns">
         <table>
           <thead>
@@ -90,12 +90,14 @@ export function ImportPlan({ plan, isNew, onAnswer, onPlan }: ImportPlanProps) {
 }
 
 /** Nothing for a file in Unicode, whose letters are sure. */
-function EncodingChoice({ encoding, onAnswer }: { encoding: string } & Pick<ImportPlanProps, "onAnswer">) {
+function EncodingChoice(
+  { encoding, onResponse }: { encoding: string } & Pick<ImportPlanProps, "onResponse">,
+) {
   if (!ENCODINGS.some(({ value }) => value === encoding)) return null;
   return (
     <label class="field">
       <span>Encoding: choose another if letters are wrong</span>
-      <select value={encoding} onChange={(event) => onAnswer({ encoding: event.currentTarget.value })}>
+      <select value={encoding} onChange={(event) => onResponse({ encoding: event.currentTarget.value })}>
         {ENCODINGS.map(({ value, meaning }) => <option key={value} value={value}>{meaning}</option>)}
       </select>
     </label>

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Client } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 
 interface CreateDialogProps {
@@ -19,7 +19,7 @@ export function CreateDialog({ client, onCreated, onClose }: CreateDialogProps) 
       onClose={onClose}
       onConfirm={async () => {
         await client.createDatabase(name);
-        tell(`Created database ${name}`);
+        report(`Created database ${name}`);
         onCreated(name);
       }}
     >

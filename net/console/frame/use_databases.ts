@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useState } from "preact/hooks";
 import type { Client, DatabaseInfo } from "../../client/mod.ts";
-import { tellError } from "../parts/messages.ts";
+import { showError } from "../parts/messages.ts";
 
 /** @param isConnected they are asked for again when a node answers again */
 export function useDatabases(
@@ -11,7 +11,7 @@ export function useDatabases(
   const reload = useCallback(() => {
     client.databases({ level: "stale" }).then(
       (found) => setDatabases(found.toSorted((a, b) => rank(a) < rank(b) ? -1 : 1)),
-      (error) => tellError("Cannot list the databases", error),
+      (error) => showError("Cannot list the databases", error),
     );
   }, [client]);
   useEffect(() => {

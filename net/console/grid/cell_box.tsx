@@ -266,7 +266,7 @@ function usePosition(box: { readonly current: HTMLDivElement | null }, anchor: E
     element.focus({ preventScroll: true });
     const place = () => {
       const { left, top } = anchor.getBoundingClientRect();
-      const fit = (at: number, size: number, room: number) => Math.max(8, Math.min(at, room - size - 8));
+      const fit = (at: number, size: number, space: number) => Math.max(8, Math.min(at, space - size - 8));
       element.style.left = `${fit(left - 1, element.offsetWidth, innerWidth)}px`;
       element.style.top = `${fit(top - 1, element.offsetHeight, innerHeight)}px`;
     };

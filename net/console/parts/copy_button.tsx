@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { tellError } from "./messages.ts";
+import { showError } from "./messages.ts";
 
 /** @param fieldId of the field or element that shows the text: it is selected where the browser has no clipboard for this page */
 export function CopyButton({ text, fieldId }: { readonly text: string; readonly fieldId: string }) {
@@ -12,7 +12,7 @@ export function CopyButton({ text, fieldId }: { readonly text: string; readonly 
       else await clipboard.writeText(text).catch(() => copySelected(fieldId));
       setIsCopied(true);
     } catch (error) {
-      tellError("Cannot copy by itself; select the text and copy it by hand", error);
+      showError("Cannot copy by itself; select the text and copy it by hand", error);
     }
   };
   return <button type="button" onClick={copy}>{isCopied ? "Copied" : "Copy"}</button>;

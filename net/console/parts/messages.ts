@@ -38,7 +38,7 @@ export function closeMessage(id: number): void {
 }
 
 /** Something was done: `Created database shop`. */
-export function tell(text: string): void {
+export function report(text: string): void {
   const id = ++lastId;
   set(withMessage(messages, { id, kind: "done", text }));
   setTimeout(() => closeMessage(id), DONE_MS);
@@ -49,7 +49,7 @@ export function tell(text: string): void {
  *
  * @param attempt what was tried: `Cannot create database shop`
  */
-export function tellError(attempt: string, error: unknown): void {
+export function showError(attempt: string, error: unknown): void {
   set(withMessage(messages, { id: ++lastId, kind: "error", text: `${attempt}: ${messageOf(error)}` }));
 }
 

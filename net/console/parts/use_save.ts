@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { tellError } from "./messages.ts";
+import { showError } from "./messages.ts";
 
 export interface Save {
   readonly isSaving: boolean;
@@ -28,7 +28,7 @@ export function useSave(attempt: string, onSaved: () => void): Save {
       await save();
       if (isOpen.current) onSaved();
     } catch (thrown) {
-      if (!isOpen.current) return tellError(attempt, thrown);
+      if (!isOpen.current) return showError(attempt, thrown);
       setError(thrown);
       setIsSaving(false);
     }

@@ -49,21 +49,21 @@ export async function* runScript(
   let foreignKeys: "on" | "off" = "on";
   for (const statement of statements) {
     const { keyword } = statement;
-    const refuse = (message: string) => new ScriptError(message, statement, statement.start);
+    const reject = (message: string) => new ScriptError(message, statement, statement.start);
     if (keyword === "BEGIN") {
       if (transaction !== undefined) {
-        throw refuse("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
+        throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
       }
-      if (options.asOf !== undefined) throw refuse("Cannot BEGIN in the past: choose the time now first");
+      if (options.asOf !== undefined) throw reject("Cannot BEGIN in the past: choose the time now first");
       transaction = [];
     } else if (keyword === "COMMIT" || keyword === "END") {
-      if (transaction === undefined) throw refuse(`Cannot ${keyword}: no transaction was begun in what runs`);
+      if (transaction === undefined) throw reject(`Cannot ${keyword}: no transaction was begun in what runs`);
       yield* commit(statement, transaction, foreignKeys, options);
       transaction = undefined;
     } else if (statement.kind === "savepoint") {
-      throw refuse(`Cannot run ${keyword} to a savepoint: a transaction is sent as a whole at COMMIT`);
+      throw reject(`Cannot run ${keyword} to a savepoint: a transaction is sent as a whole at COMMIT`);
     } else if (keyword === "ROLLBACK") {
-      if (transaction === undefined) throw refuse("Cannot ROLLBACK: no transaction was begun in what runs");
+      if (transaction === undefined) throw reject("Cannot ROLLBACK: no transaction was begun in what runs");
       yield noted(statement, `${formatNumberOf(transaction.length, "statement")} dropped, nothing was sent`);
       transaction = undefined;
     } else if (foreignKeysSwitch(statement.text) !== undefined) {

@@ -12,7 +12,7 @@ import { ResultView } from "./result_view.tsx";
 import { RunBar, type RunWhat } from "./run_bar.tsx";
 import { hasSeveral, selectedStatements, statementsIn } from "./script.ts";
 import { SqlEditor } from "./sql_editor.tsx";
-import { useKeptTexts } from "./use_kept_texts.ts";
+import { useKeptTexts } from "./use_saved_scripts.ts";
 import { useScriptRun } from "./use_script_run.ts";
 import "./sql.css";
 

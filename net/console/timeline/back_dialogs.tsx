@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { AsOf, Database, RollbackTarget } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { tell, tellError } from "../parts/messages.ts";
+import { report, showError } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 
 /** Explains a rollback or restore in terms of the selected change. */
@@ -32,8 +32,8 @@ export function RollbackDialog(
   const [keepAs, setKeepAs] = useState(proposed);
   const rollBack = async () => {
     const done = await database.rollback({ ...target, keepAs });
-    tellDamage(done);
-    tell(`${database.name} is ${becomes}`);
+    reportCorruption(done);
+    report(`${database.name} is ${becomes}`);
     onDone(done.keptAs);
   };
   return (
@@ -74,8 +74,8 @@ export function RestoreDialog(
 ) {
   const { name } = database;
   const restore = async () => {
-    tellDamage(await database.restoreAsOf(asOf, { replace: exists }));
-    tell(`${name} is what it was at ${when}`);
+    reportCorruption(await database.restoreAsOf(asOf, { replace: exists }));
+    report(`${name} is what it was at ${when}`);
     onDone();
   };
   return (
@@ -99,9 +99,9 @@ export function RestoreDialog(
   );
 }
 
-export function tellDamage({ damagedFiles }: { readonly damagedFiles: readonly string[] }): void {
+export function reportCorruption({ damagedFiles }: { readonly damagedFiles: readonly string[] }): void {
   if (damagedFiles.length === 0) return;
-  tellError(
+  showError(
     "Later changes may be missing, because files of the archive are damaged or gone",
     damagedFiles.join(", "),
   );

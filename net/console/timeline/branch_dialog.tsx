@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/messages.ts";
+import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
-import { tellDamage } from "./back_dialogs.tsx";
+import { reportCorruption } from "./back_dialogs.tsx";
 
 interface BranchDialogProps {
   readonly database: Database;
@@ -19,8 +19,8 @@ interface BranchDialogProps {
 export function BranchDialog({ database, asOf, when, proposed, onMade, onClose }: BranchDialogProps) {
   const [name, setName] = useState(proposed);
   const branch = async () => {
-    tellDamage(await database.branch(name, asOf === undefined ? {} : { asOf }));
-    tell(`Created ${name}, a branch of ${database.name}`);
+    reportCorruption(await database.branch(name, asOf === undefined ? {} : { asOf }));
+    report(`Created ${name}, a branch of ${database.name}`);
     onMade();
     go({ view: "data", database: name, rest: [] });
   };

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
-import { readMoment, toLocalInput } from "../frame/moment.ts";
+import { readPointInTime, toLocalInput } from "../frame/point_in_time.ts";
 import { formatBytes, formatClock, formatDay } from "../parts/format.ts";
 import { formatSummary, isIdle, isPending, type Summary, type TimelineEntry } from "./change_summary.ts";
-import { isSameMoment, type Moment } from "./chosen_moment.ts";
+import { isSamePointInTime, type PointInTime } from "./selected_time.ts";
 import type { SummaryProgress } from "./use_summaries.ts";
 
 interface ChangeListProps {
@@ -10,11 +10,11 @@ interface ChangeListProps {
   readonly entries: readonly TimelineEntry[];
   readonly progress: SummaryProgress;
   /** Undefined: now. */
-  readonly moment: Moment | undefined;
+  readonly moment: PointInTime | undefined;
   /** True while nothing is selected yet. */
   readonly isSearching: boolean;
   readonly exists: boolean;
-  readonly onChoose: (moment: Moment | undefined) => void;
+  readonly onChoose: (moment: PointInTime | undefined) => void;
   /** Undefined: the list has the newest changes. */
   readonly onNewest: (() => void) | undefined;
 }
@@ -25,7 +25,7 @@ export function ChangeList(
 ) {
   const { summaries, isComparing } = progress;
   const [showsAll, setShowsAll] = useState(false);
-  const isSelected = ({ change }: TimelineEntry) => !isSearching && isSameMoment(change, moment);
+  const isSelected = ({ change }: TimelineEntry) => !isSearching && isSamePointInTime(change, moment);
   // During a pass the list only grows at its end, so entries do not move under the pointer.
   const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
   const shown = showsAll ? entries : entries.slice(0, firstPending < 0 ? undefined : firstPending)
@@ -139,7 +139,7 @@ export function UntilForm({ onChoose }: { readonly onChoose: (time: string) => v
   const [problem, setProblem] = useState<string>();
   const submit = (event: Event) => {
     event.preventDefault();
-    const read = readMoment(input, new Date());
+    const read = readPointInTime(input, new Date());
     setProblem("problem" in read ? read.problem : undefined);
     if ("moment" in read) onChoose(read.moment);
   };

@@ -1,7 +1,7 @@
 /** Summarizes timeline entries by the rows that they changed. Pure, apart from the comparison that the caller supplies. */
 import type { AsOf, Diff, PastChange } from "../../client/mod.ts";
 import { formatCount } from "../parts/format.ts";
-import { toAsOf } from "./chosen_moment.ts";
+import { toAsOf } from "./selected_time.ts";
 
 /** A comparison reads both sides in full, so larger databases are compared only on request. */
 export const AUTOMATIC_BYTES_MAX = 64 * 1024 * 1024;

@@ -1,11 +1,11 @@
 import { useState } from "preact/hooks";
 import type { Database, DatabaseInfo, DiffOptions, PastChange } from "../../client/mod.ts";
-import { wordMoment } from "../frame/moment.ts";
+import { describePointInTime } from "../frame/point_in_time.ts";
 import { formatBytes } from "../parts/format.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { toHash } from "../place.ts";
 import { AUTOMATIC_BYTES_MAX } from "./change_summary.ts";
-import { type Moment, toAsOf, toRest } from "./chosen_moment.ts";
+import { type PointInTime, toAsOf, toRest } from "./selected_time.ts";
 import { DiffView } from "./diff_view.tsx";
 
 const TITLES = {
@@ -20,7 +20,7 @@ interface ComparisonProps {
   /** Undefined: it was dropped. */
   readonly info: DatabaseInfo | undefined;
   /** Undefined: now. */
-  readonly moment: Moment | undefined;
+  readonly moment: PointInTime | undefined;
   readonly before: PastChange | undefined;
 }
 
@@ -33,12 +33,12 @@ interface Sides {
 /** The chosen moment against the one before it, the present, or another database. */
 export function Comparison(props: ComparisonProps) {
   const { database, info, moment, before } = props;
-  const [wish, setWish] = useState<Way>("then");
+  const [tokenRequest, setRequest] = useState<Way>("then");
   const [other, setOther] = useState<string>();
   const [asked, setAsked] = useState<string>();
   const isPossible = { then: before, since: moment && info, other: moment ?? info };
   const ways = (Object.keys(TITLES) as Way[]).filter((way) => isPossible[way] !== undefined);
-  const way = ways.includes(wish) ? wish : ways[0];
+  const way = ways.includes(tokenRequest) ? tokenRequest : ways[0];
   const sides = sidesOf(way, props, other);
   const key = JSON.stringify(sides?.options);
   const mayRun = way === "other" || asked === key ||
@@ -51,7 +51,7 @@ export function Comparison(props: ComparisonProps) {
             key={each}
             type="button"
             aria-pressed={each === way}
-            onClick={() => setWish(each)}
+            onClick={() => setRequest(each)}
           >
             {TITLES[each]}
           </button>
@@ -90,8 +90,8 @@ function sidesOf(
   { database, moment, before }: ComparisonProps,
   other: string | undefined,
 ): Sides | undefined {
-  const word = (each: Moment | undefined) =>
-    each === undefined ? "now" : wordMoment(each.time.toISOString(), new Date());
+  const word = (each: PointInTime | undefined) =>
+    each === undefined ? "now" : describePointInTime(each.time.toISOString(), new Date());
   const asOf = moment && toAsOf(moment);
   if (way === "then") {
     return {

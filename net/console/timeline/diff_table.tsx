@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { DiffValue, RowDiff, TableDiff } from "../../client/mod.ts";
 import { type Cell, CutValue, toCellText } from "../grid/cell.ts";
 import { formatCount, formatNumberOf } from "../parts/format.ts";
-import { tellError } from "../parts/messages.ts";
+import { showError } from "../parts/messages.ts";
 
 /** Rows that "Show more" leads to, one after the other. Every row is an element of the page. */
 const LIMITS = [200, 1_000];
@@ -29,7 +29,7 @@ export function DiffTable({ first, load }: DiffTableProps) {
         step: step + 1,
       });
     } catch (error) {
-      tellError(`Cannot show more rows of ${table}`, error);
+      showError(`Cannot show more rows of ${table}`, error);
     }
     setIsBusy(false);
   };

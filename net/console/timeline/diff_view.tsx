@@ -21,13 +21,13 @@ export function DiffView({ database, options }: DiffViewProps) {
   if (error !== undefined) return <p role="alert">{messageOf(error)}</p>;
   if (diff === undefined) return <p class="quiet" role="status">Comparing…</p>;
   const { from, to, schema, tables } = diff;
-  const damaged = [...from.damagedFiles, ...to.damagedFiles];
+  const corrupt = [...from.damagedFiles, ...to.damagedFiles];
   const hidden = [schema, tables].reduce((sum, { length }) => sum + Math.max(0, length - SHOWN_MAX), 0);
   return (
     <div class="diff">
-      {damaged.length === 0 ? null : (
+      {corrupt.length === 0 ? null : (
         <p role="alert">
-          Changes may be missing, because files of the archive are damaged or gone: {damaged.join(", ")}
+          Changes may be missing, because files of the archive are damaged or gone: {corrupt.join(", ")}
         </p>
       )}
       {schema.length + tables.length > 0 ? null : <p>No differences in the schema or the rows.</p>}

@@ -8,11 +8,11 @@ const LENGTH_MAX = 64;
 /** A name for a further database that the token may create, such as `shop-undone-20261220-101500`; undefined: it may create none. */
 export function proposeName(me: Me, database: string, word: string, time: Date): string | undefined {
   const ending = `${word}-${formatTime(time).replace(/[-:]/g, "").replace(" ", "-")}`;
-  const wish = (room: number): string =>
-    `${database.slice(0, Math.max(0, room - ending.length - 1))}-${ending}`;
+  const tokenRequest = (space: number): string =>
+    `${database.slice(0, Math.max(0, space - ending.length - 1))}-${ending}`;
   const fitted = me.grants.map(({ database: pattern }) => pattern).filter((pattern) => pattern.includes("*"))
-    .map((pattern) => pattern.replace("*", wish(LENGTH_MAX - pattern.length)).replaceAll("*", ""));
-  return [wish(LENGTH_MAX), ...fitted].find((name) =>
+    .map((pattern) => pattern.replace("*", tokenRequest(LENGTH_MAX - pattern.length)).replaceAll("*", ""));
+  return [tokenRequest(LENGTH_MAX), ...fitted].find((name) =>
     name.length <= LENGTH_MAX && hasRight(me, "schema", name)
   );
 }

@@ -2,12 +2,12 @@ import type { Database, DatabaseInfo } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { AUTOMATIC_BYTES_MAX, formatSummary, summarize } from "./change_summary.ts";
-import { type Moment, toAsOf } from "./chosen_moment.ts";
+import { type PointInTime, toAsOf } from "./selected_time.ts";
 
 interface RollbackEffectsProps {
   readonly database: Database;
   readonly info: DatabaseInfo;
-  readonly moment: Moment;
+  readonly moment: PointInTime;
   /** True if the selected change is undone along with the later ones. */
   readonly isUndo: boolean;
 }

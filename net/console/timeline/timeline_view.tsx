@@ -7,8 +7,8 @@ import { go, usePlace } from "../place.ts";
 import { hasRight, type ViewProps } from "../session.ts";
 import { ChangeList, UntilForm } from "./change_list.tsx";
 import { isPending, openingChange, toEntries } from "./change_summary.ts";
-import { changeBefore, fromRest, type Moment, toRest } from "./chosen_moment.ts";
-import { MomentPanel } from "./moment_panel.tsx";
+import { changeBefore, fromRest, type PointInTime, toRest } from "./selected_time.ts";
+import { PointInTimePanel } from "./point_in_time_panel.tsx";
 import { useSummaries } from "./use_summaries.ts";
 import "./timeline.css";
 
@@ -43,7 +43,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
   const isFound = entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));
   const isSearching = rest.length === 0 && (history.isLoading || (progress.isComparing && !isFound));
   const show = (rest: readonly string[]) => go({ view: "timeline", database: name, rest });
-  const choose = (next: Moment | undefined) => show(toRest(next));
+  const choose = (next: PointInTime | undefined) => show(toRest(next));
   const lookBefore = (time: string | undefined) => {
     setUntil(time);
     history.reload();
@@ -66,14 +66,14 @@ function Timeline(props: ViewProps & { readonly name: string }) {
         )}
       </aside>
       {!isKnown ? null : (
-        <MomentPanel
+        <PointInTimePanel
           {...props}
           {...{ database, moment, isSearching }}
           info={info.value ?? undefined}
           before={moment && changeBefore(changes, moment)}
           onReplaced={() => {
             props.onDatabasesChanged();
-            props.onMomentChanged(undefined);
+            props.onPointInTimeChanged(undefined);
             lookBefore(undefined);
           }}
         />

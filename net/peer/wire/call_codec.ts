@@ -75,7 +75,7 @@ export function encodeFailure(id: number, error: ErrorRecord): EncodedFrame {
 }
 
 /** @throws WireError */
-export function decodeAnswer(frame: Frame): CallAnswer {
+export function decodeResponse(frame: Frame): CallAnswer {
   if (frame.kind === FrameKind.response) {
     const reader = new ControlReader(frame.control, "response");
     const id = reader.unsigned("id");

@@ -4,8 +4,8 @@ import type { ErrorRecord } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import {
   CALL_BODY_BYTES_MAX,
-  decodeAnswer,
   decodeRequest,
+  decodeResponse,
   encodeFailure,
   encodeRequest,
   encodeResponse,
@@ -35,9 +35,9 @@ Deno.test("encodeRequest() has room for the largest body allowed", () => {
   ok(frame.byteLength <= LIMITS.peerFrameBytesMax);
 });
 
-Deno.test("decodeAnswer() gives back responses and failures", () => {
+Deno.test("decodeResponse() gives back responses and failures", () => {
   const body = new Uint8Array([4]);
-  const response = decodeAnswer(receive(encodeResponse(3, body)));
+  const response = decodeResponse(receive(encodeResponse(3, body)));
   deepEqual(structuredClone(response), { id: 3, kind: "response", body });
   const errors: ErrorRecord[] = [
     { code: "no_quorum", message: "Cannot commit", details: {} },
@@ -54,7 +54,7 @@ Deno.test("decodeAnswer() gives back responses and failures", () => {
     },
   ];
   for (const error of errors) {
-    deepEqual(decodeAnswer(receive(encodeFailure(9, error))), { id: 9, kind: "failure", error });
+    deepEqual(decodeResponse(receive(encodeFailure(9, error))), { id: 9, kind: "failure", error });
   }
 });
 
@@ -64,22 +64,22 @@ Deno.test("encodeFailure() cuts texts and leaves out numbers that do not fit", (
     sqlite_code: -1,
     leader: "y".repeat(5_000),
   };
-  const answer = decodeAnswer(
+  const result = decodeResponse(
     receive(encodeFailure(1, { code: "internal", message: "z".repeat(100_000), details })),
   );
-  ok(answer.kind === "failure");
-  equal(answer.error.message.length, 16 * 1024);
-  deepEqual(answer.error.details, { leader: "y".repeat(1_024) });
+  ok(result.kind === "failure");
+  equal(result.error.message.length, 16 * 1024);
+  deepEqual(result.error.details, { leader: "y".repeat(1_024) });
 });
 
-Deno.test("decodeAnswer() takes an unknown code for an unknown fate", () => {
+Deno.test("decodeResponse() takes an unknown code for an unknown fate", () => {
   const control = encodeControl([1, "later_code", "text", null, null, null, null, null, null]);
-  const answer = decodeAnswer({ kind: FrameKind.failure, control, body: new Uint8Array(0) });
-  ok(answer.kind === "failure");
-  deepEqual([answer.error.code, answer.error.message], ["commit_unknown", "later_code: text"]);
+  const result = decodeResponse({ kind: FrameKind.failure, control, body: new Uint8Array(0) });
+  ok(result.kind === "failure");
+  deepEqual([result.error.code, result.error.message], ["commit_unknown", "later_code: text"]);
 });
 
-Deno.test("decodeRequest() and decodeAnswer() refuse what contradicts itself", () => {
+Deno.test("decodeRequest() and decodeResponse() refuse what contradicts itself", () => {
   const body = new Uint8Array(2);
   const request = encodeControl([1, "m", 3]);
   throws(
@@ -87,10 +87,10 @@ Deno.test("decodeRequest() and decodeAnswer() refuse what contradicts itself", (
     /its body has 2 bytes, not 3/,
   );
   throws(() => decodeRequest({ kind: FrameKind.response, control: request, body }), /frame kind is 33/);
-  throws(() => decodeAnswer({ kind: FrameKind.request, control: request, body }), /frame kind is 32/);
+  throws(() => decodeResponse({ kind: FrameKind.request, control: request, body }), /frame kind is 32/);
   const response = encodeControl([1, 1]);
   throws(
-    () => decodeAnswer({ kind: FrameKind.response, control: response, body }),
+    () => decodeResponse({ kind: FrameKind.response, control: response, body }),
     /its body has 2 bytes, not 1/,
   );
 });

@@ -19,15 +19,15 @@ import {
   decodeChallenge,
   decodeHello,
   decodeProof,
-  decodeRefusal,
+  decodeRejection,
   encodeAccept,
   encodeChallenge,
   encodeHello,
   encodeProof,
-  encodeRefusal,
+  encodeRejection,
   type Hello,
-  type Refusal,
-  type RefusalCode,
+  type Rejection,
+  type RejectionCode,
 } from "./hello.ts";
 import { type EncodedFrame, type Frame, FRAME_HEAD_BYTES, FRAME_REST_BYTES_MIN, FrameKind } from "./frame.ts";
 import { makeProof, proofsEqual } from "./proof.ts";
@@ -60,11 +60,11 @@ export interface ShownCertificate {
 }
 
 /** The opening failed for a reason worth telling. */
-export class HandshakeRefused extends Error {
+export class HandshakeRejected extends Error {
   override name = "HandshakeRefused";
 
   constructor(
-    readonly code: RefusalCode,
+    readonly code: RejectionCode,
     message: string,
     /** The other side refused and has said why; otherwise it must be told. */
     readonly byPeer: boolean,
@@ -74,7 +74,7 @@ export class HandshakeRefused extends Error {
 
   /** What to send before closing. */
   frame(): EncodedFrame {
-    return encodeRefusal({ code: this.code, text: this.message });
+    return encodeRejection({ code: this.code, text: this.message });
   }
 }
 
@@ -146,7 +146,7 @@ export class DiallerHandshake implements Handshake {
 
   onFrame(frame: Frame): HandshakeStep {
     return guarded(() => {
-      if (frame.kind === FrameKind.refuse) throw this.#refused(decodeRefusal(frame));
+      if (frame.kind === FrameKind.refuse) throw this.#rejected(decodeRejection(frame));
       return this.#challenged === undefined
         ? this.#onChallenge(frame)
         : this.#onAccept(frame, this.#challenged);
@@ -154,12 +154,12 @@ export class DiallerHandshake implements Handshake {
   }
 
   /** An older member cannot know why this one does not speak its version. */
-  #refused({ code, text }: Refusal): HandshakeRefused {
+  #rejected({ code, text }: Rejection): HandshakeRejected {
     const isStrict = code === "version" && this.#versions.min > SPOKEN_VERSIONS.min;
     const advice = isStrict
       ? "; if that member does not encrypt yet, upgrade it, or start this one with --allow-old-members until then"
       : "";
-    return refusedByPeer({ code, text: text + advice });
+    return rejectedByPeer({ code, text: text + advice });
   }
 
   #onChallenge(frame: Frame): HandshakeStep {
@@ -167,7 +167,7 @@ export class DiallerHandshake implements Handshake {
     const { secret } = this.#options;
     const { min, max } = this.#versions;
     if (challenge.version < min || challenge.version > max) {
-      throw refusal(
+      throw rejection(
         "version",
         `Cannot speak version ${challenge.version}: this member speaks ${min} to ${max}`,
       );
@@ -215,7 +215,7 @@ export class ListenerHandshake implements Handshake {
 
   onFrame(frame: Frame): HandshakeStep {
     return guarded(() => {
-      if (frame.kind === FrameKind.refuse) throw refusedByPeer(decodeRefusal(frame));
+      if (frame.kind === FrameKind.refuse) throw rejectedByPeer(decodeRejection(frame));
       return this.#hello === undefined ? this.#onHello(frame) : this.#onProof(frame, this.#hello);
     });
   }
@@ -231,7 +231,7 @@ export class ListenerHandshake implements Handshake {
       const advice = isOldMember
         ? "upgrade the other one, or start this one with --allow-old-members until then"
         : "upgrade the older one";
-      throw refusal(
+      throw rejection(
         "version",
         `Cannot speak versions ${min} to ${max}: this member speaks ${spoken.min} to ${spoken.max}; ${advice}`,
       );
@@ -254,7 +254,7 @@ export class ListenerHandshake implements Handshake {
     const { clusterId, nodeId, targetId, channel, nonce, raftAddress } = hello;
     if (channel === "join") {
       if (clusterId !== "" || nodeId !== 0) {
-        throw refusal(
+        throw rejection(
           "protocol",
           "Cannot join with a cluster id or node id: a member uses the other channels",
         );
@@ -264,7 +264,7 @@ export class ListenerHandshake implements Handshake {
       if (identity.nodeId === 0) throw new Error("Cannot open to a member: this node is none yet");
       checkIdentity(identity, { clusterId, nodeId: targetId });
       if (nodeId === 0 || nodeId === identity.nodeId) {
-        throw refusal("target", `Cannot accept node id ${nodeId}: it is not that of another member`);
+        throw rejection("target", `Cannot accept node id ${nodeId}: it is not that of another member`);
       }
     }
     const proof = makeProof(secret, "listener", [...this.#said, identityBytes(identity)]);
@@ -317,52 +317,52 @@ function guarded(step: () => HandshakeStep): HandshakeStep {
   try {
     return step();
   } catch (error) {
-    if (error instanceof WireError) throw refusal("protocol", error.message);
+    if (error instanceof WireError) throw rejection("protocol", error.message);
     throw error;
   }
 }
 
-function refusal(code: RefusalCode, message: string): HandshakeRefused {
-  return new HandshakeRefused(code, message, false);
+function rejection(code: RejectionCode, message: string): HandshakeRejected {
+  return new HandshakeRejected(code, message, false);
 }
 
-function refusedByPeer({ code, text }: Refusal): HandshakeRefused {
-  return new HandshakeRefused(code, text, true);
+function rejectedByPeer({ code, text }: Rejection): HandshakeRejected {
+  return new HandshakeRejected(code, text, true);
 }
 
 function checkSecretPresence(hasSecret: boolean, peerHasSecret: boolean): void {
   if (hasSecret && !peerHasSecret) {
-    throw refusal(
+    throw rejection(
       "secret",
       "Cannot open without a cluster secret: this member has one; give the other the same",
     );
   }
   if (!hasSecret && peerHasSecret) {
-    throw refusal("secret", "Cannot open with a cluster secret: this member has none; give it the same");
+    throw rejection("secret", "Cannot open with a cluster secret: this member has none; give it the same");
   }
 }
 
 function checkCertificate(certificate: ShownCertificate | undefined, peer: NodeId | undefined): void {
   const problem = certificate?.problem(peer);
   if (problem === undefined) return;
-  throw refusal("secret", `Cannot accept a certificate: ${problem}`);
+  throw rejection("secret", `Cannot accept a certificate: ${problem}`);
 }
 
-function otherSecret(): HandshakeRefused {
-  return refusal("secret", "Cannot verify the proof of the other side: the cluster secrets differ");
+function otherSecret(): HandshakeRejected {
+  return rejection("secret", "Cannot verify the proof of the other side: the cluster secrets differ");
 }
 
 /** @param meant whom the dialler wanted to reach */
 function checkIdentity(listener: Identity, meant: Identity): void {
   if (listener.clusterId !== meant.clusterId) {
-    throw refusal(
+    throw rejection(
       "cluster",
       `Cannot connect cluster ${meant.clusterId} to a member of cluster ${listener.clusterId}: check the addresses; ` +
         "if that cluster was made with walraft recover, start this node with an empty data folder and --join",
     );
   }
   if (listener.nodeId !== meant.nodeId) {
-    throw refusal("target", `Cannot reach member ${meant.nodeId} here: this is member ${listener.nodeId}`);
+    throw rejection("target", `Cannot reach member ${meant.nodeId} here: this is member ${listener.nodeId}`);
   }
 }
 

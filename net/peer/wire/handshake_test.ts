@@ -6,7 +6,7 @@ import {
   DiallerHandshake,
   type DiallerOptions,
   type Handshake,
-  HandshakeRefused,
+  HandshakeRejected,
   ListenerHandshake,
   type ListenerOptions,
   type Opening,
@@ -32,8 +32,8 @@ function receive(encoded: EncodedFrame): Frame {
 }
 
 interface Outcome {
-  dialler?: Opening | HandshakeRefused;
-  listener?: Opening | HandshakeRefused;
+  dialler?: Opening | HandshakeRejected;
+  listener?: Opening | HandshakeRejected;
 }
 
 /** Lets the two talk until both are done or one refuses, and tells the other one of the refusal. */
@@ -49,7 +49,7 @@ function talk(one: Handshake, two: Handshake): Outcome {
       frame = step.send;
       if (step.opening !== undefined) outcome[hearer] = step.opening;
     } catch (error) {
-      ok(error instanceof HandshakeRefused, String(error));
+      ok(error instanceof HandshakeRejected, String(error));
       outcome[hearer] = error;
       frame = error.byPeer ? undefined : error.frame();
     }
@@ -164,7 +164,7 @@ for (const { title, refusal, version = SPOKEN_VERSIONS.max, ...options } of MATR
       });
       return;
     }
-    ok(outcome.dialler instanceof HandshakeRefused && outcome.listener instanceof HandshakeRefused);
+    ok(outcome.dialler instanceof HandshakeRejected && outcome.listener instanceof HandshakeRejected);
     deepEqual([outcome.dialler.code, outcome.listener.code], [refusal, refusal]);
     // The dialler may know more than what it is told.
     ok(outcome.dialler.message.startsWith(outcome.listener.message), "both sides know the same reason");
@@ -188,12 +188,12 @@ const withSecret = { ...listener, secrets: ["s"] };
 
 Deno.test("a member that encrypts says what helps when an older one refuses it", () => {
   const { dialler: options = {}, listener: older = {} } = withOlder("listener");
-  const { dialler: refused } = talk(
+  const { dialler: rejected } = talk(
     new DiallerHandshake({ ...dialler, ...options }),
     new ListenerHandshake({ ...listener, ...older }),
   );
-  ok(refused instanceof HandshakeRefused);
-  ok(refused.message.endsWith("start this one with --allow-old-members until then"), refused.message);
+  ok(rejected instanceof HandshakeRejected);
+  ok(rejected.message.endsWith("start this one with --allow-old-members until then"), rejected.message);
 });
 
 Deno.test("DiallerHandshake does not take a listener that skips the proof", () => {
@@ -262,7 +262,7 @@ Deno.test("Handshake tells a stranger neither cluster id nor node id before it h
   } catch (error) {
     refusal = error;
   }
-  ok(refusal instanceof HandshakeRefused);
+  ok(refusal instanceof HandshakeRejected);
   for (const frame of [challenge, refusal.frame()]) {
     ok(!new TextDecoder().decode(frameBytes(frame)).includes("hidden-name"));
   }
@@ -281,7 +281,7 @@ Deno.test("Handshake answers any frame with a step or a refusal", () => {
       try {
         for (const value of frames) ok(side.onFrame(value).opening === undefined);
       } catch (error) {
-        ok(error instanceof HandshakeRefused, String(error));
+        ok(error instanceof HandshakeRejected, String(error));
       }
     }),
   );

@@ -14,7 +14,7 @@ export const PROOF_BYTES = 32;
 const CLUSTER_ID_LENGTH_MAX = 64;
 /** A host name has at most 253 characters. */
 const RAFT_ADDRESS_LENGTH_MAX = 300;
-const REFUSAL_TEXT_LENGTH_MAX = 512;
+const REJECTION_TEXT_LENGTH_MAX = 512;
 /** The longest frame of an opening: a refusal of 512 characters of up to four bytes. All a stranger can make us hold. */
 export const HELLO_FRAME_BYTES_MAX = 4 * 1024;
 
@@ -50,17 +50,17 @@ export interface Accept {
   readonly proof: Uint8Array;
 }
 
-export const REFUSAL_CODES = {
+export const REJECTION_CODES = {
   version: "No version of the protocol is spoken by both.",
   secret: "Only one side has a cluster secret, or they differ; or a certificate does not let its side in.",
   cluster: "The two belong to different clusters.",
   target: "The address is that of another member.",
   protocol: "The opening is malformed or out of order.",
 } as const;
-export type RefusalCode = keyof typeof REFUSAL_CODES;
+export type RejectionCode = keyof typeof REJECTION_CODES;
 
-export interface Refusal {
-  readonly code: RefusalCode;
+export interface Rejection {
+  readonly code: RejectionCode;
   readonly text: string;
 }
 
@@ -149,17 +149,17 @@ export function decodeAccept(frame: Frame): Accept {
   return accept;
 }
 
-export function encodeRefusal(refusal: Refusal): EncodedFrame {
-  const text = refusal.text.slice(0, REFUSAL_TEXT_LENGTH_MAX);
-  return encodeFrame(FrameKind.refuse, encodeControl([refusal.code, text]));
+export function encodeRejection(rejection: Rejection): EncodedFrame {
+  const text = rejection.text.slice(0, REJECTION_TEXT_LENGTH_MAX);
+  return encodeFrame(FrameKind.refuse, encodeControl([rejection.code, text]));
 }
 
 /** @throws WireError */
-export function decodeRefusal(frame: Frame): Refusal {
+export function decodeRejection(frame: Frame): Rejection {
   const reader = open(frame, FrameKind.refuse, "refusal");
   const code = reader.text("code", 32);
-  const text = reader.text("text", REFUSAL_TEXT_LENGTH_MAX);
-  return isRefusalCode(code) ? { code, text } : { code: "protocol", text: `${code}: ${text}` };
+  const text = reader.text("text", REJECTION_TEXT_LENGTH_MAX);
+  return isRejectionCode(code) ? { code, text } : { code: "protocol", text: `${code}: ${text}` };
 }
 
 function open(frame: Frame, kind: FrameKind, what: string): ControlReader {
@@ -182,6 +182,6 @@ function toChannel(name: string): Channel {
   return channel;
 }
 
-function isRefusalCode(code: string): code is RefusalCode {
-  return Object.hasOwn(REFUSAL_CODES, code);
+function isRejectionCode(code: string): code is RejectionCode {
+  return Object.hasOwn(REJECTION_CODES, code);
 }

@@ -13,13 +13,13 @@ const CIPHER = "chacha20-poly1305";
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 /** Sealing one piece takes 0.1 ms, and that is how long the main thread is held at once. */
-export const SEALED_PIECE_BYTES_MAX = 64 * 1024;
+export const SEALED_CHUNK_BYTES_MAX = 64 * 1024;
 const NO_FIELDS = encodeControl([]);
 /** All that is allocated before anything is known to come from a member. */
-const SEALED_FRAME_BYTES_MAX = SEALED_PIECE_BYTES_MAX + 64;
+const SEALED_FRAME_BYTES_MAX = SEALED_CHUNK_BYTES_MAX + 64;
 
 /** Both sides count the pieces: one that is not the next does not open. */
-class PieceNonce {
+class ChunkNonce {
   readonly #bytes = new Uint8Array(NONCE_BYTES);
   readonly #view = new DataView(this.#bytes.buffer);
   #count = 0n;
@@ -34,7 +34,7 @@ class PieceNonce {
 /** Seals what is written in one direction. */
 export class Sealer {
   readonly #key: Uint8Array;
-  readonly #nonce = new PieceNonce();
+  readonly #nonce = new ChunkNonce();
   /** As long as the longest piece so far: a new one for each would double the cost of sealing. */
   #buffer = new Uint8Array(0);
 
@@ -45,9 +45,9 @@ export class Sealer {
 
   /** Sealed pieces in the order they must be written. Each lasts until the next one is asked for. */
   *seal(bytes: Uint8Array): Generator<Uint8Array> {
-    for (let start = 0; start < bytes.byteLength; start += SEALED_PIECE_BYTES_MAX) {
+    for (let start = 0; start < bytes.byteLength; start += SEALED_CHUNK_BYTES_MAX) {
       const cipher = createCipheriv(CIPHER, this.#key, this.#nonce.next(), { authTagLength: TAG_BYTES });
-      const sealed = cipher.update(bytes.subarray(start, start + SEALED_PIECE_BYTES_MAX));
+      const sealed = cipher.update(bytes.subarray(start, start + SEALED_CHUNK_BYTES_MAX));
       cipher.final();
       const frame = encodeFrame(FrameKind.sealed, NO_FIELDS, [sealed, cipher.getAuthTag()]);
       if (frame.byteLength > this.#buffer.byteLength) this.#buffer = new Uint8Array(frame.byteLength);
@@ -59,8 +59,8 @@ export class Sealer {
 /** Reads like a `FrameReader` what a `Sealer` has written. */
 export class SealedReader {
   readonly #key: Uint8Array;
-  readonly #nonce = new PieceNonce();
-  readonly #pieces = new FrameReader(SEALED_FRAME_BYTES_MAX);
+  readonly #nonce = new ChunkNonce();
+  readonly #chunks = new FrameReader(SEALED_FRAME_BYTES_MAX);
   readonly #frames: FrameReader;
 
   constructor(key: Uint8Array, frameBytesMax: number) {
@@ -69,16 +69,16 @@ export class SealedReader {
   }
 
   get isMidFrame(): boolean {
-    return this.#pieces.isMidFrame || this.#frames.isMidFrame;
+    return this.#chunks.isMidFrame || this.#frames.isMidFrame;
   }
 
   space(): Uint8Array<ArrayBuffer> {
-    return this.#pieces.space();
+    return this.#chunks.space();
   }
 
   /** @throws WireError also for a piece that is not the next one of this connection */
   received(count: number): Frame[] {
-    return this.#pieces.received(count).flatMap((piece) => feed(this.#frames, this.#open(piece)));
+    return this.#chunks.received(count).flatMap((chunk) => feed(this.#frames, this.#open(chunk)));
   }
 
   #open({ kind, body }: Frame): Uint8Array {

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { feed, readFrames } from "./frame_reader.ts";
-import { SEALED_PIECE_BYTES_MAX, SealedReader, Sealer } from "./sealing.ts";
+import { SEALED_CHUNK_BYTES_MAX, SealedReader, Sealer } from "./sealing.ts";
 import { WireError } from "./wire_error.ts";
 
 const MAX = LIMITS.peerFrameBytesMax;
@@ -18,39 +18,39 @@ const plain = (frames: readonly Frame[]) =>
 
 /** All pieces at once: the sealer uses the bytes of each again for the next. */
 const sealed = (sealer: Sealer, bytes: Uint8Array) =>
-  Array.from(sealer.seal(bytes), (piece) => piece.slice());
+  Array.from(sealer.seal(bytes), (chunk) => chunk.slice());
 
 /** With the right checksum: anybody can compute it. */
 const sealedFrame = (body: Uint8Array) =>
   frameBytes(encodeFrame(FrameKind.sealed, new Uint8Array([0x90]), [body]));
 
 const open = (bytes: Uint8Array, chunkBytes?: number) => feed(new SealedReader(key, MAX), bytes, chunkBytes);
-const join = (pieces: readonly Uint8Array[]) => new Uint8Array(Buffer.concat(pieces));
+const join = (chunks: readonly Uint8Array[]) => new Uint8Array(Buffer.concat(chunks));
 
 Deno.test("SealedReader gives the frames that were sealed, however the bytes arrive", () => {
-  const written = join([frameOf(0, 1), frameOf(3 * SEALED_PIECE_BYTES_MAX, 2), frameOf(500, 3)]);
-  const pieces = sealed(new Sealer(key), written);
-  equal(pieces.length, 4);
+  const written = join([frameOf(0, 1), frameOf(3 * SEALED_CHUNK_BYTES_MAX, 2), frameOf(500, 3)]);
+  const chunks = sealed(new Sealer(key), written);
+  equal(chunks.length, 4);
   const expected = plain(readFrames(written, MAX));
   for (const chunkBytes of [1_000, 16_384, 65_536, 1_000_000]) {
-    deepEqual(plain(open(join(pieces), chunkBytes)), expected);
+    deepEqual(plain(open(join(chunks), chunkBytes)), expected);
   }
 });
 
 /** What somebody between two members can do to the sealed pieces from `at` on. */
-const HARMS: Readonly<Record<string, (pieces: Uint8Array[], at: number, offset: number) => void>> = {
-  "leave out": (pieces, at) => void pieces.splice(at, 1),
-  repeat: (pieces, at) => void pieces.splice(at, 0, pieces[at] as Uint8Array),
-  swap: (pieces, at) => void pieces.splice(at, 0, ...pieces.splice(at + 1, 1)),
-  cut: (pieces, at, offset) => void pieces.splice(at, 1, (pieces[at] as Uint8Array).subarray(0, offset)),
-  "seal with another key": (pieces, at) =>
-    void pieces.splice(at, 0, ...sealed(new Sealer(new Uint8Array(32)), frameOf(9, 9))),
-  "send unsealed": (pieces, at) => void pieces.splice(at, 0, frameOf(9, 9)),
-  change: (pieces, at, offset) => {
-    const [{ body }] = readFrames(pieces[at] as Uint8Array, MAX) as [Frame];
+const HARMS: Readonly<Record<string, (chunks: Uint8Array[], at: number, offset: number) => void>> = {
+  "leave out": (chunks, at) => void chunks.splice(at, 1),
+  repeat: (chunks, at) => void chunks.splice(at, 0, chunks[at] as Uint8Array),
+  swap: (chunks, at) => void chunks.splice(at, 0, ...chunks.splice(at + 1, 1)),
+  cut: (chunks, at, offset) => void chunks.splice(at, 1, (chunks[at] as Uint8Array).subarray(0, offset)),
+  "seal with another key": (chunks, at) =>
+    void chunks.splice(at, 0, ...sealed(new Sealer(new Uint8Array(32)), frameOf(9, 9))),
+  "send unsealed": (chunks, at) => void chunks.splice(at, 0, frameOf(9, 9)),
+  change: (chunks, at, offset) => {
+    const [{ body }] = readFrames(chunks[at] as Uint8Array, MAX) as [Frame];
     const place = offset % body.byteLength;
     body.set([(body[place] as number) ^ 1], place);
-    pieces.splice(at, 1, sealedFrame(body));
+    chunks.splice(at, 1, sealedFrame(body));
   },
 };
 
@@ -61,20 +61,20 @@ Deno.test("SealedReader takes nothing from the first piece on that somebody has 
     fc.property(sizes, harms, fc.nat(), fc.nat({ max: 30 }), (bodyBytes, harm, place, offset) => {
       const frames = bodyBytes.map(frameOf);
       const sealer = new Sealer(key);
-      const pieces = frames.flatMap((frame) => sealed(sealer, frame));
-      const at = place % (pieces.length - 1);
-      HARMS[harm]?.(pieces, at, offset);
+      const chunks = frames.flatMap((frame) => sealed(sealer, frame));
+      const at = place % (chunks.length - 1);
+      HARMS[harm]?.(chunks, at, offset);
       const reader = new SealedReader(key, MAX);
       const taken: Frame[] = [];
-      let refused = false;
+      let rejected = false;
       try {
-        for (const piece of pieces) taken.push(...feed(reader, piece));
+        for (const chunk of chunks) taken.push(...feed(reader, chunk));
       } catch (error) {
         ok(error instanceof WireError, String(error));
-        refused = true;
+        rejected = true;
       }
       // The missing rest of a piece that was cut may still come.
-      ok(refused || harm === "cut");
+      ok(rejected || harm === "cut");
       const untouched = frames.slice(0, harm === "repeat" ? at + 1 : at);
       deepEqual(plain(taken), plain(readFrames(join(untouched), MAX)));
     }),
@@ -91,7 +91,7 @@ Deno.test("SealedReader refuses bytes that nobody has sealed", () => {
 
 Deno.test("SealedReader allocates for one piece before it knows who has sent it", () => {
   const long = new DataView(new ArrayBuffer(8));
-  long.setUint32(0, SEALED_PIECE_BYTES_MAX + 1_000, true);
+  long.setUint32(0, SEALED_CHUNK_BYTES_MAX + 1_000, true);
   throws(() => open(new Uint8Array(long.buffer)), /the limit is 65/);
-  ok(SEALED_PIECE_BYTES_MAX < MAX);
+  ok(SEALED_CHUNK_BYTES_MAX < MAX);
 });

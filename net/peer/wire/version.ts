@@ -6,7 +6,7 @@
  * - 3: the nonces of the opening are public keys; with a cluster secret everything after it is sealed.
  *   Such a member finds idempotency keys under both names of their table (core/sql/writer/key_table.ts).
  * - 4: hello says where the dialler is reached. Members of older versions say so by a call (`introduce`).
- * - 5: such a member runs procedures, and knows the tables that they are stored in (core/group/own_tables/README.md).
+ * - 5: such a member runs procedures, and knows the tables that they are stored in (core/group/system_tables/README.md).
  * - 6: such a member reads the entries of rollbacks and branches (core/group/members/README.md).
  */
 export interface VersionRange {

@@ -5,7 +5,7 @@ import type { QueryRequest, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 import { withPlace } from "../../common/error_position.ts";
-import { type Answer, respond } from "./answer.ts";
+import { respond, type Result } from "./result.ts";
 import {
   CALL_VERSION,
   type CallStatement,
@@ -20,7 +20,7 @@ import { parametersOf } from "./parameters.ts";
 import { writeResponse } from "./response_codec.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 
-const ANSWER = { format: "dqlite_call", rowShape: "arrays" } as const;
+const RESPONSE = { format: "dqlite_call", rowShape: "arrays" } as const;
 
 /**
  * Whole calls, as over HTTP: any node takes them, and nothing of them stays on the connection. A transaction that was
@@ -37,35 +37,35 @@ export class CallRequests {
   }
 
   /** What dqlite says to a request it does not know is said to a version it could not speak, too. */
-  hello({ version }: HelloRequest): Answer {
+  hello({ version }: HelloRequest): Result {
     if (version < 1) throw new FailureError(FAILURE.requestTypeUnknown);
     this.#isGreeted = true;
     return respond({ kind: "greeting", version: version < CALL_VERSION ? version : CALL_VERSION });
   }
 
   /** @param signal stops it */
-  read(request: ReadRequest, signal: CancelSignal): Promise<Answer> {
-    return this.#answer([request.statement], async () => {
+  read(request: ReadRequest, signal: CancelSignal): Promise<Result> {
+    return this.#respond([request.statement], async () => {
       checkCall(request);
       const { database, timeoutMs } = request;
       const { sql, parameters } = toStatement(request.statement);
-      const query = { ...ANSWER, ...levelOf(request), database, sql, parameters, timeoutMs, signal };
+      const query = { ...RESPONSE, ...levelOf(request), database, sql, parameters, timeoutMs, signal };
       const { fields, index, ageMs } = await this.#node.query(query);
-      const refusal = this.#memory.answers.refusalOfQuery(fields.bytes.length);
-      if (refusal !== undefined) throw refusal;
+      const rejection = this.#memory.responses.queryRejection(fields.bytes.length);
+      if (rejection !== undefined) throw rejection;
       const head = { kind: "head", index, isReplayed: false, outcomes: 1 } as const;
       return withHead({ ...head, ageMs: ageMs === Infinity ? undefined : ageMs }, fields.bytes);
     });
   }
 
   /** Cannot be stopped: it may be in the log already. */
-  write(request: WriteRequest): Promise<Answer> {
-    return this.#answer(request.statements, async () => {
+  write(request: WriteRequest): Promise<Result> {
+    return this.#respond(request.statements, async () => {
       const { database, isBatch, idempotencyKey, timeoutMs, statements } = request;
       checkCall(request);
       checkWrite(request);
       const { fields, index, replayed } = await this.#node.write({
-        ...ANSWER,
+        ...RESPONSE,
         database,
         kind: isBatch ? "batch" : "execute",
         statements: statements.map(toStatement),
@@ -81,7 +81,7 @@ export class CallRequests {
   }
 
   /** Tells the whole error, where a Failure would have a code of SQLite only. */
-  async #answer(statements: readonly CallStatement[], call: () => Promise<Answer>): Promise<Answer> {
+  async #respond(statements: readonly CallStatement[], call: () => Promise<Result>): Promise<Result> {
     // A client that did not ask for calls is one of dqlite's, and hears what dqlite would say.
     if (!this.#isGreeted) throw new FailureError(FAILURE.requestTypeUnknown);
     try {
@@ -97,7 +97,7 @@ export class CallRequests {
   }
 }
 
-function withHead(head: HeadResponse, outcomes: Uint8Array): Answer {
+function withHead(head: HeadResponse, outcomes: Uint8Array): Result {
   const writer = new TupleWriter(outcomes.length + HEAD_BYTES);
   writeResponse(writer, head);
   writer.bytes(outcomes);
@@ -109,10 +109,10 @@ const HEAD_BYTES = 32;
 function toStatement({ sql, parameters, names }: CallStatement, index = 0): Statement {
   const { statementBytesMax, parametersPerStatementMax } = LIMITS;
   if (sql.length === 0 || sql.length > statementBytesMax) {
-    refuse(`statements[${index}].sql`, `must have 1 to ${statementBytesMax} characters`);
+    reject(`statements[${index}].sql`, `must have 1 to ${statementBytesMax} characters`);
   }
   if (parameters.values.length > parametersPerStatementMax) {
-    refuse(`statements[${index}].params`, `must have at most ${parametersPerStatementMax} items`);
+    reject(`statements[${index}].params`, `must have at most ${parametersPerStatementMax} items`);
   }
   const values = parametersOf(parameters);
   if (names === undefined) return { sql, parameters: values };
@@ -122,20 +122,20 @@ function toStatement({ sql, parameters, names }: CallStatement, index = 0): Stat
 
 function checkCall({ database, timeoutMs }: ReadRequest | WriteRequest): void {
   if (!DATABASE_NAME_PATTERN.test(database)) {
-    refuse("database", "must be 1 to 64 letters, digits, _ . or -, not starting with . or -");
+    reject("database", "must be 1 to 64 letters, digits, _ . or -, not starting with . or -");
   }
   if (timeoutMs < 1 || timeoutMs > LIMITS.requestMsMax) {
-    refuse("timeout_ms", `must be 1 to ${LIMITS.requestMsMax}`);
+    reject("timeout_ms", `must be 1 to ${LIMITS.requestMsMax}`);
   }
 }
 
 function checkWrite({ isBatch, statements, idempotencyKey }: WriteRequest): void {
   const countMax = isBatch ? LIMITS.statementsPerBatchMax : 1;
   if (statements.length < 1 || statements.length > countMax) {
-    refuse("statements", `must have ${countMax === 1 ? "one item" : `1 to ${countMax} items`}`);
+    reject("statements", `must have ${countMax === 1 ? "one item" : `1 to ${countMax} items`}`);
   }
   if (idempotencyKey.length > LIMITS.idempotencyKeyLengthMax) {
-    refuse("idempotency_key", `must have at most ${LIMITS.idempotencyKeyLengthMax} characters`);
+    reject("idempotency_key", `must have at most ${LIMITS.idempotencyKeyLengthMax} characters`);
   }
 }
 
@@ -155,6 +155,6 @@ function levelOf({ level, at }: ReadRequest): Pick<QueryRequest, "level" | "inde
   }
 }
 
-function refuse(field: string, rule: string): never {
+function reject(field: string, rule: string): never {
   throw new NodeError("bad_request", `Field "${field}" ${rule}`, { field });
 }

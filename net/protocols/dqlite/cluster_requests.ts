@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Cluster, ClusterStatus, MemberStatus, WantedRole } from "../../../core/service/cluster.ts";
 import type { Databases } from "../../../core/service/databases.ts";
-import { type Answer, EMPTY, respond } from "./answer.ts";
+import { EMPTY, respond, type Result } from "./result.ts";
 import { FailureError } from "./failure.ts";
 import { FailureCode } from "./failure_codes.ts";
 import { encodeFilesHeads } from "./files_head.ts";
@@ -38,7 +38,7 @@ export class ClusterRequests {
     this.#node = node;
   }
 
-  async leader(version: ProtocolVersion): Promise<Answer> {
+  async leader(version: ProtocolVersion): Promise<Result> {
     const { leaderId, members } = await this.#node.cluster();
     const leader = members.find(({ id }) => id === leaderId);
     const address = leader?.[ADDRESS_NAME] ?? "";
@@ -47,7 +47,7 @@ export class ClusterRequests {
   }
 
   /** Members that do not speak the protocol have no address that a client could use, and are left out. */
-  async cluster({ format }: ClusterRequest): Promise<Answer> {
+  async cluster({ format }: ClusterRequest): Promise<Result> {
     const { members } = await this.#node.cluster();
     const nodes = members.flatMap((member) => {
       const address = member[ADDRESS_NAME];
@@ -60,64 +60,64 @@ export class ClusterRequests {
    * A node of walraft adds itself, under an id it is given and in the role it was started with: to add it from outside
    * would need the address of its log, which is another. So a member that is there is added already, and nothing changes.
    */
-  async add({ nodeId, address }: AddRequest): Promise<Answer> {
+  async add({ nodeId, address }: AddRequest): Promise<Result> {
     const { members } = await this.#mustLead();
     const member = members.find((each) => each[ADDRESS_NAME] === address);
     if (member !== undefined && (nodeId === member.id || nodeId === 0)) return EMPTY;
     // A client that went on with the id it has in mind would speak of nobody, or of another member.
     if (member !== undefined) {
-      throw refusal(
+      throw rejection(
         `server address already in use: ${address} is member ${member.id}, an id that walraft gave it`,
       );
     }
-    if (members.some(({ id }) => id === nodeId)) throw refusal("server ID already in use");
-    throw refusal(
+    if (members.some(({ id }) => id === nodeId)) throw rejection("server ID already in use");
+    throw rejection(
       `cannot add ${address}: a walraft node adds itself and is given its id; ` +
         "start it with --join, and with --role spare to choose its role later",
     );
   }
 
   /** To a voter it is answered when the member has its vote. */
-  async assign({ nodeId, role }: AssignRequest): Promise<Answer> {
+  async assign({ nodeId, role }: AssignRequest): Promise<Result> {
     const { id, role: current } = findMember(await this.#mustLead(), nodeId, "Resource not found");
     const wanted = WANTED_ROLES[role];
-    if (wanted === (current === "leader" ? "voter" : current)) throw refusal("server role is not valid");
+    if (wanted === (current === "leader" ? "voter" : current)) throw rejection("server role is not valid");
     await this.#node.changeMember(id, { role: wanted }, TIMEOUT_MS);
     return EMPTY;
   }
 
-  async remove({ nodeId }: RemoveRequest): Promise<Answer> {
+  async remove({ nodeId }: RemoveRequest): Promise<Result> {
     const { id } = findMember(await this.#mustLead(), nodeId, "server ID is not valid");
     await this.#node.removeMember(id, TIMEOUT_MS);
     return EMPTY;
   }
 
-  async transfer({ nodeId }: TransferRequest): Promise<Answer> {
+  async transfer({ nodeId }: TransferRequest): Promise<Result> {
     const status = await this.#mustLead();
     if (nodeId === 0) {
       await this.#node.transferLeadership(undefined, TIMEOUT_MS);
       return EMPTY;
     }
     const { id, role } = findMember(status, nodeId, "server ID is not valid");
-    if (role !== "voter") throw refusal("server ID is not valid");
+    if (role !== "voter") throw rejection("server ID is not valid");
     await this.#node.transferLeadership(id, TIMEOUT_MS);
     return EMPTY;
   }
 
   /** Asks nobody: clients look in this way whether a node is alive. */
-  describe(): Answer {
+  describe(): Result {
     return respond({ kind: "metadata", ...this.#node.traits() });
   }
 
   /** Of the node that is asked, as in dqlite; but the cluster knows it, and it outlives the process. */
-  async weight({ weight }: WeightRequest): Promise<Answer> {
+  async weight({ weight }: WeightRequest): Promise<Result> {
     const { nodeId } = await this.#node.cluster();
     await this.#node.changeMember(nodeId, { weight }, TIMEOUT_MS);
     return EMPTY;
   }
 
   /** The database as one file at one moment, and a WAL of no bytes, as dqlite since 1.18.3. */
-  async dump({ name }: DumpRequest): Promise<Answer> {
+  async dump({ name }: DumpRequest): Promise<Result> {
     const { bytes, chunks } = await this.#node.backup(name, TIMEOUT_MS);
     return { kind: "stream", chunks: dumpChunks(name, bytes, chunks) };
   }
@@ -148,10 +148,10 @@ function roleOf({ role }: MemberStatus): Role {
 
 function findMember({ members }: ClusterStatus, nodeId: Unsigned, message: string): MemberStatus {
   const member = members.find(({ id }) => id === nodeId);
-  if (member === undefined) throw refusal(message);
+  if (member === undefined) throw rejection(message);
   return member;
 }
 
-function refusal(message: string): FailureError {
+function rejection(message: string): FailureError {
   return new FailureError({ code: FailureCode.error, message });
 }

@@ -1,7 +1,7 @@
 /** Members and roles as dqlite's clients ask for them, of whole nodes over simulated disks and network. */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
-import type { Answer } from "./answer.ts";
+import type { Result } from "./result.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
 import { FailureError } from "./failure.ts";
 import { failureOf } from "./failure_codes.ts";
@@ -27,14 +27,14 @@ class Wire {
     return new ClusterRequests(this.cluster.node(id));
   }
 
-  async body(asked: Promise<Answer> | Answer): Promise<Response> {
-    const answer = await this.cluster.finish(Promise.resolve(asked));
-    if (answer.kind !== "response") throw new Error(`Answered with ${answer.kind}`);
-    return answer.response;
+  async body(asked: Promise<Result> | Result): Promise<Response> {
+    const result = await this.cluster.finish(Promise.resolve(asked));
+    if (result.kind !== "response") throw new Error(`Answered with ${result.kind}`);
+    return result.response;
   }
 
-  async done(answer: Promise<Answer>): Promise<void> {
-    await this.cluster.finish(answer);
+  async done(result: Promise<Result>): Promise<void> {
+    await this.cluster.finish(result);
   }
 
   async roles(): Promise<string[]> {
@@ -44,9 +44,9 @@ class Wire {
   }
 
   /** Code and text of the Failure. */
-  async failure(answer: Promise<Answer>): Promise<string> {
+  async failure(result: Promise<Result>): Promise<string> {
     const failures: string[] = [];
-    await rejects(this.cluster.finish(answer), (error) => {
+    await rejects(this.cluster.finish(result), (error) => {
       const { code, message } = failureOf(error);
       failures.push(`${code} ${message}`);
       return true;
@@ -120,7 +120,7 @@ Deno.test("Weight and Describe are about the node that is asked, outlive it, and
   strictEqual((await cluster.finish(cluster.node(2).cluster())).leaderId, 3);
   // Members without the protocol cannot be named to its clients, and those without a vote cannot lead.
   deepStrictEqual(await wire.body(wire.at(2).leader("one")), { kind: "node", nodeId: 0, address: "" });
-  const refused = wire.at(3).transfer({ kind: "transfer", nodeId: 4 });
-  await rejects(cluster.finish(refused), FailureError);
+  const rejected = wire.at(3).transfer({ kind: "transfer", nodeId: 4 });
+  await rejects(cluster.finish(rejected), FailureError);
   await cluster.close();
 });

@@ -5,7 +5,7 @@ import { type MessageStream, SendError } from "../../common/tcp/message_stream.t
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
-import type { Answer } from "./answer.ts";
+import type { Result } from "./result.ts";
 import { Dispatcher, type DispatcherDeps } from "./dispatcher.ts";
 import { FailureError } from "./failure.ts";
 import { failureOf } from "./failure_codes.ts";
@@ -57,10 +57,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 
   protected override async serve(frame: Frame, signal: CancelSignal): Promise<boolean> {
-    this.mustHaveRoom();
+    this.requireFreeSpace();
     this.#dispatcher ??= await this.#open(this.#version!);
     const found = this.#dispatcher.answer(decodeRequest(frame), signal);
-    return await this.#answer(found instanceof Promise ? await found : found, signal);
+    return await this.#respond(found instanceof Promise ? await found : found, signal);
   }
 
   protected override async refuse(error: unknown): Promise<boolean> {
@@ -91,20 +91,20 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 
   /** @throws SendError when the client is gone; anything else is what made the rest of the answer impossible */
-  #answer(answer: Answer, signal: CancelSignal): boolean | Promise<boolean> {
-    switch (answer.kind) {
+  #respond(result: Result, signal: CancelSignal): boolean | Promise<boolean> {
+    switch (result.kind) {
       case "response":
-        return this.#write(answer.response);
+        return this.#write(result.response);
       case "messages":
-        return this.send(answer.bytes.length, messagesOf(answer.bytes, signal)).then(() => true);
+        return this.send(result.bytes.length, messagesOf(result.bytes, signal)).then(() => true);
       case "stream":
-        return this.#sendStream(answer);
+        return this.#sendStream(result);
       case "close":
         return false;
     }
   }
 
-  async #sendStream({ chunks }: Extract<Answer, { kind: "stream" }>): Promise<boolean> {
+  async #sendStream({ chunks }: Extract<Result, { kind: "stream" }>): Promise<boolean> {
     try {
       for await (const chunk of chunks) await this.stream.write(chunk);
     } catch (error) {

@@ -1,7 +1,7 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
-import { type Answer, EMPTY, respond } from "./answer.ts";
+import { EMPTY, respond, type Result } from "./result.ts";
 import { CallRequests } from "./call_requests.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
 import { FailureError } from "./failure.ts";
@@ -38,7 +38,7 @@ export class Dispatcher {
    * @param signal aborts when the client interrupts or leaves
    * @throws whatever `failureOf` knows to turn into a Failure
    */
-  answer(request: Request, signal: CancelSignal): Answer | Promise<Answer> {
+  answer(request: Request, signal: CancelSignal): Result | Promise<Result> {
     switch (request.kind) {
       case "leader":
         return this.#cluster.leader(this.#version);

@@ -40,7 +40,7 @@ export const FailureCode = {
 } as const;
 
 /** After these go-dqlite gives up the connection and the statement is sent again, unseen by the program. */
-const REPEATED_CODES: ReadonlySet<number> = new Set([
+const RETRIED_CODES: ReadonlySet<number> = new Set([
   0,
   FailureCode.notFound,
   // Not leader and leadership lost, today and before 2020. SQLite itself now uses 8202 and 8458 for other errors.
@@ -59,7 +59,7 @@ export const FAILURE = {
   describeFormatUnknown: { code: FailureCode.protocol, message: "bad format version" },
   roleUnknown: { code: FailureCode.malformed, message: "unrecognized role" },
   parametersTooMany: { code: FailureCode.range, message: "column index out of range" },
-  parametersRefused: { code: FailureCode.error, message: "bind parameters" },
+  parametersRejected: { code: FailureCode.error, message: "bind parameters" },
   /** dqlite's 0 would make go-dqlite send the text again twice and say "bad connection". */
   statementEmpty: { code: FailureCode.error, message: "empty statement" },
   statementTail: { code: FailureCode.error, message: "nonempty statement tail" },
@@ -138,7 +138,7 @@ export function failureOf(error: unknown): Failure {
   if (error instanceof FailureError) return error.failure;
   if (error instanceof MessageError) return { code: FailureCode.malformed, message: error.message };
   if (error instanceof TupleError) {
-    if (error.reason === "type") return FAILURE.parametersRefused;
+    if (error.reason === "type") return FAILURE.parametersRejected;
     return { code: FailureCode.malformed, message: error.message };
   }
   return failureOfRecord(toErrorRecord(error));
@@ -159,12 +159,12 @@ export function failureOfRecord({ code, message, details }: ErrorRecord): Failur
 /** SQLite's code as it is, unless go-dqlite would read something else from it; then its primary code, or `fallback`. */
 function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   if (!Number.isSafeInteger(sqliteCode) || sqliteCode < 0) return fallback;
-  if (!REPEATED_CODES.has(sqliteCode)) return sqliteCode;
+  if (!RETRIED_CODES.has(sqliteCode)) return sqliteCode;
   const primaryCode = sqliteCode & 0xff;
-  return REPEATED_CODES.has(primaryCode) ? fallback : primaryCode;
+  return RETRIED_CODES.has(primaryCode) ? fallback : primaryCode;
 }
 
 /** Whether go-dqlite sends the statement again without telling the program when it hears `code`. */
-export function isRepeatedByClients(code: number): boolean {
-  return REPEATED_CODES.has(code);
+export function isRetriedByClients(code: number): boolean {
+  return RETRIED_CODES.has(code);
 }

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { ERROR_CODES, type ErrorCode, NodeError } from "../../../core/base/errors.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { FailureError } from "./failure.ts";
-import { FAILURE, FailureCode, failureOf, isRepeatedByClients } from "./failure_codes.ts";
+import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
 
 const CODES = Object.keys(ERROR_CODES) as ErrorCode[];
 /** All that go-dqlite turns into a broken connection, after which a statement is sent again (promise 5). */
@@ -38,8 +38,8 @@ Deno.test("failureOf() lets clients repeat only what the list calls safe: promis
   for (const code of ["not_leader", "no_leader", "stopping"] as const) {
     equal(failureOf(new NodeError(code, "Cannot")).code, FailureCode.notLeader);
   }
-  for (const code of REPEATED) ok(isRepeatedByClients(code));
-  ok(!isRepeatedByClients(FailureCode.commitUnknown));
+  for (const code of REPEATED) ok(isRetriedByClients(code));
+  ok(!isRetriedByClients(FailureCode.commitUnknown));
 });
 
 Deno.test("failureOf() gives SQLite's code and SQLite's words", () => {

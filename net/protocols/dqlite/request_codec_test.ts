@@ -162,22 +162,22 @@ Deno.test("decodeRequest() refuses calls with anything that has no meaning", () 
     copy[offset] = value;
     return copy;
   };
-  const refuses = (given: Uint8Array, reason: RegExp) =>
+  const mustReject = (given: Uint8Array, reason: RegExp) =>
     throws(() => decodeRequest({ type: RequestType.read, schema: 0, body: given }), (error) => {
       ok(error instanceof TupleError, String(error));
       match(error.message, reason);
       return true;
     });
   equal(decodeRequest({ type: RequestType.read, schema: 0, body }).kind, "read");
-  refuses(spoiled(0, 6), /no such level/);
-  refuses(spoiled(15, 1), /beyond 2\^53/);
+  mustReject(spoiled(0, 6), /no such level/);
+  mustReject(spoiled(15, 1), /beyond 2\^53/);
   // 16 database, 24 count and flags, 32 text, 40 header, 48 value.
-  refuses(spoiled(26, 1), /more than the bytes left/);
-  refuses(spoiled(28, 4), /4 has no meaning/);
-  refuses(spoiled(28, 2), /there is none before it/);
-  refuses(spoiled(40, 9), /for rows only/);
-  refuses(spoiled(40, 0).fill(0xff, 40, 48), /end marker/);
-  refuses(new Uint8Array([...body, ...new Uint8Array(8)]), /8 bytes are left/);
+  mustReject(spoiled(26, 1), /more than the bytes left/);
+  mustReject(spoiled(28, 4), /4 has no meaning/);
+  mustReject(spoiled(28, 2), /there is none before it/);
+  mustReject(spoiled(40, 9), /for rows only/);
+  mustReject(spoiled(40, 0).fill(0xff, 40, 48), /end marker/);
+  mustReject(new Uint8Array([...body, ...new Uint8Array(8)]), /8 bytes are left/);
   throws(() => decodeRequest({ type: RequestType.read, schema: 1, body }), FailureError);
 });
 

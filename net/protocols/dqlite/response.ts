@@ -78,7 +78,7 @@ export interface ResultResponse {
   readonly lastInsertRowid: number | bigint;
   readonly changes: number;
 }
-/** To `query` and `query_sql`: one part of the result. `answer_writer.ts` makes parts. */
+/** To `query` and `query_sql`: one part of the result. `result_writer.ts` makes parts. */
 export interface RowsResponse {
   readonly kind: "rows";
   readonly columns: readonly string[];

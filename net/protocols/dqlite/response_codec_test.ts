@@ -139,7 +139,7 @@ Deno.test("decodeResponse() takes no outcome behind one whose rows are to follow
 
 Deno.test("decodeResponse() turns any frame into an answer or a TupleError", () => {
   const random = new SeededRandom(0x0a9e);
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < 20_000; round++) {
     const sample = SAMPLES[round % SAMPLES.length];
     ok(sample !== undefined);
@@ -156,10 +156,10 @@ Deno.test("decodeResponse() turns any frame into an answer or a TupleError", () 
       });
     } catch (error) {
       ok(error instanceof TupleError, String(error));
-      refused += 1;
+      rejected += 1;
     }
   }
-  ok(refused > 1_000 && refused < 19_000, `${refused} were refused`);
+  ok(rejected > 1_000 && rejected < 19_000, `${rejected} were refused`);
 });
 
 Deno.test("decodeResponse() refuses any random body with a TupleError", () => {

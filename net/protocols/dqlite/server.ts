@@ -60,7 +60,7 @@ export class DqliteServer implements DqliteConnectionDeps {
       asksClient: true,
       open: (socket) => {
         const frames = new FrameReader();
-        const stream = new MessageStream(socket, this.#limits, this.memory.strangers, frames);
+        const stream = new MessageStream(socket, this.#limits, this.memory.unauthenticated, frames);
         return new DqliteConnection(stream, frames, this, socket.clientName);
       },
       onAcceptFailed: (error) => this.#events.event("dqlite_accept_failed", { error: String(error) }),

@@ -7,10 +7,10 @@ import type { EncodedFields, SqlParameter, StatementOutcome } from "../../../cor
 import type { Tuple } from "./tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
 import { Session } from "../../server/service/session.ts";
-import { UNNAMED_COLUMN } from "./answer_writer.ts";
-import { type Answer, EMPTY, respond } from "./answer.ts";
+import { UNNAMED_COLUMN } from "./result_writer.ts";
+import { EMPTY, respond, type Result } from "./result.ts";
 import { FailureError } from "./failure.ts";
-import { FAILURE, FailureCode, failureOf, isRepeatedByClients } from "./failure_codes.ts";
+import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
 import { parametersOf } from "./parameters.ts";
 import type {
   ExecRequest,
@@ -49,34 +49,34 @@ export class SqlRequests {
     this.#createDatabases = createDatabases;
   }
 
-  async open({ name }: OpenRequest): Promise<Answer> {
+  async open({ name }: OpenRequest): Promise<Result> {
     this.#mustLead();
     if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
     // To open what is there needs no right to create.
     const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
-    const { answers, calls } = this.#memory;
-    this.#session = new Session(this.#node, name, { format: "dqlite", answers, calls });
+    const { responses, calls } = this.#memory;
+    this.#session = new Session(this.#node, name, { format: "dqlite", responses, calls });
     return respond({ kind: "database", databaseId: DATABASE_ID });
   }
 
-  async prepare({ schema, databaseId, sql }: PrepareRequest, signal: CancelSignal): Promise<Answer> {
+  async prepare({ schema, databaseId, sql }: PrepareRequest, signal: CancelSignal): Promise<Result> {
     const session = this.#sessionOf(databaseId);
     const { statement, hasTail } = onlyStatement(sql);
     if (hasTail && schema === 0) throw new FailureError(FAILURE.statementTail);
     const { parameters } = await session.describe(statement, signal);
-    const answer = {
+    const response = {
       kind: "statement",
       databaseId: DATABASE_ID,
       statementId: this.#statements.add(statement),
       parameterCount: parameters.length,
     } as const;
-    if (schema === 0) return respond(answer);
-    return respond({ ...answer, tailOffset: UTF8.encode(sql.slice(0, statement.end)).byteLength });
+    if (schema === 0) return respond(response);
+    return respond({ ...response, tailOffset: UTF8.encode(sql.slice(0, statement.end)).byteLength });
   }
 
-  finalize({ databaseId, statementId }: FinalizeRequest): Answer {
+  finalize({ databaseId, statementId }: FinalizeRequest): Result {
     if (this.#session === undefined || databaseId !== DATABASE_ID) {
       throw new FailureError(FAILURE.databaseNotOpen);
     }
@@ -84,20 +84,20 @@ export class SqlRequests {
     return EMPTY;
   }
 
-  exec(request: ExecRequest, signal: CancelSignal): Promise<Answer> {
+  exec(request: ExecRequest, signal: CancelSignal): Promise<Result> {
     const session = this.#sessionOf(request.databaseId);
     const statement = existing(this.#statements.get(request.statementId));
     mustTake([statement], request.parameters);
     return this.#runForResult(session, [statement], request.parameters, signal);
   }
 
-  execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Answer> {
+  execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Result> {
     const session = this.#sessionOf(databaseId);
     mustTake(statementsOf(sql), parameters);
     return this.#runForResult(session, statementsOf(sql), parameters, signal);
   }
 
-  query(request: QueryRequest, signal: CancelSignal): Answer | Promise<Answer> {
+  query(request: QueryRequest, signal: CancelSignal): Result | Promise<Result> {
     const session = this.#sessionOf(request.databaseId);
     const statement = existing(this.#statements.get(request.statementId));
     return this.#runForRows(session, statement, request.parameters, signal);
@@ -106,7 +106,7 @@ export class SqlRequests {
   querySql(
     { databaseId, sql, parameters }: QuerySqlRequest,
     signal: CancelSignal,
-  ): Answer | Promise<Answer> {
+  ): Result | Promise<Result> {
     const session = this.#sessionOf(databaseId);
     const { statement, hasTail } = onlyStatement(sql);
     if (hasTail) throw new FailureError(FAILURE.statementTail);
@@ -126,7 +126,7 @@ export class SqlRequests {
     statements: Iterable<StatementText>,
     tuple: Tuple,
     signal: CancelSignal,
-  ): Promise<Answer> {
+  ): Promise<Result> {
     const parameters = parametersOf(tuple);
     let changes = 0;
     let taken = 0;
@@ -136,7 +136,7 @@ export class SqlRequests {
       const own = parametersFor(statement, parameters.slice(taken));
       taken += statement.parameterCount;
       const fields = await Promise.resolve(session.run(statement, own, signal)).catch((error) => {
-        throw hasCommitted ? notRepeatable(error) : error;
+        throw hasCommitted ? notRetryable(error) : error;
       });
       hasCommitted ||= statement.kind === "commit" ||
         (/^(?:write|call)$/.test(statement.kind) && session.isAutocommit);
@@ -153,12 +153,12 @@ export class SqlRequests {
     statement: StatementText,
     tuple: Tuple,
     signal: CancelSignal,
-  ): Answer | Promise<Answer> {
+  ): Result | Promise<Result> {
     const given = parametersOf(tuple);
     if (given.length > statement.parameterCount) throw new FailureError(FAILURE.parametersTooMany);
     const parameters = parametersFor(statement, given);
-    const answer = session.run(statement, parameters, signal);
-    return answer instanceof Promise ? answer.then(rowsOf) : rowsOf(answer);
+    const response = session.run(statement, parameters, signal);
+    return response instanceof Promise ? response.then(rowsOf) : rowsOf(response);
   }
 
   /** In the order of dqlite: who does not lead says so, whatever else is wrong. An open transaction knows by itself. */
@@ -179,15 +179,15 @@ export class SqlRequests {
 const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
 
 /** Statements without columns are answered with a result, too. */
-function rowsOf(fields: EncodedFields | undefined): Answer {
+function rowsOf(fields: EncodedFields | undefined): Result {
   if (fields !== undefined && fields.bytes.length > 0) return { kind: "messages", bytes: fields.bytes };
   return respond({ kind: "rows", columns: UNNAMED_COLUMN.map(({ name }) => name), rows: [], isLast: true });
 }
 
 /** A client that sends the whole text again would run a second time what is committed. */
-function notRepeatable(error: unknown): unknown {
+function notRetryable(error: unknown): unknown {
   const { code, message } = failureOf(error);
-  if (!isRepeatedByClients(code)) return error;
+  if (!isRetriedByClients(code)) return error;
   return new FailureError({
     code: FailureCode.commitUnknown,
     message: `${message}, after earlier statements of the text were committed`,
@@ -219,7 +219,7 @@ function parametersFor(
   { parameterCount }: StatementText,
   given: readonly SqlParameter[],
 ): readonly SqlParameter[] {
-  if (parameterCount > LIMITS.parametersPerStatementMax) throw new FailureError(FAILURE.parametersRefused);
+  if (parameterCount > LIMITS.parametersPerStatementMax) throw new FailureError(FAILURE.parametersRejected);
   if (given.length === parameterCount) return given;
   return Array.from({ length: parameterCount }, (_, index) => given[index] ?? null);
 }

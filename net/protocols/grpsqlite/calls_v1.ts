@@ -3,12 +3,12 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import { RecentMap } from "../../../core/base/recent_map.ts";
 import { TemporaryFile, TemporarySpace } from "../../../core/sql/temporary_file.ts";
 import type { Access } from "../../server/service/access.ts";
-import { isChecksumOf, mustBeSound } from "./checksum.ts";
+import { isChecksumOf, requireIntact } from "./checksum.ts";
 import { Client, type ClientDeps, databaseOf } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
-import type { AnswerV1, CALLS_V1, FileV1, RequestV1 } from "./messages_v1.ts";
+import type { CALLS_V1, FileV1, RequestV1, ResponseV1 } from "./messages_v1.ts";
 import { HEADER_BYTES, mustBeRange } from "./open_views.ts";
 import type { Calls } from "./service.ts";
 
@@ -18,7 +18,7 @@ const DATABASES_MAX = 8;
 const NOTHING = {};
 
 /** An index of one database. */
-interface Moment {
+interface PointInTime {
   readonly database: string;
   readonly index: LogIndex;
 }
@@ -28,9 +28,9 @@ class Process extends Client {
   /** Index of the last read, by database: requests for the size name none. Missing from opening to the first read. */
   readonly lastRead = new RecentMap<string, LogIndex>(DATABASES_MAX);
   /** The first transaction after opening asks for the size before it reads. */
-  sized: Moment | undefined;
+  sized: PointInTime | undefined;
   /** The page 1 that the process remembers, also from one lease to the next. */
-  firstPage: Moment | undefined;
+  firstPage: PointInTime | undefined;
   /** All temporary files in one: the client gives them no names. */
   temporary: TemporaryFile | undefined;
 
@@ -64,7 +64,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   /** A refusal would end the client's process, so a wrong token is refused when it opens a database. */
-  GetCapabilities({ clientToken }: RequestV1<"GetCapabilities">): Promise<AnswerV1<"GetCapabilities">> {
+  GetCapabilities({ clientToken }: RequestV1<"GetCapabilities">): Promise<ResponseV1<"GetCapabilities">> {
     return Promise.resolve({
       context: this.clients.newSession(clientToken),
       atomicBatch: true,
@@ -137,7 +137,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     const mount = process.mustHaveMount(file.leaseId);
     const { database } = mount;
     if (kindOf(file) !== "database" || file.database !== database) throw oneDatabase(file);
-    await mustBeSound(writes);
+    await requireIntact(writes);
     const { firstPage } = process;
     await mount.commit(firstPage?.database === database ? firstPage.index : 0, writes);
     process.firstPage = { database, index: mount.index };

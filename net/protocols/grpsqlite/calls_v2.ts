@@ -3,7 +3,7 @@ import type { LogIndex } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Access } from "../../server/service/access.ts";
 import { showCounter } from "./change_counter.ts";
-import { isChecksumOf, mustBeSound } from "./checksum.ts";
+import { isChecksumOf, requireIntact } from "./checksum.ts";
 import { Client, type ClientDeps, databaseOf } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
@@ -68,8 +68,10 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
     // SQLite reads the header when it opens a file. Its first transaction begins later, and shall see what is there then.
     const isOpening = offset === 0 && length === HEADER_BYTES;
-    const answer = { version: isOpening ? version : versionOf(index) };
-    return await isChecksumOf(checksum, data) ? { ...answer, checksumMatched: true } : { ...answer, data };
+    const response = { version: isOpening ? version : versionOf(index) };
+    return await isChecksumOf(checksum, data)
+      ? { ...response, checksumMatched: true }
+      : { ...response, data };
   }
 
   async GetFileSize({ file, version }: RequestV2<"GetFileSize">, caller: Caller) {
@@ -82,7 +84,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   async Commit({ file, writes }: RequestV2<"Commit">, caller: Caller) {
     const client = await this.clients.find(file.session, caller);
     const mount = client.mustHaveMount(file.lease);
-    await mustBeSound(writes);
+    await requireIntact(writes);
     if (mount.isNextOf(writes)) await mount.commit(mount.index, writes);
     else await this.#mustBeThere(client, file, writes);
     return { version: versionOf(mount.index) };

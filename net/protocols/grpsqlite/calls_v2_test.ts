@@ -26,8 +26,8 @@ class Program {
     const program = new Program(await NodeCluster.start(3));
     const { cluster } = program;
     await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
-    const wish = { clientToken: "", database: "main", readonly: false };
-    const { session, lease } = await cluster.finish(program.#calls.Open(wish, CALLER));
+    const tokenRequest = { clientToken: "", database: "main", readonly: false };
+    const { session, lease } = await cluster.finish(program.#calls.Open(tokenRequest, CALLER));
     program.#file = { session, lease, database: "main" };
     return program;
   }

@@ -11,7 +11,7 @@ export async function isChecksumOf(checksum: bigint, bytes: Uint8Array): Promise
 }
 
 /** @throws GrpcError */
-export async function mustBeSound(
+export async function requireIntact(
   writes: readonly { readonly data: Uint8Array; readonly checksum: bigint }[],
 ): Promise<void> {
   for (const { data, checksum } of writes) {

@@ -4,7 +4,7 @@ import { RecentMap } from "../../../core/base/recent_map.ts";
 import type { Pages } from "../../../core/service/pages.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { leaseLost, Mount } from "./mount.ts";
-import { type FileAtMoment, OpenViews } from "./open_views.ts";
+import { type FileAtPointInTime, OpenViews } from "./open_views.ts";
 import type { PageWriters } from "./page_writers.ts";
 
 /** Objects that all clients share. */
@@ -54,7 +54,7 @@ export class Client {
   }
 
   /** A client that has mounted the database to write sees its own last commit, others the moment that they name, or now. */
-  async view(database: string, lease: string, at: LogIndex | undefined): Promise<FileAtMoment> {
+  async view(database: string, lease: string, at: LogIndex | undefined): Promise<FileAtPointInTime> {
     const index = lease === "" ? at : await this.mustHaveMount(lease).settledIndex();
     return await this.#views.open(database, index);
   }

@@ -11,8 +11,8 @@ Deno.test("ClientTable: a client that was known is gone with its token", async (
   const { clock } = cluster.network;
   const access = openAccess(cluster.node(1), clock, "first");
   const grants = [{ database: "shop", right: "schema" }] as const;
-  const wish = { role: "client", grants, expiresMs: undefined, note: "" } as const;
-  const { id, token } = await cluster.finish(access.tokens.create(wish));
+  const tokenRequest = { role: "client", grants, expiresMs: undefined, note: "" } as const;
+  const { id, token } = await cluster.finish(access.tokens.create(tokenRequest));
   const writers = new PageWriters(cluster.node(1), access);
   const clients = new ClientTable(Client, { clock, writers }, access);
   const session = clients.newSession(token);
@@ -28,8 +28,8 @@ Deno.test("ClientTable: a token with many sessions does not evict the clients of
   const cluster = await NodeCluster.start(1);
   const { clock } = cluster.network;
   const access = openAccess(cluster.node(1), clock, "first");
-  const wish = { role: "client", grants: [], expiresMs: undefined, note: "" } as const;
-  const { token } = await cluster.finish(access.tokens.create(wish));
+  const tokenRequest = { role: "client", grants: [], expiresMs: undefined, note: "" } as const;
+  const { token } = await cluster.finish(access.tokens.create(tokenRequest));
   const clients = new ClientTable(
     Client,
     { clock, writers: new PageWriters(cluster.node(1), access) },

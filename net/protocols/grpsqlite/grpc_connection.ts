@@ -31,10 +31,10 @@ export interface Caller {
 }
 
 /** @throws anything: `toGrpcError` says what the client hears */
-export type AnswerCall = (path: string, message: Uint8Array, caller: Caller) => Promise<Uint8Array>;
+export type CallHandler = (path: string, message: Uint8Array, caller: Caller) => Promise<Uint8Array>;
 
 /** An answer on its way: the client says how much of its data it takes at a time. */
-interface Answer {
+interface Response {
   /** Frames before the data; empty when they are sent. */
   head: Uint8Array;
   readonly data: Uint8Array;
@@ -69,7 +69,7 @@ const OPENING = Buffer.concat([
 export class GrpcConnection implements ServedConnection {
   readonly #reader = new Http2Reader();
   readonly #stream: MessageStream<Http2Event>;
-  readonly #answer: AnswerCall;
+  readonly #respond: CallHandler;
   readonly #caller: Caller;
   readonly #memory: ClientMemory;
   /** Streams whose call is not answered yet. */
@@ -78,7 +78,7 @@ export class GrpcConnection implements ServedConnection {
   #servedCount = 0;
   /** Bytes of the requests of these calls. */
   #servedBytes = 0;
-  readonly #answers = new Map<number, Answer>();
+  readonly #responses = new Map<number, Response>();
   /** Bytes that the client takes: on all streams, on a new one, and beyond that on those that are open. */
   #window = WINDOW_BYTES_DEFAULT;
   #streamWindow = WINDOW_BYTES_DEFAULT;
@@ -87,10 +87,10 @@ export class GrpcConnection implements ServedConnection {
   /** The last call that is served; the client knows it from `drain` on. */
   #lastStreamId = Infinity;
 
-  constructor(socket: ByteStream, address: string, answer: AnswerCall, memory: ClientMemory) {
-    this.#stream = new MessageStream(socket, STREAM_LIMITS, memory.strangers, this.#reader);
+  constructor(socket: ByteStream, address: string, response: CallHandler, memory: ClientMemory) {
+    this.#stream = new MessageStream(socket, STREAM_LIMITS, memory.unauthenticated, this.#reader);
     this.#caller = { address, isAdmitted: false };
-    this.#answer = answer;
+    this.#respond = response;
     this.#memory = memory;
   }
 
@@ -135,7 +135,9 @@ export class GrpcConnection implements ServedConnection {
 
   expire(nowMs: Milliseconds): void {
     this.#stream.expire(nowMs);
-    for (const { taking } of this.#answers.values()) if (taking.hasPassed(nowMs)) return this.#stream.close();
+    for (const { taking } of this.#responses.values()) {
+      if (taking.hasPassed(nowMs)) return this.#stream.close();
+    }
   }
 
   async #take(event: Http2Event): Promise<void> {
@@ -156,10 +158,10 @@ export class GrpcConnection implements ServedConnection {
       case "settings":
         this.#streamWindow = event.windowBytes ?? this.#streamWindow;
         await this.#write(encodeFrame(FrameType.settings, Flag.acknowledges, 0, NOTHING));
-        return await this.#sendAnswers();
+        return await this.#sendResponses();
       case "window":
         this.#widen(event.streamId, event.bytes);
-        return await this.#sendAnswers();
+        return await this.#sendResponses();
       case "reset":
         return this.#forget(event.streamId);
       case "other":
@@ -176,8 +178,8 @@ export class GrpcConnection implements ServedConnection {
 
   #forget(streamId: number): void {
     this.#calls.delete(streamId);
-    this.#answers.get(streamId)?.over.resolve();
-    this.#answers.delete(streamId);
+    this.#responses.get(streamId)?.over.resolve();
+    this.#responses.delete(streamId);
     this.#streamWindows.delete(streamId);
   }
 
@@ -188,31 +190,31 @@ export class GrpcConnection implements ServedConnection {
     this.#servedCount++;
     this.#servedBytes += bytes;
     this.#calls.add(streamId);
-    const answer = await this.#answerTo(streamId, path, isTooMany ? undefined : body);
+    const response = await this.#responseTo(streamId, path, isTooMany ? undefined : body);
     if (this.#caller.isAdmitted) this.#stream.moveTo(this.#memory.requests);
-    const { answers } = this.#memory;
-    answers.bytes += answer.data.length;
+    const { responses } = this.#memory;
+    responses.bytes += response.data.length;
     // The client may have given up.
     if (this.#calls.has(streamId)) {
-      this.#answers.set(streamId, answer);
-      await this.#sendAnswers().catch(() => this.#stream.close());
-      await answer.over.promise;
+      this.#responses.set(streamId, response);
+      await this.#sendResponses().catch(() => this.#stream.close());
+      await response.over.promise;
     }
-    answers.bytes -= answer.data.length;
+    responses.bytes -= response.data.length;
     this.#servedCount--;
     this.#servedBytes -= bytes;
     this.#release();
     this.#closeIfDrained();
   }
 
-  async #answerTo(streamId: number, path: string, body: Uint8Array | undefined): Promise<Answer> {
+  async #responseTo(streamId: number, path: string, body: Uint8Array | undefined): Promise<Response> {
     try {
       if (body === undefined) throw tooMuch();
-      const refusal = this.#memory.answers.refusal();
-      if (refusal !== undefined) throw refusal;
-      const message = await this.#answer(path, messageOf(body), this.#caller);
+      const rejection = this.#memory.responses.refusal();
+      if (rejection !== undefined) throw rejection;
+      const message = await this.#respond(path, messageOf(body), this.#caller);
       const data = withPrefix(message);
-      return answerOf(encodeHeaders(streamId, HEAD, false), data, encodeHeaders(streamId, END, true));
+      return responseOf(encodeHeaders(streamId, HEAD, false), data, encodeHeaders(streamId, END, true));
     } catch (error) {
       const { status, message } = toGrpcError(error);
       // gRPC's percent-encoding: of the percent sign, and of all but the printable characters.
@@ -220,32 +222,32 @@ export class GrpcConnection implements ServedConnection {
         /[^\x20-\x24\x26-\x7e]+/g,
         encodeURIComponent,
       );
-      const refusal = [...HEADERS, ["grpc-status", String(status)], ["grpc-message", text]] as const;
-      const head = encodeHeaders(streamId, encodeHeaderBlock(refusal), true);
+      const rejection = [...HEADERS, ["grpc-status", String(status)], ["grpc-message", text]] as const;
+      const head = encodeHeaders(streamId, encodeHeaderBlock(rejection), true);
       // The client may still be sending.
       const end = body === undefined ? encodeFrame(FrameType.reset, 0, streamId, new Uint8Array(4)) : NOTHING;
-      return answerOf(head, NOTHING, end);
+      return responseOf(head, NOTHING, end);
     }
   }
 
   /** Sends as much of the answers as the client takes now. */
-  async #sendAnswers(): Promise<void> {
+  async #sendResponses(): Promise<void> {
     const frames: Uint8Array[] = [];
-    for (const [streamId, answer] of this.#answers) {
-      frames.push(answer.head);
-      answer.head = NOTHING;
-      const { data, end } = answer;
-      while (answer.sent < data.length) {
-        const room = this.#streamWindow + (this.#streamWindows.get(streamId) ?? 0) - answer.sent;
-        const bytes = Math.min(PAYLOAD_BYTES_MAX, this.#window, room);
+    for (const [streamId, response] of this.#responses) {
+      frames.push(response.head);
+      response.head = NOTHING;
+      const { data, end } = response;
+      while (response.sent < data.length) {
+        const space = this.#streamWindow + (this.#streamWindows.get(streamId) ?? 0) - response.sent;
+        const bytes = Math.min(PAYLOAD_BYTES_MAX, this.#window, space);
         if (bytes <= 0) break;
-        const payload = data.subarray(answer.sent, answer.sent + bytes);
+        const payload = data.subarray(response.sent, response.sent + bytes);
         frames.push(encodeFrame(FrameType.data, 0, streamId, payload));
-        answer.sent += payload.length;
-        answer.taking.set(LIMITS.responseWriteMsMax);
+        response.sent += payload.length;
+        response.taking.set(LIMITS.responseWriteMsMax);
         this.#window -= payload.length;
       }
-      if (answer.sent < data.length) continue;
+      if (response.sent < data.length) continue;
       frames.push(end);
       this.#forget(streamId);
     }
@@ -262,7 +264,7 @@ export class GrpcConnection implements ServedConnection {
   }
 }
 
-function answerOf(head: Uint8Array, data: Uint8Array, end: Uint8Array): Answer {
+function responseOf(head: Uint8Array, data: Uint8Array, end: Uint8Array): Response {
   const taking = new Deadline();
   taking.set(LIMITS.responseWriteMsMax);
   return { head, data, sent: 0, end, taking, over: Promise.withResolvers() };

@@ -3,7 +3,7 @@ import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
-import { type AnswerCall, GrpcConnection } from "./grpc_connection.ts";
+import { type CallHandler, GrpcConnection } from "./grpc_connection.ts";
 import {
   encodeFrame,
   encodeHeaderBlock,
@@ -25,7 +25,7 @@ class RawClient implements ByteStream {
   readonly frames: [type: number, streamId: number, length: number][] = [];
   readonly memory = Object.assign(new ClientMemory(), {
     requests: { bytes: 0, bytesMax: 100_000 },
-    strangers: { bytes: 0, bytesMax: 100_000 },
+    unauthenticated: { bytes: 0, bytesMax: 100_000 },
   });
   readonly connection: GrpcConnection;
   /** It reads what it is sent. */
@@ -34,8 +34,8 @@ class RawClient implements ByteStream {
   #sent = new Uint8Array(PREFACE);
   #wake = () => {};
 
-  constructor(answer: AnswerCall) {
-    this.connection = new GrpcConnection(this, "here", answer, this.memory);
+  constructor(response: CallHandler) {
+    this.connection = new GrpcConnection(this, "here", response, this.memory);
     void this.connection.run();
   }
 
@@ -134,7 +134,7 @@ Deno.test("GrpcConnection: a client that takes no answers holds few of them, and
   equal(client.isClosed, false);
   client.connection.expire(LIMITS.responseWriteMsMax);
   equal(client.isClosed, true);
-  equal(client.memory.strangers.bytes, 0);
+  equal(client.memory.unauthenticated.bytes, 0);
 });
 
 Deno.test("GrpcConnection: from a client that reads nothing, no endless calls are taken", async () => {
@@ -157,7 +157,7 @@ Deno.test("GrpcConnection: calls that never end all at once leave nothing in the
   await client.send(begin(1));
   for (let id = 1; id < 1_000; id += 2) await client.send(begin(id + 2), body(id));
   equal(client.connection.givesWay, false);
-  equal(client.memory.strangers.bytes, 0);
+  equal(client.memory.unauthenticated.bytes, 0);
   ok(client.memory.requests.bytes < 100, `${client.memory.requests.bytes}`);
   client.close();
 });

@@ -120,7 +120,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     }
     if (!this.#hasBegun) {
       if (part.some((byte, i) => byte !== PREFACE[i])) {
-        throw refused("it does not begin as HTTP/2 without TLS does");
+        throw rejected("it does not begin as HTTP/2 without TLS does");
       }
       this.#hasBegun = true;
       this.#expect(HEAD_BYTES);
@@ -128,7 +128,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     }
     const view = new DataView(part.buffer);
     const length = view.getUint32(0) >>> 8;
-    if (length > PAYLOAD_BYTES_MAX) throw refused(`a frame has ${length} bytes`);
+    if (length > PAYLOAD_BYTES_MAX) throw rejected(`a frame has ${length} bytes`);
     this.#head = { type: part[3]!, flags: part[4]!, streamId: view.getUint32(5) % 2 ** 31 };
     this.#expect(length);
     return undefined;
@@ -137,7 +137,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
   #takeFrame(frame: Frame): Http2Event | undefined {
     const { type, flags, streamId, payload } = frame;
     if ((this.#block !== undefined) !== (type === FrameType.continuation)) {
-      throw refused("headers are interrupted");
+      throw rejected("headers are interrupted");
     }
     switch (type) {
       case FrameType.headers:
@@ -165,12 +165,12 @@ export class Http2Reader implements MessageReader<Http2Event> {
   #joined({ flags, streamId, payload }: Frame): Frame {
     const begun = this.#block!;
     const length = begun.payload.length + payload.length;
-    if (streamId !== begun.streamId) throw refused("headers are interrupted");
+    if (streamId !== begun.streamId) throw rejected("headers are interrupted");
     if (++this.#continuationCount > CONTINUATIONS_MAX) {
-      throw refused("the headers of a call have too many frames");
+      throw rejected("the headers of a call have too many frames");
     }
     if (length > LIMITS.requestHeadBytesMax) {
-      throw refused(`the headers of a call have more than ${length} bytes`);
+      throw rejected(`the headers of a call have more than ${length} bytes`);
     }
     return { ...begun, flags: begun.flags | flags, payload: Buffer.concat([begun.payload, payload]) };
   }
@@ -183,7 +183,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     this.#continuationCount = 0;
     const headers = this.#decoder.decode(payload);
     if (streamId > this.lastStreamId) {
-      if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw refused("too many calls at once");
+      if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw rejected("too many calls at once");
       this.lastStreamId = streamId;
       // Pages of other sites can make a browser send anything else here.
       const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
@@ -232,7 +232,7 @@ function contentOf({ type, flags, payload }: Frame): Uint8Array {
   const isPadded = (flags & Flag.padded) !== 0;
   const start = (isPadded ? 1 : 0) + (type === FrameType.headers && (flags & Flag.hasPriority) !== 0 ? 5 : 0);
   const end = payload.length - (isPadded ? payload[0] ?? 0 : 0);
-  if (end < start) throw refused("a frame is shorter than its padding");
+  if (end < start) throw rejected("a frame is shorter than its padding");
   return payload.subarray(start, end);
 }
 
@@ -245,10 +245,10 @@ function windowOf(settings: Uint8Array): number | undefined {
 }
 
 function readUint32(bytes: Uint8Array, offset: number): number {
-  if (bytes.length < offset + 4) throw refused("a frame is too short");
+  if (bytes.length < offset + 4) throw rejected("a frame is too short");
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(offset);
 }
 
-function refused(reason: string): MessageError {
+function rejected(reason: string): MessageError {
   return new MessageError(`Cannot serve the connection: ${reason}`);
 }

@@ -91,7 +91,7 @@ Deno.test("Http2Reader refuses what would take too much memory, and what is not 
   deepStrictEqual(events, [{ kind: "call", streamId: 1, path: "/1", body: undefined }, { kind: "other" }]);
 
   const endless = encodeFrame(FrameType.continuation, 0, 1, new Uint8Array(16_384));
-  const refused: [string, Uint8Array[]][] = [
+  const rejected: [string, Uint8Array[]][] = [
     ["does not begin", [text("GET / HTTP/1.1\r\nhost: example\r\n\r\n")]],
     ["has 20000 bytes", [PREFACE, encodeFrame(FrameType.data, 0, 1, new Uint8Array(20_000))]],
     ["headers of a call", [
@@ -110,7 +110,7 @@ Deno.test("Http2Reader refuses what would take too much memory, and what is not 
     ["too short", [PREFACE, encodeFrame(FrameType.window, 0, 0, new Uint8Array(3))]],
     ["its padding", [PREFACE, path(1), data(1, Uint8Array.of(9, 0), padded)]],
   ];
-  for (const [message, frames] of refused) {
+  for (const [message, frames] of rejected) {
     throws(() => read(new Http2Reader(), 10_000, ...frames), (error) => {
       return error instanceof MessageError && error.message.includes(message);
     }, message);

@@ -49,6 +49,6 @@ export const CALLS_V1 = {
 } as const;
 
 export type RequestV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["request"]>;
-export type AnswerV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["answer"]>;
+export type ResponseV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["answer"]>;
 /** One file of one client. */
 export type FileV1 = MessageOf<typeof FILE>;

@@ -45,5 +45,5 @@ export const CALLS_V2 = {
 } as const;
 
 export type RequestV2<C extends keyof typeof CALLS_V2> = MessageOf<(typeof CALLS_V2)[C]["request"]>;
-export type AnswerV2<C extends keyof typeof CALLS_V2> = MessageOf<(typeof CALLS_V2)[C]["answer"]>;
+export type ResponseV2<C extends keyof typeof CALLS_V2> = MessageOf<(typeof CALLS_V2)[C]["answer"]>;
 export type LeaseV2 = MessageOf<typeof LEASE>;

@@ -3,7 +3,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { counterOf } from "./change_counter.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
-import type { FileWrite, PageWriters, WriterAnswer, WriterCall, WriterRequest } from "./page_writers.ts";
+import type { FileWrite, PageWriters, WriterCall, WriterRequest, WriterResponse } from "./page_writers.ts";
 
 /** Commits of one batch, each with another leader. A cluster that changes leaders more often than this has other problems. */
 const COMMITS_MAX = 3;
@@ -16,7 +16,7 @@ export class Mount {
   readonly lease: string;
   readonly #request: Pick<WriterRequest, "database" | "holder" | "principal">;
   readonly #writers: Pick<PageWriters, "ask">;
-  #writer: WriterAnswer;
+  #writer: WriterResponse;
   #index: LogIndex;
   /** What the client finds on page 1, and counts on from. */
   #counter: number;
@@ -28,7 +28,7 @@ export class Mount {
   constructor(
     request: Pick<WriterRequest, "database" | "holder" | "principal">,
     writers: Pick<PageWriters, "ask">,
-    writer: WriterAnswer,
+    writer: WriterResponse,
   ) {
     this.#request = request;
     this.#writers = writers;
@@ -94,12 +94,12 @@ export class Mount {
     for (let attempt = 1;; attempt++) {
       this.mustBeKept();
       const { member, id } = this.#writer;
-      let logged: WriterAnswer | undefined;
+      let logged: WriterResponse | undefined;
       try {
         logged = await this.#ask(member, "commit", { id, base, writes });
         await this.#ask(member, "settle", { id });
       } catch (error) {
-        if (attempt === COMMITS_MAX || isRefused(error)) throw error;
+        if (attempt === COMMITS_MAX || isRejected(error)) throw error;
         logged = await this.#recover(logged);
       }
       if (logged === undefined) continue;
@@ -149,7 +149,7 @@ export class Mount {
    * @param logged a commit that the last leader had in its log; the new one knows whether it counts
    * @returns the same if it does
    */
-  async #recover(logged?: WriterAnswer): Promise<WriterAnswer | undefined> {
+  async #recover(logged?: WriterResponse): Promise<WriterResponse | undefined> {
     this.mustBeKept();
     this.#writer = await this.#ask("leader", "open", { ...this.#request, id: this.#writer.id });
     const { index, term } = this.#writer;
@@ -165,7 +165,7 @@ export class Mount {
     kind: WriterCall,
     request: Partial<WriterRequest>,
     timeoutMs: Milliseconds = LIMITS.requestMsDefault,
-  ): Promise<WriterAnswer> {
+  ): Promise<WriterResponse> {
     try {
       return await this.#writers.ask(to, kind, request, timeoutMs);
     } catch (error) {
@@ -185,7 +185,7 @@ export function leaseLost(): GrpcError {
 }
 
 /** Whether the writer has refused the request, and goes on: another writer would refuse it as well. */
-function isRefused(error: unknown): boolean {
+function isRejected(error: unknown): boolean {
   return error instanceof NodeError && error.code !== "not_found" &&
     (error.code === "rate_limited" || ERROR_CODES[error.code].retry === "never");
 }

@@ -2,9 +2,9 @@ import { deepStrictEqual, equal, rejects } from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { GrpcStatus } from "./grpc_status.ts";
 import { Mount } from "./mount.ts";
-import type { WriterAnswer } from "./page_writers.ts";
+import type { WriterResponse } from "./page_writers.ts";
 
-type Step = readonly [kind: string, answer: Partial<WriterAnswer> | Error];
+type Step = readonly [kind: string, response: Partial<WriterResponse> | Error];
 
 const REQUEST = { database: "main", holder: "a test", principal: "" };
 const WRITES = [{ offset: 0, data: new Uint8Array(4_096) }];
@@ -16,11 +16,11 @@ const LOGGED: readonly Step[] = [...BEGUN, ["commit", { index: 7, term: 2 }], ["
 /** Commits once over a leader that answers so, step by step. */
 async function commitOver(steps: readonly Step[]): Promise<Mount> {
   const left = [...steps];
-  const ask = (_to: unknown, kind: string): Promise<WriterAnswer> => {
-    const [expected, answer] = left.shift()!;
+  const ask = (_to: unknown, kind: string): Promise<WriterResponse> => {
+    const [expected, response] = left.shift()!;
     equal(kind, expected);
-    if (answer instanceof Error) return Promise.reject(answer);
-    return Promise.resolve({ member: 1, id: "", index: 0, term: 0, pageSize: 4_096, ...answer });
+    if (response instanceof Error) return Promise.reject(response);
+    return Promise.resolve({ member: 1, id: "", index: 0, term: 0, pageSize: 4_096, ...response });
   };
   const mount = await Mount.open(REQUEST, { ask });
   await mount.commit(5, WRITES).finally(() => deepStrictEqual(left, []));
@@ -53,6 +53,6 @@ Deno.test("Mount: it does not come back when it was cancelled, or its database d
 });
 
 Deno.test("Mount: what is refused is not tried again", async () => {
-  const refusal = new NodeError("database_full", "Too large");
-  await rejects(commitOver([...BEGUN, ["commit", refusal]]), refusal);
+  const rejection = new NodeError("database_full", "Too large");
+  await rejects(commitOver([...BEGUN, ["commit", rejection]]), rejection);
 });

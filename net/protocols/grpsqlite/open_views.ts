@@ -10,7 +10,7 @@ export const HEADER_BYTES = 100;
 export const READ_BYTES_MAX = 65_536;
 
 /** One database at one moment, as bytes of a file. */
-export class FileAtMoment {
+export class FileAtPointInTime {
   readonly #view: PageView;
   /** Kept because each transaction begins with it. */
   #firstPage: Promise<Uint8Array> | undefined;
@@ -83,7 +83,7 @@ export class OpenViews {
   readonly #node: Pages;
   readonly #clock: Pick<Clock, "nowMs">;
   /** By database and index. Least recently used first. */
-  readonly #views = new Map<string, FileAtMoment>();
+  readonly #views = new Map<string, FileAtPointInTime>();
 
   constructor(node: Pages, clock: Pick<Clock, "nowMs">) {
     this.#node = node;
@@ -91,7 +91,7 @@ export class OpenViews {
   }
 
   /** @param at undefined: now */
-  async open(database: string, at?: LogIndex): Promise<FileAtMoment> {
+  async open(database: string, at?: LogIndex): Promise<FileAtPointInTime> {
     const known = at === undefined ? undefined : this.#use(database, at);
     if (known !== undefined) return known;
     const view = await this.#node.openPages(database, at, LIMITS.requestMsDefault);
@@ -100,13 +100,13 @@ export class OpenViews {
       view.close();
       return same;
     }
-    const opened = new FileAtMoment(view, this.#clock.nowMs());
+    const opened = new FileAtPointInTime(view, this.#clock.nowMs());
     this.#views.set(keyOf(database, view.index), opened);
     if (this.#views.size > LIMITS.pagesViewsOfClientMax) this.#closeWhere(() => true, 1);
     return opened;
   }
 
-  #use(database: string, index: LogIndex): FileAtMoment | undefined {
+  #use(database: string, index: LogIndex): FileAtPointInTime | undefined {
     const key = keyOf(database, index);
     const view = this.#views.get(key);
     if (view === undefined) return undefined;
@@ -124,7 +124,7 @@ export class OpenViews {
     this.#closeWhere(() => true, Infinity);
   }
 
-  #closeWhere(mayGo: (view: FileAtMoment) => boolean, countMax: number): void {
+  #closeWhere(mayGo: (view: FileAtPointInTime) => boolean, countMax: number): void {
     let count = 0;
     for (const [key, view] of this.#views) {
       if (count === countMax) return;

@@ -21,7 +21,7 @@ const REQUEST = {
   base: [6, "int"],
   writes: [7, [{ offset: [1, "int"], data: [2, "bytes"] }]],
 } as const;
-const ANSWER = {
+const RESPONSE = {
   member: [1, "int"],
   id: [2, "string"],
   index: [3, "int"],
@@ -30,7 +30,7 @@ const ANSWER = {
 } as const;
 
 const EMPTY = decodeMessage(REQUEST, new Uint8Array(0));
-const NOTHING = decodeMessage(ANSWER, new Uint8Array(0));
+const NOTHING = decodeMessage(RESPONSE, new Uint8Array(0));
 
 /** `commit` is answered when the leader has logged the pages, `settle` when a majority has them. */
 export type WriterCall = "open" | "commit" | "settle" | "renew" | "close";
@@ -38,7 +38,7 @@ export type WriterRequest = MessageOf<typeof REQUEST>;
 /** Bytes of the database file, whole pages. */
 export type FileWrite = WriterRequest["writes"][number];
 /** Which member has the writer, and the entry of the newest commit, or of the one that was asked for. */
-export type WriterAnswer = MessageOf<typeof ANSWER>;
+export type WriterResponse = MessageOf<typeof RESPONSE>;
 
 /**
  * Writers of mounted databases. A writer is at the leader and its client at any member, so members pass requests for it on, also to
@@ -53,9 +53,9 @@ export class PageWriters {
   constructor(node: Cluster, access: Access) {
     this.#node = node;
     this.#access = access;
-    node.answerPassed(PAGES, async (body, timeoutMs) => {
+    node.handleForwarded(PAGES, async (body, timeoutMs) => {
       const request = decodeMessage(REQUEST, body);
-      return encodeMessage(ANSWER, await this.#answer(request, timeoutMs));
+      return encodeMessage(RESPONSE, await this.#respond(request, timeoutMs));
     });
   }
 
@@ -64,16 +64,16 @@ export class PageWriters {
     kind: WriterCall,
     request: Partial<WriterRequest>,
     timeoutMs: Milliseconds,
-  ): Promise<WriterAnswer> {
+  ): Promise<WriterResponse> {
     // To put megabytes of pages into a message and take them out again would hold up everybody here.
     if (to === this.#node.nodeId) {
-      return { ...NOTHING, ...await this.#answer({ ...EMPTY, ...request, kind }, timeoutMs) };
+      return { ...NOTHING, ...await this.#respond({ ...EMPTY, ...request, kind }, timeoutMs) };
     }
     const body = encodeMessage(REQUEST, { ...request, kind });
-    return decodeMessage(ANSWER, await this.#node.passOn(to, { protocol: PAGES, body }, timeoutMs));
+    return decodeMessage(RESPONSE, await this.#node.forward(to, { protocol: PAGES, body }, timeoutMs));
   }
 
-  async #answer(request: WriterRequest, timeoutMs: Milliseconds): Promise<Partial<WriterAnswer>> {
+  async #respond(request: WriterRequest, timeoutMs: Milliseconds): Promise<Partial<WriterResponse>> {
     const { kind, id, base, writes } = request;
     if (kind === "open") return await this.#open(request, timeoutMs);
     const mount = this.#writers.get(id);
@@ -99,7 +99,7 @@ export class PageWriters {
     return { index, term };
   }
 
-  async #open(request: WriterRequest, timeoutMs: Milliseconds): Promise<WriterAnswer> {
+  async #open(request: WriterRequest, timeoutMs: Milliseconds): Promise<WriterResponse> {
     const { database, holder, principal, id } = request;
     this.#writers.get(id)?.writer.close();
     // Writers that have ended are kept as long as there is room: they know why, and their clients will ask.

@@ -6,7 +6,7 @@ import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
 import { Acceptor } from "../../common/tcp/acceptor.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
-import { type AnswerCall, GrpcConnection } from "./grpc_connection.ts";
+import { type CallHandler, GrpcConnection } from "./grpc_connection.ts";
 import { GrpcStatus, toGrpcError } from "./grpc_status.ts";
 import { Service } from "./service.ts";
 
@@ -34,7 +34,7 @@ export class PagesServer {
   ) {
     this.port = listener.addr.port;
     const service = this.#service = new Service(node, access, clock);
-    const answer: AnswerCall = async (path, message, caller) => {
+    const response: CallHandler = async (path, message, caller) => {
       try {
         return await service.answer(path, message, caller);
       } catch (error) {
@@ -49,9 +49,9 @@ export class PagesServer {
       connectionCountMax: limits.connectionCountMax,
       tls,
       alpn: "h2",
-      open: (socket, address) => new GrpcConnection(socket, address, answer, memory),
+      open: (socket, address) => new GrpcConnection(socket, address, response, memory),
       onAcceptFailed: (error) => events.event("pages_accept_failed", { error: String(error) }),
-      onSweep: (nowMs) => service.closeIdle(nowMs),
+      onTick: (nowMs) => service.closeIdle(nowMs),
     });
   }
 

@@ -32,10 +32,10 @@ export class Service {
 
   async answer(path: string, message: Uint8Array, caller: Caller): Promise<Uint8Array> {
     if (path.startsWith(SERVICE_V1)) {
-      return await answerCall(CALLS_V1, this.#v1, path.slice(SERVICE_V1.length), message, caller);
+      return await handleCall(CALLS_V1, this.#v1, path.slice(SERVICE_V1.length), message, caller);
     }
     if (path.startsWith(SERVICE_V2)) {
-      return await answerCall(CALLS_V2, this.#v2, path.slice(SERVICE_V2.length), message, caller);
+      return await handleCall(CALLS_V2, this.#v2, path.slice(SERVICE_V2.length), message, caller);
     }
     throw noCall(path);
   }
@@ -49,7 +49,7 @@ export class Service {
   }
 }
 
-async function answerCall<T extends CallTable>(
+async function handleCall<T extends CallTable>(
   table: T,
   calls: Calls<T>,
   name: string,

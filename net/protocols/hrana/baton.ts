@@ -60,10 +60,10 @@ export function readBaton(text: string): Baton | undefined {
   return { member, stream, sequence, isInTransaction: inTransaction === 1 };
 }
 
-const ANSWER_HEAD_BYTES = 200;
+const RESPONSE_HEAD_BYTES = 200;
 
 /** The baton that an answer begins with, which may be long; undefined where the stream is closed or there is none. */
-export function batonOf(answer: Uint8Array): string | undefined {
-  const head = new TextDecoder().decode(answer.subarray(0, ANSWER_HEAD_BYTES));
+export function batonOf(response: Uint8Array): string | undefined {
+  const head = new TextDecoder().decode(response.subarray(0, RESPONSE_HEAD_BYTES));
   return /^\{"baton":"([^"]*)"/.exec(head)?.[1];
 }

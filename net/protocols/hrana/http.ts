@@ -11,8 +11,8 @@ import {
   JSON_HEADER,
   TEXT_HEADER,
 } from "../../server/http/http_message.ts";
-import { mediaType } from "../../server/http/answer_encoding.ts";
-import { type BodyRoom, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
+import { mediaType } from "../../server/http/response_encoding.ts";
+import { type BodySpace, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
 import { decodeSegment } from "../../server/http/router.ts";
 import { type HranaError, toHranaError } from "./errors.ts";
 import {
@@ -22,7 +22,7 @@ import {
   PipelineRequest,
   StatementsRequest,
 } from "./messages.ts";
-import { writeCursorAnswer, writePipelineAnswer } from "./protobuf_answers.ts";
+import { writeCursorResponse, writePipelineResponse } from "./protobuf_responses.ts";
 import { readCursor, readPipeline } from "./protobuf_requests.ts";
 import { joinJson } from "./stream.ts";
 import type { Principal } from "../../common/principal.ts";
@@ -51,17 +51,17 @@ export class HranaHttp implements HttpExtension {
     this.#greeting = { status: 200, headers: [TEXT_HEADER], body };
   }
 
-  serve(request: HttpRequest, principal: Principal, room: BodyRoom): Promise<HttpResponse> | undefined {
+  serve(request: HttpRequest, principal: Principal, space: BodySpace): Promise<HttpResponse> | undefined {
     const { path, method } = request;
     const [, segment, endpoint] = PATH.exec(path) ?? [];
     if (endpoint !== undefined) {
       if (method === "POST" && endpoint.includes("/")) {
-        return this.#answer(request, room, principal, segment, endpoint);
+        return this.#respond(request, space, principal, segment, endpoint);
       }
       return method === "GET" && !endpoint.includes("/") ? Promise.resolve(this.#greeting) : undefined;
     }
     const base = method === "POST" ? BASE_PATH.exec(path) : null;
-    if (base !== null) return this.#answer(request, room, principal, base[1], "");
+    if (base !== null) return this.#respond(request, space, principal, base[1], "");
     if (!PATH_WITHOUT_SLASH.test(path)) return undefined;
     const text =
       "Cannot serve the request: the URL of a database ends with a slash, such as /v1/databases/main/";
@@ -97,9 +97,9 @@ export class HranaHttp implements HttpExtension {
     };
   }
 
-  async #answer(
+  async #respond(
     request: HttpRequest,
-    room: BodyRoom,
+    space: BodySpace,
     principal: Principal,
     segment: string | undefined,
     endpoint: string,
@@ -108,17 +108,17 @@ export class HranaHttp implements HttpExtension {
       const database = databaseOf(request, segment);
       const decode = PROTOBUF_REQUESTS[endpoint];
       const body = decode === undefined
-        ? await readValue(request, LIMITS.requestBodyBytesMax, room, VALUES)
-        : await readProtobuf(request, room, decode);
-      const answer = await this.#service.answer(
+        ? await readValue(request, LIMITS.requestBodyBytesMax, space, VALUES)
+        : await readProtobuf(request, space, decode);
+      const response = await this.#service.answer(
         { database, principal, ...toMessage(endpoint, body) },
         request.signal,
       );
-      if (decode !== undefined) return await protobufResponse(endpoint, joinJson(answer));
+      if (decode !== undefined) return await protobufResponse(endpoint, joinJson(response));
       return {
         status: 200,
         headers: [endpoint === "v3/cursor" ? TEXT_HEADER : JSON_HEADER],
-        body: utf8(answer),
+        body: utf8(response),
       };
     } catch (error) {
       return endpoint === "" ? failure(error, ({ message }) => ({ error: message })) : failure(error);
@@ -134,9 +134,13 @@ const PROTOBUF_REQUESTS: Readonly<Record<string, (bytes: Uint8Array) => unknown>
 const PROTOBUF = "application/x-protobuf";
 
 /** Pages can name this type only after asking, as they can that of JSON. */
-function readProtobuf(request: HttpRequest, room: BodyRoom, decode: (bytes: Uint8Array) => unknown): unknown {
+function readProtobuf(
+  request: HttpRequest,
+  space: BodySpace,
+  decode: (bytes: Uint8Array) => unknown,
+): unknown {
   const type = mediaType(request.headers.get("content-type"));
-  if (type === PROTOBUF) return readBody(request, LIMITS.requestBodyBytesMax, room, decode);
+  if (type === PROTOBUF) return readBody(request, LIMITS.requestBodyBytesMax, space, decode);
   throw new NodeError(
     "unsupported_media_type",
     `Cannot read a body of type ${type.slice(0, 100)}: send content-type: ${PROTOBUF}`,
@@ -146,8 +150,8 @@ function readProtobuf(request: HttpRequest, room: BodyRoom, decode: (bytes: Uint
 async function protobufResponse(endpoint: string, json: Uint8Array): Promise<HttpResponse> {
   const text = new TextDecoder().decode(json);
   const bytes = endpoint.endsWith("cursor")
-    ? await writeCursorAnswer(text.trimEnd().split("\n"))
-    : await writePipelineAnswer(text);
+    ? await writeCursorResponse(text.trimEnd().split("\n"))
+    : await writePipelineResponse(text);
   return { status: 200, headers: [`content-type: ${PROTOBUF}`], body: [bytes] };
 }
 

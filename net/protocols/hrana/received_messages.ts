@@ -8,7 +8,7 @@ const HELLO_FIRST: CloseReason = [
   1008,
   "Cannot take the message: it is too large to come before the answer to hello",
 ];
-const NO_ROOM: CloseReason = [
+const NO_SPACE: CloseReason = [
   1013,
   "Cannot take the message: too many large requests are under way; try again later",
 ];
@@ -24,18 +24,18 @@ export class ReceivedMessages {
 
   constructor(memory: ClientMemory) {
     this.#memory = memory;
-    this.#budget = memory.strangers;
+    this.#budget = memory.unauthenticated;
   }
 
   /** @returns why they are not taken; undefined: there is room for them */
   arrive(bytes: number): CloseReason | undefined {
     this.#hold(this.#heldBytes + bytes);
     // A stranger says hello, and nothing else.
-    const isStranger = this.#budget === this.#memory.strangers;
-    if (isStranger && this.#heldBytes > LIMITS.hranaHelloBytesMax) return HELLO_FIRST;
-    const hasRoom = this.#heldBytes <= LIMITS.connectionBufferBytes ||
+    const isUnauthenticated = this.#budget === this.#memory.unauthenticated;
+    if (isUnauthenticated && this.#heldBytes > LIMITS.hranaHelloBytesMax) return HELLO_FIRST;
+    const hasSpace = this.#heldBytes <= LIMITS.connectionBufferBytes ||
       this.#budget.bytes <= this.#budget.bytesMax;
-    return hasRoom ? undefined : NO_ROOM;
+    return hasSpace ? undefined : NO_SPACE;
   }
 
   /** The client has shown who it is. */

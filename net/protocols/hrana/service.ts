@@ -12,7 +12,7 @@ import { batonOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
-import { PassedStream } from "./passed_stream.ts";
+import { ForwardedStream } from "./forwarded_stream.ts";
 import { StreamTable } from "./stream_table.ts";
 
 /** A request over HTTP, on one database. */
@@ -36,7 +36,7 @@ export type HranaMessage =
 /** Name of the protocol, and of its answers' format. */
 export const HRANA = "hrana";
 /** A stream as a WebSocket asks it, here or at the leader. */
-export type SocketStream = Stream | PassedStream;
+export type SocketStream = Stream | ForwardedStream;
 const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, removeEventListener: () => {} };
 const UTF8 = new TextEncoder();
 
@@ -66,13 +66,13 @@ export class HranaService {
     this.#access = access;
     this.#createDatabases = createDatabases;
     this.#streams = new StreamTable(node.nodeId, clock, random);
-    node.answerPassed(HRANA, async (body) => {
+    node.handleForwarded(HRANA, async (body) => {
       const message = JSON.parse(new TextDecoder().decode(body)) as HranaMessage;
       const isNew = !("baton" in message.request) || message.request.baton === undefined;
       if (isNew && !node.runsHere("write")) {
         throw new NodeError("not_leader", "Cannot begin a stream: this node does not lead");
       }
-      return joinJson(await this.#answer(message, NEVER));
+      return joinJson(await this.#respond(message, NEVER));
     });
   }
 
@@ -81,12 +81,12 @@ export class HranaService {
     const baton = "baton" in message.request ? message.request.baton : undefined;
     const held = baton === undefined ? undefined : readBaton(baton);
     if (held === undefined || held.member === this.#node.nodeId) {
-      if (!this.#isForLeader(message, baton)) return await this.#answer(message, signal);
+      if (!this.#isForLeader(message, baton)) return await this.#respond(message, signal);
       const request = { ...message.request, baton: undefined };
-      return await this.#passOn("leader", { ...message, request } as HranaMessage, signal);
+      return await this.#forward("leader", { ...message, request } as HranaMessage, signal);
     }
     try {
-      return await this.#passOn(held.member, message, signal);
+      return await this.#forward(held.member, message, signal);
     } catch (error) {
       // The member itself says so of a baton that it does not take.
       if (!(error instanceof NodeError) || error.code === "bad_request") throw error;
@@ -106,10 +106,10 @@ export class HranaService {
     principal: Principal,
     stream?: SocketStream,
   ): Promise<SocketStream> {
-    if (stream instanceof PassedStream) return stream;
+    if (stream instanceof ForwardedStream) return stream;
     if (stream?.isUnused !== false && this.#needsLeader([request])) {
       await stream?.close();
-      return new PassedStream(this, database, principal);
+      return new ForwardedStream(this, database, principal);
     }
     if (stream === undefined) {
       stream = this.#open({ database, principal });
@@ -130,11 +130,11 @@ export class HranaService {
     return !node.runsHere("write") && !(node.runsHere("read") && onlyReads(requests));
   }
 
-  async #passOn(to: NodeId | "leader", message: HranaMessage, signal: CancelSignal): Promise<Json> {
+  async #forward(to: NodeId | "leader", message: HranaMessage, signal: CancelSignal): Promise<Json> {
     const passed = { protocol: HRANA, body: UTF8.encode(JSON.stringify(message)) };
-    const answer = await this.#node.passOn(to, passed, LIMITS.requestMsDefault);
-    if (signal.aborted) await this.#closePassed(message, answer);
-    return [answer];
+    const response = await this.#node.forward(to, passed, LIMITS.requestMsDefault);
+    if (signal.aborted) await this.#closePassed(message, response);
+    return [response];
   }
 
   /** Open transactions are rolled back. */
@@ -143,8 +143,8 @@ export class HranaService {
   }
 
   /** The member that holds the stream cannot know that the client is gone, who would come back with the baton. */
-  async #closePassed(message: HranaMessage, answer: Uint8Array): Promise<void> {
-    const baton = batonOf(answer);
+  async #closePassed(message: HranaMessage, response: Uint8Array): Promise<void> {
+    const baton = batonOf(response);
     if (baton === undefined) return;
     await this.answer(
       { ...message, kind: "pipeline", request: { baton, requests: [{ type: "close" }] } },
@@ -152,12 +152,12 @@ export class HranaService {
     );
   }
 
-  async #answer(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+  async #respond(message: HranaMessage, signal: CancelSignal): Promise<Json> {
     switch (message.kind) {
       case "pipeline": {
         const { requests, baton } = message.request;
         if (baton === undefined && requests.at(-1)?.type !== "close") {
-          this.#streams.mustHaveRoom(ownerOf(message));
+          this.#streams.requireFreeSpace(ownerOf(message));
         }
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
           const results: (string | Uint8Array)[] = [];
@@ -170,7 +170,7 @@ export class HranaService {
       }
       case "cursor": {
         const { batch, baton } = message.request;
-        if (baton === undefined) this.#streams.mustHaveRoom(ownerOf(message));
+        if (baton === undefined) this.#streams.requireFreeSpace(ownerOf(message));
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
           const entries = await stream.cursor(batch, signal);
           return ["{", ...await tail(), "}\n", ...entries];
@@ -225,8 +225,8 @@ export class HranaService {
 
   #open({ database, principal = ADMIN }: Pick<HranaMessage, "database" | "principal">): Stream {
     const node = this.#access.nodeFor(principal);
-    const { answers, calls } = this.memory;
-    const options = { format: HRANA, answers, calls, mayBeMissing: this.#createDatabases };
+    const { responses, calls } = this.memory;
+    const options = { format: HRANA, responses, calls, mayBeMissing: this.#createDatabases };
     return new Stream(new Session(node, database, options), this.memory);
   }
 }

@@ -22,11 +22,11 @@ Deno.test("HranaService: with too many streams open a new one is refused before 
   let principal: Principal = ADMIN;
   const ask = async (...requests: object[]): Promise<string> => {
     const request = PipelineRequest.parse({ requests });
-    const answer = service.answer(
+    const result = service.answer(
       { database: "main", kind: "pipeline", request, principal },
       new AbortController().signal,
     );
-    return new TextDecoder().decode(joinJson(await cluster.finish(answer)));
+    return new TextDecoder().decode(joinJson(await cluster.finish(result)));
   };
   const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
   await ask(execute("CREATE TABLE t (a)"), { type: "close" });
@@ -59,8 +59,8 @@ Deno.test("HranaService: any member serves a transaction that only reads, also w
     const steps = texts.map((sql) => ({ stmt: { sql } }));
     const request = PipelineRequest.parse({ baton, requests: [{ type: "batch", batch: { steps } }] });
     const message = { database: "main", kind: "pipeline", request } as const;
-    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
-    const text = new TextDecoder().decode(joinJson(answer));
+    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    const text = new TextDecoder().decode(joinJson(result));
     baton = JSON.parse(text).baton;
     return text;
   };
@@ -93,8 +93,8 @@ class TestClient {
   async ask(requests: object[]): Promise<string> {
     const request = PipelineRequest.parse({ baton: this.#baton, requests });
     const message = { database: "main", kind: "pipeline", request } as const;
-    const answer = await this.cluster.finish(this.service.answer(message, new AbortController().signal));
-    const text = new TextDecoder().decode(joinJson(answer));
+    const result = await this.cluster.finish(this.service.answer(message, new AbortController().signal));
+    const text = new TextDecoder().decode(joinJson(result));
     this.#baton = JSON.parse(text).baton;
     // It begins with the baton and the log index.
     return text.slice(text.indexOf('"results"'));
@@ -136,11 +136,11 @@ Deno.test("HranaService: a follower answers as the leader does, and many stateme
   ];
   const plainly = (service: HranaService, texts: string[]) => {
     const request = StatementsRequest.parse({ statements: texts });
-    const answer = service.answer(
+    const result = service.answer(
       { database: "main", kind: "statements", request },
       new AbortController().signal,
     );
-    return cluster.finish(answer.then((parts) => new TextDecoder().decode(joinJson(parts))));
+    return cluster.finish(result.then((parts) => new TextDecoder().decode(joinJson(parts))));
   };
   for (const texts of [many(select), [insert, ...many(select)]]) {
     equal(await plainly(services[1]!, texts), await plainly(services[0]!, texts));
@@ -157,17 +157,17 @@ Deno.test("HranaService: a follower answers as the leader does, and many stateme
   for (const [from, to] of [[1, 2], [2, 1]] as const) cluster.network.link(from, to).delayMs = delayMs;
   for (const [name, pipeline] of requests) {
     for (const ask of pipeline.length === 1 ? [overHttp, overSocket] : [overHttp]) {
-      const answers: string[] = [];
+      const responses: string[] = [];
       const spentMs: number[] = [];
       for (const service of services) {
         await cluster.finish(cluster.write(1, "DELETE FROM t"));
         const sinceMs = clock.nowMs();
-        answers.push(await ask(service, pipeline));
+        responses.push(await ask(service, pipeline));
         spentMs.push(clock.nowMs() - sinceMs);
       }
       const journeys = (spentMs[1]! - spentMs[0]!) / (2 * delayMs);
       ok(journeys < 1.5, `${name}: ${journeys} journeys to the leader`);
-      equal(answers[1], answers[0], name);
+      equal(responses[1], responses[0], name);
     }
   }
   for (const service of services) await cluster.finish(service.close());
@@ -215,9 +215,9 @@ Deno.test("HranaService: a client that leaves before the answer leaves no transa
     const steps = [{ stmt: { sql: "BEGIN IMMEDIATE" } }, insert];
     const request = PipelineRequest.parse({ requests: [{ type: "batch", batch: { steps } }] });
     const client = new AbortController();
-    const answer = service.answer({ database: "main", kind: "pipeline", request }, client.signal);
+    const result = service.answer({ database: "main", kind: "pipeline", request }, client.signal);
     client.abort();
-    await cluster.finish(answer.then(() => {}, () => {}));
+    await cluster.finish(result.then(() => {}, () => {}));
     const sinceMs = clock.nowMs();
     await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (2)"));
     ok(clock.nowMs() - sinceMs < 500, `the next write waited ${clock.nowMs() - sinceMs} ms`);
@@ -238,8 +238,8 @@ Deno.test("HranaService: what one request asks for has a bound, however many sta
   const ask = async (requests: object[]): Promise<string> => {
     const request = PipelineRequest.parse({ requests: [...requests, { type: "close" }] });
     const message = { database: "main", kind: "pipeline", request } as const;
-    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
-    return new TextDecoder().decode(joinJson(answer));
+    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(result));
   };
   for (const requests of [execute, [{ type: "batch", batch: { steps } }]]) {
     const text = await ask(requests);
@@ -247,7 +247,7 @@ Deno.test("HranaService: what one request asks for has a bound, however many sta
     equal(text.match(/"code":"RESULT_TOO_LARGE"/g)?.length, 2);
   }
   // Where others do not take their answers, long ones are refused, but none of a statement that has written.
-  service.memory.answers.bytes = LIMITS.responsesBytesMax / 2;
+  service.memory.responses.bytes = LIMITS.responsesBytesMax / 2;
   const long = "hex(zeroblob(100000))";
   const texts = [
     "CREATE TABLE t (a)",
@@ -255,9 +255,9 @@ Deno.test("HranaService: what one request asks for has a bound, however many sta
     `SELECT ${long}`,
     `INSERT INTO t VALUES (1) RETURNING ${long}`,
   ];
-  const answer = await ask(texts.map((sql) => ({ type: "execute", stmt: { sql } })));
+  const result = await ask(texts.map((sql) => ({ type: "execute", stmt: { sql } })));
   deepStrictEqual(
-    answer.match(/"type":"(?:ok|error)"/g),
+    result.match(/"type":"(?:ok|error)"/g),
     ["ok", "ok", "error", "ok", "ok"].map((type) => `"type":"${type}"`),
   );
   await cluster.finish(service.close());
@@ -272,8 +272,8 @@ Deno.test("HranaService: SQL that is stored behind the end of its stream is not 
   const store = { type: "store_sql", sql_id: 1, sql: "SELECT 1" };
   const request = PipelineRequest.parse({ requests: [store, { type: "close" }, store] });
   const message = { database: "main", kind: "pipeline", request } as const;
-  const answer = await cluster.finish(service.answer(message, new AbortController().signal));
-  deepStrictEqual(new TextDecoder().decode(joinJson(answer)).match(/"type":"(?:ok|error)"/g), [
+  const result = await cluster.finish(service.answer(message, new AbortController().signal));
+  deepStrictEqual(new TextDecoder().decode(joinJson(result)).match(/"type":"(?:ok|error)"/g), [
     '"type":"ok"',
     '"type":"ok"',
     '"type":"error"',
@@ -299,8 +299,8 @@ Deno.test("HranaService: a baton is of no use to another client, and stays good 
     const principal = { id: undefined, role: "client", grants } as const;
     const request = PipelineRequest.parse({ baton, requests: [{ type: "execute", stmt: { sql } }] });
     const message = { database, principal, kind: "pipeline", request } as const;
-    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
-    return new TextDecoder().decode(joinJson(answer));
+    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(result));
   };
   const { baton } = JSON.parse(await ask("shop", "BEGIN", null));
   await rejects(ask("blog", "SELECT 1", baton), { code: "bad_request" });
@@ -318,8 +318,8 @@ Deno.test("HranaService: a name that is not there stays so until something is wr
     const requests = [...texts.map((sql) => ({ type: "execute", stmt: { sql } })), { type: "close" }];
     const request = PipelineRequest.parse({ requests });
     const message = { database, principal, kind: "pipeline", request } as const;
-    const answer = await cluster.finish(service.answer(message, new AbortController().signal));
-    return new TextDecoder().decode(joinJson(answer));
+    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    return new TextDecoder().decode(joinJson(result));
   };
   const names = async () => (await cluster.finish(node.listDatabases())).map(({ name }) => name);
   const reader: Principal = { id: undefined, role: "client", grants: [{ database: "*", right: "read" }] };

@@ -4,12 +4,12 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
-import type { PendingAnswers } from "../../server/service/pending_answers.ts";
+import type { PendingResponses } from "../../server/service/pending_responses.ts";
 import { Session } from "../../server/service/session.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import { type HranaError, toHranaError } from "./errors.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
-import { StoredTexts } from "./stored_texts.ts";
+import { StoredSql } from "./stored_sql.ts";
 import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
 
 /** JSON in pieces: text, and rows as they were encoded where the SQL ran. */
@@ -18,25 +18,25 @@ export type Json = readonly (string | Uint8Array)[];
 /** A stream is a connection to one database: its requests run in order, one at a time. */
 export class Stream {
   readonly #session: Session;
-  readonly #pending: PendingAnswers;
-  readonly #texts: StoredTexts;
+  readonly #pending: PendingResponses;
+  readonly #texts: StoredSql;
   /** The ids of those that end a transaction. */
   readonly #endings = new Set<number>();
   isClosed = false;
   onClose: () => void = () => {};
   /** Answers to the request under way, which lie in memory until the last of them is there. */
-  answerBytes = 0;
+  responseBytes = 0;
 
   /** Statements of one request share its time and its answer. */
   beginRequest(): void {
-    this.answerBytes = 0;
+    this.responseBytes = 0;
     this.#session.beginRequest();
   }
 
   constructor(session: Session, memory: ClientMemory) {
     this.#session = session;
-    this.#pending = memory.answers;
-    this.#texts = new StoredTexts(memory);
+    this.#pending = memory.responses;
+    this.#texts = new StoredSql(memory);
   }
 
   /** See `Session.committedIndex`. */
@@ -56,13 +56,13 @@ export class Stream {
 
   /** Never rejects: a request that fails is answered so, and the next one runs. */
   async answer(request: StreamRequest, signal: CancelSignal): Promise<Json> {
-    const before = this.answerBytes;
-    const answer = await this.respond(request, signal).then(
+    const before = this.responseBytes;
+    const reply = await this.respond(request, signal).then(
       (response) => ['{"type":"ok","response":', ...response, "}"],
       (error) => [JSON.stringify({ type: "error", error: toHranaError(error) })],
     );
-    this.answerBytes = before + sizeOf(answer);
-    return answer;
+    this.responseBytes = before + sizeOf(reply);
+    return reply;
   }
 
   /** @throws NodeError */
@@ -106,8 +106,8 @@ export class Stream {
   /** Runs the steps whose conditions hold. Never rejects: errors are those of their steps. */
   async batch(batch: Batch, signal: CancelSignal): Promise<Json> {
     const steps = await this.#steps(batch, (stmt) => this.execute(stmt, signal));
-    const list = <T>(items: readonly T[], piece: (item: T) => Json): Json =>
-      items.flatMap((item, index) => index === 0 ? piece(item) : [",", ...piece(item)]);
+    const list = <T>(items: readonly T[], chunk: (item: T) => Json): Json =>
+      items.flatMap((item, index) => index === 0 ? chunk(item) : [",", ...chunk(item)]);
     return [
       '{"step_results":[',
       ...list(steps, ({ result }) => result ?? ["null"]),
@@ -148,15 +148,15 @@ export class Stream {
     const isTransaction = list.length > 1;
     const begin = texts.every(isQuery) ? "BEGIN TRANSACTION READONLY" : "BEGIN IMMEDIATE";
     if (isTransaction) await this.#session.run(onlyStatement(begin), [], signal);
-    const answers: (string | Uint8Array)[] = [];
+    const responses: (string | Uint8Array)[] = [];
     for (const stmt of list) {
       const fields = await this.#run(stmt, signal);
-      answers.push(answers.length === 0 ? "[" : ",", '{"results":{');
-      answers.push(hasRows(fields) ? fields.bytes : '"columns":[],"rows":[]');
-      answers.push(`,"rows_read":0,"rows_written":${fields.outcome?.changes ?? 0},"query_duration_ms":0}}`);
+      responses.push(responses.length === 0 ? "[" : ",", '{"results":{');
+      responses.push(hasRows(fields) ? fields.bytes : '"columns":[],"rows":[]');
+      responses.push(`,"rows_read":0,"rows_written":${fields.outcome?.changes ?? 0},"query_duration_ms":0}}`);
     }
     if (isTransaction) await this.#session.run(onlyStatement("COMMIT"), [], signal);
-    return [...answers, "]"];
+    return [...responses, "]"];
   }
 
   /** A step that was passed over has neither result nor error. */
@@ -171,28 +171,28 @@ export class Stream {
         (result) => ({ result }),
         (error) => ({ error: toHranaError(error) }),
       );
-      if ("error" in outcome) this.answerBytes += outcome.error.message.length;
+      if ("error" in outcome) this.responseBytes += outcome.error.message.length;
       outcomes.push(outcome);
     }
     return outcomes;
   }
 
   async #run(stmt: Stmt, signal: CancelSignal): Promise<EncodedFields> {
-    this.#mustHaveRoom();
+    this.#requireFreeSpace();
     const statement = onlyStatement(this.#textOf(stmt));
     const fields = await this.#session.run(statement, parametersOf(stmt), signal) ?? NOTHING;
-    const bytes = this.answerBytes + fields.bytes.length;
+    const bytes = this.responseBytes + fields.bytes.length;
     // What was written must not be denied.
-    const refusal = statement.kind === "read" ? this.#pending.refusalOfQuery(bytes) : undefined;
-    if (refusal !== undefined) throw refusal;
-    this.answerBytes = bytes;
+    const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
+    if (rejection !== undefined) throw rejection;
+    this.responseBytes = bytes;
     return fields;
   }
 
   /** To be asked before a statement runs: what it has done could not be taken back. @throws NodeError */
-  #mustHaveRoom(): void {
+  #requireFreeSpace(): void {
     const limit = { name: "resultBytesMax", value: LIMITS.resultBytesMax };
-    if (this.answerBytes <= limit.value) return;
+    if (this.responseBytes <= limit.value) return;
     throw new NodeError(
       "result_too_large",
       `Cannot run the statement: the answers to those before it have more than ${limit.value} bytes; send it in the next request`,
@@ -209,7 +209,7 @@ export class Stream {
   }
 
   async #describe(sql: string, signal: CancelSignal): Promise<object> {
-    this.#mustHaveRoom();
+    this.#requireFreeSpace();
     const { parameters, columns, isExplain, isReadOnly } = await this.#session.describe(
       onlyStatement(sql),
       signal,
@@ -316,12 +316,12 @@ function badRequest(message: string): NodeError {
 const UTF8 = new TextEncoder();
 
 export function joinJson(parts: Json): Uint8Array {
-  const pieces = parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
-  const bytes = new Uint8Array(sizeOf(pieces));
+  const chunks = parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
+  const bytes = new Uint8Array(sizeOf(chunks));
   let at = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.length;
+  for (const chunk of chunks) {
+    bytes.set(chunk, at);
+    at += chunk.length;
   }
   return bytes;
 }

@@ -5,7 +5,7 @@ import type { Clock, Random } from "../../../core/base/ports.ts";
 import { BatonSigner } from "./baton.ts";
 import type { Stream } from "./stream.ts";
 
-const SWEEP_MS = 1_000;
+const TICK_MS = 1_000;
 const KEY_BYTES = 32;
 
 interface Waiting {
@@ -22,7 +22,7 @@ export class StreamTable {
   readonly #signer: BatonSigner;
   readonly #waiting = new Map<number, Waiting>();
   #lastId: number;
-  #cancelSweep: (() => void) | undefined;
+  #cancelTick: (() => void) | undefined;
 
   constructor(member: NodeId, clock: Clock, random: Random) {
     this.#member = member;
@@ -38,7 +38,7 @@ export class StreamTable {
    *
    * @throws NodeError when too many wait for their clients
    */
-  mustHaveRoom(owner: string): void {
+  requireFreeSpace(owner: string): void {
     const free = LIMITS.hranaStreamsMax - this.#waiting.size;
     if (free > this.#waiting.size) return;
     const own = this.#waiting.values().reduce((count, each) => count + (each.owner === owner ? 1 : 0), 0);
@@ -57,7 +57,7 @@ export class StreamTable {
    * @throws NodeError when too many streams are open
    */
   attach(stream: Stream, owner: string): void {
-    this.mustHaveRoom(owner);
+    this.requireFreeSpace(owner);
     const id = ++this.#lastId;
     this.#waiting.set(id, { stream, sequence: 0, owner, expiresMs: Infinity });
     stream.onClose = () => this.#waiting.delete(id);
@@ -72,7 +72,7 @@ export class StreamTable {
       owner,
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
     });
-    this.#cancelSweep ??= this.#clock.after(SWEEP_MS, () => this.#sweep());
+    this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#sweep());
     const { isInTransaction } = stream;
     return this.#signer.sign({ member: this.#member, stream: id, sequence, isInTransaction }, owner);
   }
@@ -97,21 +97,21 @@ export class StreamTable {
   }
 
   async close(): Promise<void> {
-    this.#cancelSweep?.();
+    this.#cancelTick?.();
     const streams = [...this.#waiting.values()].map(({ stream }) => stream.close());
     this.#waiting.clear();
     await Promise.all(streams);
   }
 
   #sweep(): void {
-    this.#cancelSweep = undefined;
+    this.#cancelTick = undefined;
     const nowMs = this.#clock.nowMs();
     for (const [id, { stream, expiresMs }] of this.#waiting) {
       if (expiresMs > nowMs) continue;
       this.#waiting.delete(id);
       stream.close().catch(() => {});
     }
-    if (this.#waiting.size > 0) this.#cancelSweep = this.#clock.after(SWEEP_MS, () => this.#sweep());
+    if (this.#waiting.size > 0) this.#cancelTick = this.#clock.after(TICK_MS, () => this.#sweep());
   }
 }
 

@@ -19,9 +19,9 @@ const PING_MS = 30_000;
 class SocketStream extends Duplex {
   readonly #connection: UpgradedConnection;
   readonly #received: ReceivedMessages;
-  #isRefused = false;
+  #isRejected = false;
   /** Says Close with the reason. */
-  onRefused: (reason: CloseReason) => void = () => {};
+  onRejected: (reason: CloseReason) => void = () => {};
 
   constructor(connection: UpgradedConnection, received: ReceivedMessages) {
     super();
@@ -31,16 +31,16 @@ class SocketStream extends Duplex {
 
   override _read(): void {
     this.#connection.read().then((bytes) => {
-      const refusal = bytes === null ? undefined : this.#received.arrive(bytes.length);
-      if (refusal === undefined) this.push(bytes);
-      else this.#refuse(refusal);
+      const rejection = bytes === null ? undefined : this.#received.arrive(bytes.length);
+      if (rejection === undefined) this.push(bytes);
+      else this.#reject(rejection);
     }, (error) => this.destroy(error));
   }
 
   /** Nothing more is read: the rest of the message would be taken for the next one. */
-  #refuse(reason: CloseReason): void {
-    this.#isRefused = true;
-    this.onRefused(reason);
+  #reject(reason: CloseReason): void {
+    this.#isRejected = true;
+    this.onRejected(reason);
     this.end();
   }
 
@@ -50,7 +50,7 @@ class SocketStream extends Duplex {
 
   /** Both sides have said Close, or the handshake was refused: clients wait until the server closes (RFC 6455, 7.1.1). */
   override _final(done: (error?: Error) => void): void {
-    if (this.#isRefused) {
+    if (this.#isRejected) {
       this.#connection.linger().finally(() => this.destroy());
       return;
     }
@@ -84,7 +84,7 @@ export function acceptWebSocket(
   stream.on("error", () => {});
   const head = { method: request.method, url: request.path, headers: Object.fromEntries(request.headers) };
   server.handleUpgrade(head as never, stream as never, Buffer.alloc(0), (socket) => {
-    stream.onRefused = ([code, reason]) => socket.close(code, reason);
+    stream.onRejected = ([code, reason]) => socket.close(code, reason);
     const cancel = keepAlive(socket);
     const helloTimer = setTimeout(() => socket.terminate(), LIMITS.hranaHelloMsMax);
     socket.once("close", () => {

@@ -110,7 +110,7 @@ Deno.test("a client whose message finds no room hears why, though it is still se
     match(event.reason, reason);
   }
   await server.close();
-  deepStrictEqual([rooms.early.strangers.bytes, rooms.full.requests.bytes], [
+  deepStrictEqual([rooms.early.unauthenticated.bytes, rooms.full.requests.bytes], [
     0,
     rooms.full.requests.bytesMax,
   ]);
@@ -145,7 +145,7 @@ Deno.test("a client that leaves before it is admitted leaves nothing behind", as
   admitted.resolve(ADMIN);
   for (let turn = 0; turn < 20; turn++) await cluster.finish(setImmediate());
   equal(service.memory.kept.bytes, 0);
-  equal(service.memory.answers.bytes, 0);
+  equal(service.memory.responses.bytes, 0);
   await cluster.finish(service.close());
   await cluster.close();
 });

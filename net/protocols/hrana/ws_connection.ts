@@ -9,9 +9,9 @@ import type { HranaService, SocketStream } from "./service.ts";
 import type { AdmitClient } from "../../server/http/http_message.ts";
 import type { Principal } from "../../common/principal.ts";
 import { joinJson, type Json } from "./stream.ts";
-import { StoredTexts } from "./stored_texts.ts";
+import { StoredSql } from "./stored_sql.ts";
 import type { ReceivedMessages } from "./received_messages.ts";
-import { writeSocketAnswer, writeSocketResponse } from "./protobuf_answers.ts";
+import { writeSocketResponse, writeSocketResult } from "./protobuf_responses.ts";
 import { readSocketMessage } from "./protobuf_requests.ts";
 import { PROTOBUF_PROTOCOL, type WebSocket } from "./websocket.ts";
 
@@ -72,7 +72,7 @@ export class HranaConnection {
   /** From its hello on; rejects when its token is wrong or missing. */
   #client: Promise<Principal> | undefined;
   readonly #streams = new Map<number, OpenStream>();
-  readonly #texts: StoredTexts;
+  readonly #texts: StoredSql;
   readonly #cursors = new Map<number, OpenCursor>();
   readonly #gone = new AbortController();
   #waiting = 0;
@@ -88,7 +88,7 @@ export class HranaConnection {
     this.#isProtobuf = socket.protocol === PROTOBUF_PROTOCOL;
     this.#received = received;
     this.#service = service;
-    this.#texts = new StoredTexts(service.memory);
+    this.#texts = new StoredSql(service.memory);
     this.#database = database;
     this.#admit = admit;
     socket.on("message", (data) => this.#onMessage(data as Uint8Array));
@@ -101,14 +101,14 @@ export class HranaConnection {
       const message = validate(Message, this.#isProtobuf ? readSocketMessage(data) : decodeJsonBody(data));
       const { length } = data;
       this.#received.begin(length);
-      void this.#serve(message).catch(this.#refuse).finally(() => this.#received.end(length));
+      void this.#serve(message).catch(this.#reject).finally(() => this.#received.end(length));
     } catch (error) {
-      this.#refuse(error);
+      this.#reject(error);
     }
   }
 
   /** What breaks the protocol ends the connection: later messages would be taken for something else. */
-  readonly #refuse = (error: unknown): void => {
+  readonly #reject = (error: unknown): void => {
     this.#socket.close(POLICY_VIOLATION, toHranaError(error).message.slice(0, 100));
   };
 
@@ -117,7 +117,7 @@ export class HranaConnection {
     if (this.#client === undefined) {
       throw new NodeError("unauthorized", "Cannot serve the request: hello comes first");
     }
-    await this.#answer(message.request_id, message.request);
+    await this.#reply(message.request_id, message.request);
   }
 
   async #hello(token: string | undefined): Promise<void> {
@@ -130,7 +130,7 @@ export class HranaConnection {
     }
   }
 
-  async #answer(requestId: number, request: Request): Promise<void> {
+  async #reply(requestId: number, request: Request): Promise<void> {
     if (++this.#waiting >= LIMITS.hranaRequestsWaitingMax) this.#socket.pause();
     const json = await this.#respond(request).then(
       (response) => [`{"type":"response_ok","request_id":${requestId},"response":`, ...response, "}"],
@@ -142,14 +142,14 @@ export class HranaConnection {
     const message = this.#isProtobuf ? await writeSocketResponse(new TextDecoder().decode(bytes)) : bytes;
     const options = { binary: this.#isProtobuf };
     // One that the client does not read counts as waiting.
-    this.#service.memory.answers.bytes += bytes.length;
+    this.#service.memory.responses.bytes += bytes.length;
     if (!this.#gone.signal.aborted) await new Promise((done) => this.#socket.send(message, options, done));
-    this.#service.memory.answers.bytes -= bytes.length;
+    this.#service.memory.responses.bytes -= bytes.length;
     if (--this.#waiting < LIMITS.hranaRequestsWaitingMax) this.#socket.resume();
   }
 
   #encoded(json: string): string | Uint8Array {
-    return this.#isProtobuf ? writeSocketAnswer(json) : json;
+    return this.#isProtobuf ? writeSocketResult(json) : json;
   }
 
   async #respond(request: Request): Promise<Json> {
@@ -163,7 +163,7 @@ export class HranaConnection {
         if (this.#streams.has(request.stream_id)) {
           throw badRequest(`stream ${request.stream_id} is open already`);
         }
-        mustHaveRoom(this.#streams, LIMITS.hranaStreamsMax, "streams");
+        requireFreeSpace(this.#streams, LIMITS.hranaStreamsMax, "streams");
         this.#streams.set(request.stream_id, new OpenStream());
         break;
       case "close_stream":
@@ -176,7 +176,7 @@ export class HranaConnection {
         this.#texts.remove(request.sql_id);
         break;
       case "open_cursor":
-        mustHaveRoom(this.#cursors, LIMITS.hranaRequestsWaitingMax, "cursors");
+        requireFreeSpace(this.#cursors, LIMITS.hranaRequestsWaitingMax, "cursors");
         await this.#openCursor(request.cursor_id, request.stream_id, request.batch);
         break;
       case "fetch_cursor":
@@ -209,13 +209,13 @@ export class HranaConnection {
       if (this.#cursors.get(id) !== cursor) return;
       const text = new TextDecoder().decode(joinJson(lines));
       cursor.entries = text === "" ? [] : text.trimEnd().split("\n");
-      this.#service.memory.answers.bytes += cursor.bytes = text.length;
+      this.#service.memory.responses.bytes += cursor.bytes = text.length;
     });
     await cursor.opened;
   }
 
   #closeCursor(id: number): void {
-    this.#service.memory.answers.bytes -= this.#cursors.get(id)?.bytes ?? 0;
+    this.#service.memory.responses.bytes -= this.#cursors.get(id)?.bytes ?? 0;
     this.#cursors.delete(id);
   }
 
@@ -243,8 +243,8 @@ export class HranaConnection {
 
   /** For a request that will have an answer. */
   #stream(id: number): OpenStream {
-    const refusal = this.#service.memory.answers.refusal();
-    if (refusal !== undefined) throw refusal;
+    const rejection = this.#service.memory.responses.refusal();
+    if (rejection !== undefined) throw rejection;
     const stream = this.#streams.get(id);
     if (stream === undefined) throw badRequest(`stream ${id} is not open`);
     return stream;
@@ -290,7 +290,7 @@ export class HranaConnection {
   }
 }
 
-function mustHaveRoom(map: ReadonlyMap<unknown, unknown>, countMax: number, what: string): void {
+function requireFreeSpace(map: ReadonlyMap<unknown, unknown>, countMax: number, what: string): void {
   if (map.size >= countMax) throw badRequest(`the connection has ${countMax} ${what} already; close some`);
 }
 

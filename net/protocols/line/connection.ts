@@ -6,9 +6,9 @@ import type { Access } from "../../server/service/access.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 import { MessageError, type MessageStream } from "../../common/tcp/message_stream.ts";
 import { ServedMessages, type ServedMessagesDeps } from "../../common/tcp/served_messages.ts";
-import { type Answer, answerError, answerRequest } from "./answer.ts";
+import { errorResponse, handleRequest, type Result } from "./handle_request.ts";
 import { readRequest } from "./request.ts";
-import { RequestRefused, type RequestText } from "./request_reader.ts";
+import { RequestRejected, type RequestText } from "./request_reader.ts";
 
 export interface LineConnectionDeps extends ServedMessagesDeps {
   readonly access: Access;
@@ -31,15 +31,15 @@ export class LineConnection extends ServedMessages<RequestText> {
     const { access, memory } = this.#deps;
     const principal = await access.admit(bearerToken(text));
     this.admit();
-    this.mustHaveRoom();
-    const answer = await answerRequest(access.nodeFor(principal), readRequest(text), memory);
-    return await this.#answer(answer, asksToClose(text));
+    this.requireFreeSpace();
+    const response = await handleRequest(access.nodeFor(principal), readRequest(text), memory);
+    return await this.#respond(response, asksToClose(text));
   }
 
   protected override async refuse(error: unknown, text?: RequestText): Promise<boolean> {
     const format = text?.headers.get("format") === "json" ? "json" : "table";
-    return await this.#answer(
-      answerError(toNodeError(error), format),
+    return await this.#respond(
+      errorResponse(toNodeError(error), format),
       text === undefined || asksToClose(text),
     );
   }
@@ -49,7 +49,7 @@ export class LineConnection extends ServedMessages<RequestText> {
   }
 
   /** @returns whether the connection goes on */
-  async #answer({ lines, body }: Answer, closes: boolean): Promise<boolean> {
+  async #respond({ lines, body }: Result, closes: boolean): Promise<boolean> {
     const length = bodyLength(body);
     const last = [...(closes ? ["Connection: close"] : []), `Content-Length: ${length}`, "", ""];
     const head = Buffer.from([...lines, ...last].join("\r\n"));
@@ -65,7 +65,7 @@ function asksToClose({ headers }: RequestText): boolean {
 
 function toNodeError(error: unknown): NodeError {
   if (error instanceof NodeError) return error;
-  if (error instanceof RequestRefused) return new NodeError(error.code, error.message);
+  if (error instanceof RequestRejected) return new NodeError(error.code, error.message);
   if (error instanceof MessageError) return new NodeError("queue_full", error.message);
   return new NodeError("internal", "Cannot serve the request: see the log of the node");
 }

@@ -14,7 +14,7 @@ export interface RequestText {
 }
 
 /** Where the next request begins is not known, or whoever sent this means another protocol. */
-export class RequestRefused extends MessageError {
+export class RequestRejected extends MessageError {
   override name = "RequestRefused";
 
   constructor(readonly code: ErrorCode, reason: string, action = "read") {
@@ -58,7 +58,7 @@ export class RequestReader implements MessageReader<RequestText> {
   /** Refuses a request without its end: it may be the half of a DELETE. */
   end(): void {
     if (!this.isMidMessage) return;
-    throw new RequestRefused("bad_request", "it has no end; an empty line must follow it", "serve");
+    throw new RequestRejected("bad_request", "it has no end; an empty line must follow it", "serve");
   }
 
   push(chunk: Uint8Array, count: number = chunk.length): void {
@@ -99,7 +99,7 @@ export class RequestReader implements MessageReader<RequestText> {
     this.#mustBeginWithWord();
     const end = this.#findHeadEnd();
     if (this.#skipped + (end ?? this.#end - this.#start) > this.#bytesMax) {
-      throw new RequestRefused("body_too_large", `its headers are longer than ${this.#bytesMax} bytes`);
+      throw new RequestRejected("body_too_large", `its headers are longer than ${this.#bytesMax} bytes`);
     }
     if (end === undefined) return undefined;
     const lines = parseHead(this.#bytes.subarray(this.#start, this.#start + end));
@@ -166,22 +166,22 @@ function decode(bytes: Uint8Array): string {
   try {
     return UTF8.decode(bytes);
   } catch {
-    throw new RequestRefused("bad_request", "its headers are not UTF-8");
+    throw new RequestRejected("bad_request", "its headers are not UTF-8");
   }
 }
 
 function bodyLength(text: string | undefined, bytesMax: number): number {
   if (text === undefined) return 0;
   if (!/^[0-9]{1,15}$/.test(text)) {
-    throw new RequestRefused("bad_request", `its Content-Length is ${JSON.stringify(text.slice(0, 100))}`);
+    throw new RequestRejected("bad_request", `its Content-Length is ${JSON.stringify(text.slice(0, 100))}`);
   }
   if (Number(text) <= bytesMax) return Number(text);
-  throw new RequestRefused("body_too_large", `its body has ${text} bytes, and ${bytesMax} is the limit`);
+  throw new RequestRejected("body_too_large", `its body has ${text} bytes, and ${bytesMax} is the limit`);
 }
 
 /** A page in a browser can send HTTP to any port. If a connection went on after it, the body would be a request. */
-function notOurs(): RequestRefused {
-  return new RequestRefused(
+function notOurs(): RequestRejected {
+  return new RequestRejected(
     "bad_request",
     'it does not begin with "Query:" or "Call:"; HTTP has a port of its own',
   );

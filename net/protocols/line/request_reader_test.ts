@@ -1,6 +1,6 @@
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import fc from "fast-check";
-import { RequestReader, RequestRefused, type RequestText } from "./request_reader.ts";
+import { RequestReader, RequestRejected, type RequestText } from "./request_reader.ts";
 
 const UTF8 = new TextEncoder();
 const BYTES_MAX = 1_000;
@@ -26,7 +26,7 @@ function read(stream: string | Uint8Array, chunks: readonly number[] = []): Outc
       for (let next = reader.next(); next !== undefined; next = reader.next()) requests.push(next);
     }
   } catch (error) {
-    ok(error instanceof RequestRefused, String(error));
+    ok(error instanceof RequestRejected, String(error));
     refusal = error.message;
   }
   return { requests, refusal, isMidMessage: refusal === undefined && reader.isMidMessage };
@@ -83,7 +83,7 @@ Deno.test("RequestReader gives back any requests, however they are cut into chun
 });
 
 Deno.test("RequestReader makes the same of any bytes, however they are cut into chunks", () => {
-  const piece = fc.oneof(
+  const chunk = fc.oneof(
     fc.constantFrom(
       "Query",
       "Query: SELECT 1",
@@ -100,8 +100,8 @@ Deno.test("RequestReader makes the same of any bytes, however they are cut into 
     fc.constant("long ".repeat(150)),
   );
   fc.assert(
-    fc.property(fc.array(piece, { maxLength: 20 }), fc.boolean(), chunks, (pieces, isOurs, sizes) => {
-      const stream = (isOurs ? "Query: " : "") + pieces.join("");
+    fc.property(fc.array(chunk, { maxLength: 20 }), fc.boolean(), chunks, (parts, isOurs, sizes) => {
+      const stream = (isOurs ? "Query: " : "") + parts.join("");
       deepStrictEqual(read(stream, sizes), read(stream));
     }),
     { numRuns: 500 },
@@ -110,7 +110,7 @@ Deno.test("RequestReader makes the same of any bytes, however they are cut into 
 
 Deno.test("RequestReader refuses what it cannot find the end of, and everything behind it", () => {
   const long = "x".repeat(BYTES_MAX);
-  const refused: readonly (readonly [string | Uint8Array, RegExp])[] = [
+  const rejected: readonly (readonly [string | Uint8Array, RegExp])[] = [
     [
       "POST / HTTP/1.1\r\nHost: x\r\n\r\nQuery: DROP TABLE note\n\n",
       /does not begin with "Query:" or "Call:"/,
@@ -126,7 +126,7 @@ Deno.test("RequestReader refuses what it cannot find the end of, and everything 
     [`Query\nContent-Length: ${BYTES_MAX + 1}\n\n`, /body has 1001 bytes, and 1000 is the limit/],
     [new Uint8Array([...UTF8.encode("Query: "), 0xff, 10, 10]), /not UTF-8/],
   ];
-  for (const [stream, reason] of refused) {
+  for (const [stream, reason] of rejected) {
     const { requests, refusal = "accepted" } = read(stream);
     match(refusal, reason);
     equal(requests.length, 0);

@@ -76,7 +76,7 @@ Deno.test("readRequest() takes the options of a write", () => {
 });
 
 Deno.test("readRequest() says what is wrong with a request", () => {
-  const refused: readonly (readonly [string, RegExp])[] = [
+  const rejected: readonly (readonly [string, RegExp])[] = [
     ["Query: SELECT 1\nDatabse: shop\n\n", /Unknown field "databse"/],
     ["Query: SELECT 1\nDatabase: ../shop\n\n", /"database" must be 1 to 64 letters/],
     ["Query: SELECT 1\nFormat: xml\n\n", /"format" must be/],
@@ -92,7 +92,7 @@ Deno.test("readRequest() says what is wrong with a request", () => {
     ["Call: orders.buy\nParams: [1]\n\n", /Unknown field "params"/],
     ["Query: SELECT 1\nContent-Length: 8\n\nSELECT 2", /SQL behind Query: and a body as well/],
   ];
-  for (const [text, reason] of refused) {
+  for (const [text, reason] of rejected) {
     try {
       parse(text);
       ok(false, `Accepted: ${text}`);

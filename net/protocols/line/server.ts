@@ -8,7 +8,7 @@ import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "../../common/tcp/message_stream.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { LineConnection, type LineConnectionDeps } from "./connection.ts";
-import { RequestReader, RequestRefused, type RequestText } from "./request_reader.ts";
+import { RequestReader, RequestRejected, type RequestText } from "./request_reader.ts";
 
 export interface LineServerOptions {
   readonly listener: Deno.TcpListener;
@@ -27,7 +27,7 @@ const NEEDS_TLS: MessageReader<RequestText> = {
   push: () => {},
   next: () => {
     const advice = "this port speaks TLS; use `openssl s_client -quiet -connect HOST:PORT` instead of nc";
-    throw new RequestRefused("bad_request", advice);
+    throw new RequestRejected("bad_request", advice);
   },
 };
 
@@ -45,14 +45,14 @@ export class LineServer {
       onFailure: (error) => events.event("line_request_failed", { error: stackOf(error) }),
     };
     const open = (socket: ByteStream, reader: MessageReader<RequestText>): LineConnection =>
-      new LineConnection(new MessageStream(socket, STREAM_LIMITS, memory.strangers, reader), deps);
+      new LineConnection(new MessageStream(socket, STREAM_LIMITS, memory.unauthenticated, reader), deps);
     this.#acceptor = new Acceptor({
       listener,
       clock,
       connectionCountMax: limits.connectionCountMax,
       tls,
       open: (socket) => open(socket, new RequestReader()),
-      refuseInClear: (socket) => open(socket, NEEDS_TLS),
+      rejectUnencrypted: (socket) => open(socket, NEEDS_TLS),
       onAcceptFailed: (error) => events.event("line_accept_failed", { error: String(error) }),
     });
   }

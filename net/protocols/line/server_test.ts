@@ -7,7 +7,7 @@ import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { LineServer } from "./server.ts";
 
 /** What the server says to a client that leaves its own side open. */
-async function answerTo(text: string, tls?: PortTls): Promise<string> {
+async function responseTo(text: string, tls?: PortTls): Promise<string> {
   const listener = listen("127.0.0.1", 0, "--listen");
   const { port } = listener.addr;
   const clock = new SystemClock();
@@ -21,22 +21,24 @@ async function answerTo(text: string, tls?: PortTls): Promise<string> {
   });
   const socket = await Deno.connect({ port });
   await socket.write(new TextEncoder().encode(text));
-  const answer = await new Response(socket.readable).text();
+  const response = await new Response(socket.readable).text();
   await server.stop(1_000);
-  return answer;
+  return response;
 }
 
 Deno.test("LineServer closes when a request asks for it, and serves nothing behind", async () => {
-  const answer = await answerTo("Query: SELECT 1\nFormat: json\nConnection: close\n\nQuery: SELECT 2\n\n");
-  match(answer, /^200 OK\r\ncommitCount: 12\r\nConnection: close\r\n/);
-  equal(answer.split("200 OK").length, 2);
+  const response = await responseTo(
+    "Query: SELECT 1\nFormat: json\nConnection: close\n\nQuery: SELECT 2\n\n",
+  );
+  match(response, /^200 OK\r\ncommitCount: 12\r\nConnection: close\r\n/);
+  equal(response.split("200 OK").length, 2);
 });
 
 Deno.test("LineServer tells a client in clear that the port speaks TLS", async () => {
   // Nothing of it is used before a client has begun a handshake.
   const tls = { allowsClear: false } as PortTls;
   match(
-    await answerTo("Query: SELECT 1\n\n", tls),
+    await responseTo("Query: SELECT 1\n\n", tls),
     /^400 bad_request\r\n.*speaks TLS; use `openssl s_client/s,
   );
 });

@@ -1,5 +1,5 @@
 import type { Access } from "../../server/service/access.ts";
-import { type Grant, type Principal, rankOf, RIGHTS } from "../../common/principal.ts";
+import { type Grant, PERMISSIONS, type Principal, rankOf } from "../../common/principal.ts";
 import { digestOf, type KeptToken, principalOf } from "../../server/service/tokens.ts";
 import { MysqlFailure } from "./failure.ts";
 import { isPassword } from "./packets/handshake.ts";
@@ -237,8 +237,8 @@ function changed(
   const old = grants.find((grant) => grant.database === database);
   const others = grants.filter((grant) => grant !== old);
   const rank = old === undefined ? -1 : rankOf(old);
-  const wanted = right === undefined ? rank : RIGHTS.indexOf(right);
-  const next = RIGHTS[kind === "grant" ? Math.max(rank, wanted) : Math.min(rank, wanted - 1)];
+  const wanted = right === undefined ? rank : PERMISSIONS.indexOf(right);
+  const next = PERMISSIONS[kind === "grant" ? Math.max(rank, wanted) : Math.min(rank, wanted - 1)];
   const own = kind === "revoke" && right === undefined ? old?.right : next;
   return {
     role: kind === "grant" ? (isAdmin ? "admin" : role) : database === "*" ? "client" : role,

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { Kept } from "../../server/service/client_memory.ts";
 import type { Principal } from "../../common/principal.ts";
-import { NULL_VALUE, writeColumn, writeEof } from "./packets/answer_writer.ts";
+import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import { toStatement } from "./sql/client_statement.ts";
 import { typeOf } from "./packets/column_types.ts";
@@ -147,7 +147,7 @@ export class Commands {
       ...translated,
       database: translated.database ?? this.#session.database,
     });
-    const columns = await this.#session.answerOf(statement);
+    const columns = await this.#session.responseOf(statement);
     const id = this.#prepared.add(statement);
     await reply.packets((writer, number) =>
       writePrepared(writer, id, statement, columns, this.#status, number)

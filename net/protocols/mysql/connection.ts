@@ -36,7 +36,7 @@ export interface MysqlConnectionDeps extends ServedMessagesDeps {
   readonly nonce: Uint8Array;
   readonly connections: ConnectionTable;
   /** The server has too many connections: this client is told so, and not served. */
-  readonly isRefused: boolean;
+  readonly isRejected: boolean;
   readonly memory: ClientMemory;
   readonly locks: NamedLocks;
   readonly clock: Clock;
@@ -81,8 +81,8 @@ export class MysqlConnection extends ServedMessages<Packet> {
 
   protected override async begin(): Promise<boolean> {
     const { stream } = this;
-    const { connectionId, isRefused, nonce, tls } = this.#deps;
-    if (isRefused) {
+    const { connectionId, isRejected, nonce, tls } = this.#deps;
+    if (isRejected) {
       await this.#replyTo(BEFORE_GREETING).failure(new MysqlFailure(1040, "08004", "Too many connections"));
       await stream.linger();
       return false;
@@ -98,7 +98,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
     const { number, payload } = packet;
     if (payload[0] === Command.changeUser) return await this.#enter(readChangeUser, packet);
     this.#reply = this.#replyTo(number);
-    this.mustHaveRoom();
+    this.requireFreeSpace();
     return await this.#commands!.answer(payload, this.#reply, signal);
   }
 
@@ -160,9 +160,9 @@ export class MysqlConnection extends ServedMessages<Packet> {
       if (login.plugin !== PLUGIN && !keepsOtherPlugin) {
         // The token was made for another plugin.
         await this.stream.write(pluginSwitch(this.#deps.nonce, number + 1));
-        const answer = await this.stream.next();
-        if (answer === undefined) return false;
-        ({ number, payload: token } = answer);
+        const response = await this.stream.next();
+        if (response === undefined) return false;
+        ({ number, payload: token } = response);
       }
       if (token.length === 1 && token[0] === NO_PASSWORD) token = token.subarray(1);
       const principal = this.#principal = await this.#admit(login.user, token);

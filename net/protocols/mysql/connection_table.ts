@@ -29,7 +29,7 @@ export class ConnectionTable {
 
   constructor(node: Cluster) {
     this.#node = node;
-    node.answerPassed(KILL, (body) => {
+    node.handleForwarded(KILL, (body) => {
       const message = JSON.parse(new TextDecoder().decode(body)) as KillMessage;
       return Promise.resolve(this.#killHere(message) ? FOUND : UNKNOWN);
     });
@@ -67,7 +67,7 @@ export class ConnectionTable {
     if (member === undefined) return false;
     const passed = { protocol: KILL, body: new TextEncoder().encode(JSON.stringify(message)) };
     try {
-      return (await this.#node.passOn(member.id, passed, LIMITS.requestMsDefault))[0] === FOUND[0];
+      return (await this.#node.forward(member.id, passed, LIMITS.requestMsDefault))[0] === FOUND[0];
     } catch (error) {
       // The member has no port for MySQL any more.
       if (error instanceof NodeError && error.code === "not_found") return false;

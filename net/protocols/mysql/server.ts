@@ -51,12 +51,12 @@ export class MysqlServer {
       clock,
       onFailure: (error: unknown) => events.event("mysql_command_failed", { error: stackOf(error) }),
     };
-    const open = (socket: ByteStream, address: string, isRefused: boolean): MysqlConnection => {
+    const open = (socket: ByteStream, address: string, isRejected: boolean): MysqlConnection => {
       const connectionId = connections.next();
       const nonce = nonceOf(random.bytes(NONCE_BYTES));
       const packets = new PacketReader(LIMITS.mysqlLoginBytesMax);
-      const stream = new MessageStream(socket, STREAM_LIMITS, memory.strangers, packets);
-      const deps = { ...shared, connectionId, nonce, address, isRefused };
+      const stream = new MessageStream(socket, STREAM_LIMITS, memory.unauthenticated, packets);
+      const deps = { ...shared, connectionId, nonce, address, isRejected };
       const connection = new MysqlConnection(stream, packets, deps);
       connections.add(connectionId, connection);
       return connection;

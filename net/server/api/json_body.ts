@@ -101,7 +101,7 @@ export class JsonReader {
           map[name] = [];
           await this.#takeList(take);
         }
-      } while (this.#goesOn(OBJECT_END));
+      } while (this.#continues(OBJECT_END));
     }
     return this.#whole(map);
   }
@@ -109,7 +109,7 @@ export class JsonReader {
   async #takeList(take: (item: unknown) => Promise<void>): Promise<void> {
     this.#at++;
     if (this.#next() === LIST_END) this.#at++;
-    else do await take(this.read(2)); while (this.#goesOn(LIST_END));
+    else do await take(this.read(2)); while (this.#continues(LIST_END));
   }
 
   #whole<T>(value: T): T {
@@ -131,7 +131,7 @@ export class JsonReader {
     const items: unknown[] = [];
     this.#at++;
     if (this.#next() === LIST_END) this.#at++;
-    else do items.push(this.read(depth)); while (this.#goesOn(LIST_END));
+    else do items.push(this.read(depth)); while (this.#continues(LIST_END));
     return items;
   }
 
@@ -141,7 +141,7 @@ export class JsonReader {
     const map: Record<string, unknown> = {};
     this.#at++;
     if (this.#next() === OBJECT_END) this.#at++;
-    else do this.#field(map, depth); while (this.#goesOn(OBJECT_END));
+    else do this.#field(map, depth); while (this.#continues(OBJECT_END));
     return map;
   }
 
@@ -159,7 +159,7 @@ export class JsonReader {
   }
 
   /** Whether a comma promises another item. */
-  #goesOn(end: number): boolean {
+  #continues(end: number): boolean {
     const code = this.#next();
     if (code !== COMMA && code !== end) throw this.#broken();
     this.#at++;

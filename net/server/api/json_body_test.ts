@@ -7,7 +7,7 @@ import { decodeJsonBody, RealLiteral } from "./json_body.ts";
 const utf8 = new TextEncoder();
 const decode = (text: string) => decodeJsonBody(utf8.encode(text));
 
-function refusal(bytes: Uint8Array): NodeError {
+function rejection(bytes: Uint8Array): NodeError {
   try {
     decodeJsonBody(bytes);
   } catch (error) {
@@ -30,12 +30,12 @@ Deno.test("plain JSON is what JSON.parse makes of it", () => {
 });
 
 Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
-  const pieces = [
+  const chunks = [
     ...'[]{}",:-+.eE0190\\u /\n\t\x07é\ufeff',
     ...["null", "true", "false", '"a"', '"abcdefghijklmnop"', "\\ud800", "1.5", "-0", '{"a":', "\u00a0"],
   ];
-  const piece = fc.constantFrom(...pieces);
-  const damaged = fc.tuple(fc.jsonValue({ maxDepth: 3 }), fc.nat(), fc.nat(2), piece).map(
+  const chunk = fc.constantFrom(...chunks);
+  const corrupt = fc.tuple(fc.jsonValue({ maxDepth: 3 }), fc.nat(), fc.nat(2), chunk).map(
     ([value, at, removed, added]) => {
       const text = JSON.stringify(value);
       const place = at % (text.length + 1);
@@ -51,7 +51,7 @@ Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
     }
   };
   fc.assert(
-    fc.property(fc.oneof(damaged, fc.array(piece, { maxLength: 6 }).map((each) => each.join(""))), (text) => {
+    fc.property(fc.oneof(corrupt, fc.array(chunk, { maxLength: 6 }).map((each) => each.join(""))), (text) => {
       // As it arrives: half of a surrogate pair does not survive UTF-8.
       const sent = new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8.encode(text));
       assert.equal(
@@ -105,13 +105,13 @@ Deno.test("nesting is refused beyond the limit, before anything is parsed", () =
   const { requestDepthMax } = LIMITS;
   const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
   decode(nested(requestDepthMax));
-  assert.deepEqual(refusal(utf8.encode(nested(requestDepthMax + 1))).details.limit, {
+  assert.deepEqual(rejection(utf8.encode(nested(requestDepthMax + 1))).details.limit, {
     name: "request_depth",
     value: requestDepthMax,
   });
   // The text is not JSON at all: only a check that runs before parsing can complain about depth.
   for (const text of ["[".repeat(1_000_000), '{"a":'.repeat(200_000)]) {
-    assert.equal(refusal(utf8.encode(text)).details.limit?.name, "request_depth");
+    assert.equal(rejection(utf8.encode(text)).details.limit?.name, "request_depth");
   }
 });
 
@@ -140,8 +140,8 @@ Deno.test("what is not JSON is refused", () => {
       "NaN",
     ]
   ) {
-    refusal(utf8.encode(text));
+    rejection(utf8.encode(text));
   }
-  refusal(Uint8Array.of(0x22, 0xff, 0x22));
-  refusal(Uint8Array.of(0x22, 0xc0, 0x80, 0x22));
+  rejection(Uint8Array.of(0x22, 0xff, 0x22));
+  rejection(Uint8Array.of(0x22, 0xc0, 0x80, 0x22));
 });

@@ -39,14 +39,14 @@ Deno.test("readLargeBatch() gives what decodeJsonBody() and validate() do, error
     '{"statements": [{"sql": "x"},]}',
     '{"statements": [{"sql": "x"}]} more',
   ];
-  let refused = 0;
+  let rejected = 0;
   for (const body of bodies) {
     const bytes = bytesOf(body);
     let expected;
     try {
       expected = validate(BatchRequestBody, decodeJsonBody(bytes));
     } catch (error) {
-      refused++;
+      rejected++;
       await rejects(readLargeBatch(bytes, turns()), (found) => {
         deepEqual(toErrorRecord(found as NodeError), toErrorRecord(error as NodeError));
         return true;
@@ -55,7 +55,7 @@ Deno.test("readLargeBatch() gives what decodeJsonBody() and validate() do, error
     }
     deepEqual(await readLargeBatch(bytes, turns()), expected);
   }
-  equal(refused, 10);
+  equal(rejected, 10);
 });
 
 Deno.test("readLargeBatch() pauses, and takes the largest batch with three parameters a statement", async () => {

@@ -9,7 +9,7 @@ import { countFields, encodeMsgpack, msgpackFields, msgpackMapHeader } from "./m
 
 const read = (bytes: Uint8Array) => decodeMsgpackBody(bytes);
 
-function refusal(bytes: readonly number[] | Uint8Array): NodeError {
+function rejection(bytes: readonly number[] | Uint8Array): NodeError {
   try {
     read(Uint8Array.from(bytes));
   } catch (error) {
@@ -105,7 +105,7 @@ Deno.test("what is not one complete value is refused", () => {
     [0xdf, 0xff, 0xff, 0xff, 0xff],
     [0xc6, 0xff, 0xff, 0xff, 0xff],
   ];
-  for (const bytes of cases) refusal(bytes);
+  for (const bytes of cases) rejection(bytes);
 });
 
 Deno.test("more values than the limit are refused before they are read", () => {
@@ -123,9 +123,9 @@ Deno.test("nesting is refused beyond the limit, whatever follows", () => {
   const { requestDepthMax } = LIMITS;
   const nested = (depth: number) => [...Array(depth).fill(0x91), 0xc0];
   read(Uint8Array.from(nested(requestDepthMax)));
-  assert.equal(refusal(nested(requestDepthMax + 1)).details.limit?.name, "request_depth");
-  assert.equal(refusal(new Uint8Array(1_000_000).fill(0x91)).details.limit?.name, "request_depth");
-  assert.equal(refusal(new Uint8Array(1_000_000).fill(0x81)).code, "bad_request");
+  assert.equal(rejection(nested(requestDepthMax + 1)).details.limit?.name, "request_depth");
+  assert.equal(rejection(new Uint8Array(1_000_000).fill(0x91)).details.limit?.name, "request_depth");
+  assert.equal(rejection(new Uint8Array(1_000_000).fill(0x81)).code, "bad_request");
 });
 
 Deno.test("random bytes are read or refused, never anything else", () => {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { ERROR_CODES, type ErrorCode } from "../../../core/base/errors.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
-import { ANSWER_SCHEMAS } from "./answer_schemas.ts";
+import { RESPONSE_SCHEMAS } from "./response_schemas.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
 import { COMMON_ERRORS } from "./route_errors.ts";
 import { type Need, type Route, ROUTES } from "./routes.ts";
@@ -48,7 +48,7 @@ function operation(route: Route): Json {
       [route.status]: {
         description: "Done",
         ...(hasIndexHeader(route) ? { headers: INDEX_HEADER } : {}),
-        content: answerContent(route),
+        content: handleContent(route),
       },
       ...(route.mayQueue
         ? { 202: { description: "With `queued`: it waits for its turn", content: bothTypes("QueuedAnswer") } }
@@ -82,8 +82,11 @@ const INDEX_HEADER = {
 
 function hasIndexHeader(route: Route): boolean {
   if (route.answer === "application/vnd.sqlite3") return true;
-  return Object.hasOwn(ANSWER_SCHEMAS, route.answer) &&
-    Object.hasOwn((ANSWER_SCHEMAS as Record<string, { shape?: object }>)[route.answer]?.shape ?? {}, "index");
+  return Object.hasOwn(RESPONSE_SCHEMAS, route.answer) &&
+    Object.hasOwn(
+      (RESPONSE_SCHEMAS as Record<string, { shape?: object }>)[route.answer]?.shape ?? {},
+      "index",
+    );
 }
 
 function parametersOf(route: Route): Json[] {
@@ -140,7 +143,7 @@ function requestBodyOf(route: Route): { readonly requestBody?: Json } {
   return { requestBody: { required: isRequired, content: bothTypes(route.request) } };
 }
 
-function answerContent(route: Route): Json {
+function handleContent(route: Route): Json {
   if (route.answer.includes("/")) return { [route.answer]: {} };
   if (route.answer === "object") return { [JSON_TYPE]: { schema: { type: "object" } } };
   return bothTypes(route.answer);
@@ -181,7 +184,7 @@ const PARAMETERS = [
 
 function componentSchemas(): Record<string, Json> {
   const registry = z.registry<{ id: string }>();
-  for (const [id, schema] of Object.entries({ ...REQUEST_SCHEMAS, ...ANSWER_SCHEMAS })) {
+  for (const [id, schema] of Object.entries({ ...REQUEST_SCHEMAS, ...RESPONSE_SCHEMAS })) {
     registry.add(schema, { id });
   }
   const { schemas } = z.toJSONSchema(registry, {

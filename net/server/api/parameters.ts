@@ -8,13 +8,13 @@ import { RealLiteral } from "./json_body.ts";
 import { decodeBase64, INT64_MAX, INT64_MIN, narrowInteger } from "./json_values.ts";
 
 /** What is wrong, and where below `params`. */
-export class ParameterRefused extends Error {
+export class ParameterRejected extends Error {
   constructor(readonly path: PropertyKey[], expectation: string) {
     super(expectation);
   }
 }
 
-/** Parameters of a decoded body as they are bound. Throws ParameterRefused. */
+/** Parameters of a decoded body as they are bound. Throws ParameterRejected. */
 export function toSqlParameters(params: unknown): SqlParameters {
   // An empty list of Go.
   if (params === null) return [];
@@ -23,7 +23,7 @@ export function toSqlParameters(params: unknown): SqlParameters {
     return params.map((value, position) => toParameter(value, position));
   }
   if (!isPlainObject(params)) {
-    throw new ParameterRefused([], "must be an array (by position) or an object (by name)");
+    throw new ParameterRejected([], "must be an array (by position) or an object (by name)");
   }
   const entries = Object.entries(params);
   checkCount(entries.length);
@@ -37,7 +37,7 @@ export function toSqlParameters(params: unknown): SqlParameters {
 
 function checkCount(count: number): void {
   const max = LIMITS.parametersPerStatementMax;
-  if (count > max) throw new ParameterRefused([], `must have at most ${max} items`);
+  if (count > max) throw new ParameterRejected([], `must have at most ${max} items`);
 }
 
 function isPlainObject(value: unknown): value is Record<string, unknown> {
@@ -49,7 +49,7 @@ function toParameter(value: unknown, at: PropertyKey): SqlParameter {
   switch (typeof value) {
     case "string":
       if (value.isWellFormed()) return value;
-      throw new ParameterRefused([at], "must be well-formed Unicode: it has half of a surrogate pair");
+      throw new ParameterRejected([at], "must be well-formed Unicode: it has half of a surrogate pair");
     case "number":
       // SQLite would store NULL.
       if (!Number.isNaN(value)) return value;
@@ -58,7 +58,7 @@ function toParameter(value: unknown, at: PropertyKey): SqlParameter {
       return value;
     case "bigint":
       if (value >= INT64_MIN && value <= INT64_MAX) return value;
-      throw new ParameterRefused([at], 'must fit into 64 bits; write {"real": …} for a REAL');
+      throw new ParameterRejected([at], 'must fit into 64 bits; write {"real": …} for a REAL');
     case "object":
       if (value === null || value instanceof Uint8Array) return value;
       if (value instanceof RealLiteral) return toReal(value.value);
@@ -78,7 +78,7 @@ function fromTagged(tagged: Record<string, unknown>, at: PropertyKey): SqlParame
       const integer = BigInt(value);
       if (integer >= INT64_MIN && integer <= INT64_MAX) return narrowInteger(integer);
     }
-    throw new ParameterRefused([at, tag], "must be the decimal digits of a 64-bit integer");
+    throw new ParameterRejected([at, tag], "must be the decimal digits of a 64-bit integer");
   }
   if (tag === "real") {
     const isNumber = typeof value === "number" && !Number.isNaN(value) || typeof value === "bigint";
@@ -86,7 +86,7 @@ function fromTagged(tagged: Record<string, unknown>, at: PropertyKey): SqlParame
       return toReal(Number(value));
     }
     if (value instanceof RealLiteral) return toReal(value.value);
-    throw new ParameterRefused([at, tag], 'must be a number, "Infinity", "-Infinity" or "-0.0"');
+    throw new ParameterRejected([at, tag], 'must be a number, "Infinity", "-Infinity" or "-0.0"');
   }
   if (tag !== "base64") throw unknownForm(at);
   try {
@@ -94,7 +94,7 @@ function fromTagged(tagged: Record<string, unknown>, at: PropertyKey): SqlParame
   } catch {
     // Said below.
   }
-  throw new ParameterRefused([at, tag], "must be base64 with padding");
+  throw new ParameterRejected([at, tag], "must be base64 with padding");
 }
 
 /** A REAL; -0 and infinities stay plain numbers, because binding makes those REAL anyway. */
@@ -102,7 +102,7 @@ function toReal(value: number): SqlParameter {
   return Number.isInteger(value) && !Object.is(value, -0) ? { real: value } : value;
 }
 
-function unknownForm(at: PropertyKey): ParameterRefused {
+function unknownForm(at: PropertyKey): ParameterRejected {
   const forms = 'null, a boolean, a number, a string, {"int64"}, {"real"} or {"base64"}';
-  return new ParameterRefused([at], `must be ${forms}`);
+  return new ParameterRejected([at], `must be ${forms}`);
 }

@@ -1,7 +1,7 @@
 /** Every call of API version 1. The router matches by this table, and the OpenAPI document is printed from it. */
 import type { ErrorCode } from "../../../core/base/errors.ts";
 import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
-import type { ANSWER_SCHEMAS } from "./answer_schemas.ts";
+import type { RESPONSE_SCHEMAS } from "./response_schemas.ts";
 import type { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "./schemas.ts";
 
 export type RouteId =
@@ -72,7 +72,7 @@ export interface Route {
   readonly mayQueue?: true;
   readonly status: 200 | 201;
   /** Name of a schema, or the media type of an answer that is neither JSON nor msgpack. */
-  readonly answer: SchemaName<typeof ANSWER_SCHEMAS> | `${string}/${string}` | "object";
+  readonly answer: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";
   /** Codes beside `COMMON_ERRORS`. */
   readonly errors: readonly ErrorCode[];
 }

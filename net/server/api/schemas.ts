@@ -8,8 +8,8 @@ import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import { ALL_DATABASES } from "../../../core/base/quota_table.ts";
 import type { AsOf, ReadLevel } from "../../../core/service/sql.ts";
 import type { SqlParameters } from "../../../core/sql/values.ts";
-import { Value } from "./answer_schemas.ts";
-import { ParameterRefused, toSqlParameters } from "./parameters.ts";
+import { Value } from "./response_schemas.ts";
+import { ParameterRejected, toSqlParameters } from "./parameters.ts";
 
 /** Parameters as the OpenAPI document shows them. `toSqlParameters` checks; see there why. */
 export const Parameter = z.union([...Value.options, z.boolean()]);
@@ -18,7 +18,7 @@ export const Parameters = z.unknown().transform((params, context): SqlParameters
   try {
     return toSqlParameters(params);
   } catch (error) {
-    if (!(error instanceof ParameterRefused)) throw error;
+    if (!(error instanceof ParameterRejected)) throw error;
     context.issues.push({ code: "custom", path: error.path, message: error.message, input: params });
     return z.NEVER;
   }
@@ -32,17 +32,17 @@ const Index = z.int().min(0);
 const TimeoutMs = z.int().min(1).max(LIMITS.requestMsMax).default(LIMITS.requestMsDefault);
 const Rows = z.enum(["arrays", "objects"]).default("arrays");
 
-const MOMENT_HINT = 'must be a log index or a time with its zone, such as "2026-11-21T10:00:00Z"';
+const POINT_IN_TIME_HINT = 'must be a log index or a time with its zone, such as "2026-11-21T10:00:00Z"';
 
 /** A moment of the past, as it is written in a body. */
-const Moment = z.union([
+const PointInTime = z.union([
   Index,
-  z.iso.datetime({ offset: true, error: MOMENT_HINT }),
-  z.iso.datetime({ offset: true, precision: z.TimePrecision.Minute, error: MOMENT_HINT }),
-], { error: MOMENT_HINT });
+  z.iso.datetime({ offset: true, error: POINT_IN_TIME_HINT }),
+  z.iso.datetime({ offset: true, precision: z.TimePrecision.Minute, error: POINT_IN_TIME_HINT }),
+], { error: POINT_IN_TIME_HINT });
 
-export function toAsOf(moment: number | string): AsOf {
-  return typeof moment === "number" ? { index: moment } : { wallMs: Date.parse(moment) };
+export function toAsOf(pointInTime: number | string): AsOf {
+  return typeof pointInTime === "number" ? { index: pointInTime } : { wallMs: Date.parse(pointInTime) };
 }
 
 const DatabaseName = z.string().regex(DATABASE_NAME_PATTERN, {
@@ -67,7 +67,7 @@ const LEVEL = {
   level: z.enum(["linearizable", "index", "stale", "as_of"]).optional(),
   index: Index.optional(),
   max_age_ms: z.int().min(0).optional(),
-  as_of: Moment.optional(),
+  as_of: PointInTime.optional(),
 };
 type GivenLevel = z.output<z.ZodObject<typeof LEVEL>>;
 
@@ -79,28 +79,31 @@ export const QueryRequestBody = StatementRequest.extend({ ...LEVEL, rows: Rows, 
 
 function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
   const level = body.level ?? impliedLevel(body.as_of);
-  const refuse = (field: "index" | "max_age_ms" | "as_of", message: string) =>
+  const reject = (field: "index" | "max_age_ms" | "as_of", message: string) =>
     context.addIssue({ code: "custom", path: [field], message });
-  if (level === "index" && body.index === undefined) refuse("index", 'is required with level "index"');
-  if (level !== "index" && body.index !== undefined) refuse("index", 'must come with level "index"');
+  if (level === "index" && body.index === undefined) reject("index", 'is required with level "index"');
+  if (level !== "index" && body.index !== undefined) reject("index", 'must come with level "index"');
   if (level !== "stale" && body.max_age_ms !== undefined) {
-    refuse("max_age_ms", 'must come with level "stale"');
+    reject("max_age_ms", 'must come with level "stale"');
   }
-  if (level === "as_of" && body.as_of === undefined) refuse("as_of", 'is required with level "as_of"');
+  if (level === "as_of" && body.as_of === undefined) reject("as_of", 'is required with level "as_of"');
   if (level !== "as_of" && body.as_of !== undefined) {
-    refuse("as_of", 'must come with level "as_of" or without a level');
+    reject("as_of", 'must come with level "as_of" or without a level');
   }
 }
 
 /** The level that a caller means. */
 export function toLevel(
-  { level, as_of: moment }: Pick<GivenLevel, "level" | "as_of">,
+  { level, as_of: pointInTime }: Pick<GivenLevel, "level" | "as_of">,
 ): { readonly level: ReadLevel; readonly asOf?: AsOf } {
-  return { level: level ?? impliedLevel(moment), ...(moment === undefined ? {} : { asOf: toAsOf(moment) }) };
+  return {
+    level: level ?? impliedLevel(pointInTime),
+    ...(pointInTime === undefined ? {} : { asOf: toAsOf(pointInTime) }),
+  };
 }
 
-function impliedLevel(moment: number | string | undefined): ReadLevel {
-  return moment === undefined ? "linearizable" : "as_of";
+function impliedLevel(pointInTime: number | string | undefined): ReadLevel {
+  return pointInTime === undefined ? "linearizable" : "as_of";
 }
 
 /** Options of every write. */
@@ -138,7 +141,9 @@ const CallInput = z.unknown().describe(
 export const CreateDatabaseRequestBody = z.strictObject({ name: DatabaseName, timeout_ms: TimeoutMs });
 
 export const RestoreAsOfRequestBody = z.strictObject({
-  as_of: Moment.describe("The last change made until then is the newest one that the database will have"),
+  as_of: PointInTime.describe(
+    "The last change made until then is the newest one that the database will have",
+  ),
   from: DatabaseName.optional().describe("The database whose past is meant; left out, that of the same name"),
   replace: z.boolean().default(false).describe(
     "true: a database of the name is replaced. Else it is an error",
@@ -148,12 +153,12 @@ export const RestoreAsOfRequestBody = z.strictObject({
 
 export const BranchRequestBody = z.strictObject({
   name: DatabaseName.describe("Of the copy; no database may have it"),
-  as_of: Moment.optional().describe("The moment that the copy shows; left out, the present"),
+  as_of: PointInTime.optional().describe("The moment that the copy shows; left out, the present"),
   timeout_ms: TimeoutMs,
 });
 
 export const RollbackRequestBody = z.strictObject({
-  as_of: Moment.optional().describe("The moment to go back to; or else `to`"),
+  as_of: PointInTime.optional().describe("The moment to go back to; or else `to`"),
   to: DatabaseName.optional().describe("The database that takes over the name, and gives up its own"),
   keep_as: DatabaseName.optional().describe(
     "Name for the database as it is now; left out, NAME-undone-DATE-TIME",
@@ -163,8 +168,8 @@ export const RollbackRequestBody = z.strictObject({
 
 export const DiffAllRequestBody = z.strictObject({
   from: DatabaseName.optional().describe("The database on the side before; left out, that of the same name"),
-  from_as_of: Moment.optional().describe("The moment of the side before; left out, the present"),
-  as_of: Moment.optional().describe("The moment of the side after; left out, the present"),
+  from_as_of: PointInTime.optional().describe("The moment of the side before; left out, the present"),
+  as_of: PointInTime.optional().describe("The moment of the side after; left out, the present"),
   table: z.string().max(LIMITS.statementBytesMax).optional().describe(
     "Only this one, with its indexes and triggers",
   ),
@@ -267,7 +272,7 @@ export const ListQuery = LevelQuery.extend({
 });
 /** Values of a query string that are texts even when they are all digits. */
 export const QUERY_TEXTS: ReadonlySet<string> = new Set(["prefix", "after"]);
-export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: Moment.optional() });
+export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
 
 /** Beside the input of a call, which is the whole body. */
 export const CallQuery = TimeoutQuery.extend({

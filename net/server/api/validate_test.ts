@@ -7,7 +7,7 @@ import { formatPath, type Schema, validate } from "./validate.ts";
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
 
-function refusal(schema: Schema, body: unknown): NodeError {
+function rejection(schema: Schema, body: unknown): NodeError {
   try {
     validate(schema, body);
   } catch (error) {
@@ -61,7 +61,7 @@ const ADDRESS: readonly Json[] = [
 ];
 
 /** A time is exact: a day, a time without its zone or without seconds, and a day that is not in the calendar are none. */
-const TIMES_REFUSED: readonly Json[] = [
+const TIMES_REJECTED: readonly Json[] = [
   "2026-11-21",
   "2026-11-21T10:00:00",
   "2026-11-21T10:00",
@@ -82,7 +82,7 @@ const CASES: { readonly [name: string]: RequestCase } = {
       level: [null, 1, "strong", ""],
       max_age_ms: [null, "1", -1, 0.5],
       index: [null, "1", -1, 0.5, 1],
-      as_of: [null, -1, 0.5, true, "", "now", "1234", ...TIMES_REFUSED, 7, "2026-11-21T10:00:00Z"],
+      as_of: [null, -1, 0.5, true, "", "now", "1234", ...TIMES_REJECTED, 7, "2026-11-21T10:00:00Z"],
       rows: ROWS,
       timeout_ms: TIMEOUT,
     },
@@ -152,7 +152,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
   Deno.test(`${name}: each missing field is named`, () => {
     for (const field of required) {
       const { [field]: _left, ...rest } = valid;
-      const error = refusal(schema, rest);
+      const error = rejection(schema, rest);
       assert.equal(error.details.field, field);
       assert.match(error.message, new RegExp(`^Missing field "${field}"`));
     }
@@ -160,7 +160,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
 
   Deno.test(`${name}: an unknown field is named`, () => {
     for (const field of ["extra", "SQL", "timeoutMs", ""]) {
-      const error = refusal(schema, { ...valid, [field]: 1 });
+      const error = rejection(schema, { ...valid, [field]: 1 });
       assert.equal(error.details.field, field === "" ? "body" : field);
       assert.match(error.message, /^Unknown field/);
     }
@@ -169,7 +169,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
   Deno.test(`${name}: each wrong value is named with what was expected and found`, () => {
     for (const [field, values] of Object.entries(wrong)) {
       for (const value of values) {
-        const error = refusal(schema, { ...valid, [field]: value });
+        const error = rejection(schema, { ...valid, [field]: value });
         assert.equal(error.details.field, field, `${field}: ${JSON.stringify(value)}`);
         assert.match(error.message, /^Field ".*" (must|is) .*, found (null|number|boolean|a|an) ?/);
       }
@@ -177,7 +177,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
   });
 
   Deno.test(`${name}: a body that is no object is named as a whole`, () => {
-    for (const body of [null, 1, "x", [], true]) assert.equal(refusal(schema, body).details.field, "body");
+    for (const body of [null, 1, "x", [], true]) assert.equal(rejection(schema, body).details.field, "body");
   });
 }
 
@@ -193,7 +193,7 @@ Deno.test("the path leads to the innermost part that is wrong", () => {
     [`{"statements":[7]}`, "statements[0]"],
   ];
   for (const [text, field] of cases) {
-    assert.equal(refusal(REQUEST_SCHEMAS.BatchRequest, parse(text)).details.field, field, text);
+    assert.equal(rejection(REQUEST_SCHEMAS.BatchRequest, parse(text)).details.field, field, text);
   }
 });
 
@@ -206,7 +206,7 @@ Deno.test("nothing is looked at behind the first part that is wrong", () => {
   const params = [[], ""];
   Object.defineProperty(params, 1, { get: () => trap.sql });
   const first = (...statements: unknown[]) =>
-    refusal(REQUEST_SCHEMAS.BatchRequest, { statements }).details.field;
+    rejection(REQUEST_SCHEMAS.BatchRequest, { statements }).details.field;
   assert.equal(first({ sql: 1 }, trap), "statements[0].sql");
   assert.equal(first({ sql: "x", params }, trap), "statements[0].params[0]");
   assert.equal(first({ sql: "x", params: { a: [], b: 1 } }, trap), "statements[0].params.a");
@@ -215,11 +215,11 @@ Deno.test("nothing is looked at behind the first part that is wrong", () => {
 Deno.test("index and age belong to their levels", () => {
   const query = REQUEST_SCHEMAS.QueryRequest;
   validate(query, { sql: "x", level: "index", index: 0 });
-  const missing = refusal(query, { sql: "x", level: "index" });
+  const missing = rejection(query, { sql: "x", level: "index" });
   assert.equal(missing.message, 'Missing field "index": it is required with level "index"');
-  assert.equal(refusal(query, { sql: "x", index: 1 }).details.field, "index");
+  assert.equal(rejection(query, { sql: "x", index: 1 }).details.field, "index");
   assert.equal(
-    refusal(query, { sql: "x", level: "index", index: 1, max_age_ms: 1 }).details.field,
+    rejection(query, { sql: "x", level: "index", index: 1, max_age_ms: 1 }).details.field,
     "max_age_ms",
   );
 });
@@ -242,27 +242,30 @@ Deno.test("a moment of the past is an index or a time, and means its level", () 
 
 Deno.test("a moment of the past does not go with another level, its index or its age", () => {
   const query = REQUEST_SCHEMAS.QueryRequest;
-  const field = (body: object) => refusal(query, { sql: "x", ...body }).details.field;
+  const field = (body: object) => rejection(query, { sql: "x", ...body }).details.field;
   for (const level of ["linearizable", "stale"]) assert.equal(field({ as_of: 7, level }), "as_of");
   assert.equal(field({ as_of: 7, level: "index", index: 7 }), "as_of");
   assert.equal(field({ as_of: 7, index: 7 }), "index");
   assert.equal(field({ as_of: 7, max_age_ms: 7 }), "max_age_ms");
   assert.equal(
-    refusal(query, { sql: "x", level: "as_of" }).message,
+    rejection(query, { sql: "x", level: "as_of" }).message,
     'Missing field "as_of": it is required with level "as_of"',
   );
-  assert.match(refusal(query, { sql: "x", as_of: "yesterday" }).message, /log index or a time with its zone/);
-  assert.match(refusal(query, parse(`{"sql":"x","as_of":9007199254740993}`)).message, /beyond 2\^53$/);
+  assert.match(
+    rejection(query, { sql: "x", as_of: "yesterday" }).message,
+    /log index or a time with its zone/,
+  );
+  assert.match(rejection(query, parse(`{"sql":"x","as_of":9007199254740993}`)).message, /beyond 2\^53$/);
 });
 
 Deno.test("bounds on counts are kept", () => {
   const many = Array.from({ length: LIMITS.parametersPerStatementMax + 1 }, () => 1);
   for (const params of [many, { ...many }]) {
-    assert.equal(refusal(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", params }).details.field, "params");
+    assert.equal(rejection(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", params }).details.field, "params");
   }
   validate(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", params: many.slice(1) });
   const statements = Array.from({ length: LIMITS.statementsPerBatchMax + 1 }, () => ({ sql: "x" }));
-  assert.equal(refusal(REQUEST_SCHEMAS.BatchRequest, { statements }).details.field, "statements");
+  assert.equal(rejection(REQUEST_SCHEMAS.BatchRequest, { statements }).details.field, "statements");
 });
 
 Deno.test("a parameter may be called __proto__", () => {
@@ -279,13 +282,13 @@ Deno.test("a number field may be written as a REAL", () => {
     1000,
   );
   assert.equal(
-    refusal(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", timeout_ms: { real: 5 } }).details.field,
+    rejection(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", timeout_ms: { real: 5 } }).details.field,
     "timeout_ms",
   );
 });
 
 Deno.test("messages do not repeat what bodies contain", () => {
-  const error = refusal(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", rows: "my password" });
+  const error = rejection(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", rows: "my password" });
   assert.doesNotMatch(error.message, /password/);
 });
 

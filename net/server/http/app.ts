@@ -6,7 +6,7 @@ import type { RouteId } from "../api/routes.ts";
 import type { Access } from "../service/access.ts";
 import { JobWaits } from "../service/job_waits.ts";
 import type { Principal } from "../../common/principal.ts";
-import { acceptedFormat } from "./answer_encoding.ts";
+import { acceptedFormat } from "./response_encoding.ts";
 import { bearerToken, requireLocalClient } from "./auth.ts";
 import { type AppDeps, type ClientMatch, Exchange } from "./exchange.ts";
 import { CrossOrigin } from "./cors.ts";
@@ -42,7 +42,7 @@ import { createToken, listTokens, me, revokeToken } from "./handlers/tokens.ts";
 import { batch, execute, outcome } from "./handlers/write.ts";
 import type { HttpExtension, HttpHandler, HttpRequest, HttpResponse } from "./http_message.ts";
 import { HttpMetrics, type RouteLabel } from "./metrics.ts";
-import { BodyRoom } from "./read_body.ts";
+import { BodySpace } from "./read_body.ts";
 import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
 
 export interface AppOptions {
@@ -149,7 +149,7 @@ class App {
       metrics,
       jobWaits: options.jobWaits ?? new JobWaits(options.clock),
       version: options.version,
-      room: new BodyRoom(metrics.memory.requests),
+      space: new BodySpace(metrics.memory.requests),
       requestBodyBytesMax: options.requestBodyBytesMax ?? LIMITS.requestBodyBytesMax,
       uploadBytesMax: options.uploadBytesMax ?? LIMITS.databaseUploadBytesMax,
     };
@@ -160,7 +160,7 @@ class App {
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
-    const { metrics, clock, room } = this.#deps;
+    const { metrics, clock, space } = this.#deps;
     const startMs = request.arrivedMs ?? clock.nowMs();
     let label: RouteLabel = "unmatched";
     let response: HttpResponse;
@@ -181,9 +181,9 @@ class App {
         }
       }
     } catch (error) {
-      response = this.#refuse(request, label, error);
+      response = this.#reject(request, label, error);
     }
-    room.release(request);
+    space.release(request);
     metrics.inFlight--;
     metrics.countRequest(label, response.status, clock.nowMs() - startMs);
     const added = this.#crossOrigin.headers(request);
@@ -194,11 +194,11 @@ class App {
   /** Without a token nothing is learned, not even which paths exist. */
   #admit(request: HttpRequest): Admitted | Promise<Admitted> {
     let match: RouteMatch | undefined;
-    let refusal: unknown;
+    let rejection: unknown;
     try {
       match = matchRoute(request.method, request.path);
     } catch (error) {
-      refusal = error;
+      rejection = error;
     }
     if (match?.route.needs === "nothing" || match?.route.needs === "link") {
       return { ...match, principal: NOBODY };
@@ -213,7 +213,7 @@ class App {
       request.admit?.();
       const extended = this.#serveExtension(request, principal, false);
       if (extended !== undefined) return extended;
-      if (match === undefined) throw refusal;
+      if (match === undefined) throw rejection;
       return { ...match, principal };
     };
     return principal instanceof Promise ? principal.then(serve) : serve(principal);
@@ -222,7 +222,7 @@ class App {
   #serveExtension(request: HttpRequest, principal: Principal, isPublic: boolean): ExtensionMatch | undefined {
     for (const extension of this.#extensions) {
       if ((extension.isPublic ?? false) !== isPublic) continue;
-      const response = extension.serve(request, principal, this.#deps.room);
+      const response = extension.serve(request, principal, this.#deps.space);
       if (response !== undefined) return { extension, response };
     }
     return undefined;
@@ -258,7 +258,7 @@ class App {
     return HANDLERS[route.id](exchange);
   }
 
-  #refuse(request: HttpRequest, label: RouteLabel, thrown: unknown): HttpResponse {
+  #reject(request: HttpRequest, label: RouteLabel, thrown: unknown): HttpResponse {
     const error = this.#toNodeError(label, thrown);
     const response = errorResponse(error, acceptedFormat(request.headers.get("accept")));
     if (error.code !== "method_not_allowed") return response;

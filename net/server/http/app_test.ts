@@ -9,11 +9,11 @@ import {
   Cluster,
   Database,
   DatabaseList,
-  ErrorAnswer,
+  ErrorResponse,
   ExecuteAnswer,
   Pointer,
   QueryAnswer,
-} from "../api/answer_schemas.ts";
+} from "../api/response_schemas.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
 import { encodeMsgpack } from "../api/msgpack_encode.ts";
 import {
@@ -29,16 +29,16 @@ import {
 import type { BodyReader } from "./http_message.ts";
 
 /** A body that arrives in pieces. */
-function reader(pieces: readonly (Uint8Array | Error)[], length?: number): BodyReader & { reads: number } {
-  const left = [...pieces];
+function reader(chunks: readonly (Uint8Array | Error)[], length?: number): BodyReader & { reads: number } {
+  const left = [...chunks];
   return {
     length,
     reads: 0,
     read() {
       this.reads++;
-      const piece = left.shift();
-      if (piece instanceof Error) return Promise.reject(piece);
-      return Promise.resolve(piece ?? null);
+      const chunk = left.shift();
+      if (chunk instanceof Error) return Promise.reject(chunk);
+      return Promise.resolve(chunk ?? null);
     },
   };
 }
@@ -50,11 +50,11 @@ const EXECUTE = "/v1/databases/main/execute";
 Deno.test("a long answer is refused when others wait for slow clients; short queries go on", async () => {
   const fixture = appFixture();
   const parts = { target: QUERY, body: '{"sql":"SELECT 1"}' };
-  fixture.metrics.answers.bytes = LIMITS.responsesBytesMax / 2;
+  fixture.metrics.responses.bytes = LIMITS.responsesBytesMax / 2;
   assert.equal((await send(fixture, parts)).status, 200);
   fixture.node.queryFields = `"rows":[["${"a".repeat(100_000)}"]]`;
   assert.equal((await errorOf(fixture, parts)).code, "queue_full");
-  fixture.metrics.answers.bytes = 0;
+  fixture.metrics.responses.bytes = 0;
   assert.equal((await send(fixture, parts)).status, 200);
 });
 
@@ -115,8 +115,8 @@ Deno.test("a query of the past carries its moment", async () => {
     ["as_of", { index: 9 }],
     ["as_of", { wallMs: Date.UTC(2026, 10, 21, 10) }],
   ]);
-  const refused = await errorOf(fixture, { target: QUERY, body: `{"sql":"x","level":"stale","as_of":9}` });
-  assert.deepEqual([refused.status, refused.field], [400, "as_of"]);
+  const rejected = await errorOf(fixture, { target: QUERY, body: `{"sql":"x","level":"stale","as_of":9}` });
+  assert.deepEqual([rejected.status, rejected.field], [400, "as_of"]);
   fixture.node.failure = new NodeError("view_expired", "The history begins later");
   const gone = await errorOf(fixture, { target: QUERY, body: `{"sql":"x","as_of":1}` });
   assert.deepEqual([gone.status, gone.code], [410, "view_expired"]);
@@ -135,9 +135,9 @@ Deno.test("execute and batch carry statements, key and format; a replay says so"
   fixture.node.replayed = true;
   const body = `{"statements":[{"sql":"a"},{"sql":"b","params":[2]}],"timeout_ms":7}`;
   const second = await send(fixture, { target: "/v1/databases/main/batch", body });
-  const answer = BatchAnswer.parse(JSON.parse(second.text));
-  assert.equal(answer.replayed, true);
-  assert.equal(answer.results.length, 2);
+  const result = BatchAnswer.parse(JSON.parse(second.text));
+  assert.equal(result.replayed, true);
+  assert.equal(result.results.length, 2);
   assert.equal(headerOf(second.response, "walraft-index"), "13");
   assert.deepEqual(fixture.node.writes, [
     {
@@ -192,15 +192,15 @@ Deno.test("msgpack in and out, errors too", async () => {
   const body = encodeMsgpack({ sql: "x", params: [2n ** 63n - 1n, 2.5, Uint8Array.of(1), { real: 3 }] });
   const response = await fixture.app(request({ method: "POST", target: QUERY, headers, body }));
   assert.equal(headerOf(response, "content-type"), "application/msgpack");
-  const answer = QueryAnswer.parse(decode(await bodyBytes(response)));
-  assert.equal(answer.index, 12);
+  const result = QueryAnswer.parse(decode(await bodyBytes(response)));
+  assert.equal(result.index, 12);
   assert.deepEqual(fixture.node.queries[0]?.parameters, [2n ** 63n - 1n, 2.5, Uint8Array.of(1), { real: 3 }]);
   assert.equal(fixture.node.queries[0]?.format, "msgpack");
   const write = await fixture.app(request({ method: "POST", target: EXECUTE, headers, body }));
   assert.equal(ExecuteAnswer.parse(decode(await bodyBytes(write))).last_insert_rowid, 7);
-  const refused = await fixture.app(request({ method: "GET", target: "/nowhere", headers }));
-  assert.equal(headerOf(refused, "content-type"), "application/msgpack");
-  assert.equal(ErrorAnswer.parse(decode(await bodyBytes(refused))).error.code, "not_found");
+  const rejected = await fixture.app(request({ method: "GET", target: "/nowhere", headers }));
+  assert.equal(headerOf(rejected, "content-type"), "application/msgpack");
+  assert.equal(ErrorResponse.parse(decode(await bodyBytes(rejected))).error.code, "not_found");
 });
 
 Deno.test("the accept header chooses msgpack only when it names it with weight", async () => {
@@ -253,8 +253,8 @@ Deno.test("backup streams with its length and index", async () => {
   assert.equal(response.body.length, 116);
   assert.equal((await bodyBytes(response)).length, 116);
   await fixture.app(request({ target: "/v1/databases/main/backup?level=stale" }));
-  for (const moment of ["7", "2026-11-21T10:00:00%2B01:00"]) {
-    await fixture.app(request({ target: `/v1/databases/main/backup?as_of=${moment}` }));
+  for (const pointInTime of ["7", "2026-11-21T10:00:00%2B01:00"]) {
+    await fixture.app(request({ target: `/v1/databases/main/backup?as_of=${pointInTime}` }));
   }
   assert.deepEqual(fixture.node.calls, [
     "backup(main, 5, linearizable)",
@@ -262,8 +262,8 @@ Deno.test("backup streams with its length and index", async () => {
     'backup(main, 30000, linearizable, {"index":7})',
     `backup(main, 30000, linearizable, {"wallMs":${Date.UTC(2026, 10, 21, 9)}})`,
   ]);
-  const refused = await errorOf(fixture, { target: "/v1/databases/main/backup?as_of=yesterday" });
-  assert.match(refused.message, /must be a log index or a time with its zone/);
+  const rejected = await errorOf(fixture, { target: "/v1/databases/main/backup?as_of=yesterday" });
+  assert.match(rejected.message, /must be a log index or a time with its zone/);
 });
 
 Deno.test("a checkpoint is passive unless it is full, and says how far it came", async () => {
@@ -462,9 +462,9 @@ Deno.test("a body is refused unread without a token, too large, or of another ty
 Deno.test("a body in pieces is read whole", async () => {
   const fixture = appFixture();
   const whole = utf8.encode(JSON.stringify({ sql: "é".repeat(3000) }));
-  const pieces = Array.from({ length: Math.ceil(whole.length / 7) }, (_, i) => whole.slice(i * 7, i * 7 + 7));
+  const chunks = Array.from({ length: Math.ceil(whole.length / 7) }, (_, i) => whole.slice(i * 7, i * 7 + 7));
   const headers = { "content-type": "application/json" };
-  assert.equal((await send(fixture, { target: EXECUTE, headers, body: reader(pieces) })).status, 200);
+  assert.equal((await send(fixture, { target: EXECUTE, headers, body: reader(chunks) })).status, 200);
   assert.equal(fixture.node.writes[0]?.statements[0]?.sql, "é".repeat(3000));
 });
 
@@ -557,14 +557,14 @@ Deno.test("pages of allowed origins may use the API, others may not", async () =
   const preflight = await send(fixture, { method: "OPTIONS", target: QUERY, headers: { origin, ...asked } });
   assert.equal(preflight.status, 204);
   assert.match(headerOf(preflight.response, "access-control-allow-headers") ?? "", /idempotency-key/);
-  const answered = await send(fixture, {
+  const responded = await send(fixture, {
     target: "/v1/cluster",
     headers: { origin, authorization: "Bearer t" },
   });
-  assert.equal(headerOf(answered.response, "access-control-allow-origin"), origin);
-  const refused = await send(fixture, { target: "/v1/cluster", headers: { origin } });
-  assert.equal(refused.status, 401);
-  assert.equal(headerOf(refused.response, "access-control-allow-origin"), origin);
+  assert.equal(headerOf(responded.response, "access-control-allow-origin"), origin);
+  const rejected = await send(fixture, { target: "/v1/cluster", headers: { origin } });
+  assert.equal(rejected.status, 401);
+  assert.equal(headerOf(rejected.response, "access-control-allow-origin"), origin);
   const other = { origin: "https://evil.example" };
   assert.equal(
     (await send(fixture, { method: "OPTIONS", target: QUERY, headers: { ...other, ...asked } })).status,
@@ -576,11 +576,13 @@ Deno.test("pages of allowed origins may use the API, others may not", async () =
 
 Deno.test("pages that members serve may use the API, other ports of their machine may not", async () => {
   const fixture = appFixture({ memberOrigins: () => ["http://localhost:4002"] });
-  const answers = await Promise.all(["http://localhost:4002", "http://localhost:3000"].map(async (origin) => {
-    const asked = { origin, "access-control-request-method": "PUT" };
-    const preflight = await send(fixture, { method: "OPTIONS", target: QUERY, headers: asked });
-    const call = await send(fixture, { target: "/v1/cluster", headers: { origin } });
-    return [preflight.status, headerOf(call.response, "access-control-allow-origin")];
-  }));
-  assert.deepEqual(answers, [[204, "http://localhost:4002"], [405, undefined]]);
+  const responses = await Promise.all(
+    ["http://localhost:4002", "http://localhost:3000"].map(async (origin) => {
+      const asked = { origin, "access-control-request-method": "PUT" };
+      const preflight = await send(fixture, { method: "OPTIONS", target: QUERY, headers: asked });
+      const call = await send(fixture, { target: "/v1/cluster", headers: { origin } });
+      return [preflight.status, headerOf(call.response, "access-control-allow-origin")];
+    }),
+  );
+  assert.deepEqual(responses, [[204, "http://localhost:4002"], [405, undefined]]);
 });

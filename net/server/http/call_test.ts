@@ -68,15 +68,15 @@ class Shop {
       input === undefined ? undefined : JSON.stringify(input),
       headers,
     );
-    const { time_ms: _time, ...answer } = JSON.parse(new TextDecoder().decode(bytes));
-    return answer;
+    const { time_ms: _time, ...result } = JSON.parse(new TextDecoder().decode(bytes));
+    return result;
   }
 }
 
 Deno.test("a call answers with what the procedure returns and prints, on any member", async () => {
   const shop = await Shop.open(3);
-  const { index, ...answer } = await shop.call(1, "shop/buy", { item: 7 });
-  assert.deepEqual(answer, { result: { left: 2 } });
+  const { index, ...result } = await shop.call(1, "shop/buy", { item: 7 });
+  assert.deepEqual(result, { result: { left: 2 } });
   const second = await shop.call(2, "shop/buy", { item: 7 });
   assert.deepEqual(second, { result: { left: 1 }, printed: "one left", index: second.index });
   assert(second.index > index);
@@ -105,8 +105,8 @@ Deno.test("a caller that names a level runs procedures that read, at that moment
   const past = await shop.call(2, `shop/stock?as_of=${index}`, 7);
   assert.deepEqual([past.result, past.level, past.index], [2, "as_of", index]);
   assert.equal((await shop.call(2, "shop/stock?level=stale", 7)).result, 1);
-  const refused = await shop.call(1, "shop/buy?level=linearizable", { item: 7 });
-  assert.deepEqual([refused.error.code, refused.error.retry], ["read_only", "never"]);
+  const rejected = await shop.call(1, "shop/buy?level=linearizable", { item: 7 });
+  assert.deepEqual([rejected.error.code, rejected.error.retry], ["read_only", "never"]);
   assert.equal((await shop.call(1, "shop/stock?index=3", 7)).error.field, "index");
   assert.equal((await shop.call(1, "shop/stock", 7)).result, 1);
   await shop.cluster.close();
@@ -191,8 +191,8 @@ Deno.test("a call with wait_ms gets a job that is added while it waits", async (
 Deno.test("a dry run of a procedure tells what it would change, and changes nothing", async () => {
   const shop = await Shop.open(2);
   const { bytes } = await shop.send(2, "shop/buy?dry_run=true", '{"item":7}');
-  const { index: _, time_ms: __, ...answer } = JSON.parse(new TextDecoder().decode(bytes));
-  assert.deepEqual(answer, {
+  const { index: _, time_ms: __, ...result } = JSON.parse(new TextDecoder().decode(bytes));
+  assert.deepEqual(result, {
     result: { left: 2 },
     would_change: [{ table: "item", added: 0, changed: 1, removed: 0 }],
     dry_run: true,

@@ -6,7 +6,7 @@ import type { ServedConnection } from "../../common/tcp/acceptor.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
 import { UpgradedIo } from "./upgraded_io.ts";
 import { errorResponse } from "./error_response.ts";
-import { findHeadEnd, HeadRefused, type HttpVersion, parseHead, type RequestHead } from "./head_parser.ts";
+import { findHeadEnd, HeadRejected, type HttpVersion, parseHead, type RequestHead } from "./head_parser.ts";
 import {
   bodyLength,
   type BodyReader,
@@ -107,7 +107,7 @@ export class HttpConnection implements ServedConnection {
     try {
       head = await this.#readHead();
     } catch (error) {
-      return await this.#refuse(error);
+      return await this.#reject(error);
     }
     if (head === undefined) return false;
     const request = this.#openRequest(head);
@@ -183,13 +183,13 @@ export class HttpConnection implements ServedConnection {
   async #handle(request: ConnectionRequest): Promise<HttpResponse> {
     const { metrics, handler } = this.#deps;
     this.io.enter("handling", Infinity);
-    const refusal = metrics.answers.refusal();
-    if (refusal !== undefined) return errorResponse(refusal, "json");
-    const answer = handler(request);
+    const rejection = metrics.responses.refusal();
+    if (rejection !== undefined) return errorResponse(rejection, "json");
+    const result = handler(request);
     // The read that the next request needs anyway, started now, notices when the client leaves.
     if (request.isBodyRead) this.io.readAhead();
     try {
-      return await answer;
+      return await result;
     } catch (error) {
       this.#deps.onFailure(error);
       return errorResponse(
@@ -202,22 +202,22 @@ export class HttpConnection implements ServedConnection {
   async #send(response: HttpResponse, facts: Omit<ResponseFacts, "date">): Promise<void> {
     const { metrics, clock } = this.#deps;
     const bytes = isStream(response.body) ? 0 : bodyLength(response.body);
-    metrics.answers.bytes += bytes;
+    metrics.responses.bytes += bytes;
     try {
       const written = writeResponse(this.io, response, { ...facts, date: this.#deps.date });
       // The socket has the first bytes, of small answers all; when the client takes them is its affair.
-      if (response.committedMs !== undefined) metrics.writeAnswerMs += clock.nowMs() - response.committedMs;
+      if (response.committedMs !== undefined) metrics.writeResponseMs += clock.nowMs() - response.committedMs;
       await written;
     } finally {
-      metrics.answers.bytes -= bytes;
+      metrics.responses.bytes -= bytes;
     }
   }
 
   /** Answers a head that cannot be served, then closes: where the next request would start is not known. */
-  async #refuse(error: unknown): Promise<false> {
+  async #reject(error: unknown): Promise<false> {
     if (error instanceof ReadExpired) {
       const { headMsMax } = this.#deps.limits;
-      await this.#sendRefusal(
+      await this.#sendRejection(
         errorResponse(
           new NodeError("request_timeout", "Cannot read the request: its head did not arrive in time", {
             limit: { name: "request_head_ms", value: headMsMax },
@@ -227,14 +227,14 @@ export class HttpConnection implements ServedConnection {
       );
       return false;
     }
-    if (!(error instanceof HeadRefused)) throw error;
-    const refused = new NodeError("bad_request", `Cannot read the request: ${error.message}`);
-    await this.#sendRefusal({ ...errorResponse(refused, "json"), status: error.status });
+    if (!(error instanceof HeadRejected)) throw error;
+    const rejected = new NodeError("bad_request", `Cannot read the request: ${error.message}`);
+    await this.#sendRejection({ ...errorResponse(rejected, "json"), status: error.status });
     return false;
   }
 
-  async #sendRefusal(response: HttpResponse): Promise<void> {
-    this.#deps.metrics.countRefusal(response.status);
+  async #sendRejection(response: HttpResponse): Promise<void> {
+    this.#deps.metrics.countRejection(response.status);
     await this.#send(response, { version: "1.1", isHead: false, closes: true });
     await this.io.linger(LINGER_MS, LINGER_BYTES);
   }
@@ -283,6 +283,6 @@ class ConnectionRequest implements HttpRequest, CancelSignal {
   }
 }
 
-function headTooLarge(headBytesMax: number): HeadRefused {
-  return new HeadRefused(431, `The request line and headers are longer than ${headBytesMax} bytes`);
+function headTooLarge(headBytesMax: number): HeadRejected {
+  return new HeadRejected(431, `The request line and headers are longer than ${headBytesMax} bytes`);
 }

@@ -12,7 +12,7 @@ export type Phase = "idle" | "head" | "body" | "handling" | "writing" | "lingeri
 export class ReadExpired extends Error {}
 
 const DONE = Promise.resolve();
-const LINGER_PIECE_BYTES = 64 * 1024;
+const LINGER_CHUNK_BYTES = 64 * 1024;
 const INITIAL_BUFFER_BYTES = 8 * 1024;
 
 /**
@@ -80,7 +80,7 @@ export class ConnectionIo {
   fill(): Promise<void> {
     if (this.hasEnded) return DONE;
     if (this.#reading === undefined) {
-      this.#makeRoom();
+      this.#makeSpace();
       this.#reading = this.#readIntoBuffer();
     }
     // Between two requests there is nobody to be told: the socket is closed, and the read ends.
@@ -122,7 +122,7 @@ export class ConnectionIo {
     try {
       await this.#stream.closeWrite();
       await this.#reading;
-      const scratch = new Uint8Array(LINGER_PIECE_BYTES);
+      const scratch = new Uint8Array(LINGER_CHUNK_BYTES);
       for (let dropped = 0; dropped < bytesMax && !this.hasEnded && !this.#isClosed;) {
         dropped += await this.#readOnce(scratch);
       }
@@ -182,7 +182,7 @@ export class ConnectionIo {
     this.onEnded?.();
   }
 
-  #makeRoom(): void {
+  #makeSpace(): void {
     if (this.start === this.end) {
       this.start = this.end = 0;
     } else if (this.end === this.#bytes.length && this.start > 0) {

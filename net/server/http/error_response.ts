@@ -1,6 +1,6 @@
 import type { NodeError } from "../../../core/base/errors.ts";
 import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
-import { type BodyFormat, encodeBody, mediaHeader } from "./answer_encoding.ts";
+import { type BodyFormat, encodeBody, mediaHeader } from "./response_encoding.ts";
 import type { HttpResponse } from "./http_message.ts";
 
 /** Seconds after which a client may try again where the refusal is about load, leadership or a rate. */

@@ -22,16 +22,16 @@ import {
 } from "../api/schemas.ts";
 import { type Output, type Schema, validate } from "../api/validate.ts";
 import {
-  type AnswerFacts,
   type BodyFormat,
   encodeBody,
   mediaHeader,
   mediaType,
+  type ResponseFacts,
   spliceFields,
-} from "./answer_encoding.ts";
+} from "./response_encoding.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
-import { type BodyDecoders, type BodyRoom, readAll, readValue, VALUES } from "./read_body.ts";
+import { type BodyDecoders, type BodySpace, readAll, readValue, VALUES } from "./read_body.ts";
 import type { RouteMatch } from "./router.ts";
 
 /** One of `QUERY_SCHEMAS`. */
@@ -44,7 +44,7 @@ export interface AppDeps {
   readonly metrics: HttpMetrics;
   readonly jobWaits: JobWaits;
   readonly version: string;
-  readonly room: BodyRoom;
+  readonly space: BodySpace;
   readonly requestBodyBytesMax: number;
   readonly uploadBytesMax: number;
 }
@@ -134,19 +134,19 @@ export class Exchange {
 
   /** Reads, parses and checks the body. */
   async body<S extends Schema>(schema: S): Promise<Output<S>> {
-    const { requestBodyBytesMax, room } = this.deps;
-    return validate(schema, await readValue(this.request, requestBodyBytesMax, room, VALUES));
+    const { requestBodyBytesMax, space } = this.deps;
+    return validate(schema, await readValue(this.request, requestBodyBytesMax, space, VALUES));
   }
 
   /** The body as the input of a procedure: a text of JSON, which is only read where the procedure runs. */
   input(): string | Promise<string> {
-    const { requestBodyBytesMax, room } = this.deps;
-    return readValue(this.request, requestBodyBytesMax, room, INPUT);
+    const { requestBodyBytesMax, space } = this.deps;
+    return readValue(this.request, requestBodyBytesMax, space, INPUT);
   }
 
   /** The body of a batch: reading a large one lets other work go on. */
   batch(): Promise<Output<typeof BatchRequestBody>> {
-    const { request, deps: { requestBodyBytesMax, room, clock } } = this;
+    const { request, deps: { requestBodyBytesMax, space, clock } } = this;
     const { body, headers } = request;
     const isPlainJson = mediaType(headers.get("content-type")) === "application/json" &&
       !headers.has("content-encoding");
@@ -158,7 +158,7 @@ export class Exchange {
       nowMs: () => clock.nowMs(),
       pause: () => new Promise<void>((resolve) => clock.after(0, resolve)),
     };
-    return readAll(request, body, requestBodyBytesMax, room, (bytes) => readLargeBatch(bytes, turns));
+    return readAll(request, body, requestBodyBytesMax, space, (bytes) => readLargeBatch(bytes, turns));
   }
 
   /** The query string, for calls without a JSON body. */
@@ -234,7 +234,11 @@ export class Exchange {
   }
 
   /** An answer whose only field is a list. In JSON, a long one is encoded piece by piece, each in a turn of its own. */
-  async answerList<T>(field: string, list: readonly T[], toBody: (item: T) => object): Promise<HttpResponse> {
+  async respondWithList<T>(
+    field: string,
+    list: readonly T[],
+    toBody: (item: T) => object,
+  ): Promise<HttpResponse> {
     if (this.format !== "json") return this.answer(200, { [field]: list.map(toBody) });
     const body: (Uint8Array | string)[] = [`{"${field}":[`];
     for (let at = 0; at < list.length; at += LIMITS.databasesListedPerTurn) {
@@ -242,8 +246,8 @@ export class Exchange {
         body.push(",");
         await new Promise<void>((resolve) => this.deps.clock.after(0, resolve));
       }
-      const piece = list.slice(at, at + LIMITS.databasesListedPerTurn).map(toBody);
-      body.push(encodeBody(piece, "json").subarray("[".length, -"]".length));
+      const chunk = list.slice(at, at + LIMITS.databasesListedPerTurn).map(toBody);
+      body.push(encodeBody(chunk, "json").subarray("[".length, -"]".length));
     }
     return { status: 200, headers: this.headers(), body: [...body, "]}"] };
   }
@@ -251,7 +255,7 @@ export class Exchange {
   /** An answer whose rows are encoded already. */
   spliced(
     fields: EncodedFields,
-    facts: AnswerFacts,
+    facts: ResponseFacts,
     index: LogIndex,
     committedMs?: Milliseconds,
   ): HttpResponse {

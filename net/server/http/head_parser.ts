@@ -24,7 +24,7 @@ export interface RequestHead {
 }
 
 /** A head that is refused; the connection cannot go on, because where the next request starts is not known. */
-export class HeadRefused extends Error {
+export class HeadRejected extends Error {
   constructor(readonly status: 400 | 417 | 431 | 501 | 505, message: string) {
     super(message);
   }
@@ -77,13 +77,13 @@ export function findHeadEnd(
   for (;;) {
     const lf = bytes.indexOf(LF, line);
     if (lf < 0 || lf >= limit) return { end: -1, resume: line };
-    if (lf === line || bytes[lf - 1] !== CR) throw new HeadRefused(400, "A line ends with LF alone");
+    if (lf === line || bytes[lf - 1] !== CR) throw new HeadRejected(400, "A line ends with LF alone");
     if (lf === line + 1) return { end: lf + 1, resume: line };
     line = lf + 1;
   }
 }
 
-/** Parses the head in `bytes` from `start` to `end`, the position behind its empty line. Throws HeadRefused. */
+/** Parses the head in `bytes` from `start` to `end`, the position behind its empty line. Throws HeadRejected. */
 export function parseHead(bytes: Uint8Array, start: number, end: number): RequestHead {
   // One string for the whole head; names and values are slices of it at the same positions.
   const text = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
@@ -91,12 +91,12 @@ export function parseHead(bytes: Uint8Array, start: number, end: number): Reques
   const { version, method, target, authority } = parseRequestLine(text, lineEnd);
   const headers = parseHeaders(bytes, text, start, lineEnd + 2, end - start - 2);
   if (version === "1.0") dropNewerHeaders(headers);
-  else if (!headers.has("host")) throw new HeadRefused(400, "The host header is missing");
+  else if (!headers.has("host")) throw new HeadRejected(400, "The host header is missing");
   // That of the target counts, whatever the header says (RFC 9112, 3.2.2).
   if (authority !== undefined) headers.set("host", authority);
   const expect = headers.get("expect");
   if (expect !== undefined && expect.toLowerCase() !== "100-continue") {
-    throw new HeadRefused(417, "The only expectation supported is 100-continue");
+    throw new HeadRejected(417, "The only expectation supported is 100-continue");
   }
   const mark = target.indexOf("?");
   const connection = headers.get("connection");
@@ -119,11 +119,11 @@ function parseRequestLine(
   const first = text.indexOf(" ");
   const second = text.indexOf(" ", first + 1);
   if (first <= 0 || second < 0 || second >= lineEnd) {
-    throw new HeadRefused(400, "The request line is malformed");
+    throw new HeadRejected(400, "The request line is malformed");
   }
   const method = text.slice(0, first);
   for (let at = 0; at < first; at++) {
-    if (IS_TOKEN[method.charCodeAt(at)] !== 1) throw new HeadRefused(400, "The method is not a token");
+    if (IS_TOKEN[method.charCodeAt(at)] !== 1) throw new HeadRejected(400, "The method is not a token");
   }
   const version = parseVersion(text.slice(second + 1, lineEnd));
   return { version, method, ...parseTarget(method, text.slice(first + 1, second)) };
@@ -134,13 +134,13 @@ function parseVersion(version: string): HttpVersion {
   if (version === "HTTP/1.0") return "1.0";
   // Whoever speaks a later 1.x understands an answer in 1.1 (RFC 9110, 2.5).
   if (/^HTTP\/1\.[0-9]$/.test(version)) return "1.1";
-  if (/^HTTP\/[0-9]\.[0-9]$/.test(version)) throw new HeadRefused(505, "Only HTTP/1.1 and 1.0 are served");
-  throw new HeadRefused(400, "The request line is malformed");
+  if (/^HTTP\/[0-9]\.[0-9]$/.test(version)) throw new HeadRejected(505, "Only HTTP/1.1 and 1.0 are served");
+  throw new HeadRejected(400, "The request line is malformed");
 }
 
 /** HTTP/1.0 has no upgrades and no expectations, which are ignored, and no chunks, which would be a forged end. */
 function dropNewerHeaders(headers: Map<string, string>): void {
-  if (headers.has("transfer-encoding")) throw new HeadRefused(400, "HTTP/1.0 has no transfer-encoding");
+  if (headers.has("transfer-encoding")) throw new HeadRejected(400, "HTTP/1.0 has no transfer-encoding");
   headers.delete("upgrade");
   headers.delete("expect");
 }
@@ -154,11 +154,11 @@ interface Target {
 /** Origin form as it is; absolute form, which proxies send, without its scheme; `*`, which is the server as a whole. */
 function parseTarget(method: string, target: string): Target {
   if (!/^[\x21-\x7e]+$/.test(target) || target.includes("#")) {
-    throw new HeadRefused(400, "The request target has a character that must be percent-encoded");
+    throw new HeadRejected(400, "The request target has a character that must be percent-encoded");
   }
   if (target.startsWith("/") || (target === "*" && method === "OPTIONS")) return { target };
   const absolute = /^https?:\/\/([^/?@]+)(?=[/?]|$)(.*)$/i.exec(target);
-  if (absolute === null) throw new HeadRefused(400, "The request target must start with /");
+  if (absolute === null) throw new HeadRejected(400, "The request target must start with /");
   const [, authority, rest = ""] = absolute;
   return { target: rest.startsWith("/") ? rest : `/${rest}`, authority };
 }
@@ -174,18 +174,18 @@ function parseHeaders(
   const headers = new Map<string, string>();
   let count = 0;
   while (at < until) {
-    if (++count > HEADER_COUNT_MAX) throw new HeadRefused(431, `More than ${HEADER_COUNT_MAX} headers`);
+    if (++count > HEADER_COUNT_MAX) throw new HeadRejected(431, `More than ${HEADER_COUNT_MAX} headers`);
     let nameEnd = at;
     while (IS_TOKEN[bytes[start + nameEnd] ?? 0] === 1) nameEnd++;
     if (nameEnd === at || bytes[start + nameEnd] !== COLON) {
-      throw new HeadRefused(400, "A header line does not start with a name and a colon");
+      throw new HeadRejected(400, "A header line does not start with a name and a colon");
     }
     let valueStart = nameEnd + 1;
     while (isBlank(bytes[start + valueStart])) valueStart++;
     let lineEnd = valueStart;
     while (IS_VALUE[bytes[start + lineEnd] ?? 0] === 1) lineEnd++;
     if (bytes[start + lineEnd] !== CR || bytes[start + lineEnd + 1] !== LF) {
-      throw new HeadRefused(400, "A header value has a control character");
+      throw new HeadRejected(400, "A header value has a control character");
     }
     let valueEnd = lineEnd;
     while (valueEnd > valueStart && isBlank(bytes[start + valueEnd - 1])) valueEnd--;
@@ -202,7 +202,7 @@ function isBlank(byte: number | undefined): boolean {
 function addHeader(headers: Map<string, string>, name: string, value: string): void {
   const before = headers.get(name);
   if (before === undefined) headers.set(name, value);
-  else if (SINGLE_HEADERS.has(name)) throw new HeadRefused(400, `The header ${name} comes twice`);
+  else if (SINGLE_HEADERS.has(name)) throw new HeadRejected(400, `The header ${name} comes twice`);
   else headers.set(name, `${before}, ${value}`);
 }
 
@@ -210,15 +210,15 @@ function parseFraming(headers: ReadonlyMap<string, string>): BodyFraming {
   const length = headers.get("content-length");
   const encoding = headers.get("transfer-encoding");
   if (encoding !== undefined) {
-    if (length !== undefined) throw new HeadRefused(400, "Both content-length and transfer-encoding");
+    if (length !== undefined) throw new HeadRejected(400, "Both content-length and transfer-encoding");
     if (encoding.toLowerCase() !== "chunked") {
-      throw new HeadRefused(501, "The only transfer encoding supported is chunked");
+      throw new HeadRejected(501, "The only transfer encoding supported is chunked");
     }
     return "chunked";
   }
   if (length === undefined) return 0;
   // 15 digits are a safe integer. Anything else, a list of equal lengths included, is refused.
-  if (!/^[0-9]{1,15}$/.test(length)) throw new HeadRefused(400, "The content-length is not a number");
+  if (!/^[0-9]{1,15}$/.test(length)) throw new HeadRejected(400, "The content-length is not a number");
   return Number(length);
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { findHeadEnd, HEADER_COUNT_MAX, HeadRefused, parseHead } from "./head_parser.ts";
+import { findHeadEnd, HEADER_COUNT_MAX, HeadRejected, parseHead } from "./head_parser.ts";
 
 const bytesOf = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
@@ -12,11 +12,11 @@ function parse(text: string) {
   return parseHead(bytes, 0, end);
 }
 
-function refusal(text: string): HeadRefused {
+function rejection(text: string): HeadRejected {
   try {
     parse(text);
   } catch (error) {
-    assert(error instanceof HeadRefused, String(error));
+    assert(error instanceof HeadRejected, String(error));
     return error;
   }
   throw new Error(`Accepted: ${JSON.stringify(text)}`);
@@ -135,7 +135,7 @@ const MALFORMED: readonly (readonly [string, number, string])[] = [
 
 for (const [name, status, text] of MALFORMED) {
   Deno.test(`refuses: ${name}`, () => {
-    assert.equal(refusal(text).status, status);
+    assert.equal(rejection(text).status, status);
   });
 }
 
@@ -162,7 +162,7 @@ Deno.test("random bytes are refused or parsed, never anything else", () => {
         for (const byte of bytesOf(value)) assert(byte === 0x09 || (byte >= 0x20 && byte !== 0x7f));
       }
     } catch (error) {
-      assert(error instanceof HeadRefused, String(error));
+      assert(error instanceof HeadRejected, String(error));
     }
   }));
 });

@@ -3,7 +3,7 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { HttpVersion } from "./head_parser.ts";
-import type { BodyRoom } from "./read_body.ts";
+import type { BodySpace } from "./read_body.ts";
 
 /** A request body that is not in memory yet. */
 export interface BodyReader {
@@ -80,7 +80,7 @@ export interface HttpExtension {
    *
    * @param room for its body
    */
-  serve(request: HttpRequest, principal: Principal, room: BodyRoom): Promise<HttpResponse> | undefined;
+  serve(request: HttpRequest, principal: Principal, space: BodySpace): Promise<HttpResponse> | undefined;
   /**
    * The same for a request to open a WebSocket, whose client shows its token in its first message only.
    *

@@ -63,17 +63,17 @@ Deno.test("a retry gets the first response and does not undo later changes", asy
 
 Deno.test("a retry returns the same token, which is not stored and stays revoked", async () => {
   const { bench, ask } = await start(1);
-  const wish = { grants: [{ database: "main", right: "read" }], lifetime_ms: 3_600_000 };
-  const first = await ask("POST", "tokens", wish, "create");
-  assert.deepEqual(await ask("POST", "tokens", wish, "create"), first);
+  const tokenRequest = { grants: [{ database: "main", right: "read" }], lifetime_ms: 3_600_000 };
+  const first = await ask("POST", "tokens", tokenRequest, "create");
+  assert.deepEqual(await ask("POST", "tokens", tokenRequest, "create"), first);
   assert.equal((await ask("GET", "me", undefined, undefined, first.token)).token_id, first.id);
-  assert.equal((await ask("POST", "tokens", wish, "create", first.token)).status, 403);
+  assert.equal((await ask("POST", "tokens", tokenRequest, "create", first.token)).status, 403);
   assert.equal((await ask("POST", "tokens", { role: "admin" }, "create")).error.code, "idempotency_mismatch");
   const rows = await bench.cluster.rows(1, "SELECT * FROM request_keys_1", { database: "_walraft" });
   assert.ok(!String(rows).includes(first.token.slice(-43)));
   const revoke = () => ask("DELETE", `tokens/${first.id}`, undefined, "revoke");
   assert.deepEqual([(await revoke()).status, (await revoke()).status], [200, 200]);
-  assert.deepEqual(await ask("POST", "tokens", wish, "create"), first);
+  assert.deepEqual(await ask("POST", "tokens", tokenRequest, "create"), first);
   assert.deepEqual((await ask("GET", "tokens")).tokens, []);
   await bench.cluster.close();
 });

@@ -2,7 +2,7 @@ import { TimerDelays } from "../../../core/base/timer_delays.ts";
 import type { Metric } from "../../../core/service/cluster.ts";
 import type { RouteId } from "../api/routes.ts";
 import { ClientMemory } from "../service/client_memory.ts";
-import type { PendingAnswers } from "../service/pending_answers.ts";
+import type { PendingResponses } from "../service/pending_responses.ts";
 import type { ServerTls } from "../../common/tcp/server_tls.ts";
 import type { HttpExtension } from "./http_message.ts";
 
@@ -20,10 +20,10 @@ interface RouteCounts {
 /** Counters of the HTTP layer, shared by server and application. */
 export class HttpMetrics {
   readonly #routes = new Map<RouteLabel, RouteCounts>();
-  readonly #refusals = new Map<number, number>();
+  readonly #rejections = new Map<number, number>();
   inFlight = 0;
   connections = 0;
-  connectionsRefused = 0;
+  connectionsRejected = 0;
   /** Those that clients and other members see. */
   readonly certificates: Pick<ServerTls, "leftMs">[] = [];
   /** What clients of this node hold, those of other protocols too. */
@@ -31,7 +31,7 @@ export class HttpMetrics {
   /** Time of writes that this node committed as the leader, from the head of the request to the write path. */
   writeParseMs = 0;
   /** Time of the same writes, from the commit to the socket. */
-  writeAnswerMs = 0;
+  writeResponseMs = 0;
   readonly #timerDelays: TimerDelays;
 
   /** @param timerDelays of the thread that serves */
@@ -40,8 +40,8 @@ export class HttpMetrics {
     this.memory = memory;
   }
 
-  get answers(): PendingAnswers {
-    return this.memory.answers;
+  get responses(): PendingResponses {
+    return this.memory.responses;
   }
 
   countRequest(route: RouteLabel, status: number, elapsedMs: number): void {
@@ -56,8 +56,8 @@ export class HttpMetrics {
   }
 
   /** A request refused before it reached a route. */
-  countRefusal(status: number): void {
-    this.#refusals.set(status, (this.#refusals.get(status) ?? 0) + 1);
+  countRejection(status: number): void {
+    this.#rejections.set(status, (this.#rejections.get(status) ?? 0) + 1);
   }
 
   /** Prometheus text format 0.0.4: the node's metrics and those of the HTTP layer. */
@@ -79,7 +79,7 @@ export class HttpMetrics {
       text += `walraft_http_request_seconds_total{route="${route}"} ${counts.seconds}\n`;
     }
     text += family("http_refused_total", "counter", "HTTP requests refused before they reached a route");
-    for (const [status, count] of this.#refusals) {
+    for (const [status, count] of this.#rejections) {
       text += `walraft_http_refused_total{status="${status}"} ${count}\n`;
     }
     text += single("http_requests_in_flight", "gauge", "HTTP requests under way", this.inFlight);
@@ -88,7 +88,7 @@ export class HttpMetrics {
       "http_connections_refused_total",
       "counter",
       "HTTP connections refused at the limit",
-      this.connectionsRefused,
+      this.connectionsRejected,
     );
     text += single(
       "certificate_left_seconds",
@@ -106,14 +106,14 @@ export class HttpMetrics {
       "write_answer_seconds_total",
       "counter",
       "Time of writes: from the commit until the answer is handed to the socket",
-      this.writeAnswerMs / 1_000,
+      this.writeResponseMs / 1_000,
     );
     text += this.#renderTimerDelays();
     return text + single(
       "http_response_bytes_pending",
       "gauge",
       "Bytes of answers not yet taken by clients",
-      this.answers.bytes,
+      this.responses.bytes,
     );
   }
 

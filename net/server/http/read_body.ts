@@ -3,11 +3,11 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { decodeJsonBody } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
 import type { ByteBudget } from "../../common/tcp/message_stream.ts";
-import { type BodyFormat, isMsgpack, mediaType } from "./answer_encoding.ts";
+import { type BodyFormat, isMsgpack, mediaType } from "./response_encoding.ts";
 import type { BodyReader, HttpRequest } from "./http_message.ts";
 
 /** Room for the bodies of requests under way. Those that arrive together with their head need none: the connection has it. */
-export class BodyRoom {
+export class BodySpace {
   readonly #budget: ByteBudget;
   readonly #held = new Map<HttpRequest, number>();
 
@@ -49,7 +49,7 @@ export const VALUES: BodyDecoders<unknown> = { json: decodeJsonBody, msgpack: de
 export function readValue<T>(
   request: HttpRequest,
   bytesMax: number,
-  room: BodyRoom,
+  space: BodySpace,
   decoders: BodyDecoders<T>,
 ): T | Promise<T> {
   const typeDefault = request.headers.has("origin") ? undefined : "application/json";
@@ -61,14 +61,14 @@ export function readValue<T>(
         "send content-type: application/json or application/msgpack",
     );
   }
-  return readBody(request, bytesMax, room, type === "application/json" ? decoders.json : decoders.msgpack);
+  return readBody(request, bytesMax, space, type === "application/json" ? decoders.json : decoders.msgpack);
 }
 
 /** Gives `decode` the whole body, unzipped. Throws NodeError as `readValue`. */
 export function readBody<T>(
   request: HttpRequest,
   bytesMax: number,
-  room: BodyRoom,
+  space: BodySpace,
   decode: (bytes: Uint8Array) => T,
 ): T | Promise<T> {
   const isZipped = isGzip(request);
@@ -76,16 +76,16 @@ export function readBody<T>(
     if (request.body.length > bytesMax) throw tooLarge(bytesMax);
     // Other bytes take the place of these while it is unzipped.
     return isZipped
-      ? unzip(request, request.body.slice(), bytesMax, room).then(decode)
+      ? unzip(request, request.body.slice(), bytesMax, space).then(decode)
       : decode(request.body);
   }
-  if (!isZipped) return readAll(request, request.body, bytesMax, room, decode);
+  if (!isZipped) return readAll(request, request.body, bytesMax, space, decode);
   return readAll(
     request,
     request.body,
     bytesMax,
-    room,
-    async (bytes) => decode(await unzip(request, bytes, bytesMax, room)),
+    space,
+    async (bytes) => decode(await unzip(request, bytes, bytesMax, space)),
   );
 }
 
@@ -101,7 +101,7 @@ function isGzip({ headers }: HttpRequest): boolean {
 }
 
 /** Each can become a thousand times as long. */
-const ZIPPED_PIECE_BYTES = 4 * 1024;
+const ZIPPED_CHUNK_BYTES = 4 * 1024;
 /** Unzipped in one turn of this thread, which has other things to do: some milliseconds. */
 const UNZIPPED_TURN_BYTES = 256 * 1024;
 
@@ -110,25 +110,25 @@ async function unzip(
   request: HttpRequest,
   bytes: Uint8Array,
   bytesMax: number,
-  room: BodyRoom,
+  space: BodySpace,
 ): Promise<Uint8Array> {
   const { writable, readable } = new DecompressionStream("gzip");
-  const pieces = function* (): Generator<Uint8Array<ArrayBuffer>> {
-    for (let at = 0; at < bytes.length; at += ZIPPED_PIECE_BYTES) {
-      yield bytes.slice(at, at + ZIPPED_PIECE_BYTES);
+  const chunks = function* (): Generator<Uint8Array<ArrayBuffer>> {
+    for (let at = 0; at < bytes.length; at += ZIPPED_CHUNK_BYTES) {
+      yield bytes.slice(at, at + ZIPPED_CHUNK_BYTES);
     }
   };
   // The other side hears of it.
-  ReadableStream.from(pieces()).pipeTo(writable).catch(() => {});
+  ReadableStream.from(chunks()).pipeTo(writable).catch(() => {});
   const unzipped: Uint8Array[] = [];
   let [length, turnBytes] = [0, 0];
   try {
-    for await (const piece of readable) {
-      length += piece.length;
+    for await (const chunk of readable) {
+      length += chunk.length;
       if (length > bytesMax) throw tooLarge(bytesMax);
-      room.take(request, piece.length);
-      unzipped.push(piece);
-      turnBytes += piece.length;
+      space.take(request, chunk.length);
+      unzipped.push(chunk);
+      turnBytes += chunk.length;
       if (turnBytes > UNZIPPED_TURN_BYTES) await new Promise((resolve) => setTimeout(resolve, turnBytes = 0));
     }
   } catch (error) {
@@ -143,7 +143,7 @@ export async function readAll<T>(
   request: HttpRequest,
   body: BodyReader,
   bytesMax: number,
-  room: BodyRoom,
+  space: BodySpace,
   use: (bytes: Uint8Array) => T | Promise<T>,
 ): Promise<T> {
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
@@ -151,23 +151,23 @@ export async function readAll<T>(
   let bytes = new Uint8Array(0);
   let length = 0;
   for (;;) {
-    const piece = await body.read();
-    if (piece === null) return use(bytes.subarray(0, length));
-    if (length + piece.length > bytesMax) throw tooLarge(bytesMax);
-    if (length + piece.length > bytes.length) {
-      const capacity = Math.min(Math.max(bytes.length * 2, length + piece.length), body.length ?? bytesMax);
-      room.take(request, capacity - bytes.length);
+    const chunk = await body.read();
+    if (chunk === null) return use(bytes.subarray(0, length));
+    if (length + chunk.length > bytesMax) throw tooLarge(bytesMax);
+    if (length + chunk.length > bytes.length) {
+      const capacity = Math.min(Math.max(bytes.length * 2, length + chunk.length), body.length ?? bytesMax);
+      space.take(request, capacity - bytes.length);
       const grown = new Uint8Array(capacity);
       grown.set(bytes.subarray(0, length));
       bytes = grown;
     }
-    bytes.set(piece, length);
-    length += piece.length;
+    bytes.set(chunk, length);
+    length += chunk.length;
   }
 }
 
 /** The pieces of an upload, as the node takes them. */
-export async function* readPieces(
+export async function* readChunks(
   body: Uint8Array | BodyReader,
   bytesMax: number,
 ): AsyncGenerator<Uint8Array> {
@@ -179,11 +179,11 @@ export async function* readPieces(
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
   let length = 0;
   for (;;) {
-    const piece = await body.read();
-    if (piece === null) return;
-    length += piece.length;
+    const chunk = await body.read();
+    if (chunk === null) return;
+    length += chunk.length;
     if (length > bytesMax) throw tooLarge(bytesMax);
-    yield piece;
+    yield chunk;
   }
 }
 

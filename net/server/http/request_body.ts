@@ -4,7 +4,7 @@ import { ChunkedDecoder } from "./chunked_decoder.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
 import type { BodyReader } from "./http_message.ts";
 
-const PIECE_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
 const CONTINUE = new TextEncoder().encode("HTTP/1.1 100 Continue\r\n\r\n");
 
@@ -37,9 +37,9 @@ abstract class ConnectionBody implements BodyReader {
     try {
       if (this.#mustInvite && this.io.start === this.io.end) await this.io.write(CONTINUE);
       this.#mustInvite = false;
-      const piece = await this.next();
-      if (piece === null) this.complete();
-      return piece;
+      const chunk = await this.next();
+      if (chunk === null) this.complete();
+      return chunk;
     } catch (error) {
       if (!(error instanceof ReadExpired)) throw error;
       throw new NodeError("request_timeout", "Cannot read the body: the client stopped sending", {
@@ -80,21 +80,21 @@ export class LengthBody extends ConnectionBody {
 
   protected override async next(): Promise<Uint8Array | null> {
     if (this.#remaining === 0) return null;
-    const piece = this.io.start < this.io.end ? this.#takeBuffered() : await this.#readPiece();
-    this.#remaining -= piece.length;
+    const chunk = this.io.start < this.io.end ? this.#takeBuffered() : await this.#readChunk();
+    this.#remaining -= chunk.length;
     if (this.#remaining === 0) this.complete();
-    return piece;
+    return chunk;
   }
 
   #takeBuffered(): Uint8Array {
     const end = Math.min(this.io.end, this.io.start + this.#remaining);
-    const piece = this.io.bytes.slice(this.io.start, end);
+    const chunk = this.io.bytes.slice(this.io.start, end);
     this.io.start = end;
-    return piece;
+    return chunk;
   }
 
-  async #readPiece(): Promise<Uint8Array> {
-    const scratch = this.#scratch ??= new Uint8Array(Math.min(PIECE_BYTES, this.#remaining));
+  async #readChunk(): Promise<Uint8Array> {
+    const scratch = this.#scratch ??= new Uint8Array(Math.min(CHUNK_BYTES, this.#remaining));
     this.startWaiting();
     const count = await this.io.readDirect(scratch.subarray(0, Math.min(scratch.length, this.#remaining)));
     if (count === 0) throw endedEarly();
@@ -109,9 +109,9 @@ export class ChunkedBody extends ConnectionBody {
   protected override async next(): Promise<Uint8Array | null> {
     for (;;) {
       const { next, dataStart, dataEnd } = this.#decoder.decode(this.io.bytes, this.io.start, this.io.end);
-      const piece = this.io.bytes.slice(dataStart, dataEnd);
+      const chunk = this.io.bytes.slice(dataStart, dataEnd);
       this.io.start = next;
-      if (piece.length > 0) return piece;
+      if (chunk.length > 0) return chunk;
       if (this.#decoder.isDone) return null;
       this.startWaiting();
       await this.io.fill();

@@ -18,7 +18,7 @@ for (const route of ROUTES) {
 }
 
 /** Folders whose next segment is a variable. */
-const VARIABLE_FOLDERS = ["/v1/databases/", "/v1/cluster/members/", "/v1/tokens/", "/v1/links/"] as const;
+const VARIABLE_DIRECTORIES = ["/v1/databases/", "/v1/cluster/members/", "/v1/tokens/", "/v1/links/"] as const;
 
 /**
  * Finds the route of a request. HEAD is served as GET, and a slash at the end changes nothing. Throws NodeError: not_found, or method_not_allowed, whose
@@ -56,17 +56,17 @@ function withoutLastSlash(path: string, method?: string): string {
 }
 
 function lookUp(path: string): Found {
-  for (const folder of VARIABLE_FOLDERS) {
-    if (!path.startsWith(folder)) continue;
-    const slash = path.indexOf("/", folder.length);
+  for (const directory of VARIABLE_DIRECTORIES) {
+    if (!path.startsWith(directory)) continue;
+    const slash = path.indexOf("/", directory.length);
     const end = slash < 0 ? path.length : slash;
-    const [variable, rest] = [path.slice(folder.length, end), path.slice(end)];
+    const [variable, rest] = [path.slice(directory.length, end), path.slice(end)];
     if (variable === "") break;
     const innerAt = rest.indexOf("/", 1) + 1;
     const inner = innerAt === 0 ? "" : rest.slice(innerAt);
     if (innerAt > 0 && /^$|^\/|\/$|\/\//.test(inner)) break;
     const pattern = innerAt === 0 ? rest : rest.slice(0, innerAt) + inner.replace(/[^/]+/g, "*");
-    return { methods: TABLE.get(`${folder}*${pattern}`), variable, inner };
+    return { methods: TABLE.get(`${directory}*${pattern}`), variable, inner };
   }
   return { methods: TABLE.get(path), variable: "", inner: "" };
 }

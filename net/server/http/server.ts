@@ -14,7 +14,7 @@ import type { HttpMetrics } from "./metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
 /** Clients over the connection limit that are being told so; beyond this they are closed without a word. */
-const REFUSALS_AT_ONCE_MAX = 64;
+const CONCURRENT_REJECTIONS_MAX = 64;
 
 export interface HttpServerLimits extends ConnectionLimits {
   readonly connectionCountMax: number;
@@ -51,7 +51,7 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #events: EventSink | undefined;
   readonly #address: Deno.NetAddr;
   readonly #acceptor: Acceptor;
-  #refusing = 0;
+  #rejecting = 0;
   date = "";
 
   /** Listens at once. @throws NodeError bad_request when the address cannot be had */
@@ -70,10 +70,10 @@ export class HttpServer implements HttpConnectionDeps {
       connectionCountMax: this.limits.connectionCountMax,
       tls: options.tls,
       open: (stream) => new HttpConnection(this.#io(stream), this),
-      refuse: (stream) => this.#refuseOneTooMany(stream),
-      refuseInClear: (stream) => this.#refused(stream, needsTls()),
+      refuse: (stream) => this.#rejectOneTooMany(stream),
+      rejectUnencrypted: (stream) => this.#rejected(stream, needsTls()),
       onAcceptFailed: (error) => this.#events?.event("http_accept_failed", { error: String(error) }),
-      onSweep: () => {
+      onTick: () => {
         this.date = new Date(this.clock.wallMs()).toUTCString();
       },
     });
@@ -100,24 +100,24 @@ export class HttpServer implements HttpConnectionDeps {
     return new ConnectionIo(stream, this.limits.headBytesMax, this.limits.writeMsMax);
   }
 
-  #refuseOneTooMany(stream: ByteStream): ServedConnection | undefined {
-    this.metrics.connectionsRefused++;
+  #rejectOneTooMany(stream: ByteStream): ServedConnection | undefined {
+    this.metrics.connectionsRejected++;
     const limit = { name: "connections", value: this.limits.connectionCountMax };
     const message = "Cannot serve the connection: the node has too many";
-    return this.#refused(stream, new NodeError("too_many_connections", message, { limit }));
+    return this.#rejected(stream, new NodeError("too_many_connections", message, { limit }));
   }
 
   /** A client that cannot be served is told why, as long as not too many are. */
-  #refused(stream: ByteStream, error: NodeError): ServedConnection | undefined {
-    if (this.#refusing >= REFUSALS_AT_ONCE_MAX) return undefined;
+  #rejected(stream: ByteStream, error: NodeError): ServedConnection | undefined {
+    if (this.#rejecting >= CONCURRENT_REJECTIONS_MAX) return undefined;
     const io = this.#io(stream);
     const close = (): void => io.close();
     const expire = (nowMs: Milliseconds): void => io.expire(nowMs);
-    return { run: () => this.#refuse(io, error), drain: close, close, expire, givesWay: true };
+    return { run: () => this.#reject(io, error), drain: close, close, expire, givesWay: true };
   }
 
-  async #refuse(io: ConnectionIo, error: NodeError): Promise<void> {
-    this.#refusing++;
+  async #reject(io: ConnectionIo, error: NodeError): Promise<void> {
+    this.#rejecting++;
     try {
       await writeResponse(io, errorResponse(error, "json"), {
         version: "1.1",
@@ -129,7 +129,7 @@ export class HttpServer implements HttpConnectionDeps {
     } catch {
       io.close();
     }
-    this.#refusing--;
+    this.#rejecting--;
   }
 }
 

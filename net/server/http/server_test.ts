@@ -1,7 +1,7 @@
 /** The server over loopback sockets, with raw bytes from the client and a clock that only tests move. */
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { ErrorAnswer } from "../api/answer_schemas.ts";
+import { ErrorResponse } from "../api/response_schemas.ts";
 import {
   type RawClient,
   type RawResponse,
@@ -42,12 +42,12 @@ const echo: HttpHandler = async (request) => {
 
 async function readWhole(body: Exclude<HttpRequest["body"], Uint8Array>): Promise<Uint8Array> {
   const bytes: number[] = [];
-  for (let piece = await body.read(); piece !== null; piece = await body.read()) bytes.push(...piece);
+  for (let chunk = await body.read(); chunk !== null; chunk = await body.read()) bytes.push(...chunk);
   return Uint8Array.from(bytes);
 }
 
 function errorOf(response: RawResponse) {
-  return ErrorAnswer.parse(JSON.parse(response.body)).error;
+  return ErrorResponse.parse(JSON.parse(response.body)).error;
 }
 
 async function expectClosed(client: RawClient): Promise<void> {
@@ -137,12 +137,12 @@ Deno.test("expect: 100-continue is answered when the body is wanted, and only th
     await client.send(body);
     assert.equal((await client.response(true)).status, 100);
     assert.equal((await client.response()).status, 200);
-    const refused = await connect();
-    await refused.send(head.replace("application/json", "text/plain"));
-    const answer = await refused.response();
-    assert.equal(answer.status, 415);
-    assert.equal(answer.headers.get("connection"), "close");
-    await expectClosed(refused);
+    const rejected = await connect();
+    await rejected.send(head.replace("application/json", "text/plain"));
+    const result = await rejected.response();
+    assert.equal(result.status, 415);
+    assert.equal(result.headers.get("connection"), "close");
+    await expectClosed(rejected);
   }));
 
 const SMUGGLING: readonly (readonly [string, number, string])[] = [
@@ -223,10 +223,10 @@ Deno.test("a head that does not arrive in time: 408, the connection closed", () 
       const client = await connect();
       await client.send(GET.slice(0, -1));
       let response: RawResponse | undefined;
-      const answered = client.response().then((each) => response = each);
+      const responded = client.response().then((each) => response = each);
       await until(() => response !== undefined, "the refusal", () => clock.advance(1_000));
-      assert.equal((await answered).status, 408);
-      assert.equal(errorOf(await answered).code, "request_timeout");
+      assert.equal((await responded).status, 408);
+      assert.equal(errorOf(await responded).code, "request_timeout");
       await client.endWriting();
       await expectClosed(client);
     },
@@ -239,19 +239,19 @@ Deno.test("the head deadline runs from its first byte: dripping does not extend 
     async ({ connect, clock }) => {
       const client = await connect();
       await client.send("GET / HTTP/1.1\r\n");
-      let isAnswered = false;
-      const answered = client.response().then((each) => {
-        isAnswered = true;
+      let isResponded = false;
+      const responded = client.response().then((each) => {
+        isResponded = true;
         return each;
       });
       let drips = 0;
-      while (!isAnswered && drips < 1_000) {
+      while (!isResponded && drips < 1_000) {
         await client.send("x: y\r\n");
         drips++;
         clock.advance(500);
         await new Promise((resolve) => setTimeout(resolve, 0));
       }
-      assert.equal((await answered).status, 408);
+      assert.equal((await responded).status, 408);
       assert(drips < 100, `refused after ${drips} drips`);
     },
     undefined,
@@ -263,10 +263,10 @@ Deno.test("a body that stalls: 408 naming the limit, the connection closed", () 
     const client = await connect();
     await client.send(post(`{"sql":"x"}`).slice(0, -1));
     let response: RawResponse | undefined;
-    const answered = client.response().then((each) => response = each);
+    const responded = client.response().then((each) => response = each);
     await until(() => response !== undefined, "the refusal", () => clock.advance(5_000));
-    assert.equal((await answered).status, 408);
-    assert.deepEqual(errorOf(await answered).limit, { name: "request_body_ms", value: 60_000 });
+    assert.equal((await responded).status, 408);
+    assert.deepEqual(errorOf(await responded).limit, { name: "request_body_ms", value: 60_000 });
     await client.endWriting();
     await expectClosed(client);
     assert.deepEqual(node.writes, []);
@@ -295,13 +295,13 @@ Deno.test("connections over the limit get 503 and are closed; a place that becom
       await first.send(GET.replace("/livez", "/v1/databases"));
       assert.equal((await first.response()).status, 200);
       const second = await connect();
-      const refused = await second.response();
-      assert.equal(refused.status, 503);
-      assert.equal(errorOf(refused).code, "too_many_connections");
-      assert.equal(refused.headers.get("retry-after"), "1");
+      const rejected = await second.response();
+      assert.equal(rejected.status, 503);
+      assert.equal(errorOf(rejected).code, "too_many_connections");
+      assert.equal(rejected.headers.get("retry-after"), "1");
       await second.endWriting();
       await expectClosed(second);
-      assert.deepEqual([metrics.connections, metrics.connectionsRefused], [1, 1]);
+      assert.deepEqual([metrics.connections, metrics.connectionsRejected], [1, 1]);
       first.close();
       await until(() => metrics.connections === 0, "the first one to be forgotten");
       const third = await connect();
@@ -318,7 +318,7 @@ Deno.test("at the limit a client takes the place of the oldest connection that h
       const client = await connect();
       await client.send(GET.replace("/livez", "/v1/databases"));
       assert.equal((await client.response()).status, 200);
-      const silent = await connect();
+      const unresponsive = await connect();
       const health = await connect();
       await health.send(GET);
       assert.equal((await health.response()).status, 200);
@@ -326,14 +326,14 @@ Deno.test("at the limit a client takes the place of the oldest connection that h
       const next = await connect();
       await next.send(GET);
       assert.equal((await next.response()).status, 200);
-      await expectClosed(silent);
+      await expectClosed(unresponsive);
       await client.send(GET);
       assert.equal((await client.response()).status, 200, "the client keeps its place");
       const last = await connect();
       await last.send(GET);
       assert.equal((await last.response()).status, 200);
       await expectClosed(health);
-      assert.equal(metrics.connectionsRefused, 0);
+      assert.equal(metrics.connectionsRejected, 0);
     },
     undefined,
     { connectionCountMax: 4 },
@@ -346,23 +346,23 @@ Deno.test("a client that does not read its answer is cut off after the write dea
   withServer(async ({ connect, clock, metrics }) => {
     const client = await connect();
     await client.send(GET);
-    await until(() => metrics.answers.bytes === LARGE.length, "the answer to be under way");
+    await until(() => metrics.responses.bytes === LARGE.length, "the answer to be under way");
     await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(5_000));
-    assert.equal(metrics.answers.bytes, 0);
+    assert.equal(metrics.responses.bytes, 0);
   }, () => Promise.resolve({ status: 200, headers: [], body: [LARGE] })));
 
 Deno.test("while slow clients hold too many bytes of answers, new requests are refused", () =>
   withServer(
     async ({ connect, metrics }) => {
-      metrics.answers.bytes = LIMITS.responsesBytesMax - 1;
+      metrics.responses.bytes = LIMITS.responsesBytesMax - 1;
       const slow = await connect();
       await slow.send(GET);
-      await until(() => metrics.answers.bytes > LIMITS.responsesBytesMax, "the answer to be under way");
+      await until(() => metrics.responses.bytes > LIMITS.responsesBytesMax, "the answer to be under way");
       const other = await connect();
       await other.send(GET);
-      const refused = await other.response();
-      assert.equal(refused.status, 503);
-      assert.equal(errorOf(refused).code, "queue_full");
+      const rejected = await other.response();
+      assert.equal(rejected.status, 503);
+      assert.equal(errorOf(rejected).code, "queue_full");
     },
     () => Promise.resolve({ status: 200, headers: [], body: [LARGE] }),
   ));
@@ -588,11 +588,11 @@ Deno.test("a write is timed from its head to the write path, and from the commit
     };
     await client.send(body);
     assert.equal((await client.response()).status, 200);
-    assert.deepEqual([metrics.writeParseMs, metrics.writeAnswerMs], [5, 7]);
+    assert.deepEqual([metrics.writeParseMs, metrics.writeResponseMs], [5, 7]);
     node.commit = () => undefined;
     await client.send(request);
     assert.equal((await client.response()).status, 200);
-    assert.deepEqual([metrics.writeParseMs, metrics.writeAnswerMs], [5, 7], "another member led");
+    assert.deepEqual([metrics.writeParseMs, metrics.writeResponseMs], [5, 7], "another member led");
     const text = metrics.render([]);
     assert.match(text, /\nwalraft_write_parse_seconds_total 0.005\n/);
     assert.match(text, /\nwalraft_write_answer_seconds_total 0.007\n/);

@@ -15,19 +15,19 @@ import type { Principal } from "../../common/principal.ts";
 import { Session } from "./session.ts";
 import { readKeys, SignedTokens } from "./signed_tokens.ts";
 import { statementsOf } from "../../common/sql_text.ts";
-import type { TokenWish } from "./tokens.ts";
+import type { TokenRequest } from "./tokens.ts";
 
-const WISH: TokenWish = {
+const WISH: TokenRequest = {
   role: "client",
   grants: [{ database: "shop", right: "schema" }],
   expiresMs: undefined,
   note: "",
 };
-const ANSWER = { timeoutMs: 1_000, format: "json", rowShape: "arrays" } as const;
+const RESPONSE = { timeoutMs: 1_000, format: "json", rowShape: "arrays" } as const;
 
 function count(node: NodeService, database = "shop") {
   const query = {
-    ...ANSWER,
+    ...RESPONSE,
     database,
     sql: "SELECT count(*) FROM t",
     parameters: [],
@@ -224,8 +224,8 @@ const CALLS: {
     "read",
     (node) => node.beginTransaction("shop", { access: "deferred", timeoutMs: 1_000 }),
   ],
-  passOn: ["admin", (node) => node.passOn(1, { protocol: "none", body: new Uint8Array() }, 1_000)],
-  answerPassed: ["admin", (node) => node.answerPassed("none", () => Promise.resolve(new Uint8Array()))],
+  forward: ["admin", (node) => node.forward(1, { protocol: "none", body: new Uint8Array() }, 1_000)],
+  handleForwarded: ["admin", (node) => node.handleForwarded("none", () => Promise.resolve(new Uint8Array()))],
   changeIndex: ["nothing", (node) => node.changeIndex("shop")],
   listDatabases: ["nothing", (node) => node.listDatabases()],
   describeDatabase: ["monitor", (node) => node.describeDatabase("shop")],
@@ -263,7 +263,12 @@ const CALLS: {
 const STATE_OF_DATABASE: ReadonlySet<string> = new Set(["describeDatabase", "activity"]);
 
 function write(node: NodeService, sql: string): Promise<unknown> {
-  return node.write({ ...ANSWER, database: "shop", kind: "execute", statements: [{ sql, parameters: [] }] });
+  return node.write({
+    ...RESPONSE,
+    database: "shop",
+    kind: "execute",
+    statements: [{ sql, parameters: [] }],
+  });
 }
 
 const CLIENTS: readonly { readonly may: readonly Need[]; readonly principal: Omit<Principal, "id"> }[] = [
@@ -360,7 +365,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
   const as = (right: "read" | "write", database = "shop") =>
     access.nodeFor({ id: undefined, role: "client", grants: [{ database, right }] });
-  const options = { ...ANSWER, needsWriter: true };
+  const options = { ...RESPONSE, needsWriter: true };
   const texts = ["DROP TABLE t", "/* SELECT */ create table u (a)", "-- INSERT\n;ALTER TABLE t RENAME TO u"];
 
   const writer = as("write");
@@ -381,7 +386,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
   // The first write to a name would create its database.
   const pragma = [{ sql: "PRAGMA user_version = 1", parameters: [] }];
   const other = as("write", "other");
-  const creating = other.write({ ...ANSWER, database: "other", kind: "execute", statements: pragma });
+  const creating = other.write({ ...RESPONSE, database: "other", kind: "execute", statements: pragma });
   await rejects(cluster.finish(creating), { code: "database_not_found" });
   await rejects(cluster.finish(other.beginTransaction("other", { access: "write", timeoutMs: 1_000 })), {
     code: "database_not_found",
@@ -393,7 +398,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
   );
   const insert = { sql: "INSERT INTO t VALUES (2)", parameters: [] };
   await rejects(cluster.finish(reading.run(insert, options)), { code: "read_only" });
-  await rejects(cluster.finish(reading.run(insert, ANSWER)), { code: "read_only" });
+  await rejects(cluster.finish(reading.run(insert, RESPONSE)), { code: "read_only" });
   await cluster.finish(reading.rollback());
   match(new TextDecoder().decode((await cluster.finish(count(reader))).fields.bytes), /\[\[1\]\]/);
 
@@ -408,7 +413,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
     as("read", "new").beginTransaction("new", { access: "write", timeoutMs: 1_000 }),
   );
   const select = { sql: "SELECT 1", parameters: [] };
-  await rejects(cluster.finish(missing.run(select, ANSWER)), { code: "database_not_found" });
+  await rejects(cluster.finish(missing.run(select, RESPONSE)), { code: "database_not_found" });
   await cluster.close();
 });
 

@@ -1,6 +1,6 @@
 /** Who may call procedures, and what else that opens: nothing. */
 import assert from "node:assert/strict";
-import { BUILT_IN_RIGHTS, parseCall } from "../../../core/base/call_statement.ts";
+import { BUILT_IN_PERMISSIONS, parseCall } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { BUILT_IN } from "../../../core/sql/procedures/built_in/built_in.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
@@ -103,6 +103,6 @@ Deno.test("whoever may only call procedures can do nothing else, on any member",
 });
 
 Deno.test("each module that every database has says which right its procedures need", () => {
-  assert.deepEqual(Object.keys(BUILT_IN).filter((name) => !BUILT_IN_RIGHTS.has(name)), []);
+  assert.deepEqual(Object.keys(BUILT_IN).filter((name) => !BUILT_IN_PERMISSIONS.has(name)), []);
   assert.equal(parseCall("CALL jobs.add(?)")?.module, "jobs");
 });

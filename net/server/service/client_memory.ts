@@ -1,18 +1,18 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ByteBudget } from "../../common/tcp/message_stream.ts";
-import { PendingAnswers } from "./pending_answers.ts";
+import { PendingResponses } from "./pending_responses.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
 /** Memory that clients make a node hold: one account for all of its servers, whatever the protocol and however many connections. */
 export class ClientMemory {
   /** Bytes of clients that have not shown who they are: they cannot use up the room of the others. */
-  readonly strangers: ByteBudget = { bytes: 0, bytesMax: LIMITS.strangersBytesMax };
+  readonly unauthenticated: ByteBudget = { bytes: 0, bytesMax: LIMITS.strangersBytesMax };
   /** Requests, from their first byte until they are answered: what was read of them waits for the database as values. */
   readonly requests: ByteBudget = { bytes: 0, bytesMax: LIMITS.requestBodiesBytesMax };
   /** Texts and values that connections keep from one request to the next: see `Kept`. */
   readonly kept: ByteBudget = { bytes: 0, bytesMax: LIMITS.keptBytesMax };
-  readonly answers = new PendingAnswers();
+  readonly responses = new PendingResponses();
   readonly calls = new WritingCalls();
 }
 

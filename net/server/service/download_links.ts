@@ -62,7 +62,7 @@ export class DownloadLinks {
         { limit: { name: "downloadLinksMax", value: LIMITS.downloadLinksMax } },
       );
     }
-    if (this.#downloads.size === 0) this.#node.answerPassed(PROTOCOL, (body) => this.#answer(body));
+    if (this.#downloads.size === 0) this.#node.handleForwarded(PROTOCOL, (body) => this.#respond(body));
     const secret = this.#random.bytes(SECRET_BYTES).toBase64({ alphabet: "base64url" });
     const endMs = this.#clock.nowMs() + LIMITS.downloadLinkMsMax;
     this.#downloads.set(secret, { download, owner, endMs });
@@ -75,13 +75,15 @@ export class DownloadLinks {
     if (member === undefined) throw unknownLink();
     const body = new TextEncoder().encode(JSON.stringify({ secret, isHead } satisfies Question));
     const message = { protocol: PROTOCOL, body };
-    const answer = await this.#node.passOn(Number(member) as NodeId, message, ASK_MS_MAX).catch((cause) => {
-      throw unknownLink(cause);
-    });
-    return JSON.parse(new TextDecoder().decode(answer));
+    const response = await this.#node.forward(Number(member) as NodeId, message, ASK_MS_MAX).catch(
+      (cause) => {
+        throw unknownLink(cause);
+      },
+    );
+    return JSON.parse(new TextDecoder().decode(response));
   }
 
-  async #answer(body: Uint8Array): Promise<Uint8Array> {
+  async #respond(body: Uint8Array): Promise<Uint8Array> {
     const { secret, isHead } = JSON.parse(new TextDecoder().decode(body)) as Question;
     this.#forgetOld();
     const found = this.#downloads.get(secret);

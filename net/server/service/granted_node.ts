@@ -11,8 +11,8 @@ import {
   may,
   mayCall,
   mayCallSome,
-  mustMay,
   type Principal,
+  requirePermission,
   type Right,
 } from "../../common/principal.ts";
 import { keywordOf } from "../../common/sql_text.ts";
@@ -74,8 +74,8 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   changeMember: ["admin", "change a member"],
   transferLeadership: ["admin", "hand leadership over"],
   takeOverArchive: ["admin", "take an archive over"],
-  passOn: ["member", "pass a message on"],
-  answerPassed: ["member", "answer other members"],
+  forward: ["member", "pass a message on"],
+  handleForwarded: ["member", "answer other members"],
 };
 
 /** Calls that ask or tell more than their right alone says. They run once the client has that right. */
@@ -128,7 +128,7 @@ const WAYS: {
     client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {
     const { database, statements } = request;
-    if (!statements.some(({ sql }) => isCall(sql))) mustMay(client.principal, "write", database);
+    if (!statements.some(({ sql }) => isCall(sql))) requirePermission(client.principal, "write", database);
     for (const statement of statements) client.mustWrite(statement, database);
     await client.mustNotCreate(database);
     return await client.node.write({ ...request, tokenId: client.principal.id });
@@ -136,7 +136,7 @@ const WAYS: {
   async beginTransaction(client, database, options) {
     const { node, principal, checkToken } = client;
     const mayCalls = mayCallSome(principal, database);
-    if (!mayCalls) mustMay(principal, "read", database);
+    if (!mayCalls) requirePermission(principal, "read", database);
     const access = mayCalls || may(principal, "write", database) ? options.access : "read";
     if (access !== "read") await client.mustNotCreate(database);
     const own = { ...options, access, tokenId: principal.id };
@@ -154,15 +154,15 @@ const WAYS: {
     });
   },
   restoreAsOf(client, name, options) {
-    mustMay(client.principal, "read", options.from ?? name);
+    requirePermission(client.principal, "read", options.from ?? name);
     return client.node.restoreAsOf(name, { ...options, asOf: client.limit(options.asOf) });
   },
   branch(client, from, options) {
-    mustMay(client.principal, "schema", options.name);
+    requirePermission(client.principal, "schema", options.name);
     return client.node.branch(from, { ...options, asOf: options.asOf && client.limit(options.asOf) });
   },
   diff(client, name, options) {
-    mustMay(client.principal, "read", options.from ?? name);
+    requirePermission(client.principal, "read", options.from ?? name);
     const [fromAsOf, asOf] = [options.fromAsOf, options.asOf].map((each) => each && client.limit(each));
     return client.node.diff(name, { ...options, fromAsOf, asOf, tokenId: client.principal.id });
   },
@@ -174,7 +174,7 @@ const WAYS: {
       const way = "name a database that it may create, or restore with replace, which keeps nothing";
       throw forbidden(`keep what is undone as database ${keepAs}`, `the right to schema there; ${way}`);
     }
-    if ("database" in target) mustMay(principal, "schema", target.database);
+    if ("database" in target) requirePermission(principal, "schema", target.database);
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
   },
   async openPageWriter({ node, checkToken }, name, options) {
@@ -255,9 +255,9 @@ class Client {
     const { principal } = this;
     if (typeof need === "string") {
       const database = typeof subject === "string" ? subject : (subject as { database: string }).database;
-      if (need !== "state" && need !== "name") mustMay(principal, need, database);
+      if (need !== "state" && need !== "name") requirePermission(principal, need, database);
       else if (!(need === "name" ? this.knows(database) : this.sees(database))) {
-        mustMay(principal, "read", database);
+        requirePermission(principal, "read", database);
       }
       return;
     }
@@ -299,14 +299,14 @@ class Client {
   mustRead(statement: Pick<Statement, "sql">, database: string): void {
     if (may(this.principal, "read", database)) return;
     if (isCall(statement.sql)) this.#mustCall(statement, database);
-    else mustMay(this.principal, "read", database);
+    else requirePermission(this.principal, "read", database);
   }
 
   /** Statements that begin with any other word may change the schema, or are maintenance. A text of several runs nowhere. */
   mustWrite(statement: Pick<Statement, "sql">, database: string): void {
     if (isCall(statement.sql)) return this.#mustCall(statement, database);
-    mustMay(this.principal, "write", database);
-    if (!CHANGES_ROWS.test(keywordOf(statement.sql))) mustMay(this.principal, "schema", database);
+    requirePermission(this.principal, "write", database);
+    if (!CHANGES_ROWS.test(keywordOf(statement.sql))) requirePermission(this.principal, "schema", database);
   }
 
   mustRunInside(statement: Pick<Statement, "sql">, database: string, access: TransactionAccess): void {
@@ -324,7 +324,7 @@ class Client {
     const call = parseCall(sql);
     // It runs nowhere, and whoever may call hears why.
     if (call === undefined) {
-      return mayCallSome(principal, database) ? undefined : mustMay(principal, "write", database);
+      return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);
     }
     const name = `${call.module}.${call.procedure} in ${database}`;
     if (!mayCall(principal, call.module, database)) throw forbidden(`call ${name}`, "the right to call it");

@@ -29,7 +29,7 @@ interface WatchedDatabase {
 }
 
 /** Between two looks at the time and at what has changed, which cost nothing. */
-const SWEEP_MS = 10;
+const TICK_MS = 10;
 /** Between two looks at the jobs of one database: so many times what the last one took, but within these. */
 const LOOK_PAUSE_FACTOR = 20;
 const LOOK_PAUSE_MS = 20;
@@ -107,7 +107,7 @@ export class JobWaits {
   #watch(): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
-    this.#clock.after(SWEEP_MS, () => {
+    this.#clock.after(TICK_MS, () => {
       this.#isWatching = false;
       for (const [name, watched] of this.#databases) void this.#sweep(name, watched);
       if (this.#count > 0) this.#watch();
@@ -157,7 +157,7 @@ async function askNext(
   database: string,
   input: string,
 ): Promise<{ ready: number; next_ms: number | null }> {
-  const answer = await node.query({
+  const response = await node.query({
     database,
     sql: callText("jobs", "next"),
     parameters: [input],
@@ -166,7 +166,7 @@ async function askNext(
     format: "json",
     rowShape: "arrays",
   });
-  const { rows: [[result]] } = JSON.parse(`{${UTF8.decode(answer.fields.bytes)}}`) as { rows: [[string]] };
+  const { rows: [[result]] } = JSON.parse(`{${UTF8.decode(response.fields.bytes)}}`) as { rows: [[string]] };
   return JSON.parse(result);
 }
 

@@ -10,8 +10,8 @@ import type {
   TransactionAccess,
   TransactionRunOptions,
 } from "../../../core/service/sql.ts";
-import type { AnswerFormat, ClientState, EncodedFields, SqlParameters } from "../../../core/sql/values.ts";
-import type { PendingAnswers } from "./pending_answers.ts";
+import type { ClientState, EncodedFields, ResultFormat, SqlParameters } from "../../../core/sql/values.ts";
+import type { PendingResponses } from "./pending_responses.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
 
@@ -26,9 +26,9 @@ type TransactionState =
   | { readonly kind: "lost" };
 
 export interface SessionOptions {
-  readonly format: AnswerFormat;
+  readonly format: ResultFormat;
   /** Where answers wait for the client; a query whose answer finds no room there fails. */
-  readonly answers: PendingAnswers;
+  readonly responses: PendingResponses;
   readonly calls: WritingCalls;
   /** See `QueryRequest`. */
   readonly mayBeMissing?: boolean;
@@ -67,7 +67,7 @@ export class Session {
   readonly #node: Sql;
   readonly #database: string;
   /** Of all answers from now on. */
-  format: AnswerFormat;
+  format: ResultFormat;
   readonly #options: SessionOptions;
   #state: TransactionState = NONE;
   #client = FRESH;
@@ -137,7 +137,7 @@ export class Session {
         return this.#rollback();
       case "savepoint":
         if (this.#state.kind === "none") {
-          return Promise.reject(refusal("SAVEPOINT needs a transaction: say BEGIN first"));
+          return Promise.reject(rejection("SAVEPOINT needs a transaction: say BEGIN first"));
         }
         // There is nothing to go back to.
         if (this.onlyReads) return undefined;
@@ -145,7 +145,7 @@ export class Session {
       case "read":
         if (keyword === "PRAGMA" && this.#set(text)) return undefined;
         if (this.#state.kind !== "none") {
-          return this.#runInTransaction(statement, parameters, signal).then(this.#withRoom);
+          return this.#runInTransaction(statement, parameters, signal).then(this.#withSpace);
         }
         if (this.#asksForState(text)) return this.#write(text, parameters);
         return this.#queried(text, parameters, signal);
@@ -171,7 +171,7 @@ export class Session {
   async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {
     // A PRAGMA may act when it is compiled: never where others would notice.
     const isInside = this.#state.kind === "open" && keyword !== "PRAGMA";
-    const options = { ...ANSWER, format: "json", isDescribed: true, signal };
+    const options = { ...RESPONSE, format: "json", isDescribed: true, signal };
     return toDescription(
       isInside
         ? await this.#inTransaction(text, [], options)
@@ -223,8 +223,8 @@ export class Session {
   }
 
   /** Keeps what `changes()` and `last_insert_rowid()` say from now on. */
-  async #noting(keyword: string, answer: Promise<EncodedFields>): Promise<EncodedFields> {
-    const fields = await answer;
+  async #noting(keyword: string, response: Promise<EncodedFields>): Promise<EncodedFields> {
+    const fields = await response;
     if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
       const { changes, lastInsertRowid } = fields.outcome;
       this.#client = { ...this.#client, changes, lastInsertRowid };
@@ -237,14 +237,14 @@ export class Session {
     parameters: SqlParameters,
     signal?: CancelSignal,
   ): EncodedFields | Promise<EncodedFields> {
-    const answer = this.#query(sql, parameters, signal);
-    return answer instanceof Promise ? answer.then(this.#withRoom) : this.#withRoom(answer);
+    const response = this.#query(sql, parameters, signal);
+    return response instanceof Promise ? response.then(this.#withSpace) : this.#withSpace(response);
   }
 
   /** @throws NodeError queue_full */
-  readonly #withRoom = (fields: EncodedFields): EncodedFields => {
-    const refusal = this.#options.answers.refusalOfQuery(fields.bytes.length);
-    if (refusal !== undefined) throw refusal;
+  readonly #withSpace = (fields: EncodedFields): EncodedFields => {
+    const rejection = this.#options.responses.queryRejection(fields.bytes.length);
+    if (rejection !== undefined) throw rejection;
     return fields;
   };
 
@@ -253,9 +253,9 @@ export class Session {
     parameters: SqlParameters,
     signal?: CancelSignal,
   ): EncodedFields | Promise<EncodedFields> {
-    const answer = this.#ask(this.#queryOf(sql, parameters, signal));
-    if (!(answer instanceof Promise)) return answer;
-    return answer.catch((error) => {
+    const response = this.#ask(this.#queryOf(sql, parameters, signal));
+    if (!(response instanceof Promise)) return response;
+    return response.catch((error) => {
       // A PRAGMA that changes the database, say.
       if (error instanceof NodeError && error.code === "read_only") return this.#write(sql, parameters);
       throw error;
@@ -263,8 +263,8 @@ export class Session {
   }
 
   #ask(request: QueryRequest): EncodedFields | Promise<EncodedFields> {
-    const answer = this.#node.query(request);
-    return answer instanceof Promise ? answer.then(this.#fieldsOf) : this.#fieldsOf(answer);
+    const response = this.#node.query(request);
+    return response instanceof Promise ? response.then(this.#fieldsOf) : this.#fieldsOf(response);
   }
 
   readonly #fieldsOf = ({ fields, index }: Pick<QueryAnswer, "fields" | "index">): EncodedFields => {
@@ -277,7 +277,7 @@ export class Session {
   }
 
   #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
-    const { rowShape, timeoutMs } = ANSWER;
+    const { rowShape, timeoutMs } = RESPONSE;
     const own = { database: this.#database, format: this.format, mayBeMissing: this.#options.mayBeMissing };
     const index = this.#shownIndex;
     this.#shows(0);
@@ -287,7 +287,7 @@ export class Session {
 
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
     const own = { client: this.#client, activityId: this.#options.activityId };
-    const request = { ...ANSWER, ...own, format: this.format, database: this.#database };
+    const request = { ...RESPONSE, ...own, format: this.format, database: this.#database };
     this.#shows(0);
     return this.#fieldsOf(
       await this.#node.write({ ...request, kind: "execute", statements: [{ sql, parameters }] }),
@@ -295,10 +295,10 @@ export class Session {
   }
 
   async #begin(access: TransactionAccess, signal?: CancelSignal): Promise<undefined> {
-    if (this.#state.kind === "open") throw refusal("cannot start a transaction within a transaction");
+    if (this.#state.kind === "open") throw rejection("cannot start a transaction within a transaction");
     this.#state = NONE;
     const { activityId, mayBeMissing } = this.#options;
-    const { timeoutMs } = ANSWER;
+    const { timeoutMs } = RESPONSE;
     const options = { access, timeoutMs, client: this.#client, activityId, mayBeMissing, signal };
     this.#shows(0);
     const transaction = await this.#node.beginTransaction(this.#database, options);
@@ -317,7 +317,7 @@ export class Session {
     const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
     const needsWriter = mayWrite || this.#asksForState(text) ||
       (!this.onlyReads && (keyword === "PRAGMA" || callsOneOf(RANDOM_FUNCTIONS, text)));
-    return this.#inTransaction(text, parameters, { ...ANSWER, format: this.format, needsWriter, signal });
+    return this.#inTransaction(text, parameters, { ...RESPONSE, format: this.format, needsWriter, signal });
   }
 
   async #inTransaction(
@@ -337,13 +337,13 @@ export class Session {
 
   async #commit(): Promise<undefined> {
     const state = this.#state;
-    if (state.kind === "none") throw refusal("cannot commit - no transaction is active");
+    if (state.kind === "none") throw rejection("cannot commit - no transaction is active");
     if (state.kind === "lost") {
       this.#state = NONE;
       throw transactionLost();
     }
     try {
-      this.committedIndex = (await state.transaction.commit(ANSWER.timeoutMs)).index;
+      this.committedIndex = (await state.transaction.commit(RESPONSE.timeoutMs)).index;
       this.#shows(this.committedIndex);
     } finally {
       // A foreign key that still fails leaves it open, as in SQLite. Whatever else happened, the client knows that it ended.
@@ -353,18 +353,18 @@ export class Session {
 
   async #rollback(): Promise<undefined> {
     const state = this.#state;
-    if (state.kind === "none") throw refusal("cannot rollback - no transaction is active");
+    if (state.kind === "none") throw rejection("cannot rollback - no transaction is active");
     this.#state = NONE;
     if (state.kind === "open") await state.transaction.rollback();
   }
 }
 
-const ANSWER = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
+const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
 const SQLITE_ERROR = 1;
 const SQLITE_ABORT_ROLLBACK = 516;
 
 /** SQLite's words, with the code it gives them. */
-function refusal(message: string): NodeError {
+function rejection(message: string): NodeError {
   return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
 }
 

@@ -17,7 +17,7 @@ import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "../../common/principal.ts";
 
 /** Facts with which a token is made. */
-export interface TokenWish {
+export interface TokenRequest {
   readonly role: Role;
   readonly grants: readonly Grant[];
   /** Wall clock; undefined: it stays valid. */
@@ -26,7 +26,7 @@ export interface TokenWish {
   readonly note: string;
 }
 
-export interface Token extends TokenWish {
+export interface Token extends TokenRequest {
   readonly id: string;
   readonly createdMs: Milliseconds;
 }
@@ -76,11 +76,11 @@ export class Tokens {
   }
 
   /** The token alone is a secret: it is shown once, and not kept. */
-  async create(wish: TokenWish): Promise<{ id: string; token: string }> {
+  async create(tokenRequest: TokenRequest): Promise<{ id: string; token: string }> {
     const id = this.#random.bytes(ID_BYTES).toHex();
     const token = `wr_${id}_${this.#random.bytes(SECRET_BYTES).toBase64(SECRET)}`;
     await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
-    await this.#write(this.#inserting(id, token, wish));
+    await this.#write(this.#inserting(id, token, tokenRequest));
     return { id, token };
   }
 
@@ -90,7 +90,7 @@ export class Tokens {
    * @param secret parts of the request that the cluster does not store
    */
   async createOnce(
-    wish: TokenWish,
+    tokenRequest: TokenRequest,
     keys: RequestKeys,
     request: KeyedRequest,
     secret: string,
@@ -102,7 +102,7 @@ export class Tokens {
     const first = await keys.writeOnce(
       request,
       { id, salt, digest },
-      this.#inserting(id, derive(id, salt), wish),
+      this.#inserting(id, derive(id, salt), tokenRequest),
     )
       .catch((error) => {
         throw toSettingsError(error, "tokens");
@@ -115,7 +115,7 @@ export class Tokens {
     );
   }
 
-  #inserting(id: string, token: string, { role, grants, expiresMs, note }: TokenWish): Statement[] {
+  #inserting(id: string, token: string, { role, grants, expiresMs, note }: TokenRequest): Statement[] {
     const digest = digestOf(token).toHex();
     const row = [id, digest, role, JSON.stringify(grants), note, this.#clock.wallMs(), expiresMs ?? null];
     return [
@@ -208,7 +208,7 @@ export class Tokens {
   }
 
   async #rows(sql: string, parameters: SqlParameters, level: ReadLevel): Promise<Row[]> {
-    const request = { database: SETTINGS_DATABASE, sql, parameters, level, ...ANSWER };
+    const request = { database: SETTINGS_DATABASE, sql, parameters, level, ...RESPONSE };
     try {
       const { fields } = await this.#node.query(request);
       return toRows(fields.bytes);
@@ -220,14 +220,14 @@ export class Tokens {
 
   async #write(statements: readonly Statement[]): Promise<void> {
     try {
-      await this.#node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, ...ANSWER });
+      await this.#node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, ...RESPONSE });
     } catch (error) {
       throw toSettingsError(error, "tokens");
     }
   }
 }
 
-const ANSWER = { timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS } as const;
+const RESPONSE = { timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS } as const;
 const SECRET = { alphabet: "base64url", omitPadding: true } as const;
 
 function toToken([id, digest, role, grants, note, createdMs, expiresMs]: Row): KeptToken {

@@ -37,9 +37,9 @@ export class WritingCalls {
 
   async #try<Q, W>(name: string, query: () => Q | Promise<Q>, write: () => Promise<W>): Promise<Q | W> {
     try {
-      const answer = await query();
+      const response = await query();
       this.#known.delete(name);
-      return answer;
+      return response;
     } catch (error) {
       if (!(error instanceof NodeError && error.code === "read_only")) throw error;
       if (this.#known.size >= KNOWN_MAX) this.#known.clear();

@@ -4,7 +4,7 @@ import { startProxy } from "../haproxy.ts";
 import { writeWhileTheLeaderDies } from "../leader_loss.ts";
 import { MysqlCluster } from "../mysql_cluster.ts";
 import { freePorts } from "../../support/free_ports.ts";
-import { appFolder, NodeProgram } from "./node_program.ts";
+import { appDirectory, NodeProgram } from "./node_program.ts";
 
 const ADMIN = { email: "ann@example.com", password: "correct horse battery" };
 
@@ -94,7 +94,7 @@ async function useDirectus(directus: NodeProgram): Promise<void> {
 }
 
 async function evening(): Promise<void> {
-  const folder = appFolder("directus");
+  const folder = appDirectory("directus");
   await using cluster = await MysqlCluster.of(3);
   await using proxy = await startProxy(cluster);
   const database = await cluster.connect(cluster.nodes[0]!);

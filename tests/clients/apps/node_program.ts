@@ -13,7 +13,7 @@ export async function hasNode(): Promise<boolean> {
   return false;
 }
 
-export function appFolder(name: string): string {
+export function appDirectory(name: string): string {
   return `${ROOT}${name}`;
 }
 
@@ -22,7 +22,7 @@ export function appFolder(name: string): string {
  * @returns the folder; the next run takes it as it is
  */
 export async function installOnce(name: string, script: string): Promise<string> {
-  const folder = appFolder(name);
+  const folder = appDirectory(name);
   try {
     await Deno.stat(`${folder}/installed`);
     return folder;
@@ -63,14 +63,14 @@ export class NodeProgram implements AsyncDisposable {
     const program = new NodeProgram(url, child);
     let hasEnded = false;
     child.status.then(() => hasEnded = true);
-    while (!hasEnded && !await program.#answers(path)) {
+    while (!hasEnded && !await program.#responses(path)) {
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
     if (hasEnded) fail(`${args.join(" ")} ended: ${(await program.#output).slice(-4000)}`);
     return program;
   }
 
-  async #answers(path: string): Promise<boolean> {
+  async #responses(path: string): Promise<boolean> {
     try {
       const response = await fetch(`${this.url}${path}`);
       await response.body?.cancel();

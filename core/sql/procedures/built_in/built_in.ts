@@ -5,7 +5,7 @@ import { JOB_TABLE } from "./job_table.ts";
 import { CACHE, CACHE_TABLE } from "./cache.ts";
 import { JOBS } from "./jobs.ts";
 import { MODULE_TABLE, MODULES } from "./modules.ts";
-import { tidying } from "./tidy.ts";
+import { tidying } from "./cleanup.ts";
 import { TIMER_TABLE, TIMERS } from "./timers.ts";
 import { WRITES } from "./writes.ts";
 
@@ -17,28 +17,28 @@ export interface BuiltInModule {
 export interface BuiltInProcedure {
   /** It changes nothing, so any member runs it. */
   readonly reads?: true;
-  /** Workers retry it without an idempotency key, so `OwnTables.forbidOtherWrites` does not apply to it. */
+  /** Workers retry it without an idempotency key, so `SystemTables.forbidOtherWrites` does not apply to it. */
   readonly isRetryable?: true;
   /**
    * @param input as its caller sent it: anything that JSON can say
    * @returns what JSON can say
    * @throws NodeError
    */
-  run(tables: OwnTables, input: unknown, host: ModuleHost): unknown;
+  run(tables: SystemTables, input: unknown, host: ModuleHost): unknown;
 }
 
 /** Walraft's own tables in one database, inside of a transaction. */
-export interface OwnTables {
+export interface SystemTables {
   /** No rows where the table is missing: it is made with the first write. */
   all(sql: string, ...values: readonly SqlParameter[]): readonly OwnRow[];
   /** @returns how many rows it has changed; UPDATE and DELETE change none where the table is missing */
   run(sql: string, ...values: readonly SqlParameter[]): number;
   /** Makes the table where it is missing. */
-  open(table: OwnTable): void;
+  open(table: SystemTable): void;
   /** Removes the table if it has no rows: a database without such tables can be opened by the release before. */
-  close(table: OwnTable): void;
+  close(table: SystemTable): void;
   /** The leader is to look at these tables again, once what is in them now is committed. */
-  tellLeader(): void;
+  notifyLeader(): void;
   /** Makes the other writes of this transaction fail with `error`. @throws error if the transaction has already written */
   forbidOtherWrites(error: NodeError): void;
   /** For the metrics, if the transaction is committed. */
@@ -51,7 +51,7 @@ export interface OwnRow {
   readonly [column: string]: SqlValue;
 }
 
-export interface OwnTable {
+export interface SystemTable {
   /** `sqlite_walraft_…`: tools that compare a database with the schema of a program pass it by. */
   readonly name: string;
   /**
@@ -92,12 +92,12 @@ export interface UserStatement {
   readonly params?: unknown;
 }
 
-export const OWN_TABLES: readonly OwnTable[] = [JOB_TABLE, MODULE_TABLE, TIMER_TABLE, CACHE_TABLE];
+export const SYSTEM_TABLES: readonly SystemTable[] = [JOB_TABLE, MODULE_TABLE, TIMER_TABLE, CACHE_TABLE];
 
 export const BUILT_IN: { readonly [module: string]: BuiltInModule } = {
   cache: CACHE,
   jobs: JOBS,
-  modules: { ...MODULES, tidy: tidying(OWN_TABLES) },
+  modules: { ...MODULES, tidy: tidying(SYSTEM_TABLES) },
   timers: TIMERS,
   writes: WRITES,
 };

@@ -1,13 +1,13 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { BuiltInModule, OwnTable, OwnTables } from "./built_in.ts";
+import type { BuiltInModule, SystemTable, SystemTables } from "./built_in.ts";
 import { type Fields, fieldsOf, numberOf, wrong } from "./job_input.ts";
 
 /**
  * The cache of a database. The row with an empty key has the size of all others together, and how large that may become. An entry
  * that has expired stays until its room is needed.
  */
-export const CACHE_TABLE: OwnTable = {
+export const CACHE_TABLE: SystemTable = {
   name: "sqlite_walraft_cache",
   definition: `(key TEXT PRIMARY KEY, size INTEGER NOT NULL, used_ms INTEGER NOT NULL, expires_ms INTEGER,
     value TEXT, UNIQUE (used_ms, key)) WITHOUT ROWID`,
@@ -18,7 +18,7 @@ const { name: TABLE } = CACHE_TABLE;
 const ENTRY_SIZE = 64;
 /** A use that is so recent need not be written down. */
 const USED_MS = 60_000;
-const REMOVED_AT_ONCE = 100;
+const REMOVAL_BATCH_SIZE = 100;
 const TTL_MS_MAX = 100 * 365 * 24 * 3_600_000;
 /** Sorts behind every text that begins with the same. */
 const LAST_CHARACTER = "\u{10FFFF}";
@@ -108,13 +108,13 @@ export const CACHE: BuiltInModule = {
   },
 };
 
-function isOld(tables: OwnTables, key: string): boolean {
+function isOld(tables: SystemTables, key: string): boolean {
   const old = `SELECT 1 FROM ${TABLE} WHERE key = ? AND used_ms < ?`;
   return tables.all(old, key, tables.nowMs - USED_MS).length > 0;
 }
 
 /** Counts what has been added, and makes room: what was used least recently goes first. */
-function grow(tables: OwnTables, by: number): void {
+function grow(tables: SystemTables, by: number): void {
   const [sum] = tables.all(`SELECT size, value FROM ${TABLE} WHERE key = ''`);
   const sizeMax = Number(sum?.value ?? LIMITS.cacheSizeMax);
   const before = Number(sum?.size ?? 0);
@@ -122,7 +122,7 @@ function grow(tables: OwnTables, by: number): void {
   while (size > sizeMax) {
     const oldest = tables.all(
       `SELECT key, size FROM ${TABLE} WHERE used_ms > 0 ORDER BY used_ms, key LIMIT ?`,
-      REMOVED_AT_ONCE,
+      REMOVAL_BATCH_SIZE,
     );
     if (oldest.length === 0) break;
     for (const entry of oldest) {

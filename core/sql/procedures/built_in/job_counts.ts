@@ -1,6 +1,6 @@
 /** Implements `jobs.count`. */
 import { LIMITS } from "../../../base/limits.ts";
-import type { OwnTables } from "./built_in.ts";
+import type { SystemTables } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 import { COUNT_JOBS, COUNT_RUNNING, prioritiesOf, scopeOf } from "./job_table.ts";
 
@@ -8,7 +8,7 @@ import { COUNT_JOBS, COUNT_RUNNING, prioritiesOf, scopeOf } from "./job_table.ts
 const RUNNING_SOUGHT_MAX = 10_000;
 
 /** By name. A job whose worker is lost waits for another one. */
-export function countJobs(tables: OwnTables, input: unknown): readonly JobsOfName[] {
+export function countJobs(tables: SystemTables, input: unknown): readonly JobsOfName[] {
   fieldsOf(input, []);
   const running = new Map<string, number>();
   for (const priority of prioritiesOf(tables, scopeOf("*"))) {

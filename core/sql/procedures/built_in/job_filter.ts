@@ -1,6 +1,6 @@
 /** Selects the jobs that `jobs.list`, `jobs.retry` and `jobs.remove` apply to. */
 import { LIMITS } from "../../../base/limits.ts";
-import type { OwnRow, OwnTables } from "./built_in.ts";
+import type { OwnRow, SystemTables } from "./built_in.ts";
 import { type Fields, mustBeId, numberOf, wrong } from "./job_input.ts";
 import { JOB_TABLE, prioritiesOf, scopeOf } from "./job_table.ts";
 
@@ -10,7 +10,7 @@ export const FILTER: readonly string[] = ["id", "names", "state", "after"];
 const LISTED_DEFAULT = 100;
 
 /** Changes one job, or as many as one call may that fit a pattern. `has_more` says that another call would find some. */
-export function changeEach(tables: OwnTables, fields: Fields, change: (id: number) => number): unknown {
+export function changeEach(tables: SystemTables, fields: Fields, change: (id: number) => number): unknown {
   if (fields.names === undefined || (fields.id ?? null) !== null) {
     return { count: matchesById(tables, fields) ? change(mustBeId(fields)) : 0, has_more: false };
   }
@@ -20,7 +20,7 @@ export function changeEach(tables: OwnTables, fields: Fields, change: (id: numbe
 }
 
 /** Whether the job with the given `id` exists and also matches `names` and `state`. */
-export function matchesById(tables: OwnTables, fields: Fields): boolean {
+export function matchesById(tables: SystemTables, fields: Fields): boolean {
   const id = mustBeId(fields);
   const { value } = scopeOf(fields.names ?? "*");
   const matches =
@@ -33,7 +33,7 @@ function stateOf({ state = null }: Fields): string | null {
   throw wrong("state", `is ${JSON.stringify(state)}: it can be waiting, running or failed`);
 }
 
-export function listed(tables: OwnTables, fields: Fields): readonly OwnRow[] {
+export function listed(tables: SystemTables, fields: Fields): readonly OwnRow[] {
   const { names = "*" } = fields;
   const state = stateOf(fields);
   const { value, queries } = scopeOf(names);

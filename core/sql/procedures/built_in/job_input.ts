@@ -1,7 +1,7 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
-import type { OwnTables } from "./built_in.ts";
+import type { SystemTables } from "./built_in.ts";
 import { isJobName, PRIORITY_MAX } from "./job_table.ts";
 
 /** A job as its caller describes it, with what that leaves out. */
@@ -75,7 +75,7 @@ export function hasJobList(input: unknown): boolean {
 }
 
 /** @throws NodeError */
-export function newJobsOf(tables: OwnTables, input: unknown): NewJob[] {
+export function newJobsOf(tables: SystemTables, input: unknown): NewJob[] {
   return jobsOf(input, NEW_JOB).map((fields) => toNewJob(tables, fields));
 }
 
@@ -98,7 +98,7 @@ export function jobsOf(input: unknown, known: readonly string[], shared: readonl
 }
 
 /** @throws NodeError */
-function toNewJob(tables: OwnTables, fields: Fields): NewJob {
+function toNewJob(tables: SystemTables, fields: Fields): NewJob {
   const { name, data = null, unique } = fields;
   if (!isJobName(name)) {
     const rule = `a name has 1 to ${LIMITS.jobNameLengthMax} characters, no * and no line breaks`;
@@ -127,7 +127,7 @@ function toNewJob(tables: OwnTables, fields: Fields): NewJob {
 }
 
 /** Milliseconds since 1970, or a text as JavaScript writes a `Date`. */
-function timeOf(tables: OwnTables, fields: Fields, field: string): number {
+function timeOf(tables: SystemTables, fields: Fields, field: string): number {
   const value = fields[field];
   if (typeof value !== "string") return numberOf(fields, field, tables.nowMs, 0, TIME_MAX);
   // SQLite would read February 31 as a day in March.

@@ -1,6 +1,6 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { OwnTable, OwnTables } from "./built_in.ts";
+import type { SystemTable, SystemTables } from "./built_in.ts";
 
 /** From minus this. A worker looks for jobs of each. */
 export const PRIORITY_MAX = 10;
@@ -12,7 +12,7 @@ export const PRIORITY_MAX = 10;
  * `is_new` is 0 unless the job was added after it was last taken, which can happen to a unique job while it runs. In that case a value
  * above 1 is the time at which the replacement is due. Versions that do not know this treat it as 1.
  */
-export const JOB_TABLE: OwnTable = {
+export const JOB_TABLE: SystemTable = {
   name: "sqlite_walraft_jobs",
   definition: `(
     id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -100,7 +100,7 @@ export const COUNT_RUNNING = `SELECT name, count(*) AS running FROM (
 
 /** The priorities of the jobs that fit, highest first. Most queues have one. */
 export function* prioritiesOf(
-  tables: OwnTables,
+  tables: SystemTables,
   { value, queries }: JobScope,
 ): Generator<number, void, undefined> {
   for (let below = PRIORITY_MAX + 1;;) {

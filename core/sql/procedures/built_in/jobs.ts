@@ -2,7 +2,7 @@ import { readStoredJson } from "../../../base/call_json.ts";
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SqlParameter } from "../../values.ts";
-import type { BuiltInModule, OwnRow, OwnTables } from "./built_in.ts";
+import type { BuiltInModule, OwnRow, SystemTables } from "./built_in.ts";
 import {
   type Fields,
   fieldsOf,
@@ -131,7 +131,7 @@ export const JOBS: BuiltInModule = {
   },
 };
 
-function addJob(tables: OwnTables, job: NewJob): number {
+function addJob(tables: SystemTables, job: NewJob): number {
   const { name, data, priority, dueMs, retries, uniqueKey } = job;
   const known = uniqueKey === null ? undefined : tables.all(
     `SELECT id, state, due_ms FROM ${TABLE} WHERE unique_key = ? AND name = ?`,
@@ -176,7 +176,7 @@ function addJob(tables: OwnTables, job: NewJob): number {
   return id;
 }
 
-function takeJobs(tables: OwnTables, input: unknown): unknown {
+function takeJobs(tables: SystemTables, input: unknown): unknown {
   const fields = fieldsOf(input, TAKE);
   const scopes = scopesOf(fields);
   const count = countOf(fields);
@@ -189,7 +189,7 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
     if (jobs.length > 0) return { jobs, next_ms: 0 };
   }
   const jobs: unknown[] = [];
-  let room: number = LIMITS.jobDataLengthMax;
+  let space: number = LIMITS.jobDataLengthMax;
   for (const scope of scopes) {
     for (const job of dueJobs(tables, scope, count - jobs.length)) {
       const { id, name, is_new: isNew, attempt, retries, lease, data, due_ms: dueMs, taken_ms: takenMs } =
@@ -208,8 +208,8 @@ function takeJobs(tables: OwnTables, input: unknown): unknown {
         giveUp(tables, id, `Its data ${value.message}`);
         continue;
       }
-      room -= data.length;
-      if (room < 0 && jobs.length > 0) return { jobs, next_ms: 0 };
+      space -= data.length;
+      if (space < 0 && jobs.length > 0) return { jobs, next_ms: 0 };
       const taken = {
         id,
         lease: givenLease ?? Math.max(lease + 1, tables.nowMs),
@@ -247,7 +247,7 @@ function readData(text: string, escapes: boolean): unknown {
 
 /** The answer to a call whose client has not heard the first one. */
 function takenBefore(
-  tables: OwnTables,
+  tables: SystemTables,
   scopes: readonly JobScope[],
   lease: number,
   leaseMs: number,
@@ -268,7 +268,7 @@ function takenBefore(
   }));
 }
 
-function* dueJobs(tables: OwnTables, scope: JobScope, count: number): Generator<OwnRow, void, undefined> {
+function* dueJobs(tables: SystemTables, scope: JobScope, count: number): Generator<OwnRow, void, undefined> {
   const { value, queries } = scope;
   let left = count;
   for (const priority of prioritiesOf(tables, scope)) {
@@ -292,14 +292,14 @@ interface TakenRow {
   readonly data: string;
 }
 
-function giveUp(tables: OwnTables, id: number, error: string): void {
+function giveUp(tables: SystemTables, id: number, error: string): void {
   tables.run(`UPDATE ${TABLE} SET due_ms = NULL, taken_ms = NULL, error = ? WHERE id = ?`, error, id);
   tables.count("failedJobs");
   tables.count("givenUpJobs");
 }
 
 /** @returns in how many milliseconds somebody may take a job that fits; null: there is none */
-function nextMs(tables: OwnTables, scopes: readonly JobScope[]): number | null {
+function nextMs(tables: SystemTables, scopes: readonly JobScope[]): number | null {
   const times: number[] = [];
   for (const scope of scopes) {
     for (const priority of prioritiesOf(tables, scope)) {
@@ -310,7 +310,7 @@ function nextMs(tables: OwnTables, scopes: readonly JobScope[]): number | null {
   return times.length === 0 ? null : Math.max(0, times.reduce((a, b) => Math.min(a, b)) - tables.nowMs);
 }
 
-function finishJob(tables: OwnTables, input: unknown): null {
+function finishJob(tables: SystemTables, input: unknown): null {
   const job = toHeldJob(fieldsOf(input, HELD_JOB));
   const [known] = tables.all(`SELECT lease, taken_ms, is_new FROM ${TABLE} WHERE id = ?`, job.id);
   if (known !== undefined && known.lease !== job.lease) throw lostLease(job);
@@ -323,7 +323,7 @@ function finishJob(tables: OwnTables, input: unknown): null {
   return null;
 }
 
-function failJob(tables: OwnTables, input: unknown): unknown {
+function failJob(tables: SystemTables, input: unknown): unknown {
   const fields = fieldsOf(input, [...HELD_JOB, "error", "delay_ms", "final"]);
   const job = toHeldJob(fields);
   const { error = null } = fields;
@@ -346,7 +346,7 @@ function failJob(tables: OwnTables, input: unknown): unknown {
 
 /** @returns whether the caller still had the job */
 function changeHeld(
-  tables: OwnTables,
+  tables: SystemTables,
   { id, lease }: HeldJob,
   change: string,
   ...values: SqlParameter[]
@@ -356,7 +356,7 @@ function changeHeld(
 }
 
 /** A call that was answered, but whose client did not hear it, finds its work done: nobody has taken the job since. @throws NodeError */
-function mustBeRepeated(tables: OwnTables, job: HeldJob): void {
+function mustBeRepeated(tables: SystemTables, job: HeldJob): void {
   const same = `SELECT 1 FROM ${TABLE} WHERE id = ? AND lease = ? AND taken_ms IS NULL`;
   if (tables.all(same, job.id, job.lease).length === 0) throw lostLease(job);
   tables.forbidOtherWrites(lostLease(job));

@@ -6,7 +6,7 @@ import {
   type MigrationList,
   migrationList,
 } from "../../../base/migration_table.ts";
-import type { ModuleHost, OwnTables, UserStatement } from "./built_in.ts";
+import type { ModuleHost, SystemTables, UserStatement } from "./built_in.ts";
 
 const MODULES = "sqlite_walraft_modules";
 
@@ -26,7 +26,7 @@ export interface ModuleMigration {
 export function applyMigrations(
   module: string,
   migrations: readonly ModuleMigration[],
-  tables: OwnTables,
+  tables: SystemTables,
   host: ModuleHost,
 ): number {
   const [first] = migrations;
@@ -49,7 +49,12 @@ export function applyMigrations(
 }
 
 /** The list of the database, unless that is another module's: then this one has its own, from its first migration on. */
-function listOf(module: string, first: ModuleMigration, tables: OwnTables, host: ModuleHost): MigrationList {
+function listOf(
+  module: string,
+  first: ModuleMigration,
+  tables: SystemTables,
+  host: ModuleHost,
+): MigrationList {
   const [shared, own] = [migrationList(), migrationList(module)];
   if (tables.all(own.find).length > 0) return own;
   const [begun] = readApplied(shared, tables, host);
@@ -59,7 +64,11 @@ function listOf(module: string, first: ModuleMigration, tables: OwnTables, host:
 }
 
 /** As a user reads it: the table is theirs, and may be a view. */
-function readApplied(list: MigrationList, tables: OwnTables, host: ModuleHost): readonly AppliedMigration[] {
+function readApplied(
+  list: MigrationList,
+  tables: SystemTables,
+  host: ModuleHost,
+): readonly AppliedMigration[] {
   if (tables.all(list.find).length === 0) return [];
   const [rows = []] = host.batch([{ sql: list.select }]);
   return rows as unknown as readonly AppliedMigration[];

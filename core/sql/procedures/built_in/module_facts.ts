@@ -39,8 +39,8 @@ function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts)
     return "it has no procedures; export default procedures({ … })";
   }
   if (!isTexts(reads)) return "its list of procedures that read is none";
-  const areSound = Array.isArray(migrations) && migrations.every(isMigration);
-  return areSound ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
+  const areIntact = Array.isArray(migrations) && migrations.every(isMigration);
+  return areIntact ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
 
 /** @param optionNames the keys of the module's options; modules of earlier versions do not report them */

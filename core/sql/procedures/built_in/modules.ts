@@ -1,13 +1,13 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { BuiltInModule, OwnRow, OwnTable, OwnTables } from "./built_in.ts";
+import type { BuiltInModule, OwnRow, SystemTable, SystemTables } from "./built_in.ts";
 import { type Fields, fieldsOf } from "./job_input.ts";
 import { applyMigrations } from "./migrations.ts";
 import { parseFacts, parseStoredFacts, type StoredFacts } from "./module_facts.ts";
 import { setTimers } from "./timers.ts";
 
 /** The modules of a database. With row ids: a search by another key would read the whole code. */
-export const MODULE_TABLE: OwnTable = {
+export const MODULE_TABLE: SystemTable = {
   name: "sqlite_walraft_modules",
   definition:
     `(id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, hash TEXT NOT NULL, deployed_ms INTEGER NOT NULL,
@@ -39,7 +39,7 @@ export const MODULES: BuiltInModule = {
       const code = module.code ?? host.find(hash, name);
       const packed = host.pack(code, name);
       // Also where nothing changes: the cluster may have lost the code.
-      tables.tellLeader();
+      tables.notifyLeader();
       const known = findSame(tables, module, packed);
       if (known !== undefined) return { name, hash, changed: false, applied: 0, ...known };
       const { migrations = [], ...facts } = parseFacts(name, host.inspect(name, code, map));
@@ -84,7 +84,7 @@ export const MODULES: BuiltInModule = {
       const name = nameIn(input, "remove");
       if (tables.run(`DELETE FROM ${TABLE} WHERE name = ?`, name) === 0) throw notFound(name, "remove");
       setTimers(tables, name);
-      tables.tellLeader();
+      tables.notifyLeader();
       tables.close(MODULE_TABLE);
       return null;
     },
@@ -99,7 +99,7 @@ function describe({ facts, ...module }: OwnRow): object {
 
 /** What the database knows of this very module: then nothing is tried, and nothing written. */
 function findSame(
-  tables: OwnTables,
+  tables: SystemTables,
   { name, hash, map }: Deployed,
   packed: Uint8Array,
 ): StoredFacts | undefined {

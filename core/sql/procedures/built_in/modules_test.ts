@@ -87,10 +87,10 @@ Deno.test("a second module with other migrations has a list of its own, and a re
 
 Deno.test("the migrations of a module may do what their user may", async () => {
   const database = await open();
-  const refusal = errorOf(() =>
+  const rejection = errorOf(() =>
     call(database, "deploy", withMigrations(migration(ITEM, "CREATE TABLE walraft_jobs(a)")))
   );
-  assert.deepEqual([refusal.code, refusal.details.migration, refusal.details.statement_index], [
+  assert.deepEqual([rejection.code, rejection.details.migration, rejection.details.statement_index], [
     ...["statement_refused", 1, 1],
   ]);
   assert.deepEqual(await database.rows("SELECT name FROM sqlite_schema"), []);
@@ -139,14 +139,14 @@ Deno.test("modules are listed, shown and removed", async () => {
 
 Deno.test("modules.deploy refuses what could not be called", async () => {
   const database = await open();
-  const refusals: [object, RegExp][] = [
+  const rejections: [object, RegExp][] = [
     [{ contract: 2 }, /newer walraft deploy \(contract 2, .* upgrade the nodes/],
     [{ contract: undefined }, /walraft deploy did not make it/],
     [{ procedures: [] }, /has no procedures/],
     [{ reads: "buy" }, /list of procedures that read/],
     [{ migrations: [{ text: ITEM, statements: [ITEM] }] }, /a migration is not/],
   ];
-  for (const [facts, message] of refusals) {
+  for (const [facts, message] of rejections) {
     assert.match(errorOf(() => call(database, "deploy", moduleOf(facts))).message, message);
   }
   for (const name of [...Object.keys(BUILT_IN), "1a", ""]) {

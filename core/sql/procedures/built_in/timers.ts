@@ -2,11 +2,11 @@ import { NodeError } from "../../../base/errors.ts";
 import type { Milliseconds } from "../../../base/ids.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SqlParameter } from "../../values.ts";
-import type { BuiltInModule, OwnTable, OwnTables } from "./built_in.ts";
+import type { BuiltInModule, SystemTable, SystemTables } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
 /** The timers of a database: procedures that run again and again. */
-export const TIMER_TABLE: OwnTable = {
+export const TIMER_TABLE: SystemTable = {
   name: "sqlite_walraft_timers",
   definition:
     `(module TEXT NOT NULL, procedure TEXT NOT NULL, every_ms INTEGER NOT NULL, moment INTEGER NOT NULL,
@@ -35,7 +35,7 @@ export interface ModuleTimers {
 }
 
 /** One run of one timer. */
-interface Moment {
+interface PointInTime {
   readonly module: string;
   readonly procedure: string;
   readonly moment: number;
@@ -50,7 +50,7 @@ export const TIMERS: BuiltInModule = {
    */
   fire: {
     run(tables, input) {
-      const { module, procedure, moment, error } = mustBeMoment(input);
+      const { module, procedure, moment, error } = requireTimestamp(input);
       const [timer] = find(
         tables,
         "WHERE module = ? AND procedure = ? AND moment = ?",
@@ -62,7 +62,7 @@ export const TIMERS: BuiltInModule = {
         throw new NodeError("not_found", `Moment ${moment} of the timer ${module}.${procedure} has gone`);
       }
       const { nowMs } = tables;
-      const dueMs = nextMoment(timer, nowMs);
+      const dueMs = nextRunTime(timer, nowMs);
       const text = error?.slice(0, LIMITS.timerErrorLengthMax) ?? null;
       tables.run(
         `UPDATE ${TABLE} SET moment = moment + 1, due_ms = ?, ran_ms = ?, error = ? WHERE module = ? AND procedure = ?`,
@@ -90,7 +90,7 @@ export const TIMERS: BuiltInModule = {
  *
  * @throws NodeError
  */
-export function setTimers(tables: OwnTables, module: string, timers: ModuleTimers = {}): void {
+export function setTimers(tables: SystemTables, module: string, timers: ModuleTimers = {}): void {
   const wanted = Object.entries(timers);
   mustBeTimers(module, wanted);
   const had = find(tables, "WHERE module = ?", module);
@@ -113,15 +113,15 @@ export function setTimers(tables: OwnTables, module: string, timers: ModuleTimer
       tables.nowMs + every_ms,
     );
   }
-  if (changed.length > 0) tables.tellLeader();
+  if (changed.length > 0) tables.notifyLeader();
 }
 
-function find(tables: OwnTables, which: string, ...values: readonly SqlParameter[]): readonly TimerRow[] {
+function find(tables: SystemTables, which: string, ...values: readonly SqlParameter[]): readonly TimerRow[] {
   return tables.all(`SELECT * FROM ${TABLE} ${which}`, ...values) as unknown as readonly TimerRow[];
 }
 
 /** When the next moment is. Those that were missed count as one. When the clock was set back, it is an interval away from now. */
-export function nextMoment(
+export function nextRunTime(
   { every_ms, due_ms }: Pick<TimerRow, "every_ms" | "due_ms">,
   nowMs: Milliseconds,
 ): number {
@@ -151,11 +151,11 @@ function mustBeTimers(module: string, timers: readonly (readonly [string, { ever
   }
 }
 
-function mustBeMoment(input: unknown): Moment {
+function requireTimestamp(input: unknown): PointInTime {
   const { module, procedure, moment, error } = fieldsOf(input, ["module", "procedure", "moment", "error"]);
-  const isMoment = typeof module === "string" && typeof procedure === "string" &&
+  const isTimestamp = typeof module === "string" && typeof procedure === "string" &&
     Number.isSafeInteger(moment);
-  if (isMoment && (error === undefined || typeof error === "string")) return input as Moment;
+  if (isTimestamp && (error === undefined || typeof error === "string")) return input as PointInTime;
   throw new NodeError(
     "bad_request",
     "Cannot fire a timer without the names of its module and its procedure, and the number of the moment",

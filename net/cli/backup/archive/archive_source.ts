@@ -20,7 +20,7 @@ import type { CommandContext } from "../../command.ts";
 /** What Litestream adds to a database for its own use. */
 const LITESTREAM_TABLES = ["_litestream_seq", "_litestream_lock"];
 /** The folders of one database: in S3, and on a disk. */
-const LEVEL_FOLDER = /^(000\d|ltx)$/;
+const LEVEL_DIRECTORY = /^(000\d|ltx)$/;
 /** So long a file is unpacked before other transfers, and Ctrl-C, have their turn. */
 const TURN_MS = 20;
 
@@ -33,18 +33,18 @@ export interface FetchedDatabase extends RestoredDatabase, Disposable {
 
 export class ArchiveSource implements Disposable {
   readonly store: ObjectStore;
-  /** What lies in the store side by side: databases, unless `explainFolder` says otherwise. */
-  readonly folders: readonly string[];
+  /** What lies in the store side by side: databases, unless `explainDirectory` says otherwise. */
+  readonly directories: readonly string[];
   /** The URL names a single database, and the store is the place above it. */
   readonly isOfOne: boolean;
   readonly #signal: AbortSignal;
-  readonly #folder = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
-  readonly #disk = new DenoDisk(this.#folder);
+  readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
+  readonly #disk = new DenoDisk(this.#directory);
   #fileCount = 0;
 
-  constructor(store: ObjectStore, folders: readonly string[], isOfOne: boolean, signal: AbortSignal) {
+  constructor(store: ObjectStore, directories: readonly string[], isOfOne: boolean, signal: AbortSignal) {
     this.store = store;
-    this.folders = folders;
+    this.directories = directories;
     this.isOfOne = isOfOne;
     this.#signal = signal;
   }
@@ -52,10 +52,12 @@ export class ArchiveSource implements Disposable {
   /** @param url of an archive, or of one database in it */
   static async open(url: string, context: Context): Promise<ArchiveSource> {
     const store = storeAt(url, context);
-    const folders = await Array.fromAsync(store.listFolders(""));
-    if (!await isOneDatabase(store, folders)) return new ArchiveSource(store, folders, false, context.signal);
-    const [above, folder] = splitUrl(url);
-    return new ArchiveSource(storeAt(above, context), [folder], true, context.signal);
+    const directories = await Array.fromAsync(store.listDirectories(""));
+    if (!await isOneDatabase(store, directories)) {
+      return new ArchiveSource(store, directories, false, context.signal);
+    }
+    const [above, directory] = splitUrl(url);
+    return new ArchiveSource(storeAt(above, context), [directory], true, context.signal);
   }
 
   /** Rejects as `fetch` would when the archive has no such state, without fetching it. */
@@ -81,29 +83,29 @@ export class ArchiveSource implements Disposable {
         onBytes(count);
       },
     });
-    const path = `${this.#folder}/${into}`;
+    const path = `${this.#directory}/${into}`;
     dropLitestreamTables(path);
     return { ...restored, path, [Symbol.dispose]: () => this.#disk.remove(into) };
   }
 
   /** Of a folder without a state: why its files are not restored. Undefined: it has none, and is somebody else's. */
-  async explainFolder(folder: string): Promise<string | undefined> {
-    const place = `${this.store.name}/${folder}`;
-    const inner = await Array.fromAsync(this.store.listFolders(`${folder}/`));
+  async explainDirectory(directory: string): Promise<string | undefined> {
+    const place = `${this.store.name}/${directory}`;
+    const inner = await Array.fromAsync(this.store.listDirectories(`${directory}/`));
     if (inner.includes("generations")) {
       return "it has the format of Litestream 0.3; restore it with that program, and load the file";
     }
-    if (await firstFileBelow(this.store, folder) === undefined) return undefined;
-    if (!inner.some((name) => LEVEL_FOLDER.test(name))) {
+    if (await firstFileBelow(this.store, directory) === undefined) return undefined;
+    if (!inner.some((name) => LEVEL_DIRECTORY.test(name))) {
       return `it has databases further down; restore them with --all ${place}`;
     }
-    return DATABASE_NAME_PATTERN.test(folder)
+    return DATABASE_NAME_PATTERN.test(directory)
       ? "the archive has no whole state of it"
       : `no database can have this name; give it another one: walraft restore NAME "${place}"`;
   }
 
   [Symbol.dispose](): void {
-    Deno.removeSync(this.#folder, { recursive: true });
+    Deno.removeSync(this.#directory, { recursive: true });
   }
 
   async #unpack(ltx: string, into: string): Promise<LtxHeader> {
@@ -124,8 +126,8 @@ function storeAt(url: string, { environment, readFile, signal }: Context): Objec
 }
 
 /** Not by the names of the folders alone: a database may be called `0001`. */
-async function isOneDatabase(store: ObjectStore, folders: readonly string[]): Promise<boolean> {
-  const level = folders.find((name) => LEVEL_FOLDER.test(name));
+async function isOneDatabase(store: ObjectStore, directories: readonly string[]): Promise<boolean> {
+  const level = directories.find((name) => LEVEL_DIRECTORY.test(name));
   const file = level === undefined ? undefined : await firstFileBelow(store, level);
   return /^(000\d|ltx\/\d)\/[^/]+$/.test(file ?? "");
 }
@@ -136,8 +138,8 @@ function splitUrl(url: string): readonly [string, string] {
     const path = resolve(/^file:/i.test(url) ? fileURLToPath(url) : url);
     return [dirname(path), basename(path)];
   }
-  const [, above, folder] = /^(s3:\/\/.+)\/([^/]+)\/*$/i.exec(url) ?? [];
-  if (above !== undefined && folder !== undefined) return [above, folder];
+  const [, above, directory] = /^(s3:\/\/.+)\/([^/]+)\/*$/i.exec(url) ?? [];
+  if (above !== undefined && directory !== undefined) return [above, directory];
   throw new Error(
     `Cannot restore from ${url}: its files lie at the top of the bucket; move them below a prefix`,
   );

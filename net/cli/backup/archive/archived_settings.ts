@@ -9,7 +9,7 @@ import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 
 /** Rows of one request. That of a module has up to some MiB, the others some hundred bytes. */
-const ROWS_AT_ONCE = { module_code: 1, tokens: 500, quotas: 500 } as const;
+const ROWS_PER_BATCH = { module_code: 1, tokens: 500, quotas: 500 } as const;
 
 interface CopyOptions {
   /** Otherwise a row stays that the cluster has under the same key. */
@@ -25,7 +25,7 @@ interface CopyOptions {
  */
 export async function copySettings(
   path: string,
-  table: keyof typeof ROWS_AT_ONCE,
+  table: keyof typeof ROWS_PER_BATCH,
   { replace = false, keys }: CopyOptions,
   { client, signal }: ClientContext,
 ): Promise<number> {
@@ -47,7 +47,7 @@ export async function copySettings(
       sql: `INSERT OR ${replace ? "REPLACE" : "IGNORE"} INTO ${table} (${columns}) VALUES (${values})`,
       params,
     });
-    if (++count % ROWS_AT_ONCE[table] === 0) await send(rows.splice(0));
+    if (++count % ROWS_PER_BATCH[table] === 0) await send(rows.splice(0));
   }
   if (rows.length > 0) await send(rows);
   return count;

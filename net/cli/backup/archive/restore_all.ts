@@ -43,7 +43,7 @@ export async function runRestoreAll(
   const { asOf, skip, replace } = options;
   const fingerprint = await fingerprintOf(store);
   if (fingerprint === undefined) throw await nothingIn(source);
-  const unknown = skip.filter((name) => !source.folders.includes(name));
+  const unknown = skip.filter((name) => !source.directories.includes(name));
   if (unknown.length > 0) {
     throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has nothing of that name`);
   }
@@ -87,9 +87,9 @@ async function fetchSettings(source: ArchiveSource): Promise<FetchedDatabase | u
 }
 
 async function nothingIn(source: ArchiveSource): Promise<Error> {
-  const [folder] = source.folders;
-  const reason = folder === undefined ? undefined : await source.explainFolder(folder);
-  const found = reason === undefined ? "" : `. ${visible(folder ?? "")}: ${reason}`;
+  const [directory] = source.directories;
+  const reason = directory === undefined ? undefined : await source.explainDirectory(directory);
+  const found = reason === undefined ? "" : `. ${visible(directory ?? "")}: ${reason}`;
   return new Error(`Nothing to restore: ${source.store.name} has no file NAME.db, and no archive${found}`);
 }
 
@@ -136,7 +136,7 @@ class DatabasesRun {
   async restore(done: ReadonlySet<string>): Promise<void> {
     const { output, signal } = this.#context;
     const { skip, concurrency } = this.#options;
-    const names = this.#source.folders.filter((name) => {
+    const names = this.#source.directories.filter((name) => {
       if (name === SETTINGS_DATABASE) return false;
       const reason = done.has(name) ? "there already" : skip.includes(name) ? "skipped" : undefined;
       if (reason !== undefined) this.#counts[reason]++;
@@ -146,7 +146,7 @@ class DatabasesRun {
     const place = () => `[${++ended}/${names.length}]`;
     const work = async (): Promise<void> => {
       while (begun < names.length && !signal.aborted && this.#failuresInARow < FAILURES_IN_A_ROW_MAX) {
-        await this.#tell(names[begun++] as string, place);
+        await this.#report(names[begun++] as string, place);
       }
     };
     await Promise.all(Array.from({ length: concurrency }, work));
@@ -168,7 +168,7 @@ class DatabasesRun {
     );
   }
 
-  async #tell(name: string, place: () => string): Promise<void> {
+  async #report(name: string, place: () => string): Promise<void> {
     const { output, signal } = this.#context;
     try {
       const summary = await this.#restore(name);
@@ -204,8 +204,8 @@ class DatabasesRun {
     }
   }
 
-  async #mustBeNoDatabase(folder: string): Promise<string> {
-    const reason = folder === "lost+found" ? undefined : await this.#source.explainFolder(folder);
+  async #mustBeNoDatabase(directory: string): Promise<string> {
+    const reason = directory === "lost+found" ? undefined : await this.#source.explainDirectory(directory);
     if (reason === undefined) return "no database, left out";
     throw new Error(`Cannot restore it: ${reason}`);
   }

@@ -13,8 +13,8 @@ export async function runRestoreArchive(
   const options = { ...rest, asOf: timeMs === undefined ? undefined : { wallMs: timeMs } };
   using source = await ArchiveSource.open(path, context);
   if (database === undefined && !source.isOfOne) return await runRestoreAll(source, options, context);
-  const folder = (source.isOfOne ? source.folders[0] : database) as string;
-  const name = database ?? folder;
-  if (DATABASE_NAME_PATTERN.test(name)) return await runRestoreOne(source, folder, name, options, context);
+  const directory = (source.isOfOne ? source.directories[0] : database) as string;
+  const name = database ?? directory;
+  if (DATABASE_NAME_PATTERN.test(name)) return await runRestoreOne(source, directory, name, options, context);
   throw new Error(`Cannot call a database "${name}"; give it another name: walraft restore NAME "${path}"`);
 }

@@ -4,14 +4,14 @@ declare const walraftAsk: (sql: string, values: string) => string;
 
 /** Random bytes of SQLite, which has them from the system: QuickJS has none that are good enough for keys. */
 function randomHex(count: number): string {
-  const answer = JSON.parse(walraftAsk("SELECT hex(randomblob(?)) AS hex", `[${count}]`));
-  if (answer.error !== undefined) {
-    const fix = answer.error.message.includes("has no database")
+  const response = JSON.parse(walraftAsk("SELECT hex(randomblob(?)) AS hex", `[${count}]`));
+  if (response.error !== undefined) {
+    const fix = response.error.message.includes("has no database")
       ? "; upgrade the nodes, or use crypto only inside procedures"
       : "";
-    throw new Error(`Cannot get random bytes: ${answer.error.message}${fix}`);
+    throw new Error(`Cannot get random bytes: ${response.error.message}${fix}`);
   }
-  return count === 0 ? "" : answer.rows[0].hex;
+  return count === 0 ? "" : response.rows[0].hex;
 }
 
 export const crypto = {

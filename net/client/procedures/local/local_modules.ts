@@ -7,7 +7,7 @@ import { answering, type ModuleCall } from "../module_contract.ts";
 import { moreFacts } from "../more_facts.ts";
 import type { Module } from "../procedure_types.ts";
 import { LocalAsyncWork } from "./local_async_work.ts";
-import { LocalTables } from "./own_tables.ts";
+import { LocalTables } from "./system_tables.ts";
 import { type LocalResult, type LocalSqlite, type LocalStatement, rowObjects } from "./sqlite.ts";
 
 interface LocalModule {

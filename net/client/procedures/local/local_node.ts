@@ -62,9 +62,9 @@ export class LocalNode {
       }
       const isWrite = call[0] !== "query" && !searchParams.has("level");
       if (isWrite && call[0] !== "v3") await this.#pipeline.ended();
-      const answer = await this.#answer(call, text, isWrite);
+      const response = await this.#respond(call, text, isWrite);
       if (isWrite) this.#wrote();
-      return Response.json({ index: this.#index, time_ms: 0, ...answer });
+      return Response.json({ index: this.#index, time_ms: 0, ...response });
     } catch (error) {
       const known = error instanceof NodeError
         ? error
@@ -73,7 +73,7 @@ export class LocalNode {
     }
   };
 
-  async #answer([kind, ...names]: readonly string[], text: string, mayWrite: boolean): Promise<object> {
+  async #respond([kind, ...names]: readonly string[], text: string, mayWrite: boolean): Promise<object> {
     const modules = this.#modules;
     const execute = (statement: LocalStatement) =>
       modules.exclusively(() => modules.execute(statement, mayWrite));
@@ -137,14 +137,14 @@ export class LocalNode {
     };
     if (ready > 0) return;
     await new Promise<void>((resolve) => {
-      const goOn = () => {
+      const proceed = () => {
         clearTimeout(timer);
-        this.#waiting.delete(goOn);
+        this.#waiting.delete(proceed);
         resolve();
       };
-      const timer = setTimeout(goOn, Math.min(waitMs, nextMs ?? WAIT_MS));
-      this.#waiting.add(goOn);
-      signal?.addEventListener("abort", goOn);
+      const timer = setTimeout(proceed, Math.min(waitMs, nextMs ?? WAIT_MS));
+      this.#waiting.add(proceed);
+      signal?.addEventListener("abort", proceed);
     });
   }
 }

@@ -61,8 +61,8 @@ Deno.test("local() has the values, batches and transactions of a cluster", async
   const { rows: [row] } = await db.query("SELECT ?, ?, ?, ?, ?, ?", values, { rows: "arrays" });
   assert.deepEqual(row, values);
   assert.equal((await db.query("SELECT 3.0 AS a, 3 AS b", [], { integers: "bigint" })).rows[0]!.b, 3n);
-  const refused = db.batch(["INSERT INTO t VALUES (1, 1)", "INSERT INTO t VALUES (1, 2)"]);
-  await assert.rejects(refused, (error) => {
+  const rejected = db.batch(["INSERT INTO t VALUES (1, 1)", "INSERT INTO t VALUES (1, 2)"]);
+  await assert.rejects(rejected, (error) => {
     assert.ok(isWalraftError(error, "constraint_failed"));
     return error.details.statement_index === 1;
   });
@@ -85,13 +85,13 @@ Deno.test("local() has the values, batches and transactions of a cluster", async
 });
 
 Deno.test("local() goes on with a file, and applies only new migrations", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-local-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-local-" });
   try {
     const create = "CREATE TABLE a(x)";
     const open = (migrations: string[]) =>
       local(
         { m: procedures({ count: (db) => db.all("SELECT * FROM a").length }, { migrations }) },
-        `${folder}/a.db`,
+        `${directory}/a.db`,
       );
     const first = open([create]);
     await first.execute("INSERT INTO a VALUES (1)");
@@ -101,15 +101,15 @@ Deno.test("local() goes on with a file, and applies only new migrations", async 
     second.close();
     assert.throws(() => open(["CREATE TABLE b(x)"]), /migration 1 was applied on .* with another text/);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 
 Deno.test("timers of a module that has none any more leave the file", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-local-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-local-" });
   try {
     const names = async (timers: { tick?: { every: string } }) => {
-      const db = local({ m: procedures({ tick: () => 1 }, { timers }) }, `${folder}/a.db`);
+      const db = local({ m: procedures({ tick: () => 1 }, { timers }) }, `${directory}/a.db`);
       const { rows } = await db.query(
         "SELECT name FROM sqlite_schema WHERE name LIKE 'sqlite_walraft_timers'",
       );
@@ -118,7 +118,7 @@ Deno.test("timers of a module that has none any more leave the file", async () =
     };
     assert.deepEqual([await names({ tick: { every: "1m" } }), await names({})], [1, 0]);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 });
 

@@ -33,11 +33,11 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   // An empty variable is how shells and container files leave something unset.
   const given = (...names: string[]) =>
     names.map(sources.variable).find((value) => value !== undefined && value !== "");
-  const folder = `${given("HOME", "USERPROFILE") ?? "."}/.aws`;
+  const directory = `${given("HOME", "USERPROFILE") ?? "."}/.aws`;
   const read = (path: string) => readSections(readFile(path) ?? "");
   const profile = given("AWS_PROFILE", "AWS_DEFAULT_PROFILE") ?? "default";
-  const keys = read(given("AWS_SHARED_CREDENTIALS_FILE") ?? `${folder}/credentials`).get(profile);
-  const config = read(given("AWS_CONFIG_FILE") ?? `${folder}/config`);
+  const keys = read(given("AWS_SHARED_CREDENTIALS_FILE") ?? `${directory}/credentials`).get(profile);
+  const config = read(given("AWS_CONFIG_FILE") ?? `${directory}/config`);
   const rest = config.get(`profile ${profile}`) ?? config.get(profile);
   const service = config.get(`services ${rest?.get("services")}`);
   const bundle = given("AWS_CA_BUNDLE") ?? rest?.get("ca_bundle");

@@ -4,7 +4,7 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
-import { readError, textOf } from "./s3_answers.ts";
+import { readError, textOf } from "./s3_responses.ts";
 
 export interface S3Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
@@ -19,15 +19,15 @@ export interface S3Request {
   readonly accepts?: readonly number[];
 }
 
-export interface S3Answer {
+export interface S3Response {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Uint8Array;
 }
 
-const REPEATED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
+const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** With status 400: the body came too slowly. */
-const REPEATED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
+const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
 /** Keys that are valid for some hours are replaced in the file that they come from. */
 const OLD_KEYS_CODES: ReadonlySet<string> = new Set(["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"]);
 const REGION_DEFAULT = "us-east-1";
@@ -61,7 +61,7 @@ export class S3Requests {
    *
    * @param what for its message: `write shop/0000/….ltx to s3://bucket`
    */
-  async send(what: string, request: S3Request): Promise<S3Answer> {
+  async send(what: string, request: S3Request): Promise<S3Response> {
     for (let attempt = 1;; attempt++) {
       const problem = await this.#attempt(request);
       if ("status" in problem) return problem;
@@ -72,35 +72,35 @@ export class S3Requests {
     }
   }
 
-  async #attempt(request: S3Request): Promise<S3Answer | Problem> {
+  async #attempt(request: S3Request): Promise<S3Response | Problem> {
     const [{ accessKeyId }, signedRegion] = [this.#settings, this.#region];
-    let answer: S3Answer;
+    let result: S3Response;
     try {
-      answer = await this.#exchange(request);
+      result = await this.#exchange(request);
     } catch (cause) {
       const reason = `${this.#urlOf(undefined).host} cannot be reached (${causeOf(cause)})`;
       return { reason, mayPass: true, cause };
     }
-    const { status, body, headers } = answer;
+    const { status, body, headers } = result;
     // Stores that work on a request for long begin their answer before they know its end.
     const isDone = status < 300 && request.method !== "POST";
     const text = isDone ? "" : decoder.decode(body.subarray(0, ERROR_BYTES_MAX));
     const error = readError(text);
     const code = error?.code ?? "";
     const isExpected = request.accepts?.includes(status) && code !== "NoSuchBucket";
-    if (status < 300 && error === undefined || isExpected) return answer;
+    if (status < 300 && error === undefined || isExpected) return result;
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
     if (status !== 403 && region !== undefined && region !== signedRegion) {
       this.#region = region;
       return { reason: `the bucket is in the region ${region}; set AWS_REGION`, mayPass: true };
     }
     const reason = `the store answers ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
-    const mayPass = status < 300 || REPEATED_STATUSES.has(status) || REPEATED_CODES.has(code) ||
+    const mayPass = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
       OLD_KEYS_CODES.has(code) && this.#hasOtherKeysThan(accessKeyId);
     return { reason: reason + adviceFor(code), mayPass };
   }
 
-  async #exchange({ method, key, query = {}, headers = {}, body, signedMs }: S3Request): Promise<S3Answer> {
+  async #exchange({ method, key, query = {}, headers = {}, body, signedMs }: S3Request): Promise<S3Response> {
     const url = this.#urlOf(key);
     // Not `searchParams`, which writes a space as `+`: stores disagree on what that means.
     url.search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
@@ -145,14 +145,14 @@ export class S3Requests {
   }
 
   /** Another request may have read them already. */
-  #hasOtherKeysThan(refused: string): boolean {
+  #hasOtherKeysThan(rejected: string): boolean {
     try {
       const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
       this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
     } catch {
       // The file is being written anew. The refusal of the store says what is wrong.
     }
-    return this.#settings.accessKeyId !== refused;
+    return this.#settings.accessKeyId !== rejected;
   }
 
   /** Random, so that all who were refused at once do not come back at once. */

@@ -2,22 +2,22 @@ import { createHash } from "node:crypto";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { parseFileName } from "../../../../core/archive/names.ts";
 import type {
+  ObjectChunks,
   ObjectInfo,
-  ObjectPieces,
   ObjectRange,
   ObjectStore,
 } from "../../../../core/archive/object_store.ts";
 import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
-import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_answers.ts";
+import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_responses.ts";
 import { partsOf } from "./parts.ts";
-import { type S3Answer, type S3Request, S3Requests } from "./s3_requests.ts";
+import { type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
 
 const NEW_ONLY = { "if-none-match": "*" };
 /** As many as S3 removes with one request. */
-const REMOVED_AT_ONCE = 1_000;
+const REMOVAL_BATCH_SIZE = 1_000;
 /** How often parts are looked for that a killed process has left. */
-const SWEEP_MS = 86_400_000;
+const TICK_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -28,7 +28,7 @@ export class S3Store implements ObjectStore {
   readonly #root: string;
   readonly #requests: S3Requests;
   readonly #deps: StoreDeps;
-  #sweptMs: Milliseconds = -Infinity;
+  #cleanedUpMs: Milliseconds = -Infinity;
 
   /** @param prefix without `/` at its ends */
   constructor(bucket: string, prefix: string, readSettings: () => AwsSettings, deps: StoreDeps) {
@@ -38,11 +38,11 @@ export class S3Store implements ObjectStore {
     this.#deps = deps;
   }
 
-  async put(name: string, pieces: ObjectPieces, timeMs: Milliseconds): Promise<boolean> {
+  async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
     // A process that was suspended meanwhile knows an old state of the archive: the store refuses what is signed so long ago.
     const signedMs = this.#deps.clock.wallMs();
     const headers = { "x-amz-meta-litestream-timestamp": new Date(timeMs).toISOString() };
-    const parts = partsOf(pieces);
+    const parts = partsOf(chunks);
     const { value: first = new Uint8Array() } = await parts.next();
     const second = await parts.next();
     if (!second.done) return await this.#upload(name, [first, second.value], parts, { headers, signedMs });
@@ -69,16 +69,16 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async *listFolders(prefix: string): AsyncGenerator<string> {
+  async *listDirectories(prefix: string): AsyncGenerator<string> {
     const start = this.#root.length + prefix.length;
-    for await (const { folders } of this.#pages(prefix, { delimiter: "/" })) {
-      for (const each of folders) yield each.slice(start, -1);
+    for await (const { directories } of this.#pages(prefix, { delimiter: "/" })) {
+      for (const each of directories) yield each.slice(start, -1);
     }
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    for (let at = 0; at < names.length; at += REMOVED_AT_ONCE) {
-      const some = names.slice(at, at + REMOVED_AT_ONCE);
+    for (let at = 0; at < names.length; at += REMOVAL_BATCH_SIZE) {
+      const some = names.slice(at, at + REMOVAL_BATCH_SIZE);
       const objects = some.map((name) => `<Object><Key>${escapeXml(this.#root + name)}</Key></Object>`);
       const body = encoder.encode(`<Delete><Quiet>true</Quiet>${objects.join("")}</Delete>`);
       const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
@@ -101,7 +101,7 @@ export class S3Store implements ObjectStore {
     further: AsyncIterable<Uint8Array<ArrayBuffer>>,
     { headers, signedMs }: Required<Pick<S3Request, "headers" | "signedMs">>,
   ): Promise<boolean> {
-    const send = (request: Omit<S3Request, "key">): Promise<S3Answer> => {
+    const send = (request: Omit<S3Request, "key">): Promise<S3Response> => {
       const signed = { ...request, signedMs };
       signedMs = this.#deps.clock.wallMs();
       return this.#send("write", name, signed);
@@ -154,11 +154,11 @@ export class S3Store implements ObjectStore {
   /** Removes the parts of files whose process was killed. Keys without the right to that are no reason to stop. */
   async #sweep(): Promise<void> {
     const nowMs = this.#deps.clock.wallMs();
-    if (nowMs - this.#sweptMs < SWEEP_MS) return;
-    this.#sweptMs = nowMs;
+    if (nowMs - this.#cleanedUpMs < TICK_MS) return;
+    this.#cleanedUpMs = nowMs;
     const request = { method: "GET", query: { uploads: "", prefix: this.#root } } as const;
-    const answer = await this.#requests.send(`list uploads in ${this.name}`, request).catch(() => {});
-    for (const { key, uploadId, begunMs } of readUploads(decoder.decode(answer?.body))) {
+    const response = await this.#requests.send(`list uploads in ${this.name}`, request).catch(() => {});
+    for (const { key, uploadId, begunMs } of readUploads(decoder.decode(response?.body))) {
       const isOwn = key.startsWith(this.#root) && parseFileName(key.slice(this.#root.length)) !== undefined;
       if (isOwn && nowMs - begunMs > UNFINISHED_MS_MAX) {
         await this.#abandon(key.slice(this.#root.length), uploadId);
@@ -194,7 +194,7 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  #send(verb: "read" | "write", name: string, request: Omit<S3Request, "key">): Promise<S3Answer> {
+  #send(verb: "read" | "write", name: string, request: Omit<S3Request, "key">): Promise<S3Response> {
     const way = verb === "read" ? "from" : "to";
     return this.#requests.send(`${verb} ${name} ${way} ${this.name}`, { ...request, key: this.#root + name });
   }

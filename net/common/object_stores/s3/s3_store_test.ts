@@ -42,7 +42,7 @@ class HurriedClock implements Clock {
 
 /** A store that answers what the test says. */
 function scripted(
-  answer: (asked: Asked, count: number) => Response | Promise<Response>,
+  respond: (asked: Asked, count: number) => Response | Promise<Response>,
   clock: Clock = new HurriedClock(),
 ) {
   const asked: Asked[] = [];
@@ -51,7 +51,7 @@ function scripted(
     const body = await request.text();
     const path = pathname.replace("/bucket", "") + search;
     asked.push({ method: request.method, path, headers: request.headers, body });
-    return await answer(asked.at(-1)!, asked.length);
+    return await respond(asked.at(-1)!, asked.length);
   });
   const settings: AwsSettings = {
     ...KEYS,
@@ -64,7 +64,7 @@ function scripted(
   return { asked, store, settings, server, deps, [Symbol.asyncDispose]: () => server.shutdown() };
 }
 
-const refusal = (status: number, code: string, message = code, more = "") =>
+const rejection = (status: number, code: string, message = code, more = "") =>
   new Response(
     `<?xml version="1.0"?><Error><Code>${code}</Code><Message>${message}</Message>${more}</Error>`,
     { status },
@@ -77,7 +77,7 @@ Deno.test("S3Store repeats what may pass, with growing pauses", async () => {
   const statuses = [503, 500, 429, 409];
   await using fixture = scripted((_, count) => {
     const status = statuses[count - 1];
-    return status === undefined ? new Response() : refusal(status, "SlowDown");
+    return status === undefined ? new Response() : rejection(status, "SlowDown");
   }, clock);
   assert.equal(await fixture.store.put("shop/0000/1.ltx", [bytes("x")], TIME_MS), true);
   assert.equal(fixture.asked.length, 5);
@@ -100,7 +100,7 @@ Deno.test("S3Store repeats what may pass, with growing pauses", async () => {
 Deno.test("S3Store gives up in the end, and at once what will not pass; the next call tries anew", async () => {
   let status = 503;
   await using fixture = scripted(() =>
-    status === 200 ? new Response("whole") : refusal(status, "XMinioStorageFull", "No room")
+    status === 200 ? new Response("whole") : rejection(status, "XMinioStorageFull", "No room")
   );
   const get = () => fixture.store.get("shop/0000/1.ltx");
   await assert.rejects(get(), {
@@ -124,7 +124,7 @@ Deno.test("S3Store: a write whose answer was lost is found taken, also one in pa
     if (path.endsWith("?uploads=")) return new Response("<A><UploadId>one&amp;two</UploadId></A>");
     if (path.includes("partNumber")) return new Response(null, { headers: { etag: '"tag"' } });
     if (written++ === 0) clock.passLimits();
-    return method === "PUT" ? new Response(null, { status: 412 }) : refusal(404, "NoSuchUpload");
+    return method === "PUT" ? new Response(null, { status: 412 }) : rejection(404, "NoSuchUpload");
   }, clock);
   assert.equal(await fixture.store.put("shop/0000/1.ltx", [bytes("x")], TIME_MS), false);
   assert.equal(written, 2);
@@ -142,7 +142,7 @@ Deno.test("S3Store notices an error that comes after status 200, and leaves no p
   await using fixture = scripted(({ method, path }) => {
     if (path.endsWith("?uploads=")) return new Response("<UploadId>1</UploadId>");
     return method === "POST"
-      ? refusal(200, "InternalError")
+      ? rejection(200, "InternalError")
       : new Response(null, { headers: { etag: "tag" } });
   });
   const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
@@ -237,7 +237,7 @@ Deno.test("S3Store signs a write with the time at which it was asked for", async
   await using fixture = scripted(({ headers }, count) => {
     clock.wall += 3_600_000;
     assert.match(headers.get("authorization") ?? "", /Credential=key\/20260304\/us-east-1\/s3\//);
-    return count < 3 ? refusal(503, "SlowDown") : refusal(403, "RequestTimeTooSkewed");
+    return count < 3 ? rejection(503, "SlowDown") : rejection(403, "RequestTimeTooSkewed");
   }, clock);
   await assert.rejects(fixture.store.put("shop/0000/1.ltx", [bytes("x")], TIME_MS), /suspended/);
   assert.deepEqual(
@@ -299,11 +299,11 @@ Deno.test("S3Store follows the bucket's region, and keys that were replaced", as
     const [, key, region] = /Credential=(\w+)\/\d+\/([\w-]+)\//.exec(headers.get("authorization") ?? "") ??
       [];
     if (region !== "eu-west-3") {
-      return refusal(400, "AuthorizationHeaderMalformed", "", "<Region>eu-west-3</Region>");
+      return rejection(400, "AuthorizationHeaderMalformed", "", "<Region>eu-west-3</Region>");
     }
     if (key === "new") return new Response("x");
     keys = { ...KEYS, accessKeyId: "new" };
-    return refusal(403, "ExpiredToken");
+    return rejection(403, "ExpiredToken");
   });
   const store = new S3Store("bucket", "a", () => ({ ...fixture.settings, ...keys }), fixture.deps);
   const found = await Promise.all([store.get("shop/0000/1.ltx"), store.get("shop/0000/2.ltx")]);
@@ -314,7 +314,7 @@ Deno.test("S3Store ends what is under way when the node stops", async () => {
   const closing = new AbortController();
   await using fixture = scripted(() => {
     closing.abort(new Error("the node stops"));
-    return refusal(503, "SlowDown");
+    return rejection(503, "SlowDown");
   });
   const deps = { ...fixture.deps, signal: closing.signal };
   const store = new S3Store("bucket", "a", () => fixture.settings, deps);

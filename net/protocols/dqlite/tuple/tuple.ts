@@ -141,7 +141,7 @@ export function writeParameters(writer: TupleWriter, form: ParameterForm, { type
   writer.gap(paddingOf(writer.length - start));
   for (let index = 0; index < count; index++) {
     const type = types[index] ?? 0;
-    if (type === ValueType.unixTime) refuseUnixTime(writer.length, index);
+    if (type === ValueType.unixTime) rejectUnixTime(writer.length, index);
     writeValue(writer, type, values[index] ?? null);
   }
 }
@@ -165,7 +165,7 @@ export function readParameters(reader: TupleReader, form: ParameterForm): Tuple 
   const values: WireValue[] = [];
   for (let index = 0; index < count; index++) {
     const type = types[index] ?? 0;
-    if (type === ValueType.unixTime) refuseUnixTime(reader.offset, index);
+    if (type === ValueType.unixTime) rejectUnixTime(reader.offset, index);
     values.push(readValue(reader, type, "a parameter"));
   }
   if (reader.remaining !== 0) {
@@ -229,7 +229,7 @@ export function readValue(reader: TupleReader, type: number, field: string): Wir
   }
 }
 
-function refuseUnixTime(offset: number, index: number): never {
+function rejectUnixTime(offset: number, index: number): never {
   const text = `Cannot take parameter ${index + 1}: unixtime is for rows only; send an integer`;
   throw new TupleError(text, offset, "type");
 }

@@ -216,7 +216,7 @@ Deno.test("readRow(), readParameters() turn any bytes into values or a TupleErro
   }
   writeEndMarker(good, EndMarker.done);
   const template = good.take();
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < 10_000; round++) {
     const bytes = round % 2 === 0 ? random.bytes(random.integer(0, 40) * 8) : template.slice();
     for (let flips = round % 2 * random.integer(1, 4); flips > 0; flips--) {
@@ -234,9 +234,9 @@ Deno.test("readRow(), readParameters() turn any bytes into values or a TupleErro
         ok(words * 8 <= bytes.byteLength, "each value came from at least a word");
       } catch (error) {
         ok(error instanceof TupleError && error.offset <= bytes.byteLength, String(error));
-        refused += 1;
+        rejected += 1;
       }
     }
   }
-  ok(refused > 10_000 && refused < 40_000, `${refused} of 40000 were refused`);
+  ok(rejected > 10_000 && rejected < 40_000, `${rejected} of 40000 were refused`);
 });

@@ -54,12 +54,12 @@ export class TupleWriter {
   u64(value: number | bigint): void {
     const offset = this.#reserve(8);
     if (typeof value === "bigint") {
-      if (BigInt.asUintN(64, value) !== value) this.#refuse(`${value} as an unsigned 64-bit number`, offset);
+      if (BigInt.asUintN(64, value) !== value) this.#reject(`${value} as an unsigned 64-bit number`, offset);
       this.#view.setBigUint64(offset, value, true);
       return;
     }
     if (!Number.isSafeInteger(value) || value < 0) {
-      this.#refuse(`${value} as an unsigned 64-bit number`, offset);
+      this.#reject(`${value} as an unsigned 64-bit number`, offset);
     }
     this.#view.setUint32(offset, value, true);
     this.#view.setUint32(offset + 4, value / TWO_POW_32, true);
@@ -69,11 +69,11 @@ export class TupleWriter {
   i64(value: number | bigint): void {
     const offset = this.#reserve(8);
     if (typeof value === "bigint") {
-      if (BigInt.asIntN(64, value) !== value) this.#refuse(`${value} as a 64-bit integer`, offset);
+      if (BigInt.asIntN(64, value) !== value) this.#reject(`${value} as a 64-bit integer`, offset);
       this.#view.setBigInt64(offset, value, true);
       return;
     }
-    if (!Number.isSafeInteger(value)) this.#refuse(`${value} as a 64-bit integer`, offset);
+    if (!Number.isSafeInteger(value)) this.#reject(`${value} as a 64-bit integer`, offset);
     // Both calls reduce modulo 2^32, which for negative numbers gives the two's complement.
     this.#view.setUint32(offset, value, true);
     this.#view.setInt32(offset + 4, Math.floor(value / TWO_POW_32), true);
@@ -199,7 +199,7 @@ export class TupleWriter {
 
   #longText(value: string): void {
     const start = this.#length;
-    if (value.includes("\0")) this.#refuse("a text that holds a NUL", start);
+    if (value.includes("\0")) this.#reject("a text that holds a NUL", start);
     // Three bytes a unit are the most. A byte a unit is enough for ASCII, and worth a try where the text is large.
     let unread = value;
     for (let bytesEach = value.length <= MEDIUM_TEXT_LENGTH_MAX ? 3 : 1; unread !== ""; bytesEach = 3) {
@@ -223,7 +223,7 @@ export class TupleWriter {
     this.#bytes.fill(0, offset, this.#length);
   }
 
-  #refuse(what: string, offset: number): never {
+  #reject(what: string, offset: number): never {
     this.#length = offset;
     throw new TupleError(`Cannot write ${what} at offset ${offset}`, offset, "type");
   }

@@ -1,24 +1,24 @@
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { type Functions, type Given, lenient, numberOf, strict, textOf, wholeOf } from "./arguments.ts";
-import { DAYS, formatted, MONTHS, parsed } from "./moment_formats.ts";
+import { DAYS, formatted, MONTHS, parsed } from "./date_time_formats.ts";
 import {
   dateOfDay,
   dateText,
+  type DateTime,
+  dateTimeAt,
+  dateTimeOf,
+  dateTimeText,
   DAY_SECONDS,
   dayNumber,
   daysIn,
   lengthText,
   MICROS,
-  type Moment,
-  momentAt,
-  momentOf,
-  momentText,
-  realMoment,
+  realDateTime,
   secondsOf,
   timeOf,
   weekdayOf,
   weekOf,
-} from "./moments.ts";
+} from "./date_times.ts";
 
 /** Days from the year 0 to 1970, as MySQL counts. */
 const DAYS_TO_1970 = 719_528;
@@ -48,29 +48,29 @@ function dayText(day: number): string | undefined {
 export const DATE_FUNCTIONS: Functions = {
   addtime: strict(2, ([start, length]) => timeAdded(start!, length!, 1)),
   subtime: strict(2, ([start, length]) => timeAdded(start!, length!, -1)),
-  convert_tz: strict(3, ([value, from, to]) => inOtherZone(realMoment(value), textOf(from), textOf(to))),
+  convert_tz: strict(3, ([value, from, to]) => inOtherZone(realDateTime(value), textOf(from), textOf(to))),
   date_add: strict(3, ([value, amount, unit]) => added(value!, amount!, textOf(unit).toUpperCase(), 1)),
   date_sub: strict(3, ([value, amount, unit]) => added(value!, amount!, textOf(unit).toUpperCase(), -1)),
   date_format: strict([2, 3], ([value, format]) => {
-    const moment = momentOf(value);
-    return moment === undefined ? null : formatted(moment, textOf(format));
+    const dateTime = dateTimeOf(value);
+    return dateTime === undefined ? null : formatted(dateTime, textOf(format));
   }),
   time_format: strict(2, ([value, format]) => timeFormatted(timeOf(value), textOf(format))),
   str_to_date: strict(2, ([text, format]) => parsed(textOf(text), textOf(format))),
-  dayname: named((moment) => DAYS[weekdayOf(moment)]!),
+  dayname: named((dateTime) => DAYS[weekdayOf(dateTime)]!),
   monthname: named(({ month }) => MONTHS[month - 1]!),
   week: strict([1, 2], ([value, mode = 0]) => {
-    const moment = realMoment(value);
-    return moment === undefined ? null : weekOf(moment, wholeOf(mode)).week;
+    const dateTime = realDateTime(value);
+    return dateTime === undefined ? null : weekOf(dateTime, wholeOf(mode)).week;
   }),
   yearweek: strict([1, 2], ([value, mode = 0]) => {
-    const moment = realMoment(value);
-    if (moment === undefined) return null;
-    const { year, week } = weekOf(moment, wholeOf(mode) | 2);
+    const dateTime = realDateTime(value);
+    if (dateTime === undefined) return null;
+    const { year, week } = weekOf(dateTime, wholeOf(mode) | 2);
     return year * 100 + week;
   }),
   timestampdiff: strict(3, ([unit, from, to]) => {
-    const [start, end] = [realMoment(from), realMoment(to)];
+    const [start, end] = [realDateTime(from), realDateTime(to)];
     return start === undefined || end === undefined
       ? null
       : difference(textOf(unit).toUpperCase(), start, end);
@@ -80,18 +80,18 @@ export const DATE_FUNCTIONS: Functions = {
     return end === undefined || start === undefined ? null : lengthText(end - start);
   }),
   timestamp: strict([1, 2], ([value, length]) => {
-    const moment = realMoment(value);
-    if (moment === undefined) return null;
-    const whole = momentText({ ...moment, hasTime: true })!;
+    const dateTime = realDateTime(value);
+    if (dateTime === undefined) return null;
+    const whole = dateTimeText({ ...dateTime, hasTime: true })!;
     return length === undefined ? whole : timeAdded(whole, length, 1);
   }),
   to_days: strict(1, ([value]) => {
-    const moment = realMoment(value);
-    return moment === undefined ? null : dayNumber(moment) + DAYS_TO_1970;
+    const dateTime = realDateTime(value);
+    return dateTime === undefined ? null : dayNumber(dateTime) + DAYS_TO_1970;
   }),
   to_seconds: strict(1, ([value]) => {
-    const moment = realMoment(value);
-    return moment === undefined ? null : secondsOf(moment) + DAYS_TO_1970 * DAY_SECONDS;
+    const dateTime = realDateTime(value);
+    return dateTime === undefined ? null : secondsOf(dateTime) + DAYS_TO_1970 * DAY_SECONDS;
   }),
   from_days: strict(1, ([days]) => dayText(wholeOf(days) - DAYS_TO_1970) ?? "0000-00-00"),
   makedate: strict(2, ([year, day]) => {
@@ -119,43 +119,46 @@ export const DATE_FUNCTIONS: Functions = {
   extract: lenient(2, ([unit, value]) => extracted(textOf(unit).toUpperCase(), value!)),
 };
 
-function named(write: (moment: Moment) => string): Functions[string] {
+function named(write: (dateTime: DateTime) => string): Functions[string] {
   return strict(1, ([value]) => {
-    const moment = realMoment(value);
-    return moment === undefined ? null : write(moment);
+    const dateTime = realDateTime(value);
+    return dateTime === undefined ? null : write(dateTime);
   });
 }
 
 /** Microseconds: of a moment since 1970, of a time its length. */
 function instantOf(value: SqlValue | undefined): number | undefined {
-  const moment = /^\d+-\d+-\d/.test(textOf(value)) ? realMoment(value) : undefined;
-  return moment === undefined ? timeOf(value) : secondsOf(moment) * MICROS + moment.micros;
+  const dateTime = /^\d+-\d+-\d/.test(textOf(value)) ? realDateTime(value) : undefined;
+  return dateTime === undefined ? timeOf(value) : secondsOf(dateTime) * MICROS + dateTime.micros;
 }
 
 function timeAdded(start: Given, length: Given, direction: 1 | -1): string | null {
-  const [moment, time] = [/^\d+-\d+-\d/.test(textOf(start)) ? realMoment(start) : undefined, timeOf(length)];
+  const [dateTime, time] = [
+    /^\d+-\d+-\d/.test(textOf(start)) ? realDateTime(start) : undefined,
+    timeOf(length),
+  ];
   if (time === undefined) return null;
-  if (moment !== undefined) return momentText(moved({ ...moment, hasTime: true }, time * direction));
+  if (dateTime !== undefined) return dateTimeText(moved({ ...dateTime, hasTime: true }, time * direction));
   const own = timeOf(start);
   return own === undefined ? null : lengthText(own + time * direction);
 }
 
-function moved(moment: Moment, micros: number): Moment {
-  const all = moment.micros + micros;
+function moved(dateTime: DateTime, micros: number): DateTime {
+  const all = dateTime.micros + micros;
   const seconds = Math.floor(all / MICROS);
-  return momentAt(secondsOf(moment) + seconds, all - seconds * MICROS, moment.hasTime);
+  return dateTimeAt(secondsOf(dateTime) + seconds, all - seconds * MICROS, dateTime.hasTime);
 }
 
-function movedMonths(moment: Moment, months: number): Moment | undefined {
-  const all = moment.year * 12 + moment.month - 1 + months;
+function movedMonths(dateTime: DateTime, months: number): DateTime | undefined {
+  const all = dateTime.year * 12 + dateTime.month - 1 + months;
   const [year, month] = [Math.floor(all / 12), ((all % 12) + 12) % 12 + 1];
   if (year < 0 || year > 9999) return undefined;
-  return { ...moment, year, month, day: Math.min(moment.day, daysIn(year, month)) };
+  return { ...dateTime, year, month, day: Math.min(dateTime.day, daysIn(year, month)) };
 }
 
 /** `DAY_HOUR` and such: numbers with anything between them, the last one of the smaller unit. */
 function added(value: Given, amount: Given, unit: string, direction: 1 | -1): string | null {
-  const start = realMoment(value);
+  const start = realDateTime(value);
   if (start === undefined) return null;
   const [first = "", last] = unit.split("_");
   const names = last === undefined ? [first] : PARTS.slice(PARTS.indexOf(first), PARTS.indexOf(last) + 1);
@@ -165,27 +168,27 @@ function added(value: Given, amount: Given, unit: string, direction: 1 | -1): st
     : (text.match(/\d+/g) ?? []).map(Number).slice(-names.length);
   const sign = (last !== undefined && text.trim().startsWith("-") ? -1 : 1) * direction;
   const hasTime = start.hasTime || names.some((name) => /HOUR|MINUTE|SECOND/.test(name));
-  let moment: Moment | undefined = { ...start, hasTime };
+  let dateTime: DateTime | undefined = { ...start, hasTime };
   for (const [at, number] of numbers.entries()) {
     const known = UNITS[names[names.length - numbers.length + at]!];
     if (known === undefined) throw new Error(`The interval ${unit} is unknown`);
-    if (moment === undefined) return null;
+    if (dateTime === undefined) return null;
     // Only seconds have a fraction.
     const whole = unit === "SECOND" ? number : Math.sign(number) * Math.round(Math.abs(number));
-    moment = "months" in known
-      ? movedMonths(moment, sign * whole * known.months)
-      : moved(moment, Math.round(sign * whole * known.micros));
+    dateTime = "months" in known
+      ? movedMonths(dateTime, sign * whole * known.months)
+      : moved(dateTime, Math.round(sign * whole * known.micros));
   }
-  return momentText(moment);
+  return dateTimeText(dateTime);
 }
 
-function difference(unit: string, start: Moment, end: Moment): number {
+function difference(unit: string, start: DateTime, end: DateTime): number {
   const micros = (secondsOf(end) - secondsOf(start)) * MICROS + end.micros - start.micros;
   const known = UNITS[unit.replace("SQL_TSI_", "")];
   if (known === undefined) throw new Error(`The unit ${unit} is unknown`);
   if ("micros" in known) return Math.trunc(micros / known.micros) + 0;
   const [from, to] = micros < 0 ? [end, start] : [start, end];
-  const rest = ({ day, hour, minute, second, micros }: Moment): number =>
+  const rest = ({ day, hour, minute, second, micros }: DateTime): number =>
     (((day * 24 + hour) * 60 + minute) * 60 + second) * MICROS + micros;
   const months = (to.year - from.year) * 12 + to.month - from.month - (rest(to) < rest(from) ? 1 : 0);
   return Math.floor(months / known.months) * (micros < 0 ? -1 : 1) + 0;
@@ -195,8 +198,8 @@ function timeFormatted(micros: number | undefined, format: string): string | nul
   if (micros === undefined) return null;
   const [length, sign] = [Math.abs(micros), micros < 0 ? "-" : ""];
   const hours = Math.floor(length / MICROS / 3_600);
-  const moment = { ...momentAt(Math.floor(length / MICROS), length % MICROS), hour: hours };
-  return sign + formatted({ ...moment, year: 0, month: 0, day: 0 }, format);
+  const dateTime = { ...dateTimeAt(Math.floor(length / MICROS), length % MICROS), hour: hours };
+  return sign + formatted({ ...dateTime, year: 0, month: 0, day: 0 }, format);
 }
 
 function monthsOf(period: number): number {
@@ -210,13 +213,13 @@ function periodAt(months: number): number {
 
 /** `DAY_MINUTE` is a number of the digits of all parts from day to minute. */
 function extracted(unit: string, value: SqlValue): number | null {
-  const moment = /^\s*-?\d+:/.test(textOf(value)) ? undefined : momentOf(value);
-  const time = moment === undefined ? timeOf(value) : undefined;
-  if (moment === undefined && time === undefined) return null;
-  const { year, month, day, hour, minute, second, micros } = moment ??
-    { ...momentAt(0), ...{ year: 0, month: 0, day: 0 }, ...partsOfTime(time!) };
+  const dateTime = /^\s*-?\d+:/.test(textOf(value)) ? undefined : dateTimeOf(value);
+  const time = dateTime === undefined ? timeOf(value) : undefined;
+  if (dateTime === undefined && time === undefined) return null;
+  const { year, month, day, hour, minute, second, micros } = dateTime ??
+    { ...dateTimeAt(0), ...{ year: 0, month: 0, day: 0 }, ...partsOfTime(time!) };
   if (unit === "QUARTER") return Math.ceil(month / 3);
-  if (unit === "WEEK") return moment === undefined ? null : weekOf(moment, 0).week;
+  if (unit === "WEEK") return dateTime === undefined ? null : weekOf(dateTime, 0).week;
   const values = [year, month, day, hour, minute, second, micros];
   const [first = "", last = first] = unit.split("_");
   const [from, to] = [PARTS.indexOf(first), PARTS.indexOf(last)];
@@ -226,21 +229,21 @@ function extracted(unit: string, value: SqlValue): number | null {
   );
 }
 
-function partsOfTime(time: number): Pick<Moment, "hour" | "minute" | "second" | "micros"> {
+function partsOfTime(time: number): Pick<DateTime, "hour" | "minute" | "second" | "micros"> {
   const seconds = Math.floor(Math.abs(time) / MICROS);
   const [hour, minute] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
   return { hour, minute, second: seconds % 60, micros: Math.abs(time) % MICROS };
 }
 
-function inOtherZone(moment: Moment | undefined, from: string, to: string): string | null {
-  if (moment === undefined) return null;
-  const local = secondsOf(moment);
+function inOtherZone(dateTime: DateTime | undefined, from: string, to: string): string | null {
+  if (dateTime === undefined) return null;
+  const local = secondsOf(dateTime);
   const before = offsetOf(from, local);
   if (before === undefined) return null;
   // The offset of that moment, and not of the same digits on a clock of UTC.
   const instant = local - (offsetOf(from, local - before) ?? before);
   const after = offsetOf(to, instant);
-  return after === undefined ? null : momentText(momentAt(instant + after, moment.micros));
+  return after === undefined ? null : dateTimeText(dateTimeAt(instant + after, dateTime.micros));
 }
 
 const zones = new Map<string, Intl.DateTimeFormat>();

@@ -45,7 +45,7 @@ function inMysql(text: string): string | null {
   const tokens = definitionTokens(text);
   if (tokens.some((token) => token.text === "|")) return joinedInMysql(text, tokens);
   for (const [at, { word, start, end: next }] of tokens.entries()) {
-    const own = word === "CAST" && NUMBER.test(tokens[at + 1]?.text ?? "") ? "" : pieceInMysql(tokens, at);
+    const own = word === "CAST" && NUMBER.test(tokens[at + 1]?.text ?? "") ? "" : chunkInMysql(tokens, at);
     if (own === null) return null;
     result += text.slice(end, start) + own;
     end = next;
@@ -68,7 +68,7 @@ function joinedInMysql(text: string, tokens: readonly DefinitionToken[]): string
   return values.includes(null) ? null : `CONCAT(${values.join(", ")})`;
 }
 
-function pieceInMysql(tokens: readonly DefinitionToken[], at: number): string | null {
+function chunkInMysql(tokens: readonly DefinitionToken[], at: number): string | null {
   const { text, inner } = tokens[at]!;
   const [, number] = tokens[at - 1]?.word === "CAST" ? NUMBER.exec(text) ?? [] : [];
   if (number !== undefined) return number;

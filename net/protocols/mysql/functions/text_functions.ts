@@ -171,11 +171,11 @@ function soundex(text: string): string {
   let result = letters[0] ?? "";
   let last = SOUNDS[result];
   for (const letter of letters.slice(1)) {
-    const sound = SOUNDS[letter];
+    const intact = SOUNDS[letter];
     // H and W part nothing; a vowel does not either in MySQL.
-    if (sound === undefined) continue;
-    if (sound !== last) result += sound;
-    last = sound;
+    if (intact === undefined) continue;
+    if (intact !== last) result += intact;
+    last = intact;
   }
   return result === "" ? "" : result.padEnd(4, "0");
 }

@@ -19,7 +19,7 @@ export class PacketReader implements MessageReader<Packet> {
   #headFilled = 0;
   #isInPacket = false;
   /** The payload goes on in the next packet. */
-  #goesOn = false;
+  #continues = false;
   #payload: Uint8Array = NOTHING;
   #filled = 0;
   /** Length of the payload with the packet under way. */
@@ -30,7 +30,7 @@ export class PacketReader implements MessageReader<Packet> {
   }
 
   get isMidMessage(): boolean {
-    return this.#headFilled > 0 || this.#isInPacket || this.#goesOn;
+    return this.#headFilled > 0 || this.#isInPacket || this.#continues;
   }
 
   /** Takes longer payloads from now on: the client has shown who it is. */
@@ -52,7 +52,7 @@ export class PacketReader implements MessageReader<Packet> {
       }
       if (this.#filled < this.#announced) return undefined;
       this.#isInPacket = false;
-      if (!this.#goesOn) break;
+      if (!this.#continues) break;
     }
     const payload = this.#payload.subarray(0, this.#filled);
     this.#payload = NOTHING;
@@ -74,7 +74,7 @@ export class PacketReader implements MessageReader<Packet> {
     this.#headFilled = 0;
     this.#isInPacket = true;
     const bytes = this.#head[0]! | (this.#head[1]! << 8) | (this.#head[2]! << 16);
-    this.#goesOn = bytes === PACKET_BYTES_MAX;
+    this.#continues = bytes === PACKET_BYTES_MAX;
     this.#announced += bytes;
     if (this.#announced <= this.#payloadBytesMax) return true;
     throw new MessageError(`Got a packet bigger than ${this.#payloadBytesMax} bytes`);

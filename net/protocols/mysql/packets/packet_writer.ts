@@ -1,4 +1,4 @@
-import { OutputBuffer } from "../../../../core/sql/answers/output_buffer.ts";
+import { OutputBuffer } from "../../../../core/sql/results/output_buffer.ts";
 
 /** `u24 length of the payload | u8 number in the exchange`. */
 export const HEAD_BYTES = 4;

@@ -30,8 +30,8 @@ export function readParameters(
     throw new MysqlFailure(1210, "HY000", "The types of the parameters were never sent");
   }
   const values = own.map((type, at) => {
-    const pieces = sent.get(at);
-    if (pieces !== undefined) return textOrBlob(Buffer.concat(pieces), type & 0xff);
+    const chunks = sent.get(at);
+    if (chunks !== undefined) return textOrBlob(Buffer.concat(chunks), type & 0xff);
     return (nulls[at >> 3]! & (1 << (at & 7))) === 0 ? readValue(reader, type) : null;
   });
   return { values, types: own };
@@ -68,7 +68,7 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
     case 7:
     case 10:
     case 12:
-      return readMoment(reader, code === 10);
+      return readDateTime(reader, code === 10);
     case 11:
       return readTime(reader);
     default:
@@ -88,7 +88,7 @@ function textOrBlob(bytes: Uint8Array, code: number): string | Uint8Array {
 
 const two = (value: number): string => String(value).padStart(2, "0");
 
-function readMoment(reader: PayloadReader, isDate: boolean): string {
+function readDateTime(reader: PayloadReader, isDate: boolean): string {
   const length = reader.u8();
   const date = length >= 4
     ? `${String(reader.u16()).padStart(4, "0")}-${two(reader.u8())}-${two(reader.u8())}`

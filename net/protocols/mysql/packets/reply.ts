@@ -17,7 +17,7 @@ export interface Done {
 
 /** The answer to a query. */
 export interface Rows {
-  /** What `MysqlAnswerWriter` has made. */
+  /** What `MysqlResultWriter` has made. */
   readonly bytes: Uint8Array;
   readonly database: string;
   readonly tables: QueryTables;

@@ -1,13 +1,13 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { MysqlAnswerWriter } from "./answer_writer.ts";
+import { MysqlResultWriter } from "./result_writer.ts";
 import { PacketReader } from "./packet_reader.ts";
 import { Status } from "./protocol.ts";
 import { Reply } from "./reply.ts";
 
 /** An answer with so many columns and rows, each value being its place. */
-function answerOf(columns: number, rows: number): Uint8Array {
-  const writer = new MysqlAnswerWriter(false);
+function responseOf(columns: number, rows: number): Uint8Array {
+  const writer = new MysqlResultWriter(false);
   writer.beginRows(Array.from({ length: columns }, (_, at) => ({ name: `c${at}`, declaredType: undefined })));
   for (let row = 0; row < rows; row += 1) {
     writer.startRow();
@@ -19,7 +19,7 @@ function answerOf(columns: number, rows: number): Uint8Array {
 
 Deno.test("an answer inside of a transaction differs in its numbers and its status, and in nothing else", async () => {
   for (const [columns, rows] of [[1, 0], [1, 9], [22, 300], [300, 2]] as const) {
-    const bytes = answerOf(columns, rows);
+    const bytes = responseOf(columns, rows);
     const sent: Uint8Array[] = [];
     const reply = new Reply((part) => Promise.resolve(void sent.push(part)), 6);
     const tables = { aliases: [], written: [], isCombined: false, types: "" };

@@ -23,7 +23,7 @@ const KNOWN = new WeakMap<QueryTables, Named>();
 /**
  * Adds the database, and what the query calls each table, to the columns of an answer: clients tell columns of one name apart by it.
  *
- * @param bytes packets of `MysqlAnswerWriter`, in which both names of a table are its own
+ * @param bytes packets of `MysqlResultWriter`, in which both names of a table are its own
  * @returns the columns anew, and where the rest of the packets begins
  */
 export function withTableNames(

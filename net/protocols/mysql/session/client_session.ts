@@ -17,7 +17,7 @@ import {
   UNDO,
   withTypes,
 } from "../sql/client_statement.ts";
-import { type DescribedColumn, KnownAnswers } from "./known_answers.ts";
+import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
 import { KnownTables } from "../tables/known_tables.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { VERSION } from "../packets/protocol.ts";
@@ -31,7 +31,7 @@ import { changeDatabases, killOther } from "./server_statements.ts";
 import { withinWait, type WriterWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
-import type { MomentColumns } from "../sql/compared_moments.ts";
+import type { DateTimeColumns } from "../sql/compared_date_times.ts";
 import { quotedName } from "../sql/literals.ts";
 import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
 import { type Warning, warningsText } from "../sql/fitted_values.ts";
@@ -69,7 +69,7 @@ export class ClientSession implements ServerFacts {
   readonly transactions: ClientTransactions;
   readonly #browser: SchemaBrowser;
   readonly #writes: RowWrites;
-  readonly #answers = new KnownAnswers();
+  readonly #responses = new KnownResponses();
   readonly #locks: SessionLocks;
   /** Warnings of the last statement that wrote something. */
   #warnings: readonly Warning[] = [];
@@ -123,7 +123,7 @@ export class ClientSession implements ServerFacts {
   }
 
   lock(call: LockCall): SqlParameter {
-    return this.#locks.answerOf(call);
+    return this.#locks.responseOf(call);
   }
 
   own(name: string): SqlParameter {
@@ -134,7 +134,7 @@ export class ClientSession implements ServerFacts {
     return this.knownTables.get(database, name);
   }
 
-  moments(database: string, name: string): MomentColumns | undefined {
+  moments(database: string, name: string): DateTimeColumns | undefined {
     return this.knownTables.moments(database, name);
   }
 
@@ -145,9 +145,9 @@ export class ClientSession implements ServerFacts {
   }
 
   /** The columns that a query will answer with; none where only its run can tell. */
-  async answerOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
+  async responseOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
     const { database = this.database } = statement;
-    return await this.#answers.columnsOf(statement, database, async () => {
+    return await this.#responses.columnsOf(statement, database, async () => {
       const session = this.transactions.sessionFor(statement.database);
       return (await session.describe({ ...statement, text: withTypes(statement) })).columns;
     });
@@ -222,7 +222,7 @@ export class ClientSession implements ServerFacts {
     const transacted = this.transactions.run(statement);
     if (transacted !== undefined) return await transacted.then(() => DONE);
     if (kind === "write") {
-      this.transactions.mustMayWrite();
+      this.transactions.requireWritePermission();
       if (command !== "TRUNCATE") this.#mustBeSafe(text);
     }
     if (CHANGES_SCHEMA.test(command)) await this.#beginSchemaChange();

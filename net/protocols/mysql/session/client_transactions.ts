@@ -122,7 +122,7 @@ export class ClientTransactions {
   }
 
   /** @throws MysqlFailure where the client has asked for it */
-  mustMayWrite(): void {
+  requireWritePermission(): void {
     if (this.#isReadOnly || this.#session.onlyReads) {
       throw new MysqlFailure(1792, "25006", "Cannot execute statement in a READ ONLY transaction");
     }
@@ -170,7 +170,7 @@ export class ClientTransactions {
     const { node, createDatabases, memory } = this.#deps;
     const options = {
       format: "mysql",
-      answers: memory.answers,
+      responses: memory.responses,
       calls: memory.calls,
       mayBeMissing: isSystemSchema(database) || (createDatabases && database === DATABASE_DEFAULT),
       activityId: this.activityId,

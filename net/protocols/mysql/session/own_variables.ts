@@ -3,7 +3,7 @@ import { type ClientMemory, Kept } from "../../../server/service/client_memory.t
 import { MysqlFailure } from "../failure.ts";
 import { FOUND_ROWS, type SqliteStatement } from "../sql/sql_writer.ts";
 
-/** A value of an answer in JSON: see `core/sql/answers/`. */
+/** A value of an answer in JSON: see `core/sql/results/`. */
 export type JsonValue = string | number | null | { readonly int64: string } | { readonly base64: string } | {
   readonly real: string;
 };

@@ -3,9 +3,9 @@ import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import type { Kept } from "../../../server/service/client_memory.ts";
 import { StatementTable } from "../../../server/service/statement_table.ts";
-import { writeColumn, writeEof } from "../packets/answer_writer.ts";
+import { writeColumn, writeEof } from "../packets/result_writer.ts";
 import { declaredType, typeOf } from "../packets/column_types.ts";
-import type { DescribedColumn } from "./known_answers.ts";
+import type { DescribedColumn } from "./known_responses.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { PacketWriter } from "../packets/packet_writer.ts";
 import { type ParameterType, readParameters } from "../packets/parameters.ts";
@@ -22,7 +22,7 @@ interface Prepared {
 }
 
 /** What a piece costs beside its bytes. */
-const PIECE_BYTES = 100;
+const CHUNK_BYTES = 100;
 
 /** Statements of one connection, and the parameters they are executed with. */
 export class PreparedStatements {
@@ -68,8 +68,8 @@ export class PreparedStatements {
     const parameter = reader.u16();
     if (prepared === undefined || parameter >= prepared.statement.parameterCount) return;
     if (prepared.refusal !== undefined) return;
-    const piece = reader.rest();
-    const bytes = piece.length + PIECE_BYTES;
+    const chunk = reader.rest();
+    const bytes = chunk.length + CHUNK_BYTES;
     try {
       if (this.#sentBytes + bytes > LIMITS.valueBytesMax) throw tooLarge();
       this.#kept.take(bytes);
@@ -79,9 +79,9 @@ export class PreparedStatements {
       prepared.refusal = error;
       return;
     }
-    const pieces = prepared.sent.get(parameter);
-    if (pieces === undefined) prepared.sent.set(parameter, [piece]);
-    else pieces.push(piece);
+    const chunks = prepared.sent.get(parameter);
+    if (chunks === undefined) prepared.sent.set(parameter, [chunk]);
+    else chunks.push(chunk);
   }
 
   reset(id: number): void {
@@ -95,7 +95,7 @@ export class PreparedStatements {
 
   #drop(prepared: Prepared): void {
     let bytes = 0;
-    for (const { length } of [...prepared.sent.values()].flat()) bytes += length + PIECE_BYTES;
+    for (const { length } of [...prepared.sent.values()].flat()) bytes += length + CHUNK_BYTES;
     this.#sentBytes -= bytes;
     this.#kept.give(bytes);
     prepared.sent.clear();

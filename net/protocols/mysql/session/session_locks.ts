@@ -11,7 +11,7 @@ const NAME_LENGTH_MAX = 64;
 export class SessionLocks {
   readonly #locks: NamedLocks;
   readonly #owner: number;
-  #answers = new Map<LockCall, number | null>();
+  #responses = new Map<LockCall, number | null>();
 
   /** @param owner the connection's id */
   constructor(locks: NamedLocks, owner: number) {
@@ -26,18 +26,21 @@ export class SessionLocks {
     database: string,
     signal: CancelSignal,
   ): Promise<void> {
-    this.#answers = new Map();
+    this.#responses = new Map();
     for (const source of sources) {
       if (typeof source === "string" || source instanceof Uint8Array || !("lock" in source)) continue;
       const [name, seconds] = source.values.map((value) =>
         typeof value === "object" ? values[value.value] ?? null : value
       );
-      this.#answers.set(source, await this.#call(source.lock, name, Number(seconds ?? 0), database, signal));
+      this.#responses.set(
+        source,
+        await this.#call(source.lock, name, Number(seconds ?? 0), database, signal),
+      );
     }
   }
 
-  answerOf(call: LockCall): number | null {
-    return this.#answers.get(call) ?? null;
+  responseOf(call: LockCall): number | null {
+    return this.#responses.get(call) ?? null;
   }
 
   async #call(

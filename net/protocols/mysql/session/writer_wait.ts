@@ -24,7 +24,10 @@ const SLACK_MS = 100;
  * holds itself up otherwise: the one that waits is told, and the one that has the writer goes on. The time that the statement itself takes does
  * not count.
  */
-export async function withinWait<Answer>(run: () => Promise<Answer>, wait: WriterWait): Promise<Answer> {
+export async function withinWait<Response>(
+  run: () => Promise<Response>,
+  wait: WriterWait,
+): Promise<Response> {
   const { clock, timeMs } = wait;
   let isOver = false;
   let ending: Promise<boolean> | undefined;

@@ -2,9 +2,16 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { roundedDigits } from "../functions/number_functions.ts";
-import { dateText, MICROS, type Moment, momentAt, momentOf, secondsOf } from "../functions/moments.ts";
+import {
+  dateText,
+  type DateTime,
+  dateTimeAt,
+  dateTimeOf,
+  MICROS,
+  secondsOf,
+} from "../functions/date_times.ts";
 import { quoted } from "./literals.ts";
-import { dateTimeText, inUtc } from "./stored_moments.ts";
+import { dateTimeText, inUtc } from "./stored_date_times.ts";
 
 /** What a client hears where its mode is not strict, and as an error where it is. */
 export interface Warning {
@@ -100,10 +107,10 @@ export function fitterOf(column: FittingColumn, allowsZeroDates: boolean): Fitte
     case "varchar":
       return size === undefined ? undefined : { column, fit: short(Number(size)), isText: true };
     case "date":
-      return { column, fit: moment(undefined, allowsZeroDates), isText: true };
+      return { column, fit: dateTime(undefined, allowsZeroDates), isText: true };
     case "datetime":
     case "timestamp":
-      return { column, fit: moment(Number(size ?? 0), allowsZeroDates), isText: true };
+      return { column, fit: dateTime(Number(size ?? 0), allowsZeroDates), isText: true };
     case "json":
       return { column, fit: json, isText: true };
   }
@@ -176,13 +183,13 @@ function short(length: number): Fit {
 }
 
 /** @param decimals of a second; undefined: there is only a day */
-function moment(decimals: number | undefined, allowsZeroDates: boolean): Fit {
+function dateTime(decimals: number | undefined, allowsZeroDates: boolean): Fit {
   const kind = decimals === undefined ? "date" : "datetime";
   const zeros = decimals === undefined ? "0000-00-00" : `0000-00-00 ${ZERO_TIME}`;
   const usual = decimals === undefined ? USUAL_DATE : USUAL_DATE_TIME;
   return (given) => {
     if (usual.test(given)) return undefined;
-    const found = momentOf(given);
+    const found = dateTimeOf(given);
     const isReal = found !== undefined && found.month > 0 && found.day > 0;
     if (!isReal && !(allowsZeroDates && ZERO_DATE.test(given))) {
       return {
@@ -202,10 +209,10 @@ function moment(decimals: number | undefined, allowsZeroDates: boolean): Fit {
 }
 
 /** @param decimals of the column; one without any keeps all that it is given */
-function rounded(found: Moment, decimals: number): Moment {
+function rounded(found: DateTime, decimals: number): DateTime {
   const unit = 10 ** (MICROS_DIGITS - (decimals === 0 ? MICROS_DIGITS : decimals));
   const micros = Math.round(found.micros / unit) * unit;
-  return micros < MICROS ? { ...found, micros } : momentAt(secondsOf(found) + 1, 0);
+  return micros < MICROS ? { ...found, micros } : dateTimeAt(secondsOf(found) + 1, 0);
 }
 
 function json(given: string, isText: boolean): Misfit | undefined {

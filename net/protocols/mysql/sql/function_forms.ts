@@ -16,7 +16,7 @@ export function own(name: string, values: readonly string[]): string {
 
 const WHOLE = /^\s*\d+\s*$/;
 /** Days since the beginning, without the time of day. */
-const dayOf = (moment: string): string => `julianday(date(${moment}))`;
+const dayOf = (dateTime: string): string => `julianday(date(${dateTime}))`;
 /** 53 bits, which a double keeps. */
 export const RANDOM = "((random() & 9007199254740991) / 9007199254740992.0)";
 /** 36 characters, of version 4. */
@@ -84,7 +84,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   COLLATION: (value) => `iif(typeof(${value}) = 'text', 'utf8mb4_general_ci', 'binary')`,
   COT: (value) => `(1 / tan(${value}))`,
   DATEDIFF: (a, b) => `CAST(${dayOf(a)} - ${dayOf(b)} AS INTEGER)`,
-  EXTRACT: (unit, moment) => own("extract", [unit, moment]),
+  EXTRACT: (unit, dateTime) => own("extract", [unit, dateTime]),
   FIELD: (...[text = "NULL", ...values]) => placed(text, values),
   HEX: hex,
   INSTR: (text, part) => `instr(lower(${text}), lower(${part}))`,
@@ -97,7 +97,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   JSON_TABLE: () => {
     throw unsupported("JSON_TABLE (see json_each)");
   },
-  LAST_DAY: (moment) => `date(${moment}, 'start of month', '+1 month', '-1 day')`,
+  LAST_DAY: (dateTime) => `date(${dateTime}, 'start of month', '+1 month', '-1 day')`,
   LOG: (...[first = "", value]) => value === undefined ? `ln(${first})` : `log(${first}, ${value})`,
   OCTET_LENGTH: (text) => `octet_length(${text})`,
   RAND: (seed) => seed === undefined ? RANDOM : own("rand", [seed]),
@@ -112,15 +112,15 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   STRCMP: (a, b) => `(((${a}) COLLATE NOCASE > (${b})) - ((${a}) COLLATE NOCASE < (${b})))`,
   SUBSTR: substring,
   SUBSTRING: substring,
-  TIMESTAMPADD: (unit, amount, moment) => own("date_add", [moment, amount, `'${unit.trim()}'`]),
+  TIMESTAMPADD: (unit, amount, dateTime) => own("date_add", [dateTime, amount, `'${unit.trim()}'`]),
   TIMESTAMPDIFF: timestampDifference,
   TRIM: (...values) => `trim(${values.join()})`,
   TRIM_TEXT: (side, removed, text) => own("trim", [side, removed, text]),
   VARIANCE: aggregate("group_variance", 0),
   VAR_POP: aggregate("group_variance", 0),
   VAR_SAMP: aggregate("group_variance", 1),
-  WEEKDAY: (moment) => `((strftime('%w', ${moment}) + 6) % 7)`,
-  WEEKOFYEAR: (moment) => `CAST(strftime('%V', ${moment}) AS INTEGER)`,
+  WEEKDAY: (dateTime) => `((strftime('%w', ${dateTime}) + 6) % 7)`,
+  WEEKOFYEAR: (dateTime) => `CAST(strftime('%V', ${dateTime}) AS INTEGER)`,
 };
 
 /** Called by others: their values are not those of MySQL's function of that name. */

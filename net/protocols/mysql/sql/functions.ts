@@ -23,25 +23,25 @@ export const CALLS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Part of a moment, as a number. */
-const part = (format: string): Rewrite => (moment) => `CAST(strftime('${format}', ${moment}) AS INTEGER)`;
+const part = (format: string): Rewrite => (dateTime) => `CAST(strftime('${format}', ${dateTime}) AS INTEGER)`;
 
 /** With arguments, which are SQLite's text already. */
 export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
   ...FUNCTION_FORMS,
-  ["ADDDATE", (moment, interval) => moved(moment, inDays(interval), 1)],
+  ["ADDDATE", (dateTime, interval) => moved(dateTime, inDays(interval), 1)],
   ["CAST", cast],
   ["CHAR_LENGTH", (text) => `length(${text})`],
   ["CONCAT", (...texts) => concatenated(texts.length === 1 ? [...texts, "''"] : texts)],
   ["CONVERT", convert],
   ["CONVERT_TZ", inOtherZone],
-  ["DATE_ADD", (moment, interval) => moved(moment, interval, 1)],
-  ["DATE_FORMAT", (moment, format) => momentFormat("date_format", moment, format)],
+  ["DATE_ADD", (dateTime, interval) => moved(dateTime, interval, 1)],
+  ["DATE_FORMAT", (dateTime, format) => dateTimeFormat("date_format", dateTime, format)],
   // `CURRENT_TIMESTAMP(6)`: SQLite gives whole seconds.
   ["CURRENT_TIMESTAMP", () => "CURRENT_TIMESTAMP"],
-  ["DATE_SUB", (moment, interval) => moved(moment, interval, -1)],
+  ["DATE_SUB", (dateTime, interval) => moved(dateTime, interval, -1)],
   ["DAY", part("%d")],
   ["DAYOFMONTH", part("%d")],
-  ["DAYOFWEEK", (moment) => `(1 + strftime('%w', ${moment}))`],
+  ["DAYOFWEEK", (dateTime) => `(1 + strftime('%w', ${dateTime}))`],
   ["DAYOFYEAR", part("%j")],
   ["FORMAT", format],
   ["FROM_UNIXTIME", fromSeconds],
@@ -59,17 +59,17 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["MINUTE", part("%M")],
   ["MONTH", part("%m")],
   ["NOW", () => "CURRENT_TIMESTAMP"],
-  ["QUARTER", (moment) => `((strftime('%m', ${moment}) + 2) / 3)`],
+  ["QUARTER", (dateTime) => `((strftime('%m', ${dateTime}) + 2) / 3)`],
   ["RIGHT", (text, count) => `substr(${text}, -(${count}), ${count})`],
   ["SECOND", part("%S")],
   ["STR_TO_DATE", strToDate],
-  ["SUBDATE", (moment, interval) => moved(moment, inDays(interval), -1)],
+  ["SUBDATE", (dateTime, interval) => moved(dateTime, inDays(interval), -1)],
   // To the millisecond.
   ["SYSDATE", (decimals) => `substr(strftime('%Y-%m-%d %H:%M:%f000', 'now'), 1, 20 + (${decimals}))`],
   ["TIMEDIFF", timeDifference],
-  ["TIME_FORMAT", (moment, format) => momentFormat("time_format", moment, format)],
+  ["TIME_FORMAT", (dateTime, format) => dateTimeFormat("time_format", dateTime, format)],
   ["UCASE", (text) => `upper(${text})`],
-  ["UNIX_TIMESTAMP", (moment) => `unixepoch(${moment})`],
+  ["UNIX_TIMESTAMP", (dateTime) => `unixepoch(${dateTime})`],
   ["YEAR", part("%Y")],
 ]);
 
@@ -135,8 +135,8 @@ function timeDifference(a: string, b: string): string {
 }
 
 function fromSeconds(...[seconds = "", format]: readonly string[]): string {
-  const moment = `datetime(${seconds}, 'unixepoch')`;
-  return format === undefined ? moment : momentFormat("date_format", moment, format);
+  const dateTime = `datetime(${seconds}, 'unixepoch')`;
+  return format === undefined ? dateTime : dateTimeFormat("date_format", dateTime, format);
 }
 
 /** Without heeding the case. */
@@ -163,30 +163,30 @@ function inDays(interval: string): string {
 }
 
 /** A date that is moved by days stays a date: as texts, it would come before its own midnight. */
-function moved(moment: string, interval: string, direction: 1 | -1): string {
+function moved(dateTime: string, interval: string, direction: 1 | -1): string {
   const start = positionOf("INTERVAL", interval);
   const end = UNIT.exec(interval);
   const [count, unit] = UNITS[end?.[1]?.toUpperCase() ?? ""] ?? [];
   if (start < 0 || end === null) throw unsupported(`The interval ${interval.trim()}`);
   const amount = interval.slice(start + "INTERVAL".length, end.index);
   if (count === undefined) {
-    return own(direction > 0 ? "date_add" : "date_sub", [moment, amount, `'${end[1]}'`]);
+    return own(direction > 0 ? "date_add" : "date_sub", [dateTime, amount, `'${end[1]}'`]);
   }
   const step = `(${direction * count} * (${amount})) || ' ${unit}'`;
-  const inTime = `datetime(${moment}, ${step}, 'floor')`;
+  const inTime = `datetime(${dateTime}, ${step}, 'floor')`;
   if (/^(?:second|minute|hour)$/.test(unit!)) return inTime;
   // The month after 31 January ends in February.
-  return `iif(length(${moment}) = 10, date(${moment}, ${step}, 'floor'), ${inTime})`;
+  return `iif(length(${dateTime}) = 10, date(${dateTime}, ${step}, 'floor'), ${inTime})`;
 }
 
 /** SQLite counts with distances, and knows no names of zones. */
-function inOtherZone(moment: string, from: string, to: string): string {
+function inOtherZone(dateTime: string, from: string, to: string): string {
   const [back, there] = [from, to].map((zone) => {
     const name = zone.trim().replace(/^'(?:UTC|GMT|SYSTEM)'$/i, "'+00:00'");
     return /^'([+-])(\d\d:\d\d)'$/.exec(name);
   });
-  if (!back || !there) return own("convert_tz", [moment, from, to]);
-  return `datetime(${moment}, '${back[1] === "+" ? "-" : "+"}${back[2]}', ${there[0]})`;
+  if (!back || !there) return own("convert_tz", [dateTime, from, to]);
+  return `datetime(${dateTime}, '${back[1] === "+" ? "-" : "+"}${back[2]}', ${there[0]})`;
 }
 
 function strToDate(text: string, format: string): string {
@@ -222,9 +222,9 @@ const FORMATS: Readonly<Record<string, string>> = {
 };
 
 /** SQLite has no names of days and months, nor numbers without a zero in front. */
-function momentFormat(name: string, moment: string, format: string): string {
+function dateTimeFormat(name: string, dateTime: string, format: string): string {
   const isKnown = /^\s*'(?:[^']|'')*'\s*$/.test(format) &&
     (format.match(/%./g) ?? []).every((letter) => Object.hasOwn(FORMATS, letter));
-  if (!isKnown) return own(name, [moment, format]);
-  return `strftime(${format.replace(/%./g, (letter) => FORMATS[letter]!)}, ${moment})`;
+  if (!isKnown) return own(name, [dateTime, format]);
+  return `strftime(${format.replace(/%./g, (letter) => FORMATS[letter]!)}, ${dateTime})`;
 }

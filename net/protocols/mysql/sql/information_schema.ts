@@ -327,8 +327,8 @@ const COLUMN = /^(?:[\w`]+\s*\.\s*)*`?([A-Za-z_]\w*)`?$/;
 /** A client's own query as MySQL reads it: a column of the answer is called as the client wrote it, and HAVING without groups is about the answer. */
 export function asMysqlReads(text: string): string {
   const having = positionOf("HAVING", text);
-  const isAboutAnswer = having >= 0 && positionOf("GROUP", text) < 0;
-  if (!isAboutAnswer) return named(text);
+  const isAboutResponse = having >= 0 && positionOf("GROUP", text) < 0;
+  if (!isAboutResponse) return named(text);
   const order = positionOf("ORDER", text);
   const end = order < 0 ? text.length : order;
   const query = named(text.slice(0, having)) + text.slice(end);

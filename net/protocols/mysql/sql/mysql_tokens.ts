@@ -3,7 +3,7 @@
  * are, which no decoder for UTF-8 would let pass. All that MySQL's syntax is made of is ASCII, so nothing else needs to be known.
  */
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
-import type { MomentKind } from "./stored_moments.ts";
+import type { DateTimeKind } from "./stored_date_times.ts";
 
 /**
  * - `string`: its value, whatever quotes and escapes it was written with.
@@ -38,7 +38,7 @@ export interface MysqlToken {
   /** Of a group; others have none. */
   readonly inner: readonly MysqlToken[];
   /** Of a parameter that is compared with a column of days or moments. */
-  readonly moment?: MomentKind;
+  readonly moment?: DateTimeKind;
 }
 
 /** What is in a token that is no group. */

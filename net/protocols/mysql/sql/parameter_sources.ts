@@ -1,6 +1,6 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { ServerFacts } from "./sql_writer.ts";
-import { comparedMoment, type MomentKind } from "./stored_moments.ts";
+import { comparedDateTime, type DateTimeKind } from "./stored_date_times.ts";
 
 /**
  * What one of SQLite's parameters stands for:
@@ -12,7 +12,7 @@ import { comparedMoment, type MomentKind } from "./stored_moments.ts";
 export type ParameterSource =
   | string
   | Uint8Array
-  | { readonly value: number; readonly moment?: MomentKind }
+  | { readonly value: number; readonly moment?: DateTimeKind }
   | { readonly variable: string }
   | { readonly fact: string }
   | { readonly own: string }
@@ -38,7 +38,7 @@ export class ParameterSources {
   }
 
   /** @param number of the client's value, from 0 */
-  addValue(number: number, moment?: MomentKind): string {
+  addValue(number: number, moment?: DateTimeKind): string {
     return this.add(moment === undefined ? { value: number } : { value: number, moment });
   }
 
@@ -64,7 +64,7 @@ export function valuesOf(
     if ("value" in source) {
       const value = values[source.value] ?? null;
       const { moment } = source;
-      return moment !== undefined && typeof value === "string" ? comparedMoment(value, moment) : value;
+      return moment !== undefined && typeof value === "string" ? comparedDateTime(value, moment) : value;
     }
     if ("lock" in source) return facts.lock(source);
     if ("own" in source) return facts.own(source.own);
@@ -72,12 +72,12 @@ export function valuesOf(
   });
 }
 
-const PIECE = /'[^']*'|`[^`]*`|"[^"]*"|\?(\d+)/g;
+const CHUNK = /'[^']*'|`[^`]*`|"[^"]*"|\?(\d+)/g;
 
 /** The text with its parameters as literals: for statements that SQLite never sees, such as SET and KILL. */
 export function withValues(text: string, values: readonly SqlParameter[]): string {
-  return text.replace(PIECE, (piece, number?: string) => {
-    if (number === undefined) return piece;
+  return text.replace(CHUNK, (chunk, number?: string) => {
+    if (number === undefined) return chunk;
     const value = values[Number(number) - 1];
     return typeof value === "string" ? `'${value.replaceAll("'", "''")}'` : String(value ?? "NULL");
   });

@@ -116,7 +116,7 @@ const statement = fc.tuple(
 ).map(([form, expressions]) => form.replace(/\bE\b/g, () => expressions.next().value!));
 
 /** What SQLite answers, with the names of the columns; the database is as before afterwards. */
-function answer(database: DatabaseSync, sql: string): unknown {
+function respond(database: DatabaseSync, sql: string): unknown {
   database.exec("SAVEPOINT s");
   try {
     const prepared = database.prepare(sql);
@@ -143,15 +143,15 @@ function translated(sql: string): string | undefined {
 Deno.test("SQL that MySQL and SQLite read alike has SQLite's answer", () => {
   using database = new DatabaseSync(":memory:");
   database.exec(SCHEMA);
-  let answered = 0;
+  let responded = 0;
   fc.assert(
     fc.property(statement, (sql) => {
-      const expected = answer(database, sql);
+      const expected = respond(database, sql);
       const sent = translated(sql);
-      if (typeof expected === "object" && "rows" in expected!) answered += 1;
-      deepStrictEqual(sent === undefined ? { error: true } : answer(database, sent), expected, sent);
+      if (typeof expected === "object" && "rows" in expected!) responded += 1;
+      deepStrictEqual(sent === undefined ? { error: true } : respond(database, sent), expected, sent);
     }),
     { numRuns: RUNS },
   );
-  ok(answered > RUNS / 2, `${answered} statements were without an error`);
+  ok(responded > RUNS / 2, `${responded} statements were without an error`);
 });

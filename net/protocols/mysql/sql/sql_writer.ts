@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure, syntaxFailure, tooLong, unsupported } from "../failure.ts";
-import { ComparedMoments, type MomentColumns } from "./compared_moments.ts";
+import { ComparedDateTimes, type DateTimeColumns } from "./compared_date_times.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
 import type { AccountStatement } from "./forms/accounts.ts";
 import { isKept, withoutZeros } from "./exact_numbers.ts";
@@ -45,7 +45,7 @@ export interface ServerFacts {
   /** Undefined where it is not known yet, see `TableNeeded`. */
   table(database: string, name: string): TableFacts | undefined;
   /** The same of what a table keeps in columns of days and moments; empty where there is no such table. */
-  moments(database: string, name: string): MomentColumns | undefined;
+  moments(database: string, name: string): DateTimeColumns | undefined;
 }
 
 /** A table that is there. */
@@ -120,7 +120,7 @@ export class SqlWriter {
   readonly queries = new Set<string>();
   /** Databases that tables are said to be in; an empty text for a table without one. */
   readonly #databases = new Set<string>();
-  readonly #moments: ComparedMoments;
+  readonly #dateTimes: ComparedDateTimes;
   readonly #written: SqliteStatement[] = [];
   #sources = new ParameterSources();
   /** Of the next statement: WITH, EXPLAIN. */
@@ -156,7 +156,11 @@ export class SqlWriter {
     this.statement = statement;
     this.facts = facts;
     this.#query = query;
-    this.#moments = new ComparedMoments(statement.tokens, this.queries, (name) => this.#momentsOf(name));
+    this.#dateTimes = new ComparedDateTimes(
+      statement.tokens,
+      this.queries,
+      (name) => this.#dateTimesOf(name),
+    );
   }
 
   /** One of the statements that the client's becomes. Its parameters are those that were written since the last one. */
@@ -209,7 +213,7 @@ export class SqlWriter {
     return this.facts.table(...this.#placeOf(name));
   }
 
-  #momentsOf(name: TableName): MomentColumns {
+  #dateTimesOf(name: TableName): DateTimeColumns {
     const [database, table] = this.#placeOf(name);
     if (serverTable(database, table) !== undefined) return new Map();
     const columns = this.facts.moments(database, table);
@@ -248,7 +252,7 @@ export class SqlWriter {
     // Operators may stand in parentheses here that the client has not written.
     if (++this.#depth > LIMITS.parserDepthMax) throw tooLong();
     const own = withSqliteOperators(list, () => this.#joinsTexts);
-    const tokens = this.statement.hasMoments ? this.#moments.fitted(own) : own;
+    const tokens = this.statement.hasDateTimes ? this.#dateTimes.fitted(own) : own;
     const cursor: Cursor = { tokens, at: 0, text: "", last: "" };
     while (cursor.at < tokens.length) this.#take(cursor, tokens[cursor.at++]!);
     this.#depth -= 1;

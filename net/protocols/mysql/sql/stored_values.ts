@@ -1,6 +1,6 @@
 /** Which values an INSERT or UPDATE gives to which columns, from SQLite's text. */
 import { NAME, plainName } from "./literals.ts";
-import { piecesOf, positionOf, positionOfAny, splitList } from "./top_level.ts";
+import { chunksOf, positionOf, positionOfAny, splitList } from "./top_level.ts";
 
 /** The beginning of an INSERT or REPLACE. */
 export interface InsertHead {
@@ -59,7 +59,7 @@ export function* storedValues(text: string): Generator<StoredValue> {
   const set = positionOf("SET", text);
   if (set < 0) return;
   for (const part of splitList(upTo(BEHIND_SET, text.slice(set + "SET".length)))) {
-    const [name = ""] = piecesOf(part);
+    const [name = ""] = chunksOf(part);
     yield { column: plainName(name).toLowerCase(), value: part.slice(part.indexOf("=") + 1).trim() };
   }
 }
@@ -68,15 +68,15 @@ export function* storedValues(text: string): Generator<StoredValue> {
 export function* rowsOf(text: string): Generator<readonly string[]> {
   let depth = 0;
   let row: string[] = [];
-  for (const [piece] of text.matchAll(/'[^']*'|`[^`]*`|[(),]|[^'`(),]+/g)) {
-    if (piece === ")") depth -= 1;
+  for (const [chunk] of text.matchAll(/'[^']*'|`[^`]*`|[(),]|[^'`(),]+/g)) {
+    if (chunk === ")") depth -= 1;
     if (depth === 0) {
-      if (piece === ")") yield row.map((value) => value.trim());
-      else if (piece === "(") row = [""];
-      else if (piece !== "," && piece.trim() !== "") return;
-    } else if (piece === "," && depth === 1) row.push("");
-    else row[row.length - 1] += piece;
-    if (piece === "(") depth += 1;
+      if (chunk === ")") yield row.map((value) => value.trim());
+      else if (chunk === "(") row = [""];
+      else if (chunk !== "," && chunk.trim() !== "") return;
+    } else if (chunk === "," && depth === 1) row.push("");
+    else row[row.length - 1] += chunk;
+    if (chunk === "(") depth += 1;
   }
 }
 
@@ -90,9 +90,9 @@ export function mapRows(
   map: (place: number, value: string, row: number) => string | undefined,
 ): string {
   let [written, kept, start, depth, place, row] = ["", 0, 0, 0, 0, 0];
-  for (const { 0: piece, index } of text.matchAll(/'[^']*'|`[^`]*`|[(),]|[^'`(),]+/g)) {
-    if (piece === ")") depth -= 1;
-    const isEnd = (depth === 1 && piece === ",") || (depth === 0 && piece === ")");
+  for (const { 0: chunk, index } of text.matchAll(/'[^']*'|`[^`]*`|[(),]|[^'`(),]+/g)) {
+    if (chunk === ")") depth -= 1;
+    const isEnd = (depth === 1 && chunk === ",") || (depth === 0 && chunk === ")");
     if (isEnd) {
       const own = map(place, text.slice(start, index).trim(), row);
       if (own !== undefined) {
@@ -101,11 +101,11 @@ export function mapRows(
       }
       place += 1;
       start = index + 1;
-    } else if (depth === 0 && piece === "(") {
+    } else if (depth === 0 && chunk === "(") {
       [place, start] = [0, index + 1];
       row += 1;
-    } else if (depth === 0 && piece !== "," && piece.trim() !== "") break;
-    if (piece === "(") depth += 1;
+    } else if (depth === 0 && chunk !== "," && chunk.trim() !== "") break;
+    if (chunk === "(") depth += 1;
   }
   return kept === 0 ? text : written + text.slice(kept);
 }

@@ -7,27 +7,27 @@
 export function splitList(text: string): string[] {
   const parts = [""];
   let depth = 0;
-  for (const [piece] of text.matchAll(/'[^']*'|`[^`]*`|[(),]|[^'`(),]+/g)) {
-    if (piece === "(") depth += 1;
-    else if (piece === ")") depth -= 1;
-    if (piece === "," && depth === 0) parts.push("");
-    else parts[parts.length - 1] += piece;
+  for (const [chunk] of text.matchAll(/'[^']*'|`[^`]*`|[(),]|[^'`(),]+/g)) {
+    if (chunk === "(") depth += 1;
+    else if (chunk === ")") depth -= 1;
+    if (chunk === "," && depth === 0) parts.push("");
+    else parts[parts.length - 1] += chunk;
   }
   return parts.map((part) => part.trim());
 }
 
 /** Its words, numbers, quoted names, strings and signs; all that is in parentheses is one piece. */
-export function piecesOf(text: string): string[] {
-  const pieces: string[] = [];
+export function chunksOf(text: string): string[] {
+  const chunks: string[] = [];
   let depth = 0;
-  for (const [piece] of text.matchAll(/'[^']*'|(?:`[^`]*`)+|[()]|\s+|[\w$.\x80-\uffff]+|[^]/g)) {
+  for (const [chunk] of text.matchAll(/'[^']*'|(?:`[^`]*`)+|[()]|\s+|[\w$.\x80-\uffff]+|[^]/g)) {
     const isInside = depth > 0;
-    if (piece === "(") depth += 1;
-    else if (piece === ")") depth -= 1;
-    if (isInside) pieces[pieces.length - 1] += piece;
-    else if (piece.trim() !== "") pieces.push(piece);
+    if (chunk === "(") depth += 1;
+    else if (chunk === ")") depth -= 1;
+    if (isInside) chunks[chunks.length - 1] += chunk;
+    else if (chunk.trim() !== "") chunks.push(chunk);
   }
-  return pieces;
+  return chunks;
 }
 
 /** Where a word stands, which is given in capitals; -1: it is not there. */
@@ -38,10 +38,10 @@ export function positionOf(word: string, text: string): number {
 /** Where the first of the words stands. */
 export function positionOfAny(words: ReadonlySet<string>, text: string): number | undefined {
   let depth = 0;
-  for (const { 0: piece, index } of text.matchAll(/'[^']*'|`[^`]*`|[()]|\b[A-Z]+\b/gi)) {
-    if (piece === "(") depth += 1;
-    else if (piece === ")") depth -= 1;
-    else if (depth === 0 && words.has(piece.toUpperCase())) return index;
+  for (const { 0: chunk, index } of text.matchAll(/'[^']*'|`[^`]*`|[()]|\b[A-Z]+\b/gi)) {
+    if (chunk === "(") depth += 1;
+    else if (chunk === ")") depth -= 1;
+    else if (depth === 0 && words.has(chunk.toUpperCase())) return index;
   }
   return undefined;
 }
@@ -52,7 +52,7 @@ const EXAMINED_LENGTH_MAX = 1_000;
 /** An expression that is safe to place next to any operator: parenthesized, unless it is a single value or call. */
 export function asOperand(text: string): string {
   if (text.length > EXAMINED_LENGTH_MAX) return `(${text})`;
-  const [first = "", second, ...rest] = piecesOf(text);
+  const [first = "", second, ...rest] = chunksOf(text);
   const isCall = /^(?!NOT$)\w+$/i.test(first) && second?.startsWith("(");
   const isSingle = rest.length === 0 && (second === undefined || first === "?" || isCall);
   return isSingle ? text : `(${text})`;

@@ -68,7 +68,7 @@ Deno.test("any text arrives as it was, however a client escapes it and whatever 
     "INSERT INTO t SET a = ?",
     "INSERT INTO t (a, `it's`) VALUES (CONCAT(?, ''), IF(1, ?, 2)) # '",
   ];
-  const piece = fc.constantFrom(
+  const chunk = fc.constantFrom(
     "'",
     '"',
     "\\",
@@ -92,8 +92,8 @@ Deno.test("any text arrives as it was, however a client escapes it and whatever 
   );
   using database = new DatabaseSync(":memory:");
   database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, `it's`)");
-  fc.assert(fc.property(fc.array(piece), (pieces) => {
-    const text = pieces.join("");
+  fc.assert(fc.property(fc.array(chunk), (chunks) => {
+    const text = chunks.join("");
     for (const escape of escapes) {
       for (const statement of statements) {
         const sent = statement.replaceAll("?", () => `'${escape(text)}'`);

@@ -1,46 +1,46 @@
 import type { Sql } from "../../../../core/service/sql.ts";
-import type { MomentColumns } from "../sql/compared_moments.ts";
+import type { DateTimeColumns } from "../sql/compared_date_times.ts";
 import type { Script } from "../sql/script.ts";
 import { type TableFacts, TableNeeded, type Translated } from "../sql/translate.ts";
-import { factsOf, momentsOf } from "./table_columns.ts";
+import { dateTimesOf, factsOf } from "./table_columns.ts";
 
 const TOO_MANY_VALUES = /table (.+) has (\d+) columns but (\d+) values were supplied/;
 /** Programs compare moments all day long, and each new connection would ask again. */
-const MOMENTS_KNOWN_MS = 1_000;
+const DATE_TIMES_KNOWN_MS = 1_000;
 const TABLES_KNOWN_MAX = 1_000;
 
-interface KnownMoments {
-  readonly columns: MomentColumns;
+interface KnownDateTimes {
+  readonly columns: DateTimeColumns;
   readonly untilMs: number;
 }
 
 /** Columns of days and moments that clients of a node have asked for, by database and name of their table. */
-const MOMENTS = new WeakMap<Sql, Map<string, KnownMoments>>();
+const DATE_TIMES = new WeakMap<Sql, Map<string, KnownDateTimes>>();
 
 /** The tables that a statement's translation needs to know, while it is translated. */
 export class KnownTables {
   readonly #node: Sql;
-  readonly #moments: Map<string, KnownMoments>;
+  readonly #dateTimes: Map<string, KnownDateTimes>;
   readonly #known = new Map<string, TableFacts>();
 
   constructor(node: Sql) {
     this.#node = node;
-    const moments = MOMENTS.get(node) ?? new Map<string, KnownMoments>();
-    MOMENTS.set(node, this.#moments = moments);
+    const dateTimes = DATE_TIMES.get(node) ?? new Map<string, KnownDateTimes>();
+    DATE_TIMES.set(node, this.#dateTimes = dateTimes);
   }
 
   get(database: string, name: string): TableFacts | undefined {
     return this.#known.get(`${database}/${name}`);
   }
 
-  moments(database: string, name: string): MomentColumns | undefined {
-    const known = this.#moments.get(`${database}/${name}`);
+  moments(database: string, name: string): DateTimeColumns | undefined {
+    const known = this.#dateTimes.get(`${database}/${name}`);
     return known !== undefined && known.untilMs > performance.now() ? known.columns : undefined;
   }
 
   /** Forgets all columns: a client changes the schema. */
   forget(): void {
-    this.#moments.clear();
+    this.#dateTimes.clear();
   }
 
   /** The next statement of a text, also where its translation needs to know tables first. */
@@ -81,8 +81,8 @@ export class KnownTables {
       this.#known.set(key, await factsOf(this.#node, database, table));
       return;
     }
-    const columns = await momentsOf(this.#node, database, table);
-    if (this.#moments.size >= TABLES_KNOWN_MAX) this.#moments.clear();
-    this.#moments.set(key, { columns, untilMs: performance.now() + MOMENTS_KNOWN_MS });
+    const columns = await dateTimesOf(this.#node, database, table);
+    if (this.#dateTimes.size >= TABLES_KNOWN_MAX) this.#dateTimes.clear();
+    this.#dateTimes.set(key, { columns, untilMs: performance.now() + DATE_TIMES_KNOWN_MS });
   }
 }

@@ -5,10 +5,10 @@ import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { referenceName } from "../functions/schema_functions.ts";
-import type { MomentColumns } from "../sql/compared_moments.ts";
+import type { DateTimeColumns } from "../sql/compared_date_times.ts";
 import { inBackticks } from "../sql/literals.ts";
 import type { TableFacts } from "../sql/sql_writer.ts";
-import { momentKind } from "../sql/stored_moments.ts";
+import { dateTimeKind } from "../sql/stored_date_times.ts";
 
 export interface TableColumn {
   /** In small letters. */
@@ -48,13 +48,13 @@ export async function columnsOf(
 }
 
 /** Columns of days and moments, also those of a view; none where there is no such table. */
-export async function momentsOf(node: Sql, database: string, table: string): Promise<MomentColumns> {
+export async function dateTimesOf(node: Sql, database: string, table: string): Promise<DateTimeColumns> {
   const sql = "SELECT name, type FROM pragma_table_xinfo(?)";
   let rows = await rowsOf(node, database, sql, [table], "stale");
   if (rows.length === 0) rows = await rowsOf(node, database, sql, [table], "linearizable");
   return new Map(
     rows.flatMap(([name, type]) => {
-      const kind = momentKind(String(type));
+      const kind = dateTimeKind(String(type));
       return kind === undefined ? [] : [[String(name).toLowerCase(), kind] as const];
     }),
   );

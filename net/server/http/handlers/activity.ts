@@ -1,4 +1,4 @@
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 
@@ -17,12 +17,12 @@ export async function activity(exchange: Exchange): Promise<HttpResponse> {
   }));
   return exchange.answer(
     200,
-    { activity: body, silent_members: [...silent] } satisfies AnswerBody<"Activity">,
+    { activity: body, silent_members: [...silent] } satisfies ResponseBody<"Activity">,
   );
 }
 
 /** `DELETE /v1/databases/{database}/activity/{id}` */
 export async function cancel(exchange: Exchange): Promise<HttpResponse> {
   const outcome = await exchange.node.cancel(exchange.database, exchange.statement);
-  return exchange.answer(200, { outcome } satisfies AnswerBody<"CancelAnswer">);
+  return exchange.answer(200, { outcome } satisfies ResponseBody<"CancelAnswer">);
 }

@@ -3,7 +3,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { CallQuery, toLevel } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
-import { answerQuery } from "./query.ts";
+import { handleQuery } from "./query.ts";
 import { write } from "./write.ts";
 
 /** `POST /v1/databases/{database}/call/{module}/{procedure}`. A caller that names a level of reading wants no procedure that writes. */
@@ -28,7 +28,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
   if (waitMs !== undefined) await waitForJobs(exchange, callText(module, procedure), input, waitMs);
   const parameters = [input];
   const query = () =>
-    answerQuery(exchange, { ...request, sql, parameters, index, maxAgeMs, ...toLevel({ level, as_of }) });
+    handleQuery(exchange, { ...request, sql, parameters, index, maxAgeMs, ...toLevel({ level, as_of }) });
   const asWrite = { ...request, kind: "execute", statements: [{ sql, parameters }] } as const;
   if (dry_run === "true") return await write(exchange, { ...asWrite, isDry: true });
   if (level !== undefined || as_of !== undefined) return await query();

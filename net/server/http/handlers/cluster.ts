@@ -7,7 +7,7 @@ import type {
   MemberStatus,
   MemberTraffic,
 } from "../../../../core/service/cluster.ts";
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
   AddMemberRequestBody,
   ChangeMemberRequestBody,
@@ -18,7 +18,7 @@ import type { Output } from "../../api/validate.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 
-type MemberTrafficBody = AnswerBody<"Traffic">["members"][number];
+type MemberTrafficBody = ResponseBody<"Traffic">["members"][number];
 
 /** `GET /v1/cluster` */
 export async function cluster(exchange: Exchange): Promise<HttpResponse> {
@@ -40,7 +40,7 @@ export async function traffic(exchange: Exchange): Promise<HttpResponse> {
         writes: toRate(writes),
       })),
       silent_members: [...silent],
-    } satisfies AnswerBody<"Traffic">,
+    } satisfies ResponseBody<"Traffic">,
   );
 }
 
@@ -54,7 +54,7 @@ export async function addMember(exchange: Exchange): Promise<HttpResponse> {
     body.timeout_ms,
     () => exchange.node.addMember(member, body.timeout_ms),
   );
-  return exchange.answer(201, { id } satisfies AnswerBody<"MemberId">);
+  return exchange.answer(201, { id } satisfies ResponseBody<"MemberId">);
 }
 
 /** `POST /v1/cluster/members/{member}` */
@@ -66,7 +66,7 @@ export async function changeMember(exchange: Exchange): Promise<HttpResponse> {
     await exchange.node.changeMember(id, change, body.timeout_ms);
     return { id };
   });
-  return exchange.answer(200, { id } satisfies AnswerBody<"MemberId">);
+  return exchange.answer(200, { id } satisfies ResponseBody<"MemberId">);
 }
 
 /** `DELETE /v1/cluster/members/{member}` */
@@ -76,7 +76,7 @@ export async function removeMember(exchange: Exchange): Promise<HttpResponse> {
     await exchange.node.removeMember(id, timeoutMs);
     return { id };
   });
-  return exchange.answer(200, { id } satisfies AnswerBody<"MemberId">);
+  return exchange.answer(200, { id } satisfies ResponseBody<"MemberId">);
 }
 
 /** `POST /v1/cluster/transfer` */
@@ -87,14 +87,14 @@ export async function transfer(exchange: Exchange): Promise<HttpResponse> {
     body.timeout_ms,
     () => exchange.node.transferLeadership(body.to, body.timeout_ms),
   );
-  return exchange.answer(200, { leader_id: leaderId } satisfies AnswerBody<"TransferAnswer">);
+  return exchange.answer(200, { leader_id: leaderId } satisfies ResponseBody<"TransferAnswer">);
 }
 
 /** `POST /v1/cluster/archive/takeover` */
 export async function takeOverArchive(exchange: Exchange): Promise<HttpResponse> {
   const { fingerprint } = await exchange.body(TakeoverRequestBody);
   const { archive = null, isContinued } = await exchange.node.takeOverArchive(fingerprint);
-  return exchange.answer(200, { archive, continued: isContinued } satisfies AnswerBody<"TakeoverAnswer">);
+  return exchange.answer(200, { archive, continued: isContinued } satisfies ResponseBody<"TakeoverAnswer">);
 }
 
 function toMemberChange(
@@ -107,7 +107,7 @@ function toMemberChange(
   };
 }
 
-function toClusterBody(status: ClusterStatus): AnswerBody<"Cluster"> {
+function toClusterBody(status: ClusterStatus): ResponseBody<"Cluster"> {
   return {
     cluster_id: status.clusterId,
     node_id: status.nodeId,
@@ -121,18 +121,18 @@ function toClusterBody(status: ClusterStatus): AnswerBody<"Cluster"> {
     disk_full: status.diskFull,
     age_ms: status.ageMs ?? null,
     retain_ms: status.retainMs,
-    refused_statements: status.refusedStatements?.map((refused) => ({
-      database: refused.database,
-      sql: refused.sql,
-      ended_executors: refused.endedExecutors,
-      again_in_ms: Math.round(refused.againInMs),
+    refused_statements: status.refusedStatements?.map((rejected) => ({
+      database: rejected.database,
+      sql: rejected.sql,
+      ended_executors: rejected.endedExecutors,
+      again_in_ms: Math.round(rejected.againInMs),
     })),
     archive: status.archive && toArchiveBody(status.archive),
     members: status.members.map(toMemberBody),
   };
 }
 
-function toArchiveBody(archive: ArchiveStatus): AnswerBody<"Cluster">["archive"] {
+function toArchiveBody(archive: ArchiveStatus): ResponseBody<"Cluster">["archive"] {
   return {
     url: archive.url,
     behind_ms: archive.behindMs,
@@ -145,7 +145,7 @@ function toArchiveBody(archive: ArchiveStatus): AnswerBody<"Cluster">["archive"]
   };
 }
 
-function toMemberBody(member: MemberStatus): AnswerBody<"Member"> {
+function toMemberBody(member: MemberStatus): ResponseBody<"Member"> {
   return {
     id: member.id,
     raft_address: member.raftAddress,
@@ -182,6 +182,6 @@ function toRate(rate: number): number {
   return Math.round(rate * 100) / 100;
 }
 
-function toUnsignedJson(value: Unsigned64): AnswerBody<"Member">["weight"] {
+function toUnsignedJson(value: Unsigned64): ResponseBody<"Member">["weight"] {
   return typeof value === "bigint" ? String(value) : value;
 }

@@ -1,7 +1,7 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { DatabaseDescription, Databases } from "../../../../core/service/databases.ts";
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
   BackupQuery,
   CheckpointQuery,
@@ -11,10 +11,10 @@ import {
   toAsOf,
 } from "../../api/schemas.ts";
 import type { Output } from "../../api/validate.ts";
-import { mediaType } from "../answer_encoding.ts";
+import { mediaType } from "../response_encoding.ts";
 import { type Exchange, indexHeader } from "../exchange.ts";
 import { type HttpResponse, isStream } from "../http_message.ts";
-import { readPieces } from "../read_body.ts";
+import { readChunks } from "../read_body.ts";
 
 const FILE_TYPE = "application/vnd.sqlite3";
 const UPLOAD_TYPES = new Set(["", FILE_TYPE, "application/x-sqlite3", "application/octet-stream"]);
@@ -23,8 +23,8 @@ const UPLOAD_TYPES = new Set(["", FILE_TYPE, "application/x-sqlite3", "applicati
 export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
   const { level, ...range } = exchange.query(ListQuery);
   const databases = await exchange.node.listDatabases(level, range);
-  return await exchange.answerList(
-    "databases" satisfies keyof AnswerBody<"DatabaseList">,
+  return await exchange.respondWithList(
+    "databases" satisfies keyof ResponseBody<"DatabaseList">,
     databases,
     toDatabaseBody,
   );
@@ -34,7 +34,7 @@ export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
 export async function createDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { name, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
   const { index } = await exchange.node.createDatabase(name, true, timeoutMs, exchange.idempotencyKey);
-  return exchange.answer(201, { name, index } satisfies AnswerBody<"CreateDatabaseAnswer">, index);
+  return exchange.answer(201, { name, index } satisfies ResponseBody<"CreateDatabaseAnswer">, index);
 }
 
 /** `GET /v1/databases/{database}` */
@@ -47,7 +47,7 @@ export async function describeDatabase(exchange: Exchange): Promise<HttpResponse
 export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { node, database, timeoutMs, idempotencyKey } = exchange;
   const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
-  return exchange.answer(200, { index } satisfies AnswerBody<"DropDatabaseAnswer">, index);
+  return exchange.answer(200, { index } satisfies ResponseBody<"DropDatabaseAnswer">, index);
 }
 
 /** `GET /v1/databases/{database}/backup` */
@@ -58,9 +58,9 @@ export function backup(exchange: Exchange): Promise<HttpResponse> {
 async function sendBackup(
   node: Databases,
   name: string,
-  { level, as_of: moment, timeout_ms: timeoutMs }: Output<typeof BackupQuery>,
+  { level, as_of: pointInTime, timeout_ms: timeoutMs }: Output<typeof BackupQuery>,
 ): Promise<HttpResponse> {
-  const asOf = moment === undefined ? undefined : toAsOf(moment);
+  const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
   const { index, bytes, chunks } = await node.backup(name, timeoutMs, level, asOf);
   return {
     status: 200,
@@ -80,7 +80,7 @@ export async function linkBackup(exchange: Exchange): Promise<HttpResponse> {
   if (isStream(body)) await body.chunks.return?.();
   const path = `/v1/links/${links.make({ principal, database, query })}`;
   const expires = new Date(clock.wallMs() + LIMITS.downloadLinkMsMax).toISOString();
-  return exchange.answer(201, { path, expires } satisfies AnswerBody<"Link">);
+  return exchange.answer(201, { path, expires } satisfies ResponseBody<"Link">);
 }
 
 /** `GET /v1/links/{link}` */
@@ -104,7 +104,10 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
   const name = exchange.database;
   const { mode, timeout_ms: timeoutMs } = exchange.query(CheckpointQuery);
   const { index, complete } = await exchange.node.checkpoint(name, mode, timeoutMs);
-  return exchange.answer(200, { checkpoint_index: index, complete } satisfies AnswerBody<"CheckpointAnswer">);
+  return exchange.answer(
+    200,
+    { checkpoint_index: index, complete } satisfies ResponseBody<"CheckpointAnswer">,
+  );
 }
 
 /** `PUT /v1/databases/{database}` */
@@ -118,10 +121,10 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
       `Cannot restore from ${type}: send content-type: ${FILE_TYPE}`,
     );
   }
-  const pieces = readPieces(exchange.request.body, exchange.deps.uploadBytesMax);
+  const parts = readChunks(exchange.request.body, exchange.deps.uploadBytesMax);
   const { index, pages, pageSize } = await node.restore(
     name,
-    pieces,
+    parts,
     timeoutMs,
     unchangedSince,
     idempotencyKey,
@@ -129,12 +132,12 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
   );
   return exchange.answer(
     200,
-    { index, pages, page_size: pageSize } satisfies AnswerBody<"RestoreAnswer">,
+    { index, pages, page_size: pageSize } satisfies ResponseBody<"RestoreAnswer">,
     index,
   );
 }
 
-function toDatabaseBody(description: DatabaseDescription): AnswerBody<"Database"> {
+function toDatabaseBody(description: DatabaseDescription): ResponseBody<"Database"> {
   const { wallMs } = description.history ?? {};
   return {
     name: description.name,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { appFixture, errorOf, send } from "../../../../tests/support/http_fixture.ts";
-import { DatabaseList } from "../../api/answer_schemas.ts";
+import { DatabaseList } from "../../api/response_schemas.ts";
 
 function fixtureWith(names: readonly string[]) {
   const fixture = appFixture();

@@ -1,31 +1,31 @@
 /** What has changed between two databases, or two moments of one. */
 import { Buffer } from "node:buffer";
-import type { DiffAnswer, DiffOptions, PastMoment } from "../../../../core/service/databases.ts";
+import type { DiffOptions, DiffResponse, PastMoment } from "../../../../core/service/databases.ts";
 import { DiffAllRequestBody, DiffRequestBody, toAsOf } from "../../api/schemas.ts";
 import type { Output } from "../../api/validate.ts";
-import { type AnswerFacts, spliceFields } from "../answer_encoding.ts";
+import { type ResponseFacts, spliceFields } from "../response_encoding.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
-import { describeMoment } from "./past.ts";
+import { describePointInTime } from "./past.ts";
 
 /** `POST /v1/databases/{database}/diff`. The comparison stops when the client disconnects. */
 export async function diff(exchange: Exchange): Promise<HttpResponse> {
   const { limit, ...body } = await exchange.body(DiffRequestBody);
-  const answer = await compare(exchange, body, { rowsMax: limit, format: exchange.format });
-  await answer.rest.return?.();
-  const refusal = exchange.deps.metrics.answers.refusalOfQuery(answer.fields.bytes.length);
-  if (refusal !== undefined) throw refusal;
-  return { status: 200, headers: exchange.headers(), body: spliceFields(answer.fields, sidesOf(answer)) };
+  const response = await compare(exchange, body, { rowsMax: limit, format: exchange.format });
+  await response.rest.return?.();
+  const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
+  if (rejection !== undefined) throw rejection;
+  return { status: 200, headers: exchange.headers(), body: spliceFields(response.fields, sidesOf(response)) };
 }
 
 /** `POST /v1/databases/{database}/diff-all` */
 export async function diffAll(exchange: Exchange): Promise<HttpResponse> {
-  const answer = await compare(exchange, await exchange.body(DiffAllRequestBody), {
+  const response = await compare(exchange, await exchange.body(DiffAllRequestBody), {
     rowsMax: 0,
     format: "json",
   });
-  const { fields, rest } = answer;
-  const first = [toLine(spliceFields(fields, sidesOf(answer)))];
+  const { fields, rest } = response;
+  const first = [toLine(spliceFields(fields, sidesOf(response)))];
   // No generator: one that is given up before its first step would not end `rest`.
   const chunks: AsyncIterator<Uint8Array> = {
     async next() {
@@ -49,14 +49,16 @@ export async function diffAll(exchange: Exchange): Promise<HttpResponse> {
 function compare(
   { node, database, request: { signal } }: Exchange,
   { from, from_as_of: before, as_of: after, table, timeout_ms: timeoutMs }: Output<typeof DiffAllRequestBody>,
-  answer: Pick<DiffOptions, "rowsMax" | "format">,
-): Promise<DiffAnswer> {
-  const [fromAsOf, asOf] = [before, after].map((moment) => moment === undefined ? undefined : toAsOf(moment));
-  return node.diff(database, { from, fromAsOf, asOf, table, timeoutMs, signal, ...answer });
+  response: Pick<DiffOptions, "rowsMax" | "format">,
+): Promise<DiffResponse> {
+  const [fromAsOf, asOf] = [before, after].map((pointInTime) =>
+    pointInTime === undefined ? undefined : toAsOf(pointInTime)
+  );
+  return node.diff(database, { from, fromAsOf, asOf, table, timeoutMs, signal, ...response });
 }
 
-function sidesOf({ from, to }: DiffAnswer): AnswerFacts {
-  const describe = (side: PastMoment) => ({ ...describeMoment(side), damaged_files: side.damaged });
+function sidesOf({ from, to }: DiffResponse): ResponseFacts {
+  const describe = (side: PastMoment) => ({ ...describePointInTime(side), damaged_files: side.damaged });
   return { from: describe(from), to: describe(to) };
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { decode } from "@msgpack/msgpack";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../../tests/support/open_access.ts";
-import { Diff } from "../../api/answer_schemas.ts";
+import { Diff } from "../../api/response_schemas.ts";
 import { fetchFrom } from "../../../embedded/app_fetch.ts";
 import { createApp } from "../app.ts";
 

@@ -2,7 +2,7 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import { undoneName } from "../../../../core/base/undone_name.ts";
 import type { PastMoment, RestoreAsOfAnswer } from "../../../../core/service/databases.ts";
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
   BranchRequestBody,
   HistoryQuery,
@@ -15,34 +15,42 @@ import type { HttpResponse } from "../http_message.ts";
 
 /** `POST /v1/databases/{database}/restore` */
 export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
-  const { as_of: moment, from, replace, timeout_ms: timeoutMs } = await exchange.body(RestoreAsOfRequestBody);
-  const options = { from, asOf: toAsOf(moment), replace, idempotencyKey: exchange.idempotencyKey, timeoutMs };
-  return answerMade(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
+  const { as_of: pointInTime, from, replace, timeout_ms: timeoutMs } = await exchange.body(
+    RestoreAsOfRequestBody,
+  );
+  const options = {
+    from,
+    asOf: toAsOf(pointInTime),
+    replace,
+    idempotencyKey: exchange.idempotencyKey,
+    timeoutMs,
+  };
+  return handleMade(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
 }
 
 /** `POST /v1/databases/{database}/branches` */
 export async function branch(exchange: Exchange): Promise<HttpResponse> {
-  const { name, as_of: moment, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
-  const asOf = moment === undefined ? undefined : toAsOf(moment);
+  const { name, as_of: pointInTime, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
+  const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
   const options = { name, asOf, idempotencyKey: exchange.idempotencyKey, timeoutMs };
-  return answerMade(exchange, 201, await exchange.node.branch(exchange.database, options));
+  return handleMade(exchange, 201, await exchange.node.branch(exchange.database, options));
 }
 
-function answerMade(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnswer): HttpResponse {
+function handleMade(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnswer): HttpResponse {
   const { index, pages, pageSize, shows } = made;
-  const answer: AnswerBody<"RestoreAsOfAnswer"> = {
+  const response: ResponseBody<"RestoreAsOfAnswer"> = {
     index,
     pages,
     page_size: pageSize,
-    shows: describeMoment(shows),
+    shows: describePointInTime(shows),
     damaged_files: [...shows.damaged],
   };
-  return exchange.answer(status, answer, index);
+  return exchange.answer(status, response, index);
 }
 
-export function describeMoment(
+export function describePointInTime(
   { wallMs, index, source }: PastMoment,
-): AnswerBody<"RestoreAsOfAnswer">["shows"] {
+): ResponseBody<"RestoreAsOfAnswer">["shows"] {
   return { time: wallMs === undefined ? null : new Date(wallMs).toISOString(), index: index || null, source };
 }
 
@@ -51,28 +59,28 @@ const SAME_SECOND_MAX = 20;
 
 /** `POST /v1/databases/{database}/rollback` */
 export async function rollback(exchange: Exchange): Promise<HttpResponse> {
-  const { as_of: moment, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
+  const { as_of: pointInTime, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
     RollbackRequestBody,
   );
   const { node, database, idempotencyKey, deps: { clock } } = exchange;
-  if ((moment === undefined) === (to === undefined)) {
+  if ((pointInTime === undefined) === (to === undefined)) {
     const message =
       `Cannot roll back ${database}: the body needs either \`as_of\`, a moment, or \`to\`, a database`;
     throw new NodeError("bad_request", message, { field: "as_of" });
   }
-  const target = to === undefined ? toAsOf(moment as number | string) : { database: to };
+  const target = to === undefined ? toAsOf(pointInTime as number | string) : { database: to };
   for (let count = 1;; count++) {
     const keepAs = chosen ?? undoneName(database, clock.wallMs(), count);
     try {
       const options = { target, keepAs, isNameGenerated: chosen === undefined, idempotencyKey, timeoutMs };
       const { index, shows, keptAs = keepAs } = await node.rollback(database, options);
-      const answer: AnswerBody<"RollbackAnswer"> = {
+      const response: ResponseBody<"RollbackAnswer"> = {
         index,
         kept_as: keptAs,
-        shows: shows === undefined ? null : describeMoment(shows),
+        shows: shows === undefined ? null : describePointInTime(shows),
         damaged_files: [...shows?.damaged ?? []],
       };
-      return exchange.answer(200, answer, index);
+      return exchange.answer(200, response, index);
     } catch (error) {
       const isTaken = error instanceof NodeError && error.code === "database_exists";
       if (!isTaken || chosen !== undefined || count === SAME_SECOND_MAX) throw error;
@@ -85,7 +93,7 @@ export async function history(exchange: Exchange): Promise<HttpResponse> {
   const { until } = exchange.query(HistoryQuery);
   const untilMs = until === undefined ? undefined : Date.parse(until);
   const changes = await exchange.node.changes(exchange.database, untilMs);
-  const answer: AnswerBody<"History"> = {
+  const response: ResponseBody<"History"> = {
     changes: changes.map(({ wallMs, index, bytes, source }) => ({
       time: new Date(wallMs).toISOString(),
       index: index || null,
@@ -93,5 +101,5 @@ export async function history(exchange: Exchange): Promise<HttpResponse> {
       source,
     })),
   };
-  return exchange.answer(200, answer);
+  return exchange.answer(200, response);
 }

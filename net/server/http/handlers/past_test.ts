@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { appFixture, errorOf, send } from "../../../../tests/support/http_fixture.ts";
-import { History, RestoreAsOfAnswer, RollbackAnswer } from "../../api/answer_schemas.ts";
+import { History, RestoreAsOfAnswer, RollbackAnswer } from "../../api/response_schemas.ts";
 
 const RESTORE = { method: "POST", target: "/v1/databases/shop/restore" };
 

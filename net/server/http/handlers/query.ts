@@ -1,6 +1,6 @@
 import type { QueryAnswer, QueryRequest } from "../../../../core/service/sql.ts";
 import { QueryRequestBody } from "../../api/schemas.ts";
-import { acceptsCsv } from "../answer_encoding.ts";
+import { acceptsCsv } from "../response_encoding.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { withPlace } from "../../../common/error_position.ts";
@@ -24,23 +24,23 @@ export async function query(exchange: Exchange): Promise<HttpResponse> {
     format: isCsv ? "csv" : exchange.format,
     rowShape: body.rows,
   };
-  return await answerQuery(exchange, request);
+  return await handleQuery(exchange, request);
 }
 
-export async function answerQuery(exchange: Exchange, request: QueryRequest): Promise<HttpResponse> {
-  let answer: QueryAnswer;
+export async function handleQuery(exchange: Exchange, request: QueryRequest): Promise<HttpResponse> {
+  let response: QueryAnswer;
   try {
-    answer = await exchange.node.query({ ...request, signal: exchange.request.signal });
+    response = await exchange.node.query({ ...request, signal: exchange.request.signal });
   } catch (error) {
     throw withPlace(error, [request]);
   }
-  const refusal = exchange.deps.metrics.answers.refusalOfQuery(answer.fields.bytes.length);
-  if (refusal !== undefined) throw refusal;
+  const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
+  if (rejection !== undefined) throw rejection;
   if (request.format === "csv") {
-    const [, ...headers] = exchange.headers(answer.index);
-    return { status: 200, headers: [CSV_HEADER, ...headers], body: [answer.fields.bytes] };
+    const [, ...headers] = exchange.headers(response.index);
+    return { status: 200, headers: [CSV_HEADER, ...headers], body: [response.fields.bytes] };
   }
-  const ageMs = answer.ageMs === Infinity ? undefined : answer.ageMs;
-  const facts = { index: answer.index, level: request.level, age_ms: ageMs, time_ms: exchange.elapsedMs };
-  return exchange.spliced(answer.fields, facts, answer.index);
+  const ageMs = response.ageMs === Infinity ? undefined : response.ageMs;
+  const facts = { index: response.index, level: request.level, age_ms: ageMs, time_ms: exchange.elapsedMs };
+  return exchange.spliced(response.fields, facts, response.index);
 }

@@ -6,7 +6,7 @@ import {
   toRows,
   toSettingsError,
 } from "../../../../core/base/settings.ts";
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import { SetQuotaRequestBody } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
@@ -22,7 +22,7 @@ export async function listQuotas(exchange: Exchange): Promise<HttpResponse> {
       executor_percent,
     }),
   );
-  return exchange.answer(200, { quotas } satisfies AnswerBody<"QuotaList">);
+  return exchange.answer(200, { quotas } satisfies ResponseBody<"QuotaList">);
 }
 
 async function readQuotas({ node, timeoutMs }: Exchange): Promise<QuotaRow[]> {
@@ -64,5 +64,5 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
       });
     return { index };
   });
-  return exchange.answer(200, { index } satisfies AnswerBody<"SetQuotaAnswer">, index);
+  return exchange.answer(200, { index } satisfies ResponseBody<"SetQuotaAnswer">, index);
 }

@@ -1,5 +1,5 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import { CreateTokenRequestBody } from "../../api/schemas.ts";
 import { ADMIN } from "../../../common/principal.ts";
 import { bearerToken } from "../auth.ts";
@@ -17,7 +17,7 @@ export function me(exchange: Exchange): HttpResponse {
       role,
       grants: [...grants],
       expires: toExpires(expiresMs),
-    } satisfies AnswerBody<"Me">,
+    } satisfies ResponseBody<"Me">,
   );
 }
 
@@ -27,13 +27,15 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
   const { role, grants, note, lifetime_ms: lifetimeMs } = await exchange.body(CreateTokenRequestBody);
   const expiresMs = lifetimeMs === undefined ? undefined : exchange.deps.clock.wallMs() + lifetimeMs;
   const { tokens, keys } = exchange.deps.access;
-  const wish = { role, grants, note, expiresMs };
+  const tokenRequest = { role, grants, note, expiresMs };
   const request = ["create_token", exchange.principal.id, role, grants, note, lifetimeMs];
   const keyed = exchange.keyed(request, LIMITS.requestMsDefault);
   const secret = `${bearerToken(exchange.request) ?? ""} ${exchange.idempotencyKey}`;
   const { id, token } =
-    await (keyed === undefined ? tokens.create(wish) : tokens.createOnce(wish, keys, keyed, secret));
-  return exchange.answer(201, { id, token } satisfies AnswerBody<"CreateTokenAnswer">);
+    await (keyed === undefined
+      ? tokens.create(tokenRequest)
+      : tokens.createOnce(tokenRequest, keys, keyed, secret));
+  return exchange.answer(201, { id, token } satisfies ResponseBody<"CreateTokenAnswer">);
 }
 
 /** `GET /v1/tokens` */
@@ -46,7 +48,7 @@ export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
     created: toIsoTime(createdMs),
     expires: toExpires(expiresMs),
   }));
-  return exchange.answer(200, { tokens: body } satisfies AnswerBody<"TokenList">);
+  return exchange.answer(200, { tokens: body } satisfies ResponseBody<"TokenList">);
 }
 
 /** `DELETE /v1/tokens/{token}` */
@@ -57,7 +59,7 @@ export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
     await exchange.deps.access.tokens.revoke(id);
     return { id };
   });
-  return exchange.answer(200, { id } satisfies AnswerBody<"TokenId">);
+  return exchange.answer(200, { id } satisfies ResponseBody<"TokenId">);
 }
 
 function toExpires(wallMs: number | undefined): string | null {

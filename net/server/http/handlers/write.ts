@@ -1,12 +1,12 @@
 import { fromErrorRecord, NodeError } from "../../../../core/base/errors.ts";
 import type { WriteRequest } from "../../../../core/service/sql.ts";
-import type { AnswerBody } from "../../api/answer_schemas.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
 import { ExecuteRequestBody } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { mustHaveWhere } from "../../../common/change_guard.ts";
-import { mustMay } from "../../../common/principal.ts";
+import { requirePermission } from "../../../common/principal.ts";
 import { withPlace } from "../../../common/error_position.ts";
 
 /** `POST /v1/databases/{database}/execute` */
@@ -69,33 +69,33 @@ function optionsOf(
 export async function write(exchange: Exchange, request: WriteRequest): Promise<HttpResponse> {
   const idempotencyKey = exchange.idempotencyKey;
   const parseMs = exchange.elapsedMs;
-  const answer = await exchange.node.write(
+  const response = await exchange.node.write(
     idempotencyKey === undefined ? request : { ...request, idempotencyKey },
   ).catch((error) => {
     throw withPlace(error, request.statements);
   });
   if (request.isQueued && idempotencyKey !== undefined) {
-    const body: AnswerBody<"QueuedAnswer"> = {
+    const body: ResponseBody<"QueuedAnswer"> = {
       queued: true,
       idempotency_key: idempotencyKey,
       time_ms: exchange.elapsedMs,
     };
     return exchange.answer(202, body);
   }
-  if (answer.committedMs !== undefined) exchange.deps.metrics.writeParseMs += parseMs;
+  if (response.committedMs !== undefined) exchange.deps.metrics.writeParseMs += parseMs;
   const facts = {
-    index: answer.index,
+    index: response.index,
     time_ms: exchange.elapsedMs,
-    replayed: answer.replayed ? true : undefined,
+    replayed: response.replayed ? true : undefined,
     dry_run: request.isDry,
   };
-  return exchange.spliced(answer.fields, facts, answer.index, answer.committedMs);
+  return exchange.spliced(response.fields, facts, response.index, response.committedMs);
 }
 
 /** `GET /v1/databases/{database}/outcome` */
 export async function outcome(exchange: Exchange): Promise<HttpResponse> {
   const { database, idempotencyKey, timeoutMs, format } = exchange;
-  mustMay(exchange.principal, "write", database);
+  requirePermission(exchange.principal, "write", database);
   if (idempotencyKey === undefined) {
     const message = "Cannot look for a write: send its key in the header Idempotency-Key";
     throw new NodeError("bad_request", message, { field: "idempotency-key" });

@@ -19,19 +19,19 @@ const IS_WORD = /^[A-Za-z_]\w*$/;
 export function definitionTokens(text: string): readonly DefinitionToken[] {
   const lists: DefinitionToken[][] = [[]];
   const starts: number[] = [];
-  for (const { 0: piece, index } of text.matchAll(PATTERN)) {
-    const end = index + piece.length;
-    if (IS_GAP.test(piece)) continue;
-    if (piece === "(") {
+  for (const { 0: chunk, index } of text.matchAll(PATTERN)) {
+    const end = index + chunk.length;
+    if (IS_GAP.test(chunk)) continue;
+    if (chunk === "(") {
       starts.push(index);
       lists.push([]);
-    } else if (piece === ")" && lists.length > 1) {
+    } else if (chunk === ")" && lists.length > 1) {
       const inner = lists.pop()!;
       const start = starts.pop()!;
       lists.at(-1)!.push({ text: text.slice(start, end), word: "", start, end, inner });
     } else {
-      const word = IS_WORD.test(piece) ? piece.toUpperCase() : /^[,.;=+-]$/.test(piece) ? piece : "";
-      lists.at(-1)!.push({ text: piece, word, start: index, end, inner: undefined });
+      const word = IS_WORD.test(chunk) ? chunk.toUpperCase() : /^[,.;=+-]$/.test(chunk) ? chunk : "";
+      lists.at(-1)!.push({ text: chunk, word, start: index, end, inner: undefined });
     }
   }
   return lists[0]!;

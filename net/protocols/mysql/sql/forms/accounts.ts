@@ -1,5 +1,5 @@
 /** Statements about users and what they may do, as data: SQLite knows no users. */
-import { type Right, RIGHTS } from "../../../../common/principal.ts";
+import { PERMISSIONS, type Right } from "../../../../common/principal.ts";
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import { accountAt, type AccountName, type NamedAccount, namedAccount, textOf } from "../grammar/account.ts";
 import { cutAt, isNext, listOf } from "../grammar/clauses.ts";
@@ -37,7 +37,7 @@ export type AccountStatement =
 
 type Tokens = readonly Token[];
 
-const [READ, WRITE, SCHEMA] = RIGHTS;
+const [READ, WRITE, SCHEMA] = PERMISSIONS;
 const PRIVILEGES: ReadonlyMap<string, Right | undefined> = new Map([
   ...["SELECT", "SHOW VIEW"].map((name) => [name, READ] as const),
   ...["INSERT", "UPDATE", "DELETE"].map((name) => [name, WRITE] as const),
@@ -134,12 +134,14 @@ function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: 
   });
   const database = databaseOf(place, writer.facts.database);
   const isAll = names.some((name) => name === "ALL" || name === "ALL PRIVILEGES");
-  const rights = names.filter((name) => name !== "GRANT OPTION").map((name) => {
+  const permissions = names.filter((name) => name !== "GRANT OPTION").map((name) => {
     if (!PRIVILEGES.has(name)) throw unsupported(`The privilege ${name}`);
     return PRIVILEGES.get(name);
-  }).filter((right) => right !== undefined).toSorted((a, b) => RIGHTS.indexOf(a) - RIGHTS.indexOf(b));
+  }).filter((right) => right !== undefined).toSorted((a, b) =>
+    PERMISSIONS.indexOf(a) - PERMISSIONS.indexOf(b)
+  );
   const isGrant = writer.statement.tokens[0]!.word === "GRANT";
-  const right = isGrant ? rights.at(-1) : isAll ? READ : rights[0];
+  const right = isGrant ? permissions.at(-1) : isAll ? READ : permissions[0];
   return { database, right, isAdmin: isAll && hasOption && database === "*" };
 }
 

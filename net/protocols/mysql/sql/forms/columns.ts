@@ -48,7 +48,7 @@ export function columnText(
       throw syntaxFailure(`AUTO_INCREMENT needs an integer: ${name} ${column.type?.name ?? ""}`);
     }
     // Only a key of this very type counts by itself, and only with the last word it gives no number twice.
-    const others = rest.filter((piece) => piece !== "PRIMARY KEY");
+    const others = rest.filter((chunk) => chunk !== "PRIMARY KEY");
     return {
       name,
       text: [quoted, `INTEGER${nameOfType(writer, column.type!)} PRIMARY KEY AUTOINCREMENT`, ...others].join(

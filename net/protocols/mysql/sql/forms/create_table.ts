@@ -10,7 +10,7 @@ import { nameText } from "./alter_table.ts";
 import { columnText, type SqliteColumn } from "./columns.ts";
 import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
-import { answerText, wordsOf } from "./query.ts";
+import { resultText, wordsOf } from "./query.ts";
 
 /** The table, its indexes, what keeps the time of changes, and where it begins to count, in this order. @param start behind CREATE TABLE */
 export function createTable(
@@ -117,6 +117,6 @@ function filledTable(writer: SqlWriter, { columns, keys, query }: TableDefinitio
     throw syntaxFailure("CREATE TABLE needs columns or a query");
   }
   writer.isDefinition = false;
-  const text = answerText(writer, query);
+  const text = resultText(writer, query);
   writer.add(`${named} AS${text.startsWith(" ") ? "" : " "}${text}`);
 }

@@ -5,7 +5,7 @@ import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { aloneText, calledAs, FOUND_ROWS_TABLE, foundText, mustNotReturn, targetOf } from "./joined_rows.ts";
-import { answerColumns, fromText, wordsOf } from "./query.ts";
+import { fromText, resultColumns, wordsOf } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -36,7 +36,7 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   let text = `DELETE FROM${fromText(writer, from.body, true)}`;
   for (const { name, head, body } of clauses) {
     if (name === "WHERE") text += wordsOf(head) + writer.expression(body);
-    else if (name === "RETURNING") text += wordsOf(head) + answerColumns(writer, body);
+    else if (name === "RETURNING") text += wordsOf(head) + resultColumns(writer, body);
   }
   writer.add(text);
 }

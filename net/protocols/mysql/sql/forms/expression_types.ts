@@ -23,7 +23,7 @@ const TYPES: ReadonlyMap<string, string> = new Map(
   NAMES.flatMap(([type, functions]) => functions.split(" ").map((name) => [name, type] as const)),
 );
 /** Their values are those of a column, or of another function. */
-const PASSES_ON: ReadonlySet<string> = new Set(
+const PASSES_THROUGH: ReadonlySet<string> = new Set(
   "ANY_VALUE COALESCE GREATEST IFNULL LEAST MAX MIN NULLIF".split(" "),
 );
 const CAST_TYPE = /^(?:DATE|DATETIME|TIME|JSON|DECIMAL)$/;
@@ -49,7 +49,7 @@ function typeOf(column: Tokens): string {
     (column.length === 3 && alias.kind !== "symbol");
   if (!isWhole) return "";
   if (name.word === "CAST") return castType(values.inner);
-  if (!PASSES_ON.has(name.word)) {
+  if (!PASSES_THROUGH.has(name.word)) {
     const isFormatted = name.word === "FROM_UNIXTIME" && listOf(values.inner).length > 1;
     return isFormatted ? "" : TYPES.get(name.word) ?? "";
   }

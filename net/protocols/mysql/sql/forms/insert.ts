@@ -8,7 +8,7 @@ import { asName, inBackticks, plainName, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { assignmentsOf, assignmentsText, isDefault, withDefaults } from "./assignments.ts";
 import { NewRow, type RowName } from "./new_row.ts";
-import { answerColumns, answerText, wordsOf } from "./query.ts";
+import { resultColumns, resultText, wordsOf } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -48,7 +48,7 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
   const start = `${parsed.verb} INTO ${table.trim()}${alias}`;
   if (rows === undefined) {
     const isAmbiguous = parsed.rest.some(({ name }) => name === "ON");
-    const query = answerText(writer, isAmbiguous ? withWhere(parsed.query) : parsed.query);
+    const query = resultText(writer, isAmbiguous ? withWhere(parsed.query) : parsed.query);
     return writer.add(`${start}${columnsText(columns)}${spaced(query)}${restText(writer, parsed)}`);
   }
   const hasDefaults = rows.some((row) => row.some(isDefault));
@@ -198,7 +198,7 @@ function restText(writer: SqlWriter, { rest, row, columns = [], name, query }: I
     const { head, body } = clause;
     if (clause.name === "RETURNING") {
       writer.isReturning = true;
-      text += wordsOf(head) + answerColumns(writer, body);
+      text += wordsOf(head) + resultColumns(writer, body);
       continue;
     }
     writer.updatesOthers = true;

@@ -32,7 +32,7 @@ export function queryText(writer: SqlWriter, tokens: Tokens): string {
 }
 
 /** A query whose rows are the answer, or are inserted: its columns have the names that the client gave them. */
-export function answerText(writer: SqlWriter, tokens: Tokens): string {
+export function resultText(writer: SqlWriter, tokens: Tokens): string {
   return written(writer, clausesOf(tokens, CLAUSES), true);
 }
 
@@ -62,27 +62,27 @@ function variablesOf(clauses: readonly Clause[]): readonly string[] | undefined 
   });
 }
 
-function written(writer: SqlWriter, clauses: readonly Clause[], isAnswer: boolean): string {
+function written(writer: SqlWriter, clauses: readonly Clause[], isResponse: boolean): string {
   let text = "";
-  for (const clause of withoutHaving(clauses)) text += clauseText(writer, clause, isAnswer);
+  for (const clause of withoutHaving(clauses)) text += clauseText(writer, clause, isResponse);
   return text;
 }
 
-function clauseText(writer: SqlWriter, clause: Clause, isAnswer: boolean): string {
+function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): string {
   const { name, head, body } = clause;
   switch (name) {
     case "":
-      return body[0]?.word === "WITH" ? withText(writer, body) : combined(writer, body, isAnswer);
+      return body[0]?.word === "WITH" ? withText(writer, body) : combined(writer, body, isResponse);
     case "SELECT":
-      return select(writer, clause, isAnswer);
+      return select(writer, clause, isResponse);
     case "FROM":
       if (body.length === 1 && body[0]!.word === "DUAL") return "";
-      return wordsOf(head) + fromText(writer, body, isAnswer);
+      return wordsOf(head) + fromText(writer, body, isResponse);
     case "UNION":
     case "EXCEPT":
     case "INTERSECT":
-      if (isAnswer) writer.tables.isCombined = true;
-      return wordsOf(head) + combined(writer, body, isAnswer);
+      if (isResponse) writer.tables.isCombined = true;
+      return wordsOf(head) + combined(writer, body, isResponse);
     case "GROUP":
       if (isNext(body, body.length - 2, "WITH", "ROLLUP")) {
         throw unsupported("GROUP BY … WITH ROLLUP (join the totals with UNION ALL)");
@@ -91,7 +91,7 @@ function clauseText(writer: SqlWriter, clause: Clause, isAnswer: boolean): strin
     case "LIMIT":
       return wordsOf(head) + writer.expression(body.map(withoutEnd));
     case "INTO":
-      if (!isAnswer) throw unsupported("SELECT … INTO in a subquery");
+      if (!isResponse) throw unsupported("SELECT … INTO in a subquery");
       return "";
     case "PROCEDURE":
       throw unsupported("SELECT … PROCEDURE");
@@ -116,7 +116,7 @@ function withoutEnd(token: Token): Token {
 }
 
 /** What follows UNION: ALL, and queries in parentheses, which SQLite does not take there. */
-function combined(writer: SqlWriter, body: Tokens, isAnswer: boolean): string {
+function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string {
   let text = "";
   for (const token of body) {
     if (token.kind !== "group") {
@@ -126,7 +126,9 @@ function combined(writer: SqlWriter, body: Tokens, isAnswer: boolean): string {
       }
       continue;
     }
-    text += ` SELECT * FROM (${isAnswer ? answerText(writer, token.inner) : queryText(writer, token.inner)})`;
+    text += ` SELECT * FROM (${
+      isResponse ? resultText(writer, token.inner) : queryText(writer, token.inner)
+    })`;
   }
   return text;
 }
@@ -145,7 +147,7 @@ export function withText(writer: SqlWriter, tokens: Tokens): string {
   return wordsOf(tokens.slice(0, first)) + texts.join();
 }
 
-function select(writer: SqlWriter, { head, body }: Clause, isAnswer: boolean): string {
+function select(writer: SqlWriter, { head, body }: Clause, isResponse: boolean): string {
   let start = 0;
   let text = wordsOf(head);
   for (;; start += 1) {
@@ -155,11 +157,11 @@ function select(writer: SqlWriter, { head, body }: Clause, isAnswer: boolean): s
     else if (!NEEDLESS_OPTIONS.has(token.word)) break;
   }
   const all = start === 0 ? body : body.slice(start);
-  return text + (isAnswer ? answerColumns(writer, all) : writer.expression(all));
+  return text + (isResponse ? resultColumns(writer, all) : writer.expression(all));
 }
 
 /** MySQL calls a column of the answer what the client wrote, whatever SQLite reads instead. */
-export function answerColumns(writer: SqlWriter, tokens: Tokens): string {
+export function resultColumns(writer: SqlWriter, tokens: Tokens): string {
   const columns = listOf(tokens);
   writer.tables.columns(
     columns.map(qualifierOf),
@@ -191,14 +193,14 @@ function qualifierOf(column: Tokens): string | undefined {
   return isColumn && isName(first!) ? first!.text : undefined;
 }
 
-export function fromText(writer: SqlWriter, tokens: Tokens, isAnswer = false): string {
+export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false): string {
   let text = "";
-  for (const item of tablesOf(tokens)) text += tableText(writer, item, isAnswer);
+  for (const item of tablesOf(tokens)) text += tableText(writer, item, isResponse);
   return text;
 }
 
-/** @param isAnswer its columns are those that the client gets */
-export function tableText(writer: SqlWriter, item: TableItem, isAnswer = false): string {
+/** @param isResponse its columns are those that the client gets */
+export function tableText(writer: SqlWriter, item: TableItem, isResponse = false): string {
   const { join, database, table, values, alias, rest } = item;
   let text = "";
   for (const token of join) text += token.gap + (token.word === "STRAIGHT_JOIN" ? "JOIN" : token.text);
@@ -209,7 +211,7 @@ export function tableText(writer: SqlWriter, item: TableItem, isAnswer = false):
     text += `${table.gap}(${inner})`;
   } else if (values !== undefined) text += table.gap + table.text + values.gap + writer.group(values);
   else text += writer.table(database, table);
-  if (isAnswer) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
+  if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
   if (alias !== undefined) text += ` AS ${writer.expression([{ ...alias, gap: "" }]).trim()}`;
   return rest.length === 0 ? text : text + writer.expression(rest);
 }

@@ -9,7 +9,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { nameText, newKey } from "./alter_table.ts";
 import { createTable } from "./create_table.ts";
 import { deallocate } from "./prepared.ts";
-import { answerText, wordsOf } from "./query.ts";
+import { resultText, wordsOf } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -65,7 +65,7 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     ? tokens.findLastIndex(({ word }) => word === "WITH")
     : undefined;
   const body = tokens.slice(as + 1, option);
-  const query = answerText(writer, body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body);
+  const query = resultText(writer, body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body);
   if (isReplacing) writer.add(`DROP VIEW IF EXISTS ${name}`);
   writer.add(`CREATE VIEW ${isConditional ? "IF NOT EXISTS " : ""}${name}${columns} AS ${query.trim()}`);
 }

@@ -13,7 +13,7 @@ import {
   withDefaults,
 } from "./assignments.ts";
 import { aloneText, calledAs, FOUND_ROWS_TABLE, foundText, mustNotReturn, targetOf } from "./joined_rows.ts";
-import { answerColumns, fromText, wordsOf } from "./query.ts";
+import { fromText, resultColumns, wordsOf } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -47,7 +47,7 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
   }
   for (const { name, head, body } of clauses) {
     if (name === "FROM") text += wordsOf(head) + fromText(writer, body);
-    else if (name === "RETURNING") text += wordsOf(head) + answerColumns(writer, body);
+    else if (name === "RETURNING") text += wordsOf(head) + resultColumns(writer, body);
     // The order says which row fails first, and all fail together here.
     else if (name !== "ORDER") text += wordsOf(head) + writer.expression(body);
   }

@@ -17,10 +17,10 @@ const FORMS: ReadonlyMap<string, (inner: Tokens) => Call> = new Map<string, (inn
   ["CONVERT", convert],
   ["EXTRACT", extract],
   ["GROUP_CONCAT", groupConcat],
-  ["MID", (inner) => ({ name: "SUBSTRING", values: pieces(inner) })],
+  ["MID", (inner) => ({ name: "SUBSTRING", values: chunks(inner) })],
   ["POSITION", (inner) => ({ name: "LOCATE", values: around("IN", inner) })],
-  ["SUBSTR", (inner) => ({ name: "SUBSTRING", values: pieces(inner) })],
-  ["SUBSTRING", (inner) => ({ name: "SUBSTRING", values: pieces(inner) })],
+  ["SUBSTR", (inner) => ({ name: "SUBSTRING", values: chunks(inner) })],
+  ["SUBSTRING", (inner) => ({ name: "SUBSTRING", values: chunks(inner) })],
   ["TRIM", trim],
 ]);
 
@@ -65,7 +65,7 @@ function groupConcat(inner: Tokens): Call {
 }
 
 /** `SUBSTRING(a FROM 2 FOR 3)`. */
-function pieces(inner: Tokens): readonly Tokens[] {
+function chunks(inner: Tokens): readonly Tokens[] {
   const [text, start] = cutAt(inner, "FROM");
   if (start === undefined) return listOf(inner);
   const [from, count] = cutAt(start, "FOR");

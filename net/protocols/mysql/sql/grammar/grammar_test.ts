@@ -95,7 +95,7 @@ Deno.test("a table's columns, keys and options are data", () => {
 });
 
 Deno.test("an ALTER TABLE is a list of actions", () => {
-  const told = (action: AlterAction): string => {
+  const reported = (action: AlterAction): string => {
     const { kind } = action;
     const name = "name" in action ? ` ${action.name.text}` : "";
     const column = "column" in action ? ` ${action.column.name.text} ${action.column.type?.name}` : "";
@@ -124,7 +124,7 @@ Deno.test("an ALTER TABLE is a list of actions", () => {
   for (const [text, expected] of Object.entries(cases)) {
     const { name, actions } = alterTableOf(tokensOf(`ALTER TABLE db.t ${text}`));
     strictEqual(`${name.database?.text}.${name.table.text}`, "db.t");
-    strictEqual(actions.map(told).join(", "), expected);
+    strictEqual(actions.map(reported).join(", "), expected);
   }
   for (const text of ["", "ADD a INT,", "DROP", "RENAME COLUMN a", "ALTER a", "FOO=1"]) {
     throws(() => alterTableOf(tokensOf(`ALTER TABLE t ${text}`)), { number: 1064 }, text);

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong } from "../../failure.ts";
 import { type MysqlToken, type MysqlTokens, NOTHING_INSIDE } from "../mysql_tokens.ts";
-import { mayBeMoment } from "../stored_moments.ts";
+import { mayBeDateTime } from "../stored_date_times.ts";
 
 export type Token = MysqlToken;
 
@@ -13,13 +13,13 @@ export interface Statement {
   /** How many there are. */
   readonly parameterCount: number;
   /** It has a text that is a day or a moment, or a parameter, which may be one. */
-  readonly hasMoments: boolean;
+  readonly hasDateTimes: boolean;
   /** What the client wrote from one token to another. */
   textOf(start: number, end: number): string;
 }
 
 /** SQLite would read a parameter or a quoted name where MySQL has no such thing. */
-const REFUSED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
+const REJECTED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
 /** TRIGGER is among the first words: `CREATE DEFINER=a@b TRIGGER`. */
 const HEAD_LENGTH = 8;
 
@@ -36,7 +36,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let list = tokens;
   let count = 0;
   let parameterCount = 0;
-  let hasMoments = false;
+  let hasDateTimes = false;
   let isTrigger = false;
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;
@@ -61,21 +61,21 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
         list = closed.list;
         continue;
       }
-      if (REFUSED_SYMBOLS.has(word) || (word === "?" && !isPrepared)) {
+      if (REJECTED_SYMBOLS.has(word) || (word === "?" && !isPrepared)) {
         throw syntaxFailure(`The text has a "${word}" outside of a string`);
       }
       if (word === "?") {
         list.push({ ...token, kind: "parameter", text: String(parameterCount++), word: "" });
         continue;
       }
-    } else if (kind === "string") hasMoments ||= mayBeMoment(token.text);
+    } else if (kind === "string") hasDateTimes ||= mayBeDateTime(token.text);
     // `t.order` is a column, whatever its name means elsewhere.
     list.push(kind === "word" && list.at(-1)?.word === "." ? { ...token, word: "" } : token);
   }
   if (open.length > 0) throw syntaxFailure('The text has a "(" that is not closed');
   const textOf = (start: number, end: number): string => source.textOf(start, end);
-  hasMoments ||= parameterCount > 0;
-  return { tokens, isPrepared, parameterCount, hasMoments, textOf };
+  hasDateTimes ||= parameterCount > 0;
+  return { tokens, isPrepared, parameterCount, hasDateTimes, textOf };
 }
 
 /** The statements in a trigger end with semicolons, too; the trigger ends with `; END`. */

@@ -104,12 +104,13 @@ export function tableOptionsOf(tokens: Tokens): Pick<TableDefinition, "options" 
     if (isNext(tokens, at, "PARTITION", "BY")) break;
     if (token.word === "DEFAULT") at += 1;
     const isSet = isNext(tokens, at, "CHARACTER", "SET");
-    const isFolder = /^(?:DATA|INDEX)$/.test(tokens[at]?.word ?? "") && tokens[at + 1]?.word === "DIRECTORY";
-    const name = isSet ? "CHARSET" : isFolder ? "DIRECTORY" : tokens[at]?.word ?? "";
-    if (!isFolder && !OPTIONS.has(name)) {
+    const isDirectory = /^(?:DATA|INDEX)$/.test(tokens[at]?.word ?? "") &&
+      tokens[at + 1]?.word === "DIRECTORY";
+    const name = isSet ? "CHARSET" : isDirectory ? "DIRECTORY" : tokens[at]?.word ?? "";
+    if (!isDirectory && !OPTIONS.has(name)) {
       throw syntaxFailure(`A table has no option ${tokens[at]?.text ?? "behind DEFAULT"}`);
     }
-    at += isSet || isFolder ? 2 : 1;
+    at += isSet || isDirectory ? 2 : 1;
     if (tokens[at]?.word === "=") at += 1;
     const value = tokens[at++];
     if (value === undefined) throw syntaxFailure(`The option ${name} of a table needs a value`);

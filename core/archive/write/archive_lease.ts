@@ -1,0 +1,237 @@
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds } from "../../base/ids.ts";
+import { DATABASE_NAME_PATTERN } from "../../base/limits.ts";
+import { RecentMap } from "../../base/recent_map.ts";
+import { timeText } from "../../base/time_text.ts";
+import { markOf } from "../history/foreign_files.ts";
+import type { HistoryMark } from "../history/own_history.ts";
+import type { LtxHeader } from "../ltx/header.ts";
+import { progressName } from "../names.ts";
+import { clusterHashOf, type Owner, readOwner } from "../owners.ts";
+import { encodeProgress, listProgressNotes, type Progress, type ProgressNote } from "../progress.ts";
+import { type Admission, type AdmissionDeps, type Admitted, foreignChanges } from "./admission.ts";
+import { findNewest } from "./newest_file.ts";
+
+export interface ArchiveLeaseDeps extends AdmissionDeps {
+  readonly admission: Admission;
+}
+
+/** The part of a progress note that the holder of the claim supplies. */
+export type Work = Pick<Progress, "index" | "check" | "loss">;
+
+/**
+ * How the newest file of a database relates to this cluster's history.
+ *
+ * - `own`: it holds a state of this history, so the next file needs only the changed pages
+ * - `unverified`: it was written under this cluster's id, and nothing shows which history it belongs to
+ * - `inherited`: an earlier owner wrote it
+ * - `replaced`: it predates a takeover, so the database starts over with a snapshot
+ */
+export type Standing = "own" | "unverified" | "inherited" | "replaced";
+
+/** In `leaseRenewalMs`: work begins under a claim that is no older than the first, and writes under one that is no older than the second. */
+const FRESH = 2;
+const VALID = 10;
+/** Clusters that had the archive before: few, but stock Litestream looks like another one in each file. */
+const PREDECESSORS_MAX = 16;
+/** Databases inspected before an abandoned archive is continued: a few seconds of requests. The rest are inspected when they change, and by the patrol. */
+const INSPECTED_MAX = 100;
+
+/**
+ * A leader's permission to write to the archive: its cluster owns the archive, and no other node has written a progress note since the
+ * leader's last one. Each renewal writes a note, which also shows copies of this cluster that the archive is in use.
+ */
+export class ArchiveLease {
+  readonly #deps: ArchiveLeaseDeps;
+  readonly #predecessors = new RecentMap<string, true>(PREDECESSORS_MAX);
+  readonly owner: Owner;
+  /** The last note in the archive. */
+  #number: number;
+  /** No file written so far has a later state. */
+  #reach: HistoryMark | undefined;
+  #renewed: { readonly nowMs: Milliseconds; readonly wallMs: Milliseconds };
+  #lastRenewal: Promise<unknown> = Promise.resolve();
+  #isDoubted = false;
+  #hasEnded = false;
+  /** What the archive says of itself. */
+  progress: Progress;
+  /** By the clock of the store, the time is this or later. */
+  storeMs: Milliseconds = 0;
+  /** The cluster had written to the archive before, and its notes are gone. */
+  readonly wasEmptied: boolean;
+
+  /** @throws NodeError `archive_failed` when the cluster must not write into the archive, or the store fails */
+  static async take(deps: ArchiveLeaseDeps): Promise<ArchiveLease> {
+    const admitted = await deps.admission.admit();
+    const claim = new ArchiveLease(deps, admitted);
+    if (admitted.wasAbandoned) await claim.#inspect();
+    const wallMs = deps.clock.wallMs();
+    const text = `at ${
+      timeText(wallMs)
+    } the archive was found empty; all databases are archived again, and earlier states are lost`;
+    const work = claim.wasEmptied ? { ...claim.progress, loss: { wallMs, text } } : claim.progress;
+    // Whoever led before learns from it that this member has written.
+    await claim.#note(work, admitted.notes);
+    if (!claim.hasEnded) deps.memory.conflict = undefined;
+    return claim;
+  }
+
+  constructor(deps: ArchiveLeaseDeps, { owner, notes, progress }: Admitted) {
+    this.#deps = deps;
+    this.owner = owner;
+    this.#number = notes.at(-1)?.number ?? 0;
+    this.#reach = progress.reach;
+    this.progress = progress;
+    this.wasEmptied = notes.length === 0 && deps.memory.notedIndex !== undefined;
+    this.#renewed = this.#now();
+  }
+
+  async #inspect(): Promise<void> {
+    const { store } = this.#deps;
+    let count = 0;
+    for await (const name of store.listDirectories("")) {
+      if (!DATABASE_NAME_PATTERN.test(name)) continue;
+      const { header } = await findNewest(store, name);
+      if (header !== undefined) await this.standingOf(name, header);
+      if (++count === INSPECTED_MAX) return;
+    }
+  }
+
+  /** Nothing that was learned under it can be trusted: a new one has to be taken. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  get isDue(): boolean {
+    return this.#isDoubted || this.#age >= 1;
+  }
+
+  get isFresh(): boolean {
+    return !this.#hasEnded && !this.#isDoubted && this.#age < FRESH;
+  }
+
+  /** The monotonic clock stands still while a machine sleeps. */
+  get #age(): number {
+    const { nowMs, wallMs } = this.#now();
+    return Math.max(nowMs - this.#renewed.nowMs, wallMs - this.#renewed.wallMs) / this.#deps.leaseRenewalMs;
+  }
+
+  #now(): { nowMs: Milliseconds; wallMs: Milliseconds } {
+    const { clock } = this.#deps;
+    return { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
+  }
+
+  /** The store has failed: no more work begins until it has answered again. */
+  doubt(): void {
+    this.#isDoubted = true;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+  }
+
+  /** To be called right before anything is written or removed. */
+  mustHold(): void {
+    if (!this.#hasEnded && this.#age < VALID) return;
+    const { name } = this.#deps.store;
+    throw new NodeError("archive_failed", `Cannot write to ${name}: another member may have gone on with it`);
+  }
+
+  /** @throws NodeError `archive_failed`, after ending the claim, if the file belongs to another history or to a later owner */
+  async standingOf(database: string, header: LtxHeader): Promise<Standing> {
+    const { clusterId, admission } = this.#deps;
+    const { number, takeover } = this.owner;
+    const isOfCluster = header.clusterHash === clusterHashOf(clusterId);
+    if (!isOfCluster || (header.stamp?.owner ?? (takeover === undefined ? number : 0)) !== number) {
+      await this.#mustSucceed(header);
+      if (takeover !== undefined) return "replaced";
+      if (!isOfCluster) return "inherited";
+    }
+    const verdict = await admission.judge(markOf(header));
+    if (verdict !== "foreign") return verdict === "own" ? "own" : "unverified";
+    this.mustHold();
+    this.end();
+    throw admission.stop(this.owner, foreignChanges(`changes to ${database} up to index ${header.index}`));
+  }
+
+  /** Another owner wrote the file. Either this cluster took the archive over from that one, or the other way around. */
+  async #mustSucceed({ clusterHash, stamp }: LtxHeader): Promise<void> {
+    const key = `${clusterHash}-${stamp?.owner}`;
+    if (this.#predecessors.get(key) === true) return;
+    if ((await readOwner(this.#deps.store))?.key !== this.owner.key) this.end();
+    this.mustHold();
+    this.#predecessors.set(key, true);
+  }
+
+  /** Call before writing a state. The first file of an epoch waits for a note, so that a copy finds the fork without reading files. */
+  async announce(mark: HistoryMark): Promise<void> {
+    if (mark.index > (this.#reach?.index ?? 0)) this.#reach = mark;
+    const isAnnounced = (): boolean => {
+      const { index = 0, epoch = 0 } = this.progress.reach ?? {};
+      return mark.index <= index || mark.epoch === epoch;
+    };
+    if (!isAnnounced()) await this.#inTurn(() => isAnnounced() ? undefined : this.#renew(this.progress));
+  }
+
+  /** Ends the claim if another node has written a note, or the archive was emptied or taken over. */
+  renew(work?: Work): Promise<void> {
+    return this.#inTurn(() => this.#renew(work ?? this.progress));
+  }
+
+  /** Records that this node has stopped, so that its directory can be moved without a pause. Also works after `end`. */
+  release(work: Work): Promise<void> {
+    this.end();
+    return this.#inTurn(async () => {
+      const notes = await this.#notesIfHeld();
+      if (notes !== undefined) await this.#note(work, notes, true);
+    });
+  }
+
+  #inTurn(call: () => Promise<void> | undefined): Promise<void> {
+    const result = this.#lastRenewal.then(call);
+    this.#lastRenewal = result.catch(() => {});
+    return result;
+  }
+
+  async #renew(work: Work): Promise<void> {
+    const began = this.#now();
+    const notes = await this.#notesIfHeld();
+    if (notes === undefined || this.#hasEnded) return this.end();
+    await this.#note(work, notes);
+    this.#renewed = began;
+    this.#isDoubted = false;
+  }
+
+  async #notesIfHeld(): Promise<ProgressNote[] | undefined> {
+    const { store } = this.#deps;
+    if ((await readOwner(store))?.key !== this.owner.key) return undefined;
+    const notes = await listProgressNotes(store);
+    return notes.at(-1)?.number === this.#number ? notes : undefined;
+  }
+
+  async #note(
+    { index, check, loss }: Work,
+    before: readonly ProgressNote[],
+    isReleased = false,
+  ): Promise<void> {
+    const { store, clock, clusterId, nodeId, sites, memory } = this.#deps;
+    const progress: Progress = {
+      clusterId,
+      index,
+      check,
+      owner: this.owner.number,
+      reach: this.#reach ?? { index: 0, epoch: 0, hash: 0 },
+      complete: memory.history.markAt(index),
+      writer: { nodeId, site: sites?.own() },
+      loss,
+      ...isReleased && { isReleased },
+    };
+    const name = progressName(this.#number + 1);
+    if (!await store.put(name, [encodeProgress(progress)], clock.wallMs())) return this.end();
+    this.#number++;
+    this.progress = progress;
+    memory.notedIndex = index;
+    this.storeMs = before.at(-1)?.writtenMs ?? 0;
+    await store.remove(before.map(({ name }) => name));
+  }
+}

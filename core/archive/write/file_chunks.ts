@@ -1,0 +1,72 @@
+import type { View } from "../../pages/database.ts";
+import type { CrcState } from "../ltx/crc64.ts";
+import type { LtxHeader } from "../ltx/header.ts";
+import { type PackedPages, pagesPerChunk } from "../ltx/packed_pages.ts";
+import { LtxWriter } from "../ltx/writer.ts";
+import type { ObjectChunks } from "../object_store.ts";
+import type { PageSet } from "./page_set.ts";
+
+/** What the archive needs of the executors. */
+export interface PagePacker {
+  packPages(view: View, pages: Uint32Array, crc: CrcState): Promise<PackedPages>;
+}
+
+/** Up to this size a file is made in memory, so that its upload holds no view, and no log. */
+const BYTES_IN_MEMORY = 1024 * 1024;
+
+export interface FileChunks {
+  readonly chunks: ObjectChunks;
+  /** The view is not needed any more. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * A file of the archive on its way into the store.
+ *
+ * @param pages "all": every page of the view
+ */
+export async function makeFile(
+  pool: PagePacker,
+  view: View,
+  header: LtxHeader,
+  pages: PageSet | "all",
+): Promise<FileChunks> {
+  const rest = packAll(pool, view, header, pages);
+  const begun: Uint8Array[] = [];
+  for (let bytes = 0; bytes <= BYTES_IN_MEMORY;) {
+    const { done, value } = await rest.next();
+    if (done === true) return { chunks: begun, isComplete: true };
+    begun.push(value);
+    bytes += value.length;
+  }
+  return { chunks: joined(begun, rest), isComplete: false };
+}
+
+async function* joined(
+  begun: readonly Uint8Array[],
+  rest: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  yield* begun;
+  yield* rest;
+}
+
+async function* packAll(
+  pool: PagePacker,
+  view: View,
+  header: LtxHeader,
+  pages: PageSet | "all",
+): AsyncGenerator<Uint8Array> {
+  const { pageCount, pageSize } = header;
+  const countMax = pagesPerChunk(pageSize);
+  const writer = new LtxWriter(header);
+  yield writer.head;
+  const numbers = pages === "all" ? everyPage(pageCount, countMax) : pages.chunks(pageCount, countMax);
+  for (const chunk of numbers) yield writer.add(await pool.packPages(view, chunk, writer.crc));
+  yield* writer.end();
+}
+
+function* everyPage(pageCount: number, countMax: number): Generator<Uint32Array> {
+  for (let first = 1; first <= pageCount; first += countMax) {
+    yield Uint32Array.from({ length: Math.min(countMax, pageCount + 1 - first) }, (_, at) => first + at);
+  }
+}

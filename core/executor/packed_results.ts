@@ -1,0 +1,71 @@
+import type { ErrorRecord } from "../base/errors.ts";
+import type { Outcome } from "./messages.ts";
+import type { EncodedFields, ResultFormat, StatementOutcome } from "../sql/values.ts";
+
+/**
+ * Answers on their way from an executor: all bytes in one buffer, and one flat list for the rest. To pass a buffer to another
+ * thread costs microseconds, whatever its size; an object for each answer costs as much again.
+ */
+export interface PackedResults {
+  /** `HEAD_LENGTH` values each: format, count of keys, where its bytes end, rows, changes, last rowid. */
+  readonly heads: readonly HeadValue[];
+  readonly bytes: Uint8Array;
+}
+
+/** An answer that failed has its error in place of the format, and of the rest only the end counts. */
+type HeadValue = ResultFormat | ErrorRecord | number | bigint;
+
+const HEAD_LENGTH = 6;
+const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
+
+/** The bytes stay with the caller only if there are several: a single answer is not copied. */
+export function packResponses(outcomes: readonly Outcome<EncodedFields>[]): PackedResults {
+  const heads: HeadValue[] = [];
+  let end = 0;
+  for (const outcome of outcomes) {
+    if (!outcome.ok) {
+      heads.push(outcome.error, 0, end, 0, 0, 0);
+      continue;
+    }
+    const { format, count, bytes } = outcome.value;
+    const { rowCount, changes, lastInsertRowid } = outcome.value.outcome ?? NO_OUTCOME;
+    end += bytes.length;
+    heads.push(format, count, end, rowCount, changes, lastInsertRowid);
+  }
+  return { heads, bytes: join(outcomes, end) };
+}
+
+export function unpackResponses({ heads, bytes }: PackedResults): Outcome<EncodedFields>[] {
+  const outcomes: Outcome<EncodedFields>[] = [];
+  let start = 0;
+  for (let at = 0; at < heads.length; at += HEAD_LENGTH) {
+    const format = heads[at] as ResultFormat | ErrorRecord;
+    const end = heads[at + 2] as number;
+    if (typeof format === "string") {
+      const outcome = {
+        rowCount: heads[at + 3] as number,
+        changes: heads[at + 4] as number | bigint,
+        lastInsertRowid: heads[at + 5] as number | bigint,
+      };
+      const count = heads[at + 1] as number;
+      outcomes.push({ ok: true, value: { format, count, bytes: bytes.subarray(start, end), outcome } });
+    } else {
+      outcomes.push({ ok: false, error: format });
+    }
+    start = end;
+  }
+  return outcomes;
+}
+
+function join(outcomes: readonly Outcome<EncodedFields>[], length: number): Uint8Array {
+  const [only] = outcomes;
+  if (outcomes.length === 1 && only?.ok) return only.value.bytes;
+  const bytes = new Uint8Array(length);
+  let at = 0;
+  for (const outcome of outcomes) {
+    if (!outcome.ok) continue;
+    bytes.set(outcome.value.bytes, at);
+    at += outcome.value.bytes.length;
+  }
+  return bytes;
+}

@@ -1,0 +1,132 @@
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { NodeError } from "../base/errors.ts";
+import { LIMITS } from "../base/limits.ts";
+import type { SqlParameters } from "../sql/values.ts";
+import { sealRequests } from "./bundle.ts";
+import { type EndedExecutors, Quarantine, type Work } from "./quarantine.ts";
+
+const MINUTE_MS = 60_000;
+
+function bench() {
+  const clock = { ms: 0, nowMs: () => clock.ms };
+  const reported: EndedExecutors[] = [];
+  const events: string[] = [];
+  const quarantine = new Quarantine({
+    clock,
+    events: { event: (name) => void events.push(name) },
+    tell: (ended) => void reported.push(ended),
+  });
+  return { clock, reported, events, quarantine };
+}
+
+function work(parameters: SqlParameters = [], sql = "SELECT f(?)", database = "main"): Work {
+  return { database, statements: [{ sql, parameters }] };
+}
+
+function isRejected(quarantine: Quarantine, what: Work): boolean {
+  try {
+    quarantine.admit(what);
+    return false;
+  } catch (error) {
+    return error instanceof NodeError && error.code === "engine_failed" && error.retry === "never";
+  }
+}
+
+Deno.test("Suspects: what shared a lost executor runs alone, and is never refused for that", () => {
+  const { quarantine, reported } = bench();
+  const shared = [work([1]), work([2]), work([3], "SELECT ?", "other")];
+  for (let times = 0; times < 5; times++) quarantine.lost(shared);
+  deepStrictEqual(shared.map((one) => quarantine.has(one)), [true, true, true]);
+  deepStrictEqual(shared.map((one) => isRejected(quarantine, one)), [false, false, false]);
+  deepStrictEqual([reported, quarantine.refused()], [[], []]);
+  quarantine.exonerate(shared[0]!);
+  deepStrictEqual(shared.map((one) => quarantine.has(one)), [false, true, true]);
+});
+
+Deno.test("Suspects: work that has ended two executors alone is refused, and no other of the same text", () => {
+  const { quarantine, clock, events } = bench();
+  quarantine.recordCrash(work(["a"]));
+  strictEqual(isRejected(quarantine, work(["a"])), false);
+  strictEqual(events.length, 0);
+  clock.ms = MINUTE_MS;
+  quarantine.recordCrash(work(["a"]));
+  throws(() => quarantine.admit(work(["a"])), /has ended 2 of the processes .* for 5 min$/);
+  deepStrictEqual(events, ["statement_refused"]);
+  const others = [work(["b"]), work([1]), work(["a"], "SELECT g(?)"), work(["a"], "SELECT f(?)", "other")];
+  deepStrictEqual(
+    others.map((one) => isRejected(quarantine, one) || quarantine.has(one)),
+    others.map(() => false),
+  );
+  deepStrictEqual(quarantine.refused(), [
+    { database: "main", sql: "SELECT f(?)", endedExecutors: 2, againInMs: LIMITS.statementRefusedMs },
+  ]);
+});
+
+Deno.test("Suspects: refused work has one more try after some minutes, and a clean record when it succeeds", () => {
+  const { quarantine, clock } = bench();
+  for (let times = 0; times < 2; times++) quarantine.recordCrash(work());
+  clock.ms += LIMITS.statementRefusedMs;
+  deepStrictEqual([isRejected(quarantine, work()), quarantine.has(work())], [false, true]);
+  quarantine.recordCrash(work());
+  strictEqual(isRejected(quarantine, work()), true);
+  clock.ms += LIMITS.statementRefusedMs;
+  quarantine.exonerate(work());
+  quarantine.recordCrash(work());
+  strictEqual(isRejected(quarantine, work()), false);
+});
+
+Deno.test("Suspects: members add up what they have seen, however often they tell it", () => {
+  const [first, second, third] = [bench(), bench(), bench()];
+  first.quarantine.recordCrash(work());
+  for (let times = 0; times < 3; times++) second.quarantine.learn(first.reported[0]!);
+  strictEqual(isRejected(second.quarantine, work()), false);
+  second.quarantine.recordCrash(work());
+  for (const { quarantine } of [first, third]) {
+    quarantine.learn(second.reported[0]!);
+    // An older report changes nothing.
+    quarantine.learn(first.reported[0]!);
+    strictEqual(isRejected(quarantine, work()), true);
+  }
+  // One that comes later hears how long ago it was.
+  third.clock.ms = MINUTE_MS;
+  const late = bench();
+  for (const ended of third.quarantine.ended()) late.quarantine.learn(ended);
+  strictEqual(late.quarantine.refused()[0]?.againInMs, LIMITS.statementRefusedMs - MINUTE_MS);
+});
+
+Deno.test("Suspects: a request in a bundle is the one that came alone before; a bundle of several is not blamed", () => {
+  const { quarantine } = bench();
+  const bundleOf = (...values: string[]): Work => {
+    const requests = values.map((value) => ({
+      kind: "execute" as const,
+      ...work([value]),
+      format: "json",
+      rowShape: "arrays" as const,
+      timeoutMs: 1_000,
+    }));
+    return { database: "main", ...sealRequests(requests) };
+  };
+  quarantine.recordCrash(bundleOf("a", "b"));
+  strictEqual(quarantine.isEmpty, true);
+  quarantine.recordCrash(work(["a"]));
+  quarantine.recordCrash(bundleOf("a"));
+  deepStrictEqual([bundleOf("b", "a"), bundleOf("b")].map((one) => isRejected(quarantine, one)), [
+    true,
+    false,
+  ]);
+});
+
+Deno.test("Suspects are forgotten after an hour, and the harmless ones first when there are too many", () => {
+  const { quarantine, clock } = bench();
+  quarantine.recordCrash(work(["guilty"]));
+  const crowd = Array.from({ length: LIMITS.suspectsMax + 10 }, (_, i) => work([i]));
+  quarantine.lost(crowd);
+  deepStrictEqual([work(["guilty"]), crowd[0]!, crowd.at(-1)!].map((one) => quarantine.has(one)), [
+    true,
+    false,
+    true,
+  ]);
+  clock.ms = LIMITS.suspectMsMax + 1;
+  strictEqual(quarantine.has(work(["guilty"])), false);
+  strictEqual(quarantine.isEmpty, true);
+});

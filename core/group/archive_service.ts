@@ -1,0 +1,279 @@
+import type { ArchiveMemory } from "../archive/history/archive_memory.ts";
+import { foreignFiles, type IsForeign } from "../archive/history/foreign_files.ts";
+import type { Conflict } from "../archive/history/local_record.ts";
+import type { Epoch } from "../archive/history/own_history.ts";
+import type { Site } from "../archive/history/site.ts";
+import { readOwner, reclaimArchive, takeOverArchive } from "../archive/owners.ts";
+import { Archiver } from "../archive/write/archiver.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
+import type { ArchiveStatus } from "../service/cluster.ts";
+import { ArchiveRecord } from "./archive_record.ts";
+import type { Driver } from "./driver.ts";
+import type { GroupOptions } from "./group_options.ts";
+import type { KnownMembers } from "./members/known_members.ts";
+import type { ReadPath } from "./reads/read_path.ts";
+
+export interface ArchiveServiceDeps extends GroupOptions {
+  readonly driver: Pick<Driver, "role" | "leader">;
+  readonly known: Pick<KnownMembers, "current">;
+  readonly reads: Pick<ReadPath, "catchUp">;
+}
+
+/** What the leader tells each member of the archive. */
+export interface ArchiveReport {
+  readonly status: ArchiveStatus;
+  /** The archive itself says that it lacks nothing up to here: notes of what has changed before can go. */
+  readonly notedIndex: LogIndex;
+  /** Older releases neither send nor read the remaining fields. */
+  readonly history?: SharedHistory;
+  readonly hasClaim?: boolean;
+  readonly conflict?: Conflict | undefined;
+}
+
+/** A node's archive, or null if it has none. Only a report with `history` gets the long form. */
+export type ArchiveResponse = string | null | { readonly url: string; readonly history: SharedHistory };
+
+/** What nodes exchange so that each can recognize the cluster's own files and progress notes. */
+interface SharedHistory {
+  readonly site: Site | undefined;
+  readonly knownFrom: LogIndex;
+  /** Sent only if the two nodes know different ranges. */
+  readonly epochs?: readonly Epoch[] | undefined;
+}
+
+const REPORT_MS = 1_000;
+/** A leader that has not reported for so long has no archive. */
+const SILENCE_MS_MAX = 10_000;
+/** A new leader waits so long for the others to name their archives. */
+const FIRST_RESPONSES_MS_MAX = 500;
+/** A leader that stops, and has nobody to hand over to, waits so long for its last changes to be archived. */
+const FLUSH_MS_MAX = 5_000;
+/** A stopping node waits this long for the store to record that it has stopped. */
+const RELEASE_MS_MAX = 2_000;
+/** A node that lacks the Raft log, such as a spare, cannot use the epochs. They are sent to it again after this long. */
+const EPOCHS_RETRY_MS = 60_000;
+/** A working archive is up to this many intervals behind: one of waiting, one of writing. */
+const USUAL_INTERVALS = 2;
+
+/** The archive as a matter of all members: the leader writes it, if all have the same one, and tells the others how far it is. */
+export class ArchiveService {
+  readonly #deps: ArchiveServiceDeps;
+  /** Undefined: this member has no archive. */
+  readonly archiver: Archiver | undefined;
+  readonly #record: ArchiveRecord | undefined;
+  /** On the leader: the range that each node last reported, and when it may be sent the epochs. */
+  readonly #ranges = new Map<NodeId, { readonly knownFrom: LogIndex; nextMs: Milliseconds }>();
+  /** On the leader: members that have another archive, or none. */
+  readonly #others = new Map<NodeId, string | null>();
+  /** Members that have not answered the last report. */
+  readonly #asked = new Set<NodeId>();
+  #nextReportMs = 0;
+  #leader: NodeId = 0;
+  #leaderSinceMs = 0;
+  #heard: { readonly status: ArchiveStatus; readonly nowMs: Milliseconds } | undefined;
+  #pathCount = 0;
+  #isStopped = false;
+
+  constructor(deps: ArchiveServiceDeps) {
+    this.#deps = deps;
+    const { archive, changed, clusterId, store: pages, pool, disk, clock, events, nodeId } = deps;
+    if (archive === undefined || changed === undefined) return;
+    const newPath = (): string => {
+      disk.makeDirectory("tmp");
+      return `tmp/check-${++this.#pathCount}.db`;
+    };
+    const { memory } = this.#record = new ArchiveRecord(deps, archive);
+    this.archiver = new Archiver({
+      archive,
+      changed,
+      clusterId,
+      pages,
+      pool,
+      disk,
+      newPath,
+      clock,
+      events,
+      nodeId,
+      memory,
+      catchUp: (index) => this.#catchUp(index),
+    });
+  }
+
+  async #catchUp(index: LogIndex): Promise<void> {
+    const { store, reads, clock } = this.#deps;
+    if (index > store.publishedIndex) await reads.catchUp(clock.nowMs() + LIMITS.requestMsDefault);
+  }
+
+  /** Selects the archive's files that are not part of this cluster's past. Undefined if this node has no archive. */
+  async foreignFiles(): Promise<IsForeign | undefined> {
+    const { archive, clusterId } = this.#deps;
+    return archive && this.#record &&
+      await foreignFiles(archive.store, clusterId, this.#record.memory.history);
+  }
+
+  /** See `NodeService.takeOverArchive`. @returns whether this cluster continues the archive */
+  async takeOver(fingerprint: string | undefined): Promise<boolean> {
+    const { archive, clusterId, nodeId, store: pages, clock } = this.#deps;
+    const history = this.#record?.memory.history;
+    if (archive === undefined || history === undefined) return false;
+    const { store, sites } = archive;
+    if (fingerprint !== undefined) {
+      // A copy that restores from the original's archive has the owner's id, but does not become the writer.
+      if (this.status?.hasConflict === true && (await readOwner(store))?.clusterId === clusterId) {
+        return false;
+      }
+      return await takeOverArchive(store, fingerprint, clusterId, clock.wallMs());
+    }
+    await this.#catchUp(Infinity);
+    if (this.status?.problem === undefined) return true;
+    const takeover = { reach: history.markAt(pages.publishedIndex), writer: { nodeId, site: sites?.own() } };
+    await reclaimArchive(store, clusterId, takeover, clock.wallMs());
+    return true;
+  }
+
+  onRole(): void {
+    const { driver, clock } = this.#deps;
+    if (driver.role !== "leader") this.archiver?.stop();
+    if (driver.leader === this.#leader) return;
+    this.#leader = driver.leader;
+    this.#leaderSinceMs = this.#nextReportMs = clock.nowMs();
+    this.#others.clear();
+    this.#ranges.clear();
+  }
+
+  /** To be called with every tick. */
+  sweep(): void {
+    const { archiver } = this;
+    const { driver, clock } = this.#deps;
+    if (archiver === undefined || this.#isStopped) return;
+    this.#record?.sweep();
+    if (driver.role !== "leader") return;
+    if (clock.nowMs() >= this.#nextReportMs) this.#report(archiver);
+    if (this.#others.size > 0) archiver.stop();
+    else if (this.#asked.size === 0 || clock.nowMs() - this.#leaderSinceMs >= FIRST_RESPONSES_MS_MAX) {
+      archiver.sweep();
+    }
+  }
+
+  async flush(): Promise<void> {
+    await this.archiver?.flush(this.#deps.clock.nowMs() + FLUSH_MS_MAX);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.archiver?.stop();
+  }
+
+  /** Stops, and records that in the archive and in the data directory. */
+  async close(): Promise<void> {
+    const wasStopped = this.#isStopped;
+    this.stop();
+    if (this.archiver === undefined || wasStopped) return;
+    const timeout = Promise.withResolvers<void>();
+    const cancel = this.#deps.clock.after(RELEASE_MS_MAX, timeout.resolve);
+    // Without the release, a node that is moved to another host waits before it archives.
+    await Promise.race([this.archiver.release().catch(() => {}), timeout.promise]);
+    cancel();
+    await this.#record?.close();
+  }
+
+  /** Undefined: neither this member nor the leader has an archive. */
+  get status(): ArchiveStatus | undefined {
+    const { driver, clock } = this.#deps;
+    const own = this.archiver?.status;
+    if (driver.role === "leader") {
+      return own && { ...own, problem: this.#disagreement(own.url) ?? own.problem };
+    }
+    const heard = this.#heard;
+    const ageMs = clock.nowMs() - (heard?.nowMs ?? -Infinity);
+    if (heard !== undefined && ageMs < SILENCE_MS_MAX) return heard.status;
+    if (own === undefined || driver.leader === 0 || clock.nowMs() - this.#leaderSinceMs < SILENCE_MS_MAX) {
+      return own;
+    }
+    return { ...own, problem: differs(driver.leader, null, own.url) };
+  }
+
+  accept({ status, notedIndex, history, hasClaim, conflict }: ArchiveReport): ArchiveResponse {
+    const { archive, changed, clock } = this.#deps;
+    const url = archive?.store.name ?? null;
+    const memory = this.#record?.memory;
+    this.#heard = { status, nowMs: clock.nowMs() };
+    if (this.archiver === undefined || memory === undefined || url !== status.url) return url;
+    this.archiver.completeMs = clock.nowMs() - status.behindMs;
+    changed?.archivedThrough(notedIndex);
+    this.#rememberLag(memory, status);
+    if (hasClaim === true) memory.notedIndex = notedIndex;
+    if (hasClaim === true || conflict !== undefined) memory.conflict = conflict;
+    if (history === undefined) return url;
+    learn(memory, history);
+    return { url, history: this.#share(memory, history.epochs !== undefined) };
+  }
+
+  #share({ history }: ArchiveMemory, withEpochs: boolean): SharedHistory {
+    const site = this.#deps.archive?.sites?.own();
+    return { site, knownFrom: history.knownFrom, epochs: withEpochs ? history.epochs : undefined };
+  }
+
+  /** Keeps the lag from restarting at 0 if all nodes restart while the store fails. */
+  #rememberLag(memory: ArchiveMemory, { behindMs, intervalMs, problem }: ArchiveStatus): void {
+    const isBehind = problem !== undefined || behindMs > USUAL_INTERVALS * intervalMs;
+    memory.behindSinceMs = isBehind ? this.#deps.clock.wallMs() - behindMs : undefined;
+  }
+
+  #report(archiver: Archiver): void {
+    const { clock, known, nodeId, changed } = this.#deps;
+    this.#nextReportMs = clock.nowMs() + REPORT_MS;
+    const { memory } = this.#record as ArchiveRecord;
+    const { notedIndex, hasClaim } = archiver;
+    const report = { status: this.status as ArchiveStatus, notedIndex, hasClaim, conflict: memory.conflict };
+    this.#rememberLag(memory, report.status);
+    archiver.logProblem(report.status.problem);
+    changed?.archivedThrough(report.notedIndex);
+    const ids = known.current.members.map(({ id }) => id).filter((id) => id !== nodeId);
+    for (const id of this.#others.keys()) if (!ids.includes(id)) this.#others.delete(id);
+    for (const id of ids) if (!this.#asked.has(id)) void this.#notify(id, memory, report);
+  }
+
+  async #notify(member: NodeId, memory: ArchiveMemory, report: ArchiveReport): Promise<void> {
+    const { calls, clock } = this.#deps;
+    const own = report.status.url;
+    const range = this.#ranges.get(member);
+    const withEpochs = range !== undefined && range.knownFrom !== memory.history.knownFrom &&
+      clock.nowMs() >= range.nextMs;
+    if (withEpochs) range.nextMs = clock.nowMs() + EPOCHS_RETRY_MS;
+    const history = this.#share(memory, withEpochs);
+    this.#asked.add(member);
+    // A member that is away does not stop the archive. One of an older version does not know the call, and has none.
+    const response = await calls.to(member, "archive", { ...report, history }).catch((error) =>
+      error?.code === "not_found" ? null : own
+    );
+    this.#asked.delete(member);
+    const isShort = response === null || typeof response === "string";
+    if (!isShort) {
+      learn(memory, response.history);
+      const { knownFrom } = response.history;
+      if (knownFrom !== range?.knownFrom) this.#ranges.set(member, { knownFrom, nextMs: 0 });
+    }
+    const url = isShort ? response : response.url;
+    if (url === own) this.#others.delete(member);
+    else this.#others.set(member, url);
+  }
+
+  #disagreement(own: string): string | undefined {
+    for (const [member, url] of this.#others) return differs(member, url, own);
+    return undefined;
+  }
+}
+
+function learn(memory: ArchiveMemory, { site, epochs }: SharedHistory): void {
+  memory.addMemberSite(site);
+  if (epochs !== undefined) memory.history.merge(epochs);
+}
+
+function differs(member: NodeId, url: string | null, own: string): string {
+  return `member ${member} has ${
+    url === null ? "no archive" : `the archive ${url}`
+  }, and others have ${own}; ` +
+    "start all members with the same --archive";
+}

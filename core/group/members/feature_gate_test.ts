@@ -1,0 +1,72 @@
+import { deepStrictEqual, ok, rejects, strictEqual, throws } from "node:assert/strict";
+import { RollbackCluster } from "../../../tests/support/rollback_cluster.ts";
+
+/** The version of the protocol between members that release 0.2 speaks. */
+const OLDER = 4;
+
+async function bootWith(bench: RollbackCluster, id: number, version: number | undefined): Promise<void> {
+  const { cluster } = bench;
+  if (version === undefined) cluster.network.versions.delete(id);
+  else cluster.network.versions.set(id, version);
+  await cluster.restart(id);
+  await cluster.advance(1_000);
+}
+
+Deno.test("no rollback is logged until every member has said that it reads one", async () => {
+  const bench = await RollbackCluster.start(3);
+  const { cluster } = bench;
+  await bootWith(bench, 3, OLDER);
+  await rejects(bench.rollBack(), { code: "statement_refused", message: /member 3 runs an older version/ });
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2]) await cluster.boot(id);
+  await rejects(bench.rollBack(), {
+    code: "statement_refused",
+    message: /member 3 may run an older version/,
+  });
+  await bootWith(bench, 3, undefined);
+  const { featureGate } = cluster.node(bench.leader).member.group;
+  featureGate.mustAdmit({ id: 0, version: OLDER });
+  await bench.rollBack();
+  throws(() => featureGate.mustAdmit({ id: 0, version: OLDER }), /Upgrade the new node/);
+  await bench.expect({ main: [1], undone: [1, 2] });
+  await cluster.close();
+});
+
+Deno.test("a member that comes back with an older version is not sent the entry, and the status says so", async () => {
+  const bench = await RollbackCluster.start(3);
+  const { cluster } = bench;
+  const trouble = async () => (await cluster.finish(cluster.node(1).cluster())).members[2]?.trouble;
+  cluster.crash(3);
+  await bench.rollBack();
+  await bootWith(bench, 3, OLDER);
+  await bench.insert(3);
+  deepStrictEqual([await trouble(), bench.isMarked(3)], ["too_old", false]);
+  strictEqual(cluster.events.filter(({ name }) => name === "member_too_old").length, 1);
+  await bootWith(bench, 3, undefined);
+  await bench.expect({ main: [1, 3], undone: [1, 2] });
+  deepStrictEqual([await trouble(), bench.isMarked(3)], [undefined, true]);
+  await cluster.close();
+});
+
+Deno.test("an idle cluster deletes the entry after ten minutes, and older versions may open what a stop leaves", async () => {
+  const bench = await RollbackCluster.start(2);
+  const { cluster } = bench;
+  const readable = () =>
+    cluster.events.filter(({ name }) => name === "log_readable_by_older_versions").length;
+  const { index } = await bench.rollBack();
+  await cluster.advance(590_000, 250);
+  strictEqual(readable(), 0);
+  await cluster.until(() => readable() === 2, 250);
+  for (const { id, node } of cluster.members) {
+    ok(node.member.group.options.log.firstIndex() > index);
+    ok(bench.isMarked(id), "main.db is still the file of the undone database");
+  }
+  for (const id of [2, 1]) {
+    await bench.stop(id);
+    deepStrictEqual([bench.isMarked(id), bench.files(id)], [false, ["main.db", "undone.db"]]);
+  }
+  for (const id of [1, 2]) await cluster.boot(id);
+  await bench.insert(3);
+  await bench.expect({ main: [1, 3], undone: [1, 2] });
+  await cluster.close();
+});

@@ -1,0 +1,146 @@
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
+import type { NodeId } from "../../base/ids.ts";
+import type { WriteResponse } from "../../service/sql.ts";
+import { readNodeIdentity } from "../../log/node_identity.ts";
+
+const SHOP = JSON.stringify({
+  name: "shop",
+  hash: "1",
+  code: `var walraft = (name) => "=" + (name === "" ? '{"contract":1,"procedures":["buy"]}' : 7)`,
+});
+
+function call(cluster: NodeCluster, id: NodeId, procedure: string, input: string, database = "main") {
+  const statements = [{ sql: `CALL ${procedure}(?)`, parameters: [input] }];
+  return cluster.finish(cluster.write(id, "", { database, statements }));
+}
+
+function resultOf({ fields }: WriteResponse): unknown {
+  return JSON.parse(JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).rows[0][0]);
+}
+
+/** The list, when all nodes have the right mark in node.json. */
+async function listed(cluster: NodeCluster): Promise<unknown[][]> {
+  const rows = await cluster.rows(1, "SELECT * FROM own_tables", { database: SETTINGS_DATABASE });
+  await cluster.until(() =>
+    cluster.members.every(({ disk }) => (readNodeIdentity(disk)?.hasOwnTables ?? false) === rows.length > 0)
+  );
+  return rows;
+}
+
+Deno.test("databases with modules are listed before they have them, and until they have none", async () => {
+  const cluster = await NodeCluster.start(3, { retainMs: 60_000 });
+  const names: unknown[] = [];
+  cluster.node(1).member.group.systemTables.onChanged = (...added) => names.push(added);
+  // Programs that start together deploy together.
+  const deployed = await Promise.all([1, 2, 3].map((id) => call(cluster, id, "modules.deploy", SHOP)));
+  const changed = deployed.map((response) => (resultOf(response) as { changed: boolean }).changed);
+  deepStrictEqual(changed.toSorted(), [false, false, true]);
+  deepStrictEqual(await listed(cluster), [["main", "modules"]]);
+  deepStrictEqual(names[0], ["main", ["modules"]]);
+  strictEqual((await cluster.rows(3, "SELECT name FROM sqlite_walraft_modules"))[0]![0], "shop");
+
+  // As a file it takes its modules along, and they go with it.
+  const { chunks } = await cluster.finish(cluster.node(1).backup("main", 10_000));
+  const file = await cluster.finish(Array.fromAsync(chunks));
+  const restore = async (name: string): Promise<void> => {
+    await cluster.finish(cluster.node(2).restore(name, ReadableStream.from(file), 10_000));
+  };
+  await restore("copy");
+  deepStrictEqual(await listed(cluster), [["copy", "modules"], ["main", "modules"]]);
+  await call(cluster, 3, "shop.buy", "1", "copy");
+  await cluster.finish(cluster.node(1).dropDatabase("copy", 10_000));
+  await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
+  deepStrictEqual(await listed(cluster), [["main", "modules"]]);
+
+  // A removal and a deployment at the same moment leave what the last one says.
+  await Promise.all([
+    call(cluster, 1, "modules.remove", `{"name":"shop"}`),
+    call(cluster, 1, "modules.deploy", SHOP),
+  ]);
+  await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
+  deepStrictEqual(await listed(cluster), [["main", "modules"]]);
+  const { index } = await call(cluster, 1, "modules.remove", `{"name":"shop"}`);
+  await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
+  deepStrictEqual(await listed(cluster), []);
+  // The past has the module still.
+  const past = { level: "as_of", asOf: { index: index - 1 } } as const;
+  deepStrictEqual(await cluster.rows(1, "CALL modules.list()"), [["[]", null]]);
+  const [[before]] = await cluster.rows(1, "CALL modules.list()", past) as [[string]];
+  strictEqual(JSON.parse(before)[0].name, "shop");
+  await cluster.close();
+});
+
+Deno.test("the leader finds out when the list is not needed any more", async () => {
+  const cluster = await NodeCluster.start(3);
+  await call(cluster, 1, "jobs.add", `{"name":"mail","data":1}`);
+  const taken = await call(cluster, 1, "jobs.take", `{"names":"*"}`);
+  // A queue that runs empty keeps its table.
+  await call(cluster, 1, "jobs.done", JSON.stringify((resultOf(taken) as { jobs: object[] }).jobs[0]));
+  // A leader has died before it could remove the row.
+  const settings = { database: SETTINGS_DATABASE };
+  await cluster.finish(cluster.write(1, "INSERT INTO own_tables VALUES ('gone', 'modules')", settings));
+  deepStrictEqual(await listed(cluster), [["gone", "modules"], ["main", "jobs"]]);
+  await cluster.until(() => !cluster.node(1).member.group.systemTables.areReachable, 25);
+  deepStrictEqual(await listed(cluster), []);
+  // Ids of jobs never come back.
+  await call(cluster, 1, "jobs.add", `{"name":"mail","data":1}`);
+  deepStrictEqual(await cluster.rows(1, "SELECT id FROM sqlite_walraft_jobs"), [[2]]);
+  await cluster.close();
+});
+
+Deno.test("no module is stored while a member may not know them, and its name is told", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.finish(cluster.write(1, "CREATE TABLE t(a)"));
+  cluster.network.versions.set(3, 4);
+  await cluster.restart(3);
+  await cluster.until(() => cluster.node(3).isReady());
+  const rejected = (words: RegExp) =>
+    rejects(call(cluster, 2, "modules.deploy", SHOP), { code: "statement_refused", message: words });
+  await rejected(/member 3 runs an older version of walraft, .* \(it speaks version 4 .* Upgrade it/);
+  deepStrictEqual(await cluster.rows(2, "SELECT name FROM sqlite_schema"), [["t"]]);
+
+  // Nobody knows what a member runs that was away since the leader started.
+  cluster.network.versions.delete(3);
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2]) await cluster.boot(id);
+  await cluster.until(() => cluster.node(1).isReady());
+  await rejected(/member 3 may run an older version .* Start it, or remove it/);
+  await cluster.boot(3);
+  await cluster.until(() => cluster.node(3).isReady());
+  await call(cluster, 2, "modules.deploy", SHOP);
+
+  // Once there are modules, an older version would not start.
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  for (const id of [1, 2]) await cluster.boot(id);
+  await cluster.until(() => cluster.node(1).isReady());
+  await call(cluster, 1, "modules.deploy", SHOP, "other");
+  await cluster.boot(3);
+  await cluster.close();
+});
+
+Deno.test("the settings database takes no modules", async () => {
+  const cluster = await NodeCluster.start(1);
+  const rejection = await call(cluster, 1, "modules.deploy", SHOP, SETTINGS_DATABASE).catch(String);
+  match(String(rejection), /_walraft has the settings of the cluster/);
+  await cluster.close();
+});
+
+Deno.test("the list outlives other settings in the place of the present ones", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.finish(cluster.write(1, "CREATE TABLE quotas (a)", { database: SETTINGS_DATABASE }));
+  const { chunks } = await cluster.finish(cluster.node(1).backup(SETTINGS_DATABASE, 10_000));
+  const older = await cluster.finish(Array.fromAsync(chunks));
+  await call(cluster, 1, "modules.deploy", SHOP);
+  await cluster.finish(cluster.node(1).restore(SETTINGS_DATABASE, ReadableStream.from(older), 10_000));
+  deepStrictEqual(await listed(cluster), [["main", "modules"]]);
+
+  const drop = () => cluster.finish(cluster.node(1).dropDatabase(SETTINGS_DATABASE, 10_000));
+  await rejects(drop(), { code: "bad_request", message: /it lists the databases that have procedures/ });
+  await call(cluster, 1, "modules.remove", `{"name":"shop"}`);
+  await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
+  deepStrictEqual(await listed(cluster), []);
+  await drop();
+  await cluster.close();
+});

@@ -1,0 +1,104 @@
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Clock } from "../../base/ports.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
+import type { ReadPath } from "../reads/read_path.ts";
+import type { WritePath } from "../writes/write_path.ts";
+import type { Beat } from "./due_timers.ts";
+
+export interface ScheduledRunsDeps {
+  readonly clock: Clock;
+  readonly reads: Pick<ReadPath, "query">;
+  readonly writes: Pick<WritePath, "changeSettings">;
+}
+
+/** The next timer of a database, at an index: valid for as long as the database has no newer change. */
+export interface ScheduledRun extends Beat {
+  readonly index: LogIndex;
+}
+
+const CREATE =
+  `CREATE TABLE IF NOT EXISTS next_timers (database TEXT PRIMARY KEY, at_index INTEGER, due_ms INTEGER,
+  every_ms INTEGER) STRICT, WITHOUT ROWID`;
+const ADD =
+  `INSERT OR REPLACE INTO next_timers SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)`;
+const REMOVE =
+  "DELETE FROM next_timers WHERE database NOT IN (SELECT database FROM own_tables WHERE name = 'timers')";
+const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
+
+/** To look into a database costs less than to note this for it each time. */
+const WORTH_MS = 600_000;
+/** Notes go together: what is lost with a leader costs the next one a look. */
+const PAUSE_MS = 10_000;
+/** A text of 100 KB, and some milliseconds of SQLite. */
+const BATCH_SIZE_MAX = 1_000;
+
+/**
+ * Notes in the settings database when databases have their next timers, if that is some time away. So a new leader need not look into
+ * those that nobody has changed since.
+ */
+export class ScheduledRuns {
+  readonly #deps: ScheduledRunsDeps;
+  /** Not written yet. */
+  readonly #new = new Map<string, ScheduledRun>();
+  #writeMs: Milliseconds = -Infinity;
+  #isWriting = false;
+
+  constructor(deps: ScheduledRunsDeps) {
+    this.#deps = deps;
+  }
+
+  isWorth(waitMs: Milliseconds): boolean {
+    return waitMs >= WORTH_MS;
+  }
+
+  add(database: string, next: ScheduledRun): void {
+    if (this.#new.size === 0) this.#writeMs = this.#deps.clock.nowMs() + PAUSE_MS;
+    this.#new.set(database, next);
+  }
+
+  /** Writes what is new. What cannot be written is left out. */
+  sweep(): void {
+    if (this.#new.size === 0 || this.#isWriting || this.#deps.clock.nowMs() < this.#writeMs) return;
+    const rows = [...this.#new].slice(0, BATCH_SIZE_MAX)
+      .map(([name, { index, due_ms, every_ms }]) => [name, index, due_ms, every_ms]);
+    for (const [name] of rows) this.#new.delete(name as string);
+    void this.#write(JSON.stringify(rows));
+  }
+
+  async #write(rows: string): Promise<void> {
+    const statements = [
+      { sql: CREATE, parameters: [] },
+      { sql: ADD, parameters: [rows] },
+      { sql: REMOVE, parameters: [] },
+    ];
+    this.#isWriting = true;
+    try {
+      await this.#deps.writes.changeSettings(
+        statements,
+        this.#deps.clock.nowMs() + LIMITS.requestMsDefault,
+      );
+    } catch {
+      // The next leader looks for itself.
+    }
+    this.#isWriting = false;
+  }
+
+  clear(): void {
+    this.#new.clear();
+  }
+
+  /** By database. */
+  async read(): Promise<ReadonlyMap<string, ScheduledRun>> {
+    const request = { database: SETTINGS_DATABASE, sql: SELECT, parameters: [], ...AS_ROWS } as const;
+    const timeoutMs = LIMITS.requestMsDefault;
+    try {
+      const { fields } = await this.#deps.reads.query({ ...request, level: "linearizable", timeoutMs });
+      const rows = toRows<[string, LogIndex, Milliseconds, Milliseconds]>(fields.bytes);
+      return new Map(rows.map(([name, index, due_ms, every_ms]) => [name, { index, due_ms, every_ms }]));
+    } catch (error) {
+      if (isNothingSet(error)) return new Map();
+      throw error;
+    }
+  }
+}

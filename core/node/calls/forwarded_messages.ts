@@ -1,0 +1,26 @@
+import { NodeError } from "../../base/errors.ts";
+import type { Milliseconds, NodeId } from "../../base/ids.ts";
+import type { ForwardedHandler, PassedMessage } from "../../service/cluster.ts";
+
+/** Answers the messages that other members pass on from their clients: one function for each protocol. */
+export class ForwardedMessages {
+  readonly #nodeId: NodeId;
+  readonly #responses = new Map<string, ForwardedHandler>();
+
+  constructor(nodeId: NodeId) {
+    this.#nodeId = nodeId;
+  }
+
+  add(protocol: string, respond: ForwardedHandler): void {
+    this.#responses.set(protocol, respond);
+  }
+
+  async answer({ protocol, body }: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array> {
+    const respond = this.#responses.get(protocol);
+    if (respond !== undefined) return await respond(body, timeoutMs);
+    throw new NodeError(
+      "not_found",
+      `Cannot answer for a client: member ${this.#nodeId} does not speak ${protocol}`,
+    );
+  }
+}

@@ -1,0 +1,225 @@
+import { mustHave } from "../base/assert.ts";
+import type { GroupId, NodeId } from "../base/ids.ts";
+import type { Caller, Disk, TransportHandler } from "../base/ports.ts";
+import { SqlPool } from "../executor/pool.ts";
+import { SlowStatements } from "../executor/slow_statements.ts";
+import { type EndedExecutors, Quarantine } from "../executor/quarantine.ts";
+import { Group } from "../group/group.ts";
+import { Uploads } from "../group/storage/uploads.ts";
+import type { Message } from "../raft/message.ts";
+import { Activities } from "./activities.ts";
+import { MemberCalls, RemoteCalls } from "./calls/member_calls.ts";
+import { ForwardedMessages } from "./calls/forwarded_messages.ts";
+import type { PeerHandlers } from "./calls/peer_calls.ts";
+import { peerHandlers } from "./calls/peer_handlers.ts";
+import { QueuedWrites } from "./calls/queued_writes.ts";
+import { HeldTransactions } from "./calls/remote_transactions.ts";
+import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
+import { Announcements } from "./calls/announcements.ts";
+import { MemberSearch } from "./calls/member_search.ts";
+import { Past } from "./past.ts";
+import { RecordedPeers } from "./recorded_peers.ts";
+import { beganWithFirstRelease } from "./start/first_release.ts";
+import { Ticker } from "./ticker.ts";
+import { Traffic } from "./traffic/traffic.ts";
+
+/**
+ * This process as a member of the cluster: what its groups share, and what happens with every tick. There is one group today.
+ * `Node` is what protocols see of all this.
+ */
+export class NodeRuntime implements TransportHandler {
+  readonly options: NodeRuntimeOptions;
+  readonly groups = new Map<GroupId, Group>();
+  /** The one that has the databases. */
+  readonly group: Group;
+  readonly pool: SqlPool;
+  readonly ticker: Ticker;
+  readonly calls: MemberCalls;
+  readonly handlers: PeerHandlers;
+  readonly passed: ForwardedMessages;
+  readonly transactions: HeldTransactions;
+  readonly uploads: Uploads;
+  readonly past: Past;
+  readonly activities: Activities;
+  readonly traffic: Traffic;
+  readonly quarantine: Quarantine;
+  readonly queued: QueuedWrites;
+  readonly #announcements: Announcements;
+  readonly #search: MemberSearch;
+  readonly #recorded: RecordedPeers;
+  #cancelTick: () => void = () => {};
+  #isStopped = false;
+  #hasFailed = false;
+
+  constructor(options: NodeRuntimeOptions) {
+    this.options = options;
+    const { clock, random, nodeId, transport } = options;
+    const onFatal = (error: Error): void => this.#fail(error);
+    const firstNumber = 1 + Math.floor(random.next() * 2 ** 40);
+    const slow = new SlowStatements(options);
+    const quarantine = this.quarantine = new Quarantine({
+      ...options,
+      tell: (ended) => this.group.known.current.members.forEach(({ id }) => this.#report(id, ended)),
+    });
+    const pool = this.pool = this.#makePool(slow, quarantine);
+    const ticker = this.ticker = new Ticker(clock, this.groups);
+    const remote = new RemoteCalls(transport);
+    const recorded = this.#recorded = new RecordedPeers(options);
+    const group = this.group = new Group({
+      ...options,
+      ...options.files,
+      calls: remote,
+      pool,
+      slow,
+      quarantine,
+      firstNumber,
+      beganWithFirstRelease: beganWithFirstRelease(options.disk),
+      watch: () => ticker.watch(),
+      peers: options.identity.peers,
+      onMembers: (others, membership) => {
+        transport.setPeers(others, membership);
+        recorded.update(others);
+      },
+      onLeader: (leader) => this.#onLeader(leader),
+      onSystemTables: (areReachable) => recorded.setSystemTables(areReachable),
+      onGatedEntries: (areReachable) => recorded.setGatedEntries(areReachable),
+      onFatal,
+    });
+    const { driver, known, quorum, quotas, reads, versions, writes, options: { store, log } } = group;
+    this.groups.set(store.groupId, group);
+    const passed = this.passed = new ForwardedMessages(nodeId);
+    const transactions = this.transactions = new HeldTransactions(writes, clock, nodeId, firstNumber);
+    const activities = this.activities = new Activities({ ...options, store, known, remote, pool, writes });
+    const traffic = this.traffic = new Traffic({ ...options, store, log, known, remote, reads });
+    const queued = this.queued = new QueuedWrites({ clock, raft: driver.raft, writes });
+    const handlers = this.handlers = peerHandlers({
+      options,
+      group,
+      passed,
+      transactions,
+      activities,
+      traffic,
+      quarantine,
+      queued,
+    });
+    const calls = this.calls = new MemberCalls({ ...options, remote, handlers, driver, known, quorum });
+    queued.calls = calls;
+    const uploads = this.uploads = new Uploads({ ...options, store, pool, calls, quotas });
+    this.past = new Past({ ...options, ...group.options, duty: group.archive, reads, pool, uploads });
+    this.#announcements = new Announcements({ ...options, driver, known, versions, calls });
+    this.#search = new MemberSearch({ ...options, known });
+  }
+
+  #makePool(slow: SlowStatements, quarantine: Quarantine): SqlPool {
+    const { startExecutor, shortWork, readerCount, clock, random, endOfTurn, events } = this.options;
+    const groupOf = (groupId: GroupId): Group => mustHave(this.groups.get(groupId), `group ${groupId}`);
+    const diskOf = (groupId: GroupId): Disk => groupOf(groupId).options.disk;
+    return new SqlPool({
+      start: startExecutor,
+      ...(shortWork === undefined ? {} : { shortWork: { ...shortWork, diskOf, random } }),
+      executorCount: readerCount + 1,
+      clock,
+      endOfTurn,
+      events,
+      slow,
+      quarantine,
+      segments: (groupId) => groupOf(groupId).options.log.segments(),
+      executorPercent: (database) => groupOf(database.groupId).quotas.of(database.name).executorPercent,
+      findCode: (groupId, hash) => groupOf(groupId).systemTables.code.read(hash),
+      onCorruptPage: ({ groupId, databaseId, damage }) =>
+        groupOf(groupId).storage.repair.page(databaseId, damage),
+      onFatal: (message) => this.#fail(new Error(message)),
+    });
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** Begins to take part: from here on the clock ticks. */
+  start(): void {
+    for (const group of this.groups.values()) group.start();
+    this.#tick();
+    // While the first sync runs, and behind what has arrived.
+    this.options.endOfTurn(() => this.pool.warm());
+  }
+
+  /** Stops serving, brings the `.db` files up to date, hands leadership over where that is possible. */
+  async stop(): Promise<void> {
+    const groups = [...this.groups.values()];
+    await Promise.all(groups.map((group) => group.handOver()));
+    await this.queued.moved();
+    this.#endWaiting();
+    await Promise.all(groups.map((group) => group.stop()));
+    this.pool.stopQueries();
+    await Promise.all(groups.map((group) => group.checkpoint()));
+    this.pool.stop();
+    await this.options.transport.close();
+    await Promise.all(groups.map((group) => group.close()));
+    await this.#recorded.close();
+  }
+
+  #endWaiting(): void {
+    this.#isStopped = true;
+    this.calls.stop();
+    this.#cancelTick();
+    this.ticker.stop();
+  }
+
+  #tick(): void {
+    if (this.#isStopped) return;
+    const { clock, tickMs, reserve } = this.options;
+    this.#cancelTick = clock.after(tickMs, () => this.#tick());
+    this.ticker.tick();
+    reserve.sweep();
+    for (const group of this.groups.values()) group.tick();
+    this.#announcements.sweep();
+    this.#search.sweep();
+    this.pool.sweep();
+    this.traffic.sweep();
+  }
+
+  #onLeader(leader: NodeId): void {
+    this.calls.onLeader(leader);
+    this.#announcements.toLeader();
+  }
+
+  // What other members send. Messages and calls name no group yet.
+
+  onMessage(message: Message): void {
+    this.group.onMessage(message);
+  }
+
+  onCall(from: Caller, method: string, body: Uint8Array): Promise<Uint8Array> {
+    this.ticker.watch();
+    return this.calls.serve(from, method, body);
+  }
+
+  onUnreachable(peer: NodeId): void {
+    for (const group of this.groups.values()) group.onUnreachable(peer);
+  }
+
+  onConnected(peer: NodeId, version: number): void {
+    for (const group of this.groups.values()) group.onConnected(peer, version);
+    for (const ended of this.quarantine.ended()) this.#report(peer, ended);
+  }
+
+  /** Members that do not hear it, or are too old to know the call, find out by themselves. */
+  #report(member: NodeId, ended: EndedExecutors): void {
+    if (member !== this.options.nodeId) this.calls.to(member, "executor_ended", ended).catch(() => {});
+  }
+
+  onDisconnected(peer: NodeId): void {
+    for (const group of this.groups.values()) group.onDisconnected(peer);
+    this.transactions.onGone(peer);
+  }
+
+  /** The process must end; nothing may be acknowledged any more (promise 1). */
+  #fail(error: Error): void {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    this.#endWaiting();
+    for (const group of this.groups.values()) void group.halt();
+    this.options.onFatal(error);
+  }
+}

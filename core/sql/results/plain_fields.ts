@@ -1,0 +1,51 @@
+import { NodeError } from "../../base/errors.ts";
+import type { EncodedFields, ResultFormat } from "../values.ts";
+import { JsonEncoder } from "./json_encoder.ts";
+import { MsgpackEncoder } from "./msgpack_encoder.ts";
+import type { ValueEncoder } from "./value_encoder.ts";
+
+/** Of a format of the API, such as `json` or `procedure_json`. */
+export function encoderOf(format: ResultFormat): ValueEncoder | undefined {
+  if (/(^|_)json$/.test(format)) return new JsonEncoder();
+  return /(^|_)msgpack$/.test(format) ? new MsgpackEncoder() : undefined;
+}
+
+/** @param fields of objects, arrays and `SqlValue` */
+export function encodeFields(fields: object, format: ResultFormat): EncodedFields {
+  const encoder = encoderOf(format);
+  if (encoder === undefined) throw new NodeError("bad_request", `Cannot answer in the format ${format}`);
+  writeFields(encoder, fields);
+  return { format, count: Object.keys(fields).length, bytes: encoder.take() };
+}
+
+/** Keys and values, without a map around them. */
+export function writeFields(encoder: ValueEncoder, fields: object): void {
+  Object.entries(fields).forEach(([name, value], i) => {
+    if (i > 0) encoder.separator();
+    encoder.key(name);
+    writeValue(encoder, value);
+  });
+}
+
+function writeValue(encoder: ValueEncoder, value: unknown): void {
+  if (value === null) return encoder.null();
+  if (typeof value === "string") return encoder.string(value);
+  if (typeof value === "bigint") return encoder.integer(value);
+  if (typeof value === "number") {
+    return Number.isSafeInteger(value) && !Object.is(value, -0)
+      ? encoder.integer(value)
+      : encoder.real(value);
+  }
+  if (value instanceof Uint8Array) return encoder.blob(value);
+  if (Array.isArray(value)) {
+    encoder.beginArray(value.length);
+    value.forEach((item, i) => {
+      if (i > 0) encoder.separator();
+      writeValue(encoder, item);
+    });
+    return encoder.endArray();
+  }
+  encoder.beginMap(Object.keys(value as object).length);
+  writeFields(encoder, value as object);
+  encoder.endMap();
+}

@@ -1,0 +1,72 @@
+import { NodeError } from "../../base/errors.ts";
+import type { ResultColumn, ResultWriter } from "./result_writer.ts";
+import { type EngineStatement, StorageClass } from "../engine.ts";
+import type { ResultFormat } from "../values.ts";
+
+export interface ResultLimits {
+  readonly rowsMax: number;
+  /** Of the whole answer. */
+  readonly bytesMax: number;
+  /** Which limit the number of bytes is, for the error. */
+  readonly bytesName: string;
+}
+
+/** Where and how an answer is written. */
+export interface ResponseTarget {
+  readonly writer: ResultWriter;
+  readonly format: ResultFormat;
+  readonly limits: ResultLimits;
+}
+
+/**
+ * Runs the statement to its end and writes its rows.
+ *
+ * @param firstRow what the first `step` answered: columns are only certain after it
+ * @returns the number of rows
+ * @throws NodeError result_too_large
+ */
+export function writeRows(
+  writer: ResultWriter,
+  statement: EngineStatement,
+  firstRow: boolean,
+  columns: readonly ResultColumn[],
+  limits: ResultLimits,
+): number {
+  const { length: count } = columns;
+  let rows = 0;
+  writer.beginRows(columns);
+  for (let hasRow = firstRow; hasRow; hasRow = statement.step()) {
+    if (rows >= limits.rowsMax) throw tooLarge("rows", "result_rows", limits.rowsMax);
+    rows += 1;
+    writer.startRow();
+    for (let column = 0; column < count; column += 1) {
+      writeColumn(writer, statement, column);
+      if (writer.length > limits.bytesMax) throw tooLarge("bytes", limits.bytesName, limits.bytesMax);
+    }
+  }
+  writer.endRows();
+  return rows;
+}
+
+function writeColumn(writer: ResultWriter, statement: EngineStatement, column: number): void {
+  switch (statement.columnType(column)) {
+    case StorageClass.integer:
+      return writer.integer(statement.columnInteger(column));
+    case StorageClass.text:
+      return writer.text(statement.columnText(column));
+    case StorageClass.real:
+      return writer.real(statement.columnReal(column));
+    case StorageClass.blob:
+      return writer.blob(statement.columnBlob(column));
+    default:
+      return writer.null();
+  }
+}
+
+function tooLarge(what: string, name: string, value: number): NodeError {
+  return new NodeError(
+    "result_too_large",
+    `Cannot return more than ${value} ${what} (limit ${name}); ask for less with LIMIT, or fetch it in parts`,
+    { limit: { name, value } },
+  );
+}

@@ -1,0 +1,70 @@
+import type { ResultWriter } from "./result_writer.ts";
+import { MsgpackReader } from "./msgpack_reader.ts";
+import type { StatementOutcome } from "../values.ts";
+
+/**
+ * Writes a stored answer again, in whatever format the request of today wants. Stored answers are those of the API in msgpack with
+ * rows as arrays, as one map.
+ */
+export function writeStoredResult(stored: Uint8Array, writer: ResultWriter): StatementOutcome {
+  const reader = new MsgpackReader(stored);
+  const keys = reader.mapLength();
+  if (keys > 1) return writeStatement(reader, keys, writer);
+  let outcome: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
+  reader.skip(); // "results"
+  const statements = reader.arrayLength();
+  writer.beginBatch(statements);
+  for (let left = statements; left > 0; left -= 1) {
+    outcome = writeStatement(reader, reader.mapLength(), writer);
+  }
+  writer.endBatch();
+  return outcome;
+}
+
+/** The keys come in the order in which `api_result_writer.ts` writes them. */
+function writeStatement(reader: MsgpackReader, keys: number, writer: ResultWriter): StatementOutcome {
+  const changes = field(reader).integer();
+  const lastInsertRowid = field(reader).integer();
+  const rowCount = keys > 2 ? writeStoredRows(reader, writer) : 0;
+  writer.outcome(changes, lastInsertRowid);
+  return { rowCount, changes, lastInsertRowid };
+}
+
+function writeStoredRows(reader: MsgpackReader, writer: ResultWriter): number {
+  const names = Array.from({ length: field(reader).arrayLength() }, () => reader.string());
+  const types = Array.from({ length: field(reader).arrayLength() }, () => {
+    if (reader.kind() !== "null") return reader.string();
+    reader.skip();
+    return undefined;
+  });
+  writer.beginRows(names.map((name, index) => ({ name, declaredType: types[index] })));
+  const rows = field(reader).arrayLength();
+  for (let left = rows; left > 0; left -= 1) {
+    writer.startRow();
+    for (let width = reader.arrayLength(); width > 0; width -= 1) writeValue(reader, writer);
+  }
+  writer.endRows();
+  return rows;
+}
+
+/** Passes over the key. */
+function field(reader: MsgpackReader): MsgpackReader {
+  reader.skip();
+  return reader;
+}
+
+function writeValue(reader: MsgpackReader, writer: ResultWriter): void {
+  switch (reader.kind()) {
+    case "null":
+      reader.skip();
+      return writer.null();
+    case "integer":
+      return writer.integer(reader.integer());
+    case "float":
+      return writer.real(reader.float());
+    case "blob":
+      return writer.blob(reader.bytes());
+    case "text":
+      return writer.text(reader.bytes());
+  }
+}

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { capturedContext } from "../../../tests/support/captured_context.ts";
+import { freePorts } from "../../../tests/support/free_ports.ts";
+import { clusterResponse, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
+import { openClient } from "./client_command.ts";
+
+const clientOf = (urls: readonly string[], timeoutMs = 5_000) => {
+  const { output } = capturedContext();
+  return { output, client: openClient({ urls, token: undefined, timeoutMs }, output) };
+};
+
+Deno.test("a command ends at once when every address refuses it", async () => {
+  const port = freePorts(2);
+  const startMs = performance.now();
+  for (const urls of [[`127.0.0.1:${port}`], [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}/`]]) {
+    const { client, output } = clientOf(urls, 30_000);
+    await assert.rejects(
+      client.cluster(),
+      /^WalraftError: Cannot reach http:\S+(, http:\S+)?: Connection refused/,
+    );
+    await assert.rejects(client.database("main").execute("DELETE FROM t"), /Connection refused/);
+    assert.equal(output.err, "");
+  }
+  assert.ok(performance.now() - startMs < 3_000);
+});
+
+Deno.test("a command finds the one node that runs, and waits for a node that has answered before", async () => {
+  const port = freePorts(1);
+  let rejections = 2;
+  await using node = new ScriptedNode((_, self) => clusterResponse([self], self));
+  const { client } = clientOf([`127.0.0.1:${port}`, node.url]);
+  await client.cluster();
+  node.script = (_, self) => rejections-- > 0 ? failure("stopping") : clusterResponse([self], self);
+  await client.cluster();
+  assert.ok(rejections < 1);
+});
+
+Deno.test("a command says after a second which node it waits for", async () => {
+  // It takes the connection and says nothing.
+  using unresponsive = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const url = `http://127.0.0.1:${unresponsive.addr.port}`;
+  const { client, output } = clientOf([url], 1_500);
+  await assert.rejects(client.cluster());
+  assert.equal(output.err, `No answer yet from ${url}; trying for 1.5 s\n`);
+});

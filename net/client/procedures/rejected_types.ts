@@ -1,0 +1,30 @@
+/** What the compiler says of procedures that cannot work. Each refusal is a text, which stands in its error. */
+import type { Procedures } from "./procedure_types.ts";
+
+/** A text for each procedure that is refused, and nothing to keep to for the others. */
+export type Checked<Own extends Procedures> = {
+  readonly [
+    // "unknown" and not the procedure itself: else the compiler no longer knows the type of its db.
+    Name in keyof Own
+  ]: Own[Name] extends (db: never, ...input: infer Input) => infer Result
+    ? [Rejection<Result | Input[0]>] extends [never] ? unknown : Rejection<Result | Input[0]>
+    : unknown;
+};
+
+/** Never where JSON, with bigints and bytes, can say it all. */
+type Rejection<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends true ? never
+  : Depth["length"] extends 8 ? never
+  : Value extends Plain ? never
+  : Value extends PromiseLike<unknown>
+    ? "A procedure has no async and no await: the database is beside it, and answers at once"
+  : Value extends Date ? "A Date does not arrive as one: take and return a text, date.toISOString()"
+  : Value extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+    ? "A Map or Set does not arrive: take and return objects and arrays"
+  : Value extends (...args: never) => unknown ? "A function does not arrive: take and return data"
+  : Value extends symbol ? "JSON cannot represent a symbol; use a string"
+  : Value extends readonly (infer Element)[] ? Rejection<Element, [...Depth, 0]>
+  : Value extends object ? { [Name in keyof Value]-?: Rejection<Value[Name], [...Depth, 0]> }[keyof Value]
+  : never;
+
+type Plain = null | undefined | void | boolean | number | string | bigint | Uint8Array;
+type IsAny<Value> = 0 extends 1 & Value ? true : false;

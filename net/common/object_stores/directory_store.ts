@@ -1,0 +1,239 @@
+import { dirname } from "node:path";
+import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
+import { NodeError } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { Clock } from "../../../core/base/ports.ts";
+import type {
+  ObjectChunks,
+  ObjectInfo,
+  ObjectRange,
+  ObjectStore,
+} from "../../../core/archive/object_store.ts";
+import { DatabaseDirectories } from "./database_directories.ts";
+import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
+
+/** Objects that are being written. Lists leave it out, since no name of an object begins with a dot. */
+const UNFINISHED = ".unfinished";
+const LEVELS = "ltx/";
+/** A write that has not moved for so long was suspended, and knows an old state of the archive. S3 has the same limit. */
+const STANDSTILL_MS_MAX = 15 * 60_000;
+
+/** An archive in a folder, where stock Litestream finds it, too. */
+export class DirectoryStore implements ObjectStore {
+  readonly name: string;
+  readonly #clock: Pick<Clock, "wallMs">;
+  readonly #directories: DatabaseDirectories;
+  /** The file system that held the archive at the first write. */
+  #device: number | undefined;
+
+  constructor(dir: string, clock: Pick<Clock, "wallMs">) {
+    this.#clock = clock;
+    this.name = dir;
+    this.#directories = new DatabaseDirectories(dir, clock);
+  }
+
+  async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+    let stepMs = this.#clock.wallMs();
+    const step = (): void => {
+      const nowMs = this.#clock.wallMs();
+      if (nowMs - stepMs > STANDSTILL_MS_MAX) {
+        throw archiveFailed(`write ${name} to ${this.name}`, "this process was suspended meanwhile");
+      }
+      stepMs = nowMs;
+    };
+    return await this.#run(`write ${name} to`, async () => {
+      if (this.#device === undefined || await this.#wasEmptied()) await this.#prepare();
+      const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
+      try {
+        await writeWhole(unfinished, chunks, timeMs, step);
+        step();
+        return await this.#link(unfinished, name);
+      } finally {
+        await Deno.remove(unfinished).catch(() => {});
+      }
+    });
+  }
+
+  async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {
+    return await this.#run(`read ${name} from`, async () => {
+      using file = await unlessMissing(Deno.open(await this.#pathOf(name)));
+      if (file === undefined) return undefined;
+      const { size } = await file.stat();
+      const from = range === undefined ? 0 : "last" in range ? Math.max(0, size - range.last) : range.from;
+      const length = range === undefined || "last" in range ? size : range.length;
+      const bytes = new Uint8Array(Math.max(0, Math.min(length, size - from)));
+      await file.seek(from, Deno.SeekMode.Start);
+      let done = 0;
+      while (done < bytes.length) {
+        const read = await file.read(bytes.subarray(done));
+        if (read === null) break;
+        done += read;
+      }
+      return bytes.subarray(0, done);
+    });
+  }
+
+  async *list(prefix: string, after = ""): AsyncGenerator<ObjectInfo> {
+    for await (
+      const { name, path } of this.#objectsBelow(prefix.slice(0, prefix.lastIndexOf("/") + 1), prefix, after)
+    ) {
+      // It may have been removed since its folder was read.
+      const info = await this.#run("list", () => unlessMissing(Deno.stat(path)));
+      if (info === undefined) continue;
+      const writtenMs = (info.ctime ?? info.mtime)?.getTime() ?? 0;
+      yield { name, bytes: info.size, writtenMs };
+    }
+  }
+
+  async *listDirectories(prefix: string): AsyncGenerator<string> {
+    const dir = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    for (const name of (await this.#entries(dir)).names) {
+      if (!name.endsWith("/") || !(dir + name).startsWith(prefix)) continue;
+      yield (dir + name).slice(prefix.length, -1);
+    }
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      const path = await this.#run(`remove ${name} from`, () => this.#pathOf(name));
+      await this.#run(`remove ${name} from`, () => unlessMissing(Deno.remove(path)));
+      await this.#removeEmptyDirectories(path);
+    }
+  }
+
+  /** A store of objects has none. */
+  async #removeEmptyDirectories(path: string): Promise<void> {
+    for (let end = path.lastIndexOf("/"); end > this.name.length; end = path.lastIndexOf("/", end - 1)) {
+      try {
+        await Deno.remove(path.slice(0, end));
+        this.#directories.removed(path.slice(this.name.length + 1, end));
+      } catch {
+        return;
+      }
+    }
+  }
+
+  /** False if a disk was unmounted: the archive must not continue in the empty directory underneath. */
+  async #wasEmptied(): Promise<boolean> {
+    if (await unlessMissing(Deno.stat(`${this.name}/${UNFINISHED}`)) !== undefined) return false;
+    const info = await unlessMissing(Deno.stat(this.name)) ??
+      await unlessMissing(Deno.stat(dirname(this.name)));
+    return info?.dev === this.#device;
+  }
+
+  async #prepare(): Promise<void> {
+    const dir = `${this.name}/${UNFINISHED}`;
+    await Deno.mkdir(dir, { recursive: true, mode: 0o700 });
+    for await (const { name } of Deno.readDir(dir)) {
+      const info = await unlessMissing(Deno.stat(`${dir}/${name}`));
+      const ageMs = this.#clock.wallMs() - (info?.ctime?.getTime() ?? Infinity);
+      if (ageMs > UNFINISHED_MS_MAX) await unlessMissing(Deno.remove(`${dir}/${name}`));
+    }
+    this.#device = (await Deno.stat(dir)).dev;
+  }
+
+  /** Unlike a rename it fails where something is. */
+  async #link(from: string, name: string): Promise<boolean> {
+    let dir: string;
+    for (let isLast = false;; isLast = true) {
+      const path = await this.#pathOf(name, "claim");
+      dir = path.slice(0, path.lastIndexOf("/"));
+      await Deno.mkdir(dir, { recursive: true, mode: 0o700 });
+      try {
+        await Deno.link(from, path);
+        break;
+      } catch (error) {
+        if (error instanceof Deno.errors.AlreadyExists) return false;
+        // Somebody has removed the last object of the folder, and the folder with it.
+        if (isLast || !(error instanceof Deno.errors.NotFound)) throw error;
+      }
+    }
+    // The folders may be new, too.
+    for (let end = dir.length; end >= this.name.length; end = dir.lastIndexOf("/", end - 1)) {
+      using opened = await Deno.open(dir.slice(0, end));
+      await opened.sync();
+    }
+    return true;
+  }
+
+  /** All objects below a folder in the order of their names. */
+  async *#objectsBelow(
+    dir: string,
+    prefix: string,
+    after: string,
+  ): AsyncGenerator<{ name: string; path: string }> {
+    const { path, names } = await this.#entries(dir);
+    for (const name of names) {
+      const whole = dir + name;
+      const isWanted = whole.startsWith(prefix) || prefix.startsWith(whole);
+      // All that is below a folder comes before `after` when the folder does and `after` is not in it.
+      if (!isWanted || whole <= after && !after.startsWith(whole)) continue;
+      if (name.endsWith("/")) yield* this.#objectsBelow(whole, prefix, after);
+      else if (whole > after) yield { name: whole, path: path + name };
+    }
+  }
+
+  /** The path of a directory, and its entries in order. Directory names end with `/`. */
+  async #entries(dir: string): Promise<{ path: string; names: string[] }> {
+    const names: string[] = [];
+    const path = await this.#run("list", () => this.#pathOf(dir));
+    await this.#run("list", () => unlessMissing(addEntries(path, "", names)));
+    const levels = names.indexOf(LEVELS);
+    if (levels >= 0 && /^[^/]+\/$/.test(dir)) {
+      names.splice(levels, 1);
+      await this.#run("list", () => unlessMissing(addEntries(path + LEVELS, "000", names)));
+    }
+    if (dir !== "") return { path, names: names.sort() };
+    const databases = names.map((name) => name.replace(/^.+(?=\/$)/, withoutCaseSuffix));
+    return { path, names: [...new Set(databases)].sort() };
+  }
+
+  /** Litestream uses different names in directories than in S3: `shop/ltx/9/` for `shop/0009/`. */
+  async #pathOf(name: string, lookUp: "find" | "claim" = "find"): Promise<string> {
+    const slash = name.indexOf("/");
+    if (slash < 0) return `${this.name}/${name}`;
+    const directory = await this.#directories[lookUp](name.slice(0, slash));
+    return `${this.name}/${directory}${name.slice(slash).replace(/^\/000([0-9])\//, `/${LEVELS}$1/`)}`;
+  }
+
+  /** Errors of the system say which archive it is; those of what is written stay as they are. */
+  async #run<Result>(what: string, action: () => Promise<Result>): Promise<Result> {
+    try {
+      return await action();
+    } catch (error) {
+      const isOfSystem = error instanceof Error && !(error instanceof NodeError) && "code" in error;
+      throw isOfSystem ? archiveFailed(`${what} ${this.name}`, error.message, error) : error;
+    }
+  }
+}
+
+async function addEntries(path: string, before: string, names: string[]): Promise<void> {
+  for await (const { name, isDirectory } of Deno.readDir(path)) {
+    if (!name.startsWith(".")) names.push(before + name + (isDirectory ? "/" : ""));
+  }
+}
+
+/** The time first: it must be right as soon as somebody sees the file. */
+async function writeWhole(
+  path: string,
+  chunks: ObjectChunks,
+  timeMs: Milliseconds,
+  onChunk: () => void,
+): Promise<void> {
+  using file = await Deno.open(path, { write: true, createNew: true, mode: 0o600 });
+  for await (const chunk of chunks) {
+    onChunk();
+    for (let at = 0; at < chunk.length;) at += await file.write(chunk.subarray(at));
+  }
+  await file.utime(new Date(timeMs), new Date(timeMs));
+  await file.sync();
+}
+
+async function unlessMissing<Result>(result: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await result;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}

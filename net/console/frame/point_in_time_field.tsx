@@ -1,0 +1,151 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type Client, isWalraftError } from "../../client/mod.ts";
+import { messageOf } from "../parts/messages.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
+import { Popover } from "../parts/popover.tsx";
+import {
+  describePointInTime,
+  proposePointInTime,
+  readPointInTime,
+  secondAfter,
+  toLocalInput,
+} from "./point_in_time.ts";
+
+const MINUTE_MS = 60_000;
+const AGO = [
+  ["1 minute ago", MINUTE_MS],
+  ["10 minutes ago", 10 * MINUTE_MS],
+  ["1 hour ago", 60 * MINUTE_MS],
+  [
+    "1 day ago",
+    1_440 * MINUTE_MS,
+  ],
+] as const;
+
+interface PointInTimeFieldProps {
+  readonly client: Client;
+  readonly database: string;
+  readonly moment: string | number | undefined;
+  readonly onChange: (moment: string | undefined) => void;
+}
+
+/** Chooses between now and a time of the past. */
+export function PointInTimeField({ client, database, moment, onChange }: PointInTimeFieldProps) {
+  return (
+    <Popover
+      class="moment"
+      name="Time that is shown"
+      label={
+        <>
+          <span class="quiet">As of</span>
+          <span>{moment === undefined ? "now" : describePointInTime(moment, new Date())}</span>
+        </>
+      }
+    >
+      {(close) => (
+        <PointInTimeForm
+          client={client}
+          database={database}
+          moment={moment}
+          onChange={(next) => {
+            onChange(next);
+            close();
+          }}
+        />
+      )}
+    </Popover>
+  );
+}
+
+function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFieldProps) {
+  const [chosen, setInput] = useState<string>();
+  const [problem, setProblem] = useState<string>();
+  const [isBusy, setIsBusy] = useState(false);
+  const { value: info } = useLoaded((signal) => client.describeDatabase(database, { signal }), [
+    client,
+    database,
+  ]);
+  const oldest = info?.historyTime;
+  const end = useRef(new AbortController());
+  useEffect(() => () => end.current.abort(), []);
+  const input = chosen ?? proposePointInTime(moment, oldest, new Date());
+  const show = async (event: Event) => {
+    event.preventDefault();
+    const read = readPointInTime(input, new Date());
+    if ("problem" in read) return setProblem(read.problem);
+    setIsBusy(true);
+    try {
+      await client.database(database).query("SELECT 1", [], {
+        asOf: read.moment,
+        signal: end.current.signal,
+      });
+      onChange(read.moment);
+    } catch (error) {
+      if (end.current.signal.aborted) return;
+      setProblem(
+        isWalraftError(error, "view_expired")
+          ? "The nodes keep no history from then. They keep as much as --retain says when they are started."
+          : isWalraftError(error, "database_not_found")
+          ? `There was no database ${database} at that time.`
+          : messageOf(error),
+      );
+      setIsBusy(false);
+    }
+  };
+  return (
+    <form onSubmit={show}>
+      <p>Shows the databases as they were at a time of the past.</p>
+      <label class="field">
+        <span>Time, in the zone of this computer</span>
+        <input
+          type="datetime-local"
+          step="1"
+          min={oldest === undefined ? undefined : toLocalInput(secondAfter(oldest))}
+          required
+          value={input}
+          onInput={(event) => setInput(event.currentTarget.value)}
+        />
+      </label>
+      <Choices oldest={oldest} onChoose={setInput} />
+      {oldest === undefined ? null : (
+        <p class="hint">
+          {database} can be seen back to{" "}
+          {describePointInTime(oldest.toISOString(), new Date())}. Nodes keep as much as <code>--retain</code>
+          {" "}
+          says.
+        </p>
+      )}
+      {problem === undefined ? null : <p role="alert">{problem}</p>}
+      <div class="buttons">
+        {moment === undefined
+          ? null
+          : <button type="button" onClick={() => onChange(undefined)}>Back to now</button>}
+        <button type="submit" class="primary" disabled={isBusy}>Show this time</button>
+      </div>
+    </form>
+  );
+}
+
+interface ChoicesProps {
+  /** What cannot be shown any more is not proposed. */
+  readonly oldest: Date | undefined;
+  readonly onChoose: (input: string) => void;
+}
+
+function Choices({ oldest, onChoose }: ChoicesProps) {
+  const nowMs = Date.now();
+  return (
+    <div class="choices">
+      {AGO.filter(([, ms]) => oldest === undefined || nowMs - ms > oldest.getTime()).map(([name, ms]) => (
+        <button
+          key={name}
+          type="button"
+          class="bare"
+          onClick={() => onChoose(toLocalInput(new Date(Date.now() - ms)))}
+        >
+          {name}
+        </button>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,27 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { describePointInTime, proposePointInTime, readPointInTime, toLocalInput } from "./point_in_time.ts";
+
+const now = new Date(2026, 10, 21, 12, 30, 5);
+
+Deno.test("readDateTime() takes times of the past only, and gives them in UTC", () => {
+  const past = new Date(2026, 10, 20, 8, 0, 1);
+  deepEqual(readPointInTime(toLocalInput(past), now), { moment: past.toISOString() });
+  for (const input of ["", "yesterday", toLocalInput(new Date(2026, 10, 22))]) {
+    equal("problem" in readPointInTime(input, now), true, input);
+  }
+});
+
+Deno.test("proposePointInTime() proposes no time that cannot be shown", () => {
+  equal(proposePointInTime(undefined, undefined, now), "2026-11-21T12:29:05");
+  equal(proposePointInTime(undefined, new Date(2026, 10, 21, 12, 30, 0), now), "2026-11-21T12:30:01");
+  equal(
+    proposePointInTime(new Date(2026, 10, 20, 8, 0, 1).toISOString(), undefined, now),
+    "2026-11-20T08:00:01",
+  );
+});
+
+Deno.test("describePointInTime() leaves today out", () => {
+  equal(describePointInTime(new Date(2026, 10, 21, 9, 0, 0).toISOString(), now), "09:00:00");
+  equal(describePointInTime(new Date(2026, 10, 20, 9, 0, 0).toISOString(), now), "2026-11-20 09:00:00");
+  equal(describePointInTime(42, now), "log entry 42");
+});

@@ -1,0 +1,182 @@
+import { useState } from "preact/hooks";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import type { Database, DatabaseInfo, PastChange } from "../../client/mod.ts";
+import { describePointInTime } from "../frame/point_in_time.ts";
+import { go, toHash } from "../place.ts";
+import { hasRight, type ViewProps } from "../session.ts";
+import { type DialogWording, RestoreDialog, RollbackDialog } from "./back_dialogs.tsx";
+import { BranchDialog } from "./branch_dialog.tsx";
+import { type PointInTime, toAsOf } from "./selected_time.ts";
+import { Comparison } from "./comparison.tsx";
+import { proposeName } from "./new_name.ts";
+import { RollbackEffects } from "./rollback_effects.tsx";
+
+interface PointInTimePanelProps
+  extends Pick<ViewProps, "me" | "onDatabasesChanged" | "onPointInTimeChanged"> {
+  readonly database: Database;
+  /** Undefined: it was dropped. */
+  readonly info: DatabaseInfo | undefined;
+  /** Undefined: now. */
+  readonly moment: PointInTime | undefined;
+  readonly before: PastChange | undefined;
+  /** True until the view has found the change to open on. */
+  readonly isSearching: boolean;
+  /** Another database has the name now. */
+  readonly onReplaced: () => void;
+}
+
+/** `before` and `after` return to the state on that side of the selected change. `kept` undoes the last rollback. */
+type Open = "branch" | "before" | "after" | "kept";
+
+const wordTime = ({ time }: PointInTime): string => describePointInTime(time.toISOString(), new Date());
+
+export function PointInTimePanel(props: PointInTimePanelProps) {
+  const { database, info, moment, before, me, onDatabasesChanged, onReplaced } = props;
+  const [open, setOpen] = useState<Open>();
+  const [keptAs, setKeptAs] = useState<string>();
+  const onClose = () => setOpen(undefined);
+  const { name } = database;
+  const when = moment && wordTime(moment);
+  const asOf = moment && toAsOf(moment);
+  const branchName = proposeName(me, name, "branch", moment?.time ?? new Date());
+  const keepAs = info && proposeName(me, name, "undone", new Date());
+  const onRolledBack = (kept: string) => {
+    setKeptAs(kept);
+    onReplaced();
+  };
+  const target = open === "before" ? before : open === "after" ? moment : undefined;
+  return (
+    <section class="moment-panel" aria-label="The chosen moment">
+      {keptAs === undefined ? null : <KeptNote keptAs={keptAs} onUndo={() => setOpen("kept")} />}
+      {props.isSearching ? <p class="quiet">Looking for the latest change…</p> : (
+        <>
+          <header>
+            <h1>{name} {when === undefined ? "now" : `at ${when}`}</h1>
+            <Actions
+              {...props}
+              mayBranch={branchName !== undefined}
+              onOpen={setOpen}
+            />
+          </header>
+          {info === undefined
+            ? <p class="quiet">This database was dropped. The archive has its past.</p>
+            : null}
+          <Comparison {...{ database, info, moment, before }} />
+        </>
+      )}
+      {open === "branch" && branchName !== undefined
+        ? (
+          <BranchDialog
+            {...{ database, asOf, when, onClose }}
+            proposed={branchName}
+            onMade={onDatabasesChanged}
+          />
+        )
+        : null}
+      {target !== undefined && moment !== undefined
+        ? <ReturnDialog {...{ database, info, moment, target, keepAs, onRolledBack, onReplaced, onClose }} />
+        : null}
+      {open === "kept" && keptAs !== undefined && keepAs !== undefined
+        ? (
+          <RollbackDialog
+            {...{ database, keepAs, onClose }}
+            target={{ to: keptAs }}
+            becomes="what it was before the rollback"
+            onDone={onRolledBack}
+          />
+        )
+        : null}
+    </section>
+  );
+}
+
+interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "info" | "onReplaced"> {
+  /** The selected change. */
+  readonly moment: PointInTime;
+  /** The state to return to: `moment` itself, or the state before it. */
+  readonly target: PointInTime;
+  /** Undefined if the present state cannot be kept, which requires a restore instead of a rollback. */
+  readonly keepAs: string | undefined;
+  readonly onRolledBack: (keptAs: string) => void;
+  readonly onClose: () => void;
+}
+
+function ReturnDialog(
+  { database, info, moment, target, keepAs, onRolledBack, onReplaced, onClose }: ReturnDialogProps,
+) {
+  const isUndo = target !== moment;
+  const change = `the change at ${wordTime(moment)}`;
+  const wording: DialogWording = info === undefined ? {} : {
+    ...(isUndo
+      ? { title: `Undo ${change}?`, action: "Undo change" }
+      : { title: `Keep ${change} and undo later ones?` }),
+    children: <RollbackEffects {...{ database, info, moment, isUndo }} />,
+  };
+  const asOf = toAsOf(target);
+  const when = `${wordTime(target)}, ${isUndo ? "before" : "after"} the selected change`;
+  if (keepAs === undefined) {
+    return (
+      <RestoreDialog
+        {...{ database, asOf, when, onClose, ...wording }}
+        exists={info !== undefined}
+        onDone={onReplaced}
+      />
+    );
+  }
+  return (
+    <RollbackDialog
+      {...{ database, keepAs, onClose, ...wording }}
+      target={{ asOf }}
+      becomes={`what it was at ${when}`}
+      onDone={onRolledBack}
+    />
+  );
+}
+
+function KeptNote({ keptAs, onUndo }: { readonly keptAs: string; readonly onUndo: () => void }) {
+  return (
+    <p class="kept" role="status">
+      What was undone is kept as the database{" "}
+      <a href={toHash({ view: "data", database: keptAs, rest: [] })}>{keptAs}</a>.{" "}
+      <button type="button" class="link" onClick={onUndo}>Undo the rollback…</button>
+    </p>
+  );
+}
+
+interface ActionsProps extends PointInTimePanelProps {
+  readonly mayBranch: boolean;
+  readonly onOpen: (open: Open) => void;
+}
+
+function Actions(
+  { database: { name }, info, moment, before, me, mayBranch, onOpen, onPointInTimeChanged }: ActionsProps,
+) {
+  const index = moment?.index;
+  const isPresent = info !== undefined && (moment === undefined || (index ?? 0) >= info.index);
+  // Queries read the log only.
+  const isInLog = index !== undefined && index >= (info?.historyIndex ?? Infinity);
+  const isOfUser = name !== SETTINGS_DATABASE;
+  const mayReturn = isOfUser && moment !== undefined && hasRight(me, "schema", name);
+  const browse = () => {
+    onPointInTimeChanged(isPresent ? undefined : index);
+    go({ view: "data", database: name, rest: [] });
+  };
+  return (
+    <div class="buttons">
+      {isPresent || isInLog ? <button type="button" onClick={browse}>Browse the rows</button> : null}
+      {isOfUser && mayBranch && (moment ?? info) !== undefined
+        ? <button type="button" onClick={() => onOpen("branch")}>Branch…</button>
+        : null}
+      {mayReturn && !isPresent
+        ? (
+          <button type="button" onClick={() => onOpen("after")}>
+            {info === undefined ? "Restore…" : "Keep this, undo later changes…"}
+          </button>
+        )
+        : null}
+      {mayReturn && info !== undefined && before !== undefined
+        ? <button type="button" class="primary" onClick={() => onOpen("before")}>Undo this change…</button>
+        : null}
+    </div>
+  );
+}

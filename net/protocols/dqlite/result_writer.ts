@@ -1,0 +1,175 @@
+import { assert } from "../../../core/base/assert.ts";
+import { wellFormed } from "../../../core/base/utf8.ts";
+import type { ResultColumn, ResultWriter } from "../../../core/sql/results/result_writer.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+import { beginFrame, endFrame } from "./frame.ts";
+import { ResponseType } from "./response.ts";
+import { writeColumns } from "./response_codec.ts";
+import { EndMarker, rowHeaderBytes, ValueType, writeEndMarker } from "./tuple/tuple.ts";
+import {
+  type DeclaredType,
+  declaredTypeOf,
+  isIso8601,
+  StorageClass,
+  wireTypeOf,
+} from "./tuple/tuple_declared_type.ts";
+import { TupleWriter } from "./tuple/tuple_writer.ts";
+
+/** Clients take parts of any size; dqlite's 4 KiB only cost more messages. */
+export const ROWS_PART_BYTES = 64 * 1024;
+
+const UTF8 = new TextDecoder();
+
+/** In a result without columns go-dqlite would look for the next row for ever. */
+export const UNNAMED_COLUMN: readonly ResultColumn[] = [{ name: "", declaredType: undefined }];
+
+/** What all parts of the results of one statement have in common; worth keeping as long as the statement. */
+interface Opening {
+  /** Head of the frame and names of the columns: the beginning of every part. */
+  readonly bytes: Uint8Array;
+  readonly declaredTypes: readonly DeclaredType[];
+}
+
+/**
+ * A result as the messages that carry it, one behind the other. A part ends before a row once it has `partBytes`, so it is larger
+ * than that by one row at most. What a statement changed has no place among them: it is an answer of its own.
+ */
+export class DqliteResultWriter implements ResultWriter {
+  readonly #partBytes: number;
+  readonly #writer = new TupleWriter();
+  readonly #openings = new WeakMap<readonly ResultColumn[], Opening>();
+  #opening: Opening | undefined;
+  #partStart = 0;
+  /** Where the header of the row begins whose values are being written, and the next one's column. */
+  #header = 0;
+  #column = 0;
+
+  constructor(partBytes = ROWS_PART_BYTES) {
+    this.#partBytes = partBytes;
+  }
+
+  get length(): number {
+    return this.#writer.length;
+  }
+
+  beginBatch(): void {
+    assert(false, "The protocol knows no batches");
+  }
+
+  endBatch(): void {}
+
+  beginRows(given: readonly ResultColumn[]): void {
+    const columns = given.length === 0 ? UNNAMED_COLUMN : given;
+    this.#opening = this.#openingOf(columns);
+    this.#beginPart(this.#opening);
+    this.#column = columns.length;
+  }
+
+  startRow(): void {
+    const opening = this.#begun;
+    const { length: columns } = opening.declaredTypes;
+    assert(
+      this.#column === columns,
+      () => `A row of ${this.#column} values is not of a result of ${columns} columns`,
+    );
+    // Names of columns alone may be larger than a part; each part still has a row.
+    const bytesMin = Math.max(this.#partBytes, opening.bytes.byteLength + 1);
+    if (this.length - this.#partStart >= bytesMin) {
+      this.#endPart(EndMarker.more);
+      this.#beginPart(opening);
+    }
+    this.#header = this.#writer.gap(rowHeaderBytes(columns));
+    this.#column = 0;
+  }
+
+  endRows(): void {
+    this.#endPart(EndMarker.done);
+  }
+
+  outcome(): void {}
+
+  null(): void {
+    this.#writer.zeros();
+    this.#addType(ValueType.null);
+  }
+
+  /** A safe integer, or a bigint of at most 64 bits. */
+  integer(value: number | bigint): void {
+    const type = wireTypeOf(StorageClass.integer, this.#declaredType);
+    if (type === ValueType.boolean) this.#writer.u64(value ? 1 : 0);
+    else this.#writer.i64(value);
+    this.#addType(type);
+  }
+
+  real(value: number): void {
+    this.#writer.f64(value);
+    this.#addType(ValueType.float);
+  }
+
+  /** A text that holds a NUL is sent as a blob: as text its end would be lost. */
+  text(utf8: Uint8Array): void {
+    const text = wellFormed(utf8);
+    if (!this.#writer.textBytes(text)) return this.blob(text);
+    const type = wireTypeOf(StorageClass.text, this.#declaredType);
+    const isNoTime = type === ValueType.iso8601 && !isIso8601(UTF8.decode(text));
+    this.#addType(isNoTime ? ValueType.text : type);
+  }
+
+  blob(bytes: Uint8Array): void {
+    this.#writer.blob(bytes);
+    this.#addType(ValueType.blob);
+  }
+
+  take(): Pick<EncodedFields, "count" | "bytes"> {
+    const bytes = this.#writer.peek().slice();
+    this.clear();
+    return { count: 0, bytes };
+  }
+
+  clear(): void {
+    // A large buffer is not kept for the next answer.
+    if (this.#writer.capacity > KEPT_BYTES_MAX) this.#writer.take();
+    this.#writer.cut(0);
+  }
+
+  get #begun(): Opening {
+    assert(this.#opening !== undefined, "Columns come before rows");
+    return this.#opening;
+  }
+
+  get #declaredType(): DeclaredType {
+    return this.#begun.declaredTypes[this.#column] ?? "plain";
+  }
+
+  #addType(type: ValueType): void {
+    this.#writer.patchType(this.#header, this.#column++, type);
+  }
+
+  #beginPart({ bytes }: Opening): void {
+    this.#partStart = this.#writer.length;
+    this.#writer.bytes(bytes);
+  }
+
+  #endPart(marker: EndMarker): void {
+    writeEndMarker(this.#writer, marker);
+    endFrame(this.#writer, this.#partStart, ResponseType.rows);
+  }
+
+  #openingOf(columns: readonly ResultColumn[]): Opening {
+    let opening = this.#openings.get(columns);
+    if (opening === undefined) this.#openings.set(columns, opening = openingOf(columns));
+    return opening;
+  }
+}
+
+const KEPT_BYTES_MAX = 1024 * 1024;
+
+function openingOf(columns: readonly ResultColumn[]): Opening {
+  const writer = new TupleWriter();
+  beginFrame(writer);
+  writeColumns(writer, columns.map(({ name }) => name));
+  return {
+    bytes: writer.take(),
+    declaredTypes: columns.map(({ declaredType }) => declaredTypeOf(declaredType)),
+  };
+}

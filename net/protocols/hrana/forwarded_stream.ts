@@ -1,0 +1,45 @@
+import type { CancelSignal } from "../../../core/base/ports.ts";
+import type { Principal } from "../../common/principal.ts";
+import { batonOf } from "./baton.ts";
+import { HranaFailure } from "./errors.ts";
+import type { Batch, StreamRequest } from "./messages.ts";
+import type { HranaMessage, HranaService } from "./service.ts";
+import { joinJson, type Json, type Stream } from "./stream.ts";
+
+const LINE_END = 10;
+
+/** The stream of a WebSocket that has left this member for the leader. It is asked there like the stream of a client over HTTP. */
+export class ForwardedStream implements Pick<Stream, "respond" | "cursor" | "close"> {
+  readonly #service: Pick<HranaService, "answer">;
+  readonly #client: { readonly database: string; readonly principal: Principal };
+  #baton: string | undefined;
+
+  constructor(service: Pick<HranaService, "answer">, database: string, principal: Principal) {
+    this.#service = service;
+    this.#client = { database, principal };
+  }
+
+  async respond(request: StreamRequest, signal: CancelSignal): Promise<Json> {
+    const pipeline = { baton: this.#baton, requests: [request] };
+    const response = await this.#ask({ ...this.#client, kind: "pipeline", request: pipeline }, signal);
+    const [result] = JSON.parse(new TextDecoder().decode(response)).results;
+    if (result.type === "error") throw new HranaFailure(result.error);
+    return [JSON.stringify(result.response)];
+  }
+
+  async cursor(batch: Batch, signal: CancelSignal): Promise<Json> {
+    const request = { baton: this.#baton, batch };
+    const response = await this.#ask({ ...this.#client, kind: "cursor", request }, signal);
+    return [response.subarray(response.indexOf(LINE_END) + 1)];
+  }
+
+  async close(): Promise<void> {
+    if (this.#baton !== undefined) await this.respond({ type: "close" }, new AbortController().signal);
+  }
+
+  async #ask(message: HranaMessage, signal: CancelSignal): Promise<Uint8Array> {
+    const response = joinJson(await this.#service.answer(message, signal));
+    this.#baton = batonOf(response);
+    return response;
+  }
+}

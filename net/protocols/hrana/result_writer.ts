@@ -1,0 +1,151 @@
+import type { ResultColumn, ResultWriter } from "../../../core/sql/results/result_writer.ts";
+import { ApiResultWriter } from "../../../core/sql/results/api_result_writer.ts";
+import { JsonEncoder } from "../../../core/sql/results/json_encoder.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+
+const UTF8 = new TextEncoder();
+const NULL = UTF8.encode('{"type":"null"}');
+const INTEGER = UTF8.encode('{"type":"integer","value":');
+const FLOAT = UTF8.encode('{"type":"float","value":');
+const TEXT = UTF8.encode('{"type":"text","value":');
+const BLOB = UTF8.encode('{"type":"blob","base64":');
+const END = UTF8.encode("}");
+/** Read as an infinity, for which JSON has no word. */
+const INFINITE = { positive: UTF8.encode("1e999"), negative: UTF8.encode("-1e999") };
+
+const ROW_LINE = UTF8.encode('{"type":"row","row":');
+const LINE_END = UTF8.encode("}\n");
+
+/** Integers as digits, however many: JDBC reads them so. */
+class DigitsEncoder extends JsonEncoder {
+  override integer(value: number | bigint): void {
+    this.raw(UTF8.encode(String(value)));
+  }
+}
+
+/** Rows in plain JSON, for `POST /`: `"columns":[…],"rows":[…]`, and the types of the columns. */
+export class PlainResultWriter extends ApiResultWriter {
+  constructor() {
+    super(new DigitsEncoder(), "arrays");
+  }
+
+  /** It is told beside the bytes. */
+  override outcome(): void {}
+}
+
+/**
+ * Rows as libSQL's clients read them: the fields of a result, `"cols":[…],"rows":[…]`; or the lines of a cursor, `"cols":[…]}` and
+ * `{"type":"row","row":[…]}` for each row.
+ */
+export class HranaResultWriter implements ResultWriter {
+  readonly #json = new JsonEncoder();
+  readonly #isCursor: boolean;
+  #columnCount = 0;
+  #column = 0;
+  #rowCount = 0;
+
+  constructor(shape: "result" | "cursor") {
+    this.#isCursor = shape === "cursor";
+  }
+
+  get length(): number {
+    return this.#json.length;
+  }
+
+  /** Batches are statement by statement here: each may depend on the others. */
+  beginBatch(): void {}
+  endBatch(): void {}
+  /** It is told beside the bytes. */
+  outcome(): void {}
+
+  beginRows(columns: readonly ResultColumn[]): void {
+    const json = this.#json;
+    json.key("cols");
+    json.beginArray(columns.length);
+    columns.forEach(({ name, declaredType }, index) => {
+      if (index > 0) json.separator();
+      json.beginMap(2);
+      json.key("name");
+      json.string(name);
+      json.separator();
+      json.key("decltype");
+      if (declaredType === undefined) json.null();
+      else json.string(declaredType);
+      json.endMap();
+    });
+    json.endArray();
+    if (this.#isCursor) {
+      json.raw(LINE_END);
+    } else {
+      json.separator();
+      json.key("rows");
+      json.beginOpenArray();
+    }
+    this.#columnCount = columns.length;
+    this.#column = 0;
+    this.#rowCount = 0;
+  }
+
+  startRow(): void {
+    if (this.#rowCount++ > 0) {
+      this.#endRow();
+      if (!this.#isCursor) this.#json.separator();
+    }
+    if (this.#isCursor) this.#json.raw(ROW_LINE);
+    this.#json.beginArray(this.#columnCount);
+    this.#column = 0;
+  }
+
+  endRows(): void {
+    if (this.#rowCount > 0) this.#endRow();
+    if (!this.#isCursor) this.#json.endArray();
+  }
+
+  #endRow(): void {
+    this.#json.endArray();
+    if (this.#isCursor) this.#json.raw(LINE_END);
+  }
+
+  null(): void {
+    this.#begin(NULL);
+  }
+
+  /** Always as digits in a string: no client loses any. */
+  integer(value: number | bigint): void {
+    this.#begin(INTEGER);
+    this.#json.string(String(value));
+    this.#json.raw(END);
+  }
+
+  real(value: number): void {
+    this.#begin(FLOAT);
+    if (Number.isFinite(value)) this.#json.real(value);
+    else this.#json.raw(value > 0 ? INFINITE.positive : INFINITE.negative);
+    this.#json.raw(END);
+  }
+
+  text(utf8: Uint8Array): void {
+    this.#begin(TEXT);
+    this.#json.text(utf8);
+    this.#json.raw(END);
+  }
+
+  blob(bytes: Uint8Array): void {
+    this.#begin(BLOB);
+    this.#json.base64(bytes);
+    this.#json.raw(END);
+  }
+
+  #begin(type: Uint8Array): void {
+    if (this.#column++ > 0) this.#json.separator();
+    this.#json.raw(type);
+  }
+
+  take(): Pick<EncodedFields, "count" | "bytes"> {
+    return { count: 2, bytes: this.#json.take() };
+  }
+
+  clear(): void {
+    this.#json.clear();
+  }
+}

@@ -1,0 +1,52 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
+
+/** Texts that a client has stored, to name them by their ids. */
+export class StoredSql {
+  readonly #texts = new Map<number, string>();
+  readonly #kept: Kept;
+  #isClosed = false;
+
+  constructor(memory: ClientMemory) {
+    this.#kept = new Kept(memory);
+  }
+
+  /** @throws NodeError */
+  add(id: number, sql: string): void {
+    if (this.#isClosed) throw new NodeError("bad_request", "Cannot store the SQL: its stream is closed");
+    if (this.#texts.has(id)) {
+      throw new NodeError("bad_request", `Cannot store the SQL: the id ${id} is taken`);
+    }
+    if (this.#texts.size >= LIMITS.hranaStoredTextsMax) {
+      const limit = { name: "hranaStoredTextsMax", value: LIMITS.hranaStoredTextsMax };
+      throw new NodeError(
+        "queue_full",
+        `Cannot store the SQL: ${limit.value} texts are stored already; close some`,
+        { limit },
+      );
+    }
+    this.#kept.take(sql.length);
+    this.#texts.set(id, sql);
+  }
+
+  get isEmpty(): boolean {
+    return this.#texts.size === 0;
+  }
+
+  get(id: number): string | undefined {
+    return this.#texts.get(id);
+  }
+
+  remove(id: number): void {
+    this.#kept.give(this.#texts.get(id)?.length ?? 0);
+    this.#texts.delete(id);
+  }
+
+  /** The client is gone: nobody would remove what came later. */
+  close(): void {
+    this.#isClosed = true;
+    this.#kept.clear();
+    this.#texts.clear();
+  }
+}

@@ -1,0 +1,96 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex } from "../../../core/base/ids.ts";
+import type { Sql } from "../../../core/service/sql.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
+import type { ClientMemory } from "../../server/service/client_memory.ts";
+import type { WritingCalls } from "../../server/service/writing_calls.ts";
+import { spliceFields } from "../../server/http/response_encoding.ts";
+import { DATABASE_DEFAULT, type Format, type LineRequest } from "./request.ts";
+
+/** What a client gets for one request. */
+export interface Result {
+  /** Without line ends; the first is the status. */
+  readonly lines: readonly string[];
+  readonly body: readonly (Uint8Array | string)[];
+}
+
+/** A request is one transaction, on any node. @throws NodeError */
+export async function handleRequest(
+  node: Sql,
+  request: LineRequest,
+  { responses, calls }: Pick<ClientMemory, "responses" | "calls">,
+): Promise<Result> {
+  const { fields, index } = await run(node, request, calls);
+  if (request.isQueued) return { lines: ["202 queued"], body: ["queued\n"] };
+  const rejection = request.kind === "query" ? responses.queryRejection(fields.bytes.length) : undefined;
+  if (rejection !== undefined) throw rejection;
+  return {
+    lines: ["200 OK", `commitCount: ${index}`],
+    body: request.format === "table"
+      ? [fields.bytes]
+      : [...spliceFields(fields, { index, dry_run: request.isDry }), "\n"],
+  };
+}
+
+/** The codes and the JSON of the HTTP API. */
+export function errorResponse(error: NodeError, format: Format): Result {
+  return {
+    lines: [`${HTTP_STATUS[error.code]} ${error.code}`, `retry: ${error.retry}`],
+    body: [
+      new TextEncoder().encode(
+        format === "json" ? `${JSON.stringify(toErrorBody(error))}\n` : `${error.message}\n`,
+      ),
+    ],
+  };
+}
+
+interface Run {
+  readonly fields: EncodedFields;
+  readonly index: LogIndex;
+}
+
+async function run(
+  node: Sql,
+  { database, statements, kind, format, commitCount, idempotencyKey, timeoutMs, isDry, isQueued }:
+    LineRequest,
+  calls: WritingCalls,
+): Promise<Run> {
+  const options = { database, timeoutMs, format: FORMATS[format], rowShape: "arrays" } as const;
+  const statement = statements[0]!;
+  const query = async (): Promise<Run> => {
+    const level = commitCount === undefined ? "linearizable" : "index";
+    return await node.query({ ...options, ...statement, level, index: commitCount });
+  };
+  const write = async (): Promise<Run> => {
+    const request = {
+      ...options,
+      kind: statements.length === 1 ? "execute" : "batch",
+      statements,
+      isDry,
+      isQueued,
+    } as const;
+    return await node.write(idempotencyKey === undefined ? request : { ...request, idempotencyKey });
+  };
+  if (kind === "call") return await calls.run(database, statement.sql, query, write);
+  if (kind === "write") return await write();
+  try {
+    return await query();
+  } catch (error) {
+    if (!isForWriter(error, database)) throw error;
+    return await write();
+  }
+}
+
+/** Names of `net/server/sql_additions.ts`. */
+const FORMATS: Readonly<Record<LineRequest["format"], string>> = {
+  table: "line_table",
+  json: "json",
+  procedure: "procedure_json",
+};
+
+/** Whether a query has to run as a write: a PRAGMA that changes something, or the first query of all, to create the database. */
+function isForWriter(error: unknown, database: string): boolean {
+  if (!(error instanceof NodeError)) return false;
+  return error.code === "read_only" || (error.code === "database_not_found" && database === DATABASE_DEFAULT);
+}

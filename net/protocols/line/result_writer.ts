@@ -1,0 +1,92 @@
+import type { ResultColumn, ResultWriter } from "../../../core/sql/results/result_writer.ts";
+import { OutputBuffer } from "../../../core/sql/results/output_buffer.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+import { visible } from "../../common/table_format.ts";
+
+const UTF8 = new TextEncoder();
+/** Not fatal: SQLite stores any bytes as text. */
+const TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/**
+ * Results for people: a line for each row, `|` between values, names first. A statement without rows has one that says what it
+ * changed. An empty line parts the results of several statements.
+ */
+export class TableWriter implements ResultWriter {
+  readonly #out = new OutputBuffer();
+  #isFirst = true;
+  #hasRows = false;
+
+  get length(): number {
+    return this.#out.length;
+  }
+
+  beginBatch(): void {}
+  endBatch(): void {}
+
+  outcome(changes: number | bigint, lastInsertRowid: number | bigint): void {
+    if (!this.#hasRows) {
+      this.#beginResult();
+      this.#out.ascii(`changes|last_insert_rowid\n${changes}|${lastInsertRowid}\n`);
+    }
+    this.#hasRows = false;
+  }
+
+  beginRows(columns: readonly ResultColumn[]): void {
+    this.#beginResult();
+    this.#hasRows = true;
+    for (const { name } of columns) this.#put(visible(name));
+  }
+
+  startRow(): void {
+    this.#out.ascii("\n");
+    this.#isFirst = true;
+  }
+
+  endRows(): void {
+    this.#out.ascii("\n");
+  }
+
+  null(): void {
+    this.#put("NULL");
+  }
+
+  integer(value: number | bigint): void {
+    this.#put(String(value));
+  }
+
+  /** `3.0` is not an INTEGER. */
+  real(value: number): void {
+    const text = Object.is(value, -0) ? "-0" : String(value);
+    this.#put(/^-?\d+$/.test(text) ? `${text}.0` : text);
+  }
+
+  text(utf8: Uint8Array): void {
+    this.#put(visible(TEXT.decode(utf8)));
+  }
+
+  blob(bytes: Uint8Array): void {
+    this.#put(`x'${bytes.toHex()}'`);
+  }
+
+  take(): Pick<EncodedFields, "count" | "bytes"> {
+    const bytes = this.#out.take();
+    this.clear();
+    return { count: 0, bytes };
+  }
+
+  clear(): void {
+    this.#out.length = 0;
+    this.#hasRows = false;
+  }
+
+  #beginResult(): void {
+    if (this.#out.length > 0) this.#out.ascii("\n");
+    this.#isFirst = true;
+  }
+
+  #put(text: string): void {
+    if (!this.#isFirst) this.#out.ascii("|");
+    this.#isFirst = false;
+    if (!this.#out.tryAscii(text)) this.#out.append(UTF8.encode(text));
+  }
+}

@@ -1,0 +1,162 @@
+/** Dates and times as MySQL reads, counts and writes them. */
+import type { SqlValue } from "../../../../core/sql/values.ts";
+import { textOf } from "./arguments.ts";
+
+export interface DateTime {
+  readonly year: number;
+  readonly month: number;
+  readonly day: number;
+  readonly hour: number;
+  readonly minute: number;
+  readonly second: number;
+  readonly micros: number;
+  /** It was written with a time. */
+  readonly hasTime: boolean;
+}
+
+export const DAY_SECONDS = 86_400;
+export const MICROS = 1_000_000;
+const DELIMITED =
+  /^\s*(\d{1,4})[^\d\s](\d{1,2})[^\d\s](\d{1,2})(?:[T\s]+(\d{1,2})(?:[^\d\s](\d{1,2})(?:[^\d\s](\d{1,2})(?:\.(\d*))?)?)?)?/;
+const PLAIN = /^\s*(\d{2}|\d{4})(\d\d)(\d\d)(?:T?(\d\d)(\d\d)(\d\d)(?:\.(\d*))?)?(?!\d)/;
+/** Of times; MySQL's end there. */
+const HOURS_MAX = 838;
+
+/** @returns undefined for what is no moment, and for days that no month has */
+export function dateTimeOf(value: SqlValue | undefined): DateTime | undefined {
+  if (value === null || value === undefined) return undefined;
+  const text = textOf(value);
+  const parts = DELIMITED.exec(text) ?? PLAIN.exec(text);
+  if (parts === null) return undefined;
+  const [, years = "", months, days, hours, minutes = 0, seconds = 0, fraction = ""] = parts;
+  const year = Number(years) + (years.length > 2 ? 0 : Number(years) < 70 ? 2000 : 1900);
+  const [month, day, hour, minute, second] = [months, days, hours ?? 0, minutes, seconds].map(Number);
+  const micros = Number(fraction.slice(0, 6).padEnd(6, "0"));
+  const dateTime = {
+    year,
+    month,
+    day,
+    hour,
+    minute,
+    second,
+    micros,
+    hasTime: hours !== undefined,
+  } as DateTime;
+  const isValid = month! <= 12 && day! <= (month === 0 ? 31 : daysIn(year, month!)) &&
+    hour! < 24 && minute! < 60 && second! < 60;
+  return isValid ? dateTime : undefined;
+}
+
+/** One that can be counted with: `0000-00-00` and `2020-01-00` are none. */
+export function realDateTime(value: SqlValue | undefined): DateTime | undefined {
+  const dateTime = dateTimeOf(value);
+  return dateTime === undefined || dateTime.month === 0 || dateTime.day === 0 ? undefined : dateTime;
+}
+
+export function daysIn(year: number, month: number): number {
+  if (month === 2) return year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0) ? 29 : 28;
+  return [4, 6, 9, 11].includes(month) ? 30 : 31;
+}
+
+/** Days since 1 January 1970 (https://howardhinnant.github.io/date_algorithms.html). */
+export function dayNumber({ year, month, day }: Pick<DateTime, "year" | "month" | "day">): number {
+  const shifted = month <= 2 ? year - 1 : year;
+  const era = Math.floor(shifted / 400);
+  const yearOfEra = shifted - era * 400;
+  const dayOfYear = Math.floor((153 * (month + (month > 2 ? -3 : 9)) + 2) / 5) + day - 1;
+  return era * 146_097 + yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100) +
+    dayOfYear -
+    719_468;
+}
+
+export function dateOfDay(number: number): Pick<DateTime, "year" | "month" | "day"> {
+  const date = new Date(number * DAY_SECONDS * 1_000);
+  return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() };
+}
+
+/** Since 1 January 1970, as if the clock were that of UTC. */
+export function secondsOf(dateTime: DateTime): number {
+  return dayNumber(dateTime) * DAY_SECONDS + dateTime.hour * 3_600 + dateTime.minute * 60 + dateTime.second;
+}
+
+export function dateTimeAt(seconds: number, micros = 0, hasTime = true): DateTime {
+  const day = Math.floor(seconds / DAY_SECONDS);
+  const rest = seconds - day * DAY_SECONDS;
+  const [hour, minute, second] = [Math.floor(rest / 3_600), Math.floor(rest / 60) % 60, rest % 60];
+  return { ...dateOfDay(day), hour, minute, second, micros, hasTime };
+}
+
+const two = (value: number): string => String(value).padStart(2, "0");
+
+export function dateText({ year, month, day }: Pick<DateTime, "year" | "month" | "day">): string {
+  return `${String(year).padStart(4, "0")}-${two(month)}-${two(day)}`;
+}
+
+export function timeText({ hour, minute, second, micros }: DateTime): string {
+  return `${two(hour)}:${two(minute)}:${two(second)}${fractionText(micros)}`;
+}
+
+function fractionText(micros: number): string {
+  return micros === 0 ? "" : `.${String(micros).padStart(6, "0")}`;
+}
+
+/** NULL beyond the years that MySQL knows. */
+export function dateTimeText(dateTime: DateTime | undefined): string | null {
+  if (dateTime === undefined || dateTime.year < 0 || dateTime.year > 9999) return null;
+  return dateTime.hasTime ? `${dateText(dateTime)} ${timeText(dateTime)}` : dateText(dateTime);
+}
+
+/** A length of time in microseconds: `[-][days ]h:m:s`, `hhmmss`, or the time of a moment. */
+export function timeOf(value: SqlValue | undefined): number | undefined {
+  if (value === null || value === undefined) return undefined;
+  const text = textOf(value).trim();
+  const dateTime = /^\d+\D\d+\D\d+[T ]/.test(text) ? dateTimeOf(text) : undefined;
+  if (dateTime !== undefined) {
+    return (dateTime.hour * 3_600 + dateTime.minute * 60 + dateTime.second) * MICROS + dateTime.micros;
+  }
+  const delimited = /^(-?)(?:(\d+) )?(\d+):(\d{1,2})(?::(\d{1,2}))?(?:\.(\d*))?/.exec(text);
+  const plain = /^(-?)()(\d*?)(\d{0,2}?)(\d{1,2})(?:\.(\d*))?$/.exec(text);
+  const parts = delimited ?? plain;
+  if (parts === null) return undefined;
+  const [, sign, days = 0, hours = 0, minutes = 0, seconds = 0, fraction = ""] = parts;
+  if (Number(minutes) > 59 || Number(seconds) > 59) return undefined;
+  const hour = Number(days) * 24 + Number(hours);
+  const whole = hour * 3_600 + Number(minutes) * 60 + Number(seconds);
+  return (sign === "-" ? -1 : 1) * (whole * MICROS + Number(fraction.slice(0, 6).padEnd(6, "0")));
+}
+
+/** With a sign, and with more than 24 hours. */
+export function lengthText(micros: number): string {
+  const most = (HOURS_MAX * 3_600 + 59 * 60 + 59) * MICROS;
+  const length = Math.min(Math.abs(micros), most);
+  const seconds = Math.floor(length / MICROS);
+  const [hour, minute] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
+  const text = `${two(hour)}:${two(minute)}:${two(seconds % 60)}${fractionText(length % MICROS)}`;
+  return micros < 0 ? `-${text}` : text;
+}
+
+/** From 0 for Sunday. */
+export function weekdayOf(dateTime: DateTime): number {
+  return ((dayNumber(dateTime) + 4) % 7 + 7) % 7;
+}
+
+/** Number of the week and the year that it belongs to; modes as in the table of MySQL's WEEK(). */
+export function weekOf(dateTime: DateTime, mode: number): { readonly week: number; readonly year: number } {
+  const [isMonday, hasYear] = [(mode & 1) !== 0, (mode & 2) !== 0];
+  // The first week is the one with such a day in this year, or with more than half of its days.
+  const isFirstDay = ((mode & 4) !== 0) === isMonday;
+  const startOf = (year: number): number => {
+    const first = dayNumber({ year, month: 1, day: 1 });
+    // Days since the week began.
+    const passed = (((first + (isMonday ? 3 : 4)) % 7) + 7) % 7;
+    const isPart = isFirstDay ? passed > 0 : passed > 3;
+    return first - passed + (isPart ? 7 : 0);
+  };
+  const day = dayNumber(dateTime);
+  let { year } = dateTime;
+  if (day < startOf(year)) {
+    if (!hasYear) return { week: 0, year };
+    year -= 1;
+  } else if (hasYear && day >= startOf(year + 1)) year += 1;
+  return { week: Math.floor((day - startOf(year)) / 7) + 1, year };
+}

@@ -1,0 +1,285 @@
+import { assert } from "../../../../core/base/assert.ts";
+import { wellFormed } from "../../../../core/base/utf8.ts";
+import type { ResultColumn, ResultWriter } from "../../../../core/sql/results/result_writer.ts";
+import type { EncodedFields } from "../../../../core/sql/values.ts";
+import {
+  type Declared,
+  declaredType,
+  Seen,
+  seenInteger,
+  seenText,
+  typeOf,
+  type TypeOfColumn,
+} from "./column_types.ts";
+import { PacketWriter } from "./packet_writer.ts";
+import { PayloadReader } from "./payload_reader.ts";
+import { ColumnFlag, ColumnType, Status } from "./protocol.ts";
+
+export const NULL_VALUE = 0xfb;
+type ColumnOrigin = NonNullable<ResultColumn["origin"]>;
+
+const NO_ORIGIN: ColumnOrigin = { table: "", column: "", isFilled: false, isKey: false, counts: false };
+const ASCII = new TextDecoder();
+const NOTHING = new Uint8Array(0);
+/** `toFixed` writes no more, and a double has none behind them. */
+const DECIMALS_MAX = 30;
+/** Statements that are kept have the same list of columns each time. */
+const DECLARED = new WeakMap<readonly ResultColumn[], readonly (Declared | undefined)[]>();
+
+function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | undefined)[] {
+  let types = DECLARED.get(columns);
+  if (types === undefined) {
+    DECLARED.set(
+      columns,
+      types = columns.map((column) => declaredType(column.declaredType)),
+    );
+  }
+  return types;
+}
+
+/**
+ * A result as the packets that carry it: columns, EOF, rows, EOF. Columns have the types of their values, so they are written when the
+ * rows are known. Packets are numbered as the answer to one statement, and say that no transaction is open: the connection changes
+ * that where it is not so.
+ */
+export class MysqlResultWriter implements ResultWriter {
+  readonly #isPrepared: boolean;
+  /** Values as text, each with its length. */
+  readonly #rows = new PacketWriter();
+  readonly #result = new PacketWriter();
+  #columns: readonly ResultColumn[] = [];
+  #declared: readonly (Declared | undefined)[] = [];
+  #seen: number[] = [];
+  /** Columns with a NULL: those of an outer join may have one whatever their table says. */
+  #hasNull: boolean[] = [];
+  #column = 0;
+  /** Where each row begins. */
+  #starts: number[] = [];
+
+  /** @param isPrepared values as the answer to a prepared statement has them */
+  constructor(isPrepared: boolean) {
+    this.#isPrepared = isPrepared;
+  }
+
+  get length(): number {
+    return this.#rows.length + this.#result.length;
+  }
+
+  beginBatch(): void {
+    assert(false, "The protocol knows no batches");
+  }
+
+  endBatch(): void {}
+
+  beginRows(columns: readonly ResultColumn[]): void {
+    this.#columns = columns;
+    this.#declared = declaredTypes(columns);
+    this.#seen = columns.map(() => 0);
+    this.#hasNull = [];
+    this.#starts = [];
+  }
+
+  startRow(): void {
+    this.#starts.push(this.#rows.length);
+    this.#column = 0;
+  }
+
+  endRows(): void {
+    const result = this.#result;
+    const types = this.#seen.map((seen, column) => typeOf(seen, this.#declared[column]));
+    const start = result.begin();
+    result.count(types.length);
+    let number = result.end(start, 1);
+    types.forEach((type, at) => {
+      const { name, origin } = this.#columns[at]!;
+      const shown = isShown(origin) ? origin : undefined;
+      const flags = type.flags | (shown === undefined ? 0 : flagsOf(shown, this.#hasNull[at] === true));
+      number = writeColumn(result, name, { ...type, flags }, number, undefined, shown);
+    });
+    number = writeEof(result, number, Status.autocommit);
+    const { bytes, length } = this.#rows;
+    this.#starts.forEach((from, row) => {
+      const values = bytes.subarray(from, this.#starts[row + 1] ?? length);
+      const packet = result.begin();
+      if (this.#isPrepared) writeBinaryRow(result, values, types);
+      else result.append(values);
+      number = result.end(packet, number);
+    });
+    writeEof(result, number, Status.autocommit);
+    this.#rows.length = 0;
+  }
+
+  /** The reply says what a statement without rows has changed. */
+  outcome(): void {}
+
+  null(): void {
+    this.#rows.byte(NULL_VALUE);
+    this.#hasNull[this.#column] = true;
+    this.#column += 1;
+  }
+
+  integer(value: number | bigint): void {
+    const scale = this.#declared[this.#column]?.scale;
+    if (scale === undefined) return this.#digits(String(value), seenInteger(value));
+    this.#digits(scale === 0 ? String(value) : `${value}.${"0".repeat(scale)}`, Seen.decimal);
+  }
+
+  real(value: number): void {
+    const scale = this.#declared[this.#column]?.scale;
+    if (scale !== undefined && scale <= DECIMALS_MAX) {
+      const text = value.toFixed(scale);
+      if (Number(text) === value) return this.#digits(text, Seen.decimal);
+    }
+    // A client would read the name of infinity as some number.
+    this.#digits(String(value), Number.isFinite(value) ? Seen.real : Seen.text);
+  }
+
+  text(utf8: Uint8Array): void {
+    const text = wellFormed(utf8);
+    const declared = this.#declared[this.#column];
+    this.#saw(declared?.holds === undefined ? Seen.text : seenText(text, declared));
+    this.#rows.counted(text);
+  }
+
+  blob(bytes: Uint8Array): void {
+    this.#saw(Seen.blob);
+    this.#rows.counted(bytes);
+  }
+
+  take(): Pick<EncodedFields, "count" | "bytes"> {
+    const bytes = this.#result.take();
+    this.clear();
+    return { count: 0, bytes };
+  }
+
+  clear(): void {
+    this.#starts = [];
+    // A large buffer is not kept for the next answer.
+    this.#rows.take();
+    this.#result.take();
+  }
+
+  #digits(text: string, seen: number): void {
+    this.#saw(seen);
+    this.#rows.byte(text.length);
+    this.#rows.ascii(text);
+  }
+
+  #saw(seen: number): void {
+    this.#seen[this.#column]! |= seen;
+    this.#column += 1;
+  }
+}
+
+/** Tables of `information_schema` are made of SQLite's own. */
+function isShown(origin: ColumnOrigin | undefined): boolean {
+  return origin !== undefined && !/^(?:pragma|sqlite)_/.test(origin.table);
+}
+
+/** What a column says of its table. */
+function flagsOf({ isFilled, isKey, counts }: ColumnOrigin, hasNull: boolean): number {
+  return ((isFilled || isKey) && !hasNull ? ColumnFlag.notNull : 0) | (isKey ? ColumnFlag.primaryKey : 0) |
+    (counts ? ColumnFlag.autoIncrement : 0);
+}
+
+/** @returns the number of the next packet */
+export function writeColumn(
+  writer: PacketWriter,
+  name: string,
+  { type, charset, bytesMax, flags, decimals }: TypeOfColumn,
+  number: number,
+  tail = NOTHING,
+  { table, column }: ColumnOrigin = NO_ORIGIN,
+): number {
+  const start = writer.begin();
+  writer.text("def");
+  // The database, and what the query calls the table, are added behind the door: see `table_names.ts`.
+  writer.byte(0);
+  writer.text(table);
+  writer.text(table);
+  writer.text(name);
+  writer.text(column);
+  writer.byte(0x0c);
+  writer.u16(charset);
+  writer.u32(bytesMax);
+  writer.byte(type);
+  writer.u16(flags);
+  writer.byte(decimals);
+  writer.u16(0);
+  writer.append(tail);
+  return writer.end(start, number);
+}
+
+/** @returns the number of the next packet */
+export function writeEof(writer: PacketWriter, number: number, status: number): number {
+  const start = writer.begin();
+  writer.byte(0xfe);
+  writer.u16(0);
+  writer.u16(status);
+  return writer.end(start, number);
+}
+
+/**
+ * A row of a prepared statement's answer, from the texts of its values.
+ *
+ * @param values each with its length, as the answer to a text has them
+ */
+function writeBinaryRow(
+  writer: PacketWriter,
+  values: Uint8Array,
+  types: readonly TypeOfColumn[],
+): void {
+  const reader = new PayloadReader(values);
+  writer.byte(0);
+  const nulls = writer.length;
+  writer.append(new Uint8Array((types.length + 9) >> 3));
+  types.forEach(({ type }, column) => {
+    if (values[values.length - reader.left] === NULL_VALUE) {
+      reader.u8();
+      const bit = column + 2;
+      writer.bytes[nulls + (bit >> 3)]! |= 1 << (bit & 7);
+      return;
+    }
+    const value = reader.counted();
+    switch (type) {
+      case ColumnType.tiny:
+        return writer.byte(Number(ASCII.decode(value)) & 0xff);
+      case ColumnType.short:
+        return writer.u16(Number(ASCII.decode(value)) & 0xffff);
+      case ColumnType.middle:
+      case ColumnType.long:
+        return writer.u32(Number(ASCII.decode(value)) >>> 0);
+      case ColumnType.time:
+        return writeTime(writer, ASCII.decode(value));
+      case ColumnType.longLong:
+        return writer.i64(BigInt(ASCII.decode(value)));
+      case ColumnType.double:
+        return writer.f64(Number(ASCII.decode(value)));
+      case ColumnType.date:
+      case ColumnType.dateTime:
+        return writeDateTime(writer, ASCII.decode(value));
+      default:
+        return writer.counted(value);
+    }
+  });
+}
+
+/** A sign, days, hour, minute, second, and microseconds where there are any. */
+function writeTime(writer: PacketWriter, text: string): void {
+  const [hours = 0, minutes = 0, seconds = 0, fraction] = text.replace("-", "").split(/[:.]/);
+  writer.byte(fraction === undefined ? 8 : 12);
+  writer.byte(text.startsWith("-") ? 1 : 0);
+  writer.u32(Math.floor(Number(hours) / 24));
+  for (const part of [Number(hours) % 24, Number(minutes), Number(seconds)]) writer.byte(part);
+  if (fraction !== undefined) writer.u32(Number(fraction.padEnd(6, "0")));
+}
+
+/** Year, month, day; hour, minute, second, and microseconds where there are any. */
+function writeDateTime(writer: PacketWriter, text: string): void {
+  const [year = 0, ...parts] = text.split(/[- :.]/).map(Number);
+  const fraction = /\.(\d+)$/.exec(text)?.[1];
+  writer.byte(fraction !== undefined ? 11 : parts.length > 2 ? 7 : 4);
+  writer.u16(year);
+  for (const part of parts.slice(0, 5)) writer.byte(part);
+  if (fraction !== undefined) writer.u32(Number(fraction.padEnd(6, "0")));
+}

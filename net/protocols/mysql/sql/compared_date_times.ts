@@ -1,0 +1,156 @@
+/**
+ * `at = '2026-01-02'` finds midnight where `at` is a DATETIME, and `day = '2026-01-02 00:00:00'` the day where `day` is a DATE. SQLite
+ * compares texts, so the value becomes what the column would keep. The column stays as it is, with its indexes.
+ */
+import type { Token } from "./grammar/statement.ts";
+import { isName, type TableName, tablesOf } from "./grammar/tables.ts";
+import { plainName, toText } from "./literals.ts";
+import { comparedDateTime, type DateTimeKind, mayBeDateTime } from "./stored_date_times.ts";
+
+type Tokens = readonly Token[];
+/** Columns of days and moments of one table, by their names in small letters. */
+export type DateTimeColumns = ReadonlyMap<string, DateTimeKind>;
+
+const COMPARES: ReadonlySet<string> = new Set([
+  "=",
+  "<",
+  ">",
+  "<=",
+  ">=",
+  "<>",
+  "!=",
+  "<=>",
+  "BETWEEN",
+  "IN",
+]);
+const COUNTS: ReadonlySet<string> = new Set(["+", "-", "*", "/", "%", "||", "."]);
+/** `TIMESTAMP '2026-01-02 03:04:05'` */
+const BEFORE_TEXTS: ReadonlySet<string> = new Set(["DATE", "TIMESTAMP"]);
+const READS_ROWS: ReadonlySet<string> = new Set(["SELECT", "DELETE", "UPDATE"]);
+const BEFORE_TABLE = /^(?:LOW_PRIORITY|IGNORE)$/;
+const BEHIND_TABLES =
+  /^(?:WHERE|GROUP|HAVING|WINDOW|ORDER|LIMIT|SET|UNION|EXCEPT|INTERSECT|FOR|LOCK|INTO|PROCEDURE|RETURNING)$/;
+
+type NamedTable = readonly [name: string, table: TableName];
+
+export class ComparedDateTimes {
+  readonly #statement: Tokens;
+  readonly #queries: ReadonlySet<string>;
+  readonly #columnsOf: (table: TableName) => DateTimeColumns;
+  #tables: readonly NamedTable[] | undefined;
+
+  /**
+   * @param queries names that WITH gives, in small letters
+   * @param columnsOf may throw where they are not known yet
+   */
+  constructor(
+    statement: Tokens,
+    queries: ReadonlySet<string>,
+    columnsOf: (table: TableName) => DateTimeColumns,
+  ) {
+    this.#statement = statement;
+    this.#queries = queries;
+    this.#columnsOf = columnsOf;
+  }
+
+  /** The same list, with values as the columns that they are compared with have them. */
+  fitted(tokens: Tokens): Tokens {
+    let out: Token[] | undefined;
+    for (let at = 1; at + 1 < tokens.length; at += 1) {
+      if (!COMPARES.has(tokens[at]!.word)) continue;
+      for (const [place, token] of this.#compared(tokens, at)) (out ??= [...tokens])[place] = token;
+    }
+    return out ?? tokens;
+  }
+
+  /** What takes the place of which tokens around a sign. */
+  #compared(tokens: Tokens, at: number): readonly (readonly [place: number, token: Token])[] {
+    const { word } = tokens[at]!;
+    const left = tokens[at - 1]!.word === "NOT" ? at - 2 : at - 1;
+    const right = behindType(tokens, at + 1);
+    if (word === "IN") {
+      const { inner } = tokens[right]!;
+      const kind = inner.some((_, place) => isValue(inner, place)) ? this.#kindAt(tokens, left) : undefined;
+      if (kind === undefined) return [];
+      const own = inner.map((token, place) => isValue(inner, place) ? asKind(token, kind) : token);
+      return [[right, { ...tokens[right]!, inner: own }]];
+    }
+    const and = word === "BETWEEN"
+      ? tokens.findIndex((token, place) => place > at && token.word === "AND")
+      : -1;
+    const values = [right, and < 0 ? -1 : behindType(tokens, and + 1)].filter((each) =>
+      isValue(tokens, each)
+    );
+    if (values.length > 0) {
+      const kind = this.#kindAt(tokens, left);
+      return kind === undefined ? [] : values.map((place) => [place, asKind(tokens[place]!, kind)]);
+    }
+    if (!isValue(tokens, left)) return [];
+    const kind = this.#kindAt(tokens, tokens[right + 1]?.word === "." ? right + 2 : right);
+    return kind === undefined ? [] : [[left, asKind(tokens[left]!, kind)]];
+  }
+
+  /** Of the column, or the call of DATE, that ends here. */
+  #kindAt(tokens: Tokens, end: number): DateTimeKind | undefined {
+    const [before, last] = [tokens[end - 1], tokens[end]];
+    if (last === undefined) return undefined;
+    if (last.kind === "group") return before?.word === "DATE" ? "date" : undefined;
+    if (!isName(last)) return undefined;
+    this.#tables ??= tablesIn(this.#statement).filter(([, { database, table }]) =>
+      database !== undefined || !this.#queries.has(nameOf(table))
+    );
+    const qualifier = before?.word === "." ? nameOf(tokens[end - 2]!) : undefined;
+    const named = this.#tables.filter(([name]) => name === qualifier);
+    const column = nameOf(last);
+    // A query in parentheses shows columns of its tables.
+    for (const [, table] of named.length > 0 ? named : this.#tables) {
+      const kind = this.#columnsOf(table).get(column);
+      if (kind !== undefined) return kind;
+    }
+    return undefined;
+  }
+}
+
+function behindType(tokens: Tokens, at: number): number {
+  return BEFORE_TEXTS.has(tokens[at]?.word ?? "") && tokens[at + 1]?.kind === "string" ? at + 1 : at;
+}
+
+/** A text that is a moment, or a parameter, and no part of an expression. */
+function isValue(tokens: Tokens, at: number): boolean {
+  const token = tokens[at];
+  const isOne = token?.kind === "parameter" || (token?.kind === "string" && mayBeDateTime(token.text));
+  const next = tokens[at + 1];
+  return isOne && next?.kind !== "string" && !COUNTS.has(next?.word ?? "") &&
+    !COUNTS.has(tokens[at - 1]?.word ?? "");
+}
+
+function asKind(token: Token, kind: DateTimeKind): Token {
+  return token.kind === "parameter"
+    ? { ...token, moment: kind }
+    : { ...token, text: comparedDateTime(token.text, kind) };
+}
+
+function nameOf({ text }: Token): string {
+  const plain = plainName(text);
+  return (toText(plain) ?? plain).toLowerCase();
+}
+
+/** What a statement calls its tables, at any depth. */
+function tablesIn(tokens: Tokens): readonly NamedTable[] {
+  const found: NamedTable[] = [];
+  // `EXTRACT(YEAR FROM a)` has no table.
+  const readsRows = tokens.some(({ word }) => READS_ROWS.has(word));
+  for (const [at, { kind, word, inner }] of tokens.entries()) {
+    if (kind === "group") { for (const table of tablesIn(inner)) found.push(table); }
+    // `FOR UPDATE`, `ON DUPLICATE KEY UPDATE`
+    const isBefore = word === "FROM" || (word === "UPDATE" && (at === 0 || tokens[at - 1]!.kind === "group"));
+    if (!readsRows || !isBefore) continue;
+    const start = BEFORE_TABLE.test(tokens[at + 1]?.word ?? "") ? at + 2 : at + 1;
+    const length = tokens.slice(start).findIndex((token) => BEHIND_TABLES.test(token.word));
+    for (const item of tablesOf(tokens.slice(start, length < 0 ? tokens.length : start + length))) {
+      if (item.table.kind === "group" || item.values !== undefined) continue;
+      found.push([nameOf(item.alias ?? item.table), { ...item, end: 0 }]);
+    }
+  }
+  return found;
+}

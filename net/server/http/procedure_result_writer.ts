@@ -1,0 +1,68 @@
+import type { ResultWriter } from "../../../core/sql/results/result_writer.ts";
+import { OutputBuffer } from "../../../core/sql/results/output_buffer.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+import { msgpackFields } from "../api/msgpack_encode.ts";
+import { unpack } from "../../common/packed_json.ts";
+import type { BodyFormat } from "./response_encoding.ts";
+
+const UTF8 = new TextEncoder();
+const TEXT = new TextDecoder();
+
+/** The row of a CALL as fields of the answer: `result`, which is JSON already, and `printed` where there is something. */
+export class ProcedureResultWriter implements ResultWriter {
+  readonly #format: BodyFormat;
+  readonly #out = new OutputBuffer();
+  #column = 0;
+  #count = 0;
+
+  constructor(format: BodyFormat) {
+    this.#format = format;
+  }
+
+  get length(): number {
+    return this.#out.length;
+  }
+
+  beginBatch(): void {}
+  endBatch(): void {}
+  beginRows(): void {}
+  endRows(): void {}
+  outcome(): void {}
+
+  startRow(): void {
+    this.#column = 0;
+  }
+
+  text(utf8: Uint8Array): void {
+    const isResult = this.#column++ === 0;
+    this.#count += 1;
+    if (this.#format === "msgpack") {
+      const text = TEXT.decode(utf8);
+      this.#out.append(msgpackFields(isResult ? { result: unpack(JSON.parse(text)) } : { printed: text }));
+    } else if (isResult) {
+      this.#out.ascii('"result":');
+      this.#out.append(utf8);
+    } else {
+      this.#out.append(UTF8.encode(`,"printed":${JSON.stringify(TEXT.decode(utf8))}`));
+    }
+  }
+
+  /** Nothing was printed. */
+  null(): void {}
+
+  // The row of a CALL has texts only.
+  integer(): void {}
+  real(): void {}
+  blob(): void {}
+
+  take(): Pick<EncodedFields, "count" | "bytes"> {
+    const response = { count: this.#count, bytes: this.#out.take() };
+    this.clear();
+    return response;
+  }
+
+  clear(): void {
+    this.#out.length = 0;
+    this.#count = 0;
+  }
+}

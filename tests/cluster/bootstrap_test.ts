@@ -1,0 +1,126 @@
+import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { freePorts } from "../support/free_ports.ts";
+import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";
+
+Deno.test("the same command line on three empty machines makes one cluster, and keeps it when a disk is lost", async (test) => {
+  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
+  const names = ["node-1", "node-2", "node-3"];
+  cluster.nodes.push(...names.map((name) => new NodeProcess(name, `${cluster.folder}/${name}`, [], [])));
+  const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
+  const addresses = cluster.nodes.map(({ raftPort }) => `127.0.0.1:${raftPort}`);
+  for (const node of cluster.nodes) node.extra.push("--join", ...addresses);
+  const clusterOf = async (node: NodeProcess) => (await node.request("GET", "/v1/cluster")).body;
+
+  await test.step("nobody founds anything while one is missing, and they say which one", async () => {
+    third.start();
+    second.start();
+    await eventually("both wait for the first one", async () => {
+      const responses = await Promise.all([second, third].map((node) => node.request("GET", "/readyz")));
+      return responses.every(({ status, body }) =>
+        status === 503 && body.error.message.includes(`no answer from ${addresses[0]};`)
+      );
+    });
+  });
+
+  await test.step("with the last one they are a cluster of three voters", async () => {
+    first.start();
+    await cluster.ready();
+    const seen = await Promise.all(cluster.nodes.map(clusterOf));
+    strictEqual(new Set(seen.map(({ cluster_id }) => cluster_id)).size, 1);
+    strictEqual((await first.execute("CREATE TABLE t (x)")).status, 200);
+  });
+
+  await test.step("a node that lost its disk comes back as a new member, with its old command line", async () => {
+    const { cluster_id, node_id } = await clusterOf(second);
+    await second.kill();
+    await Deno.remove(second.dataDirectory, { recursive: true });
+    second.start();
+    await cluster.ready();
+    const back = await clusterOf(second);
+    strictEqual(back.cluster_id, cluster_id);
+    notStrictEqual(back.node_id, node_id);
+    strictEqual(back.members.length, 3);
+    deepStrictEqual((await second.query("SELECT count(*) FROM t")).body.rows, [[0]]);
+  });
+
+  await test.step("all come back at other addresses, with the new list, and are the same members", async () => {
+    const { cluster_id, members: before } = await clusterOf(second);
+    for (const node of cluster.nodes) await node.stop();
+    for (const node of cluster.nodes) {
+      node.httpPort = freePorts(2);
+      node.raftPort = node.httpPort + 1;
+    }
+    const list = cluster.nodes.map(({ raftPort }) => `127.0.0.1:${raftPort}`);
+    for (const node of cluster.nodes) {
+      node.extra.splice(1, 3, ...list);
+      node.start();
+    }
+    await cluster.ready();
+    strictEqual((await third.execute("INSERT INTO t VALUES (1)")).status, 200);
+    await eventually("everybody knows the new addresses", async () => {
+      const seen = await Promise.all(cluster.nodes.map(clusterOf));
+      return seen.every(({ cluster_id: id, members }) =>
+        id === cluster_id && members.length === 3 &&
+        members.every((member: { id: number; raft_address: string }) =>
+          before.some((old: { id: number }) => old.id === member.id) && list.includes(member.raft_address)
+        )
+      );
+    });
+  });
+
+  await test.step("a leader that is asked to remove itself answers that it is done", async () => {
+    const leader = await cluster.leader();
+    const { node_id } = await clusterOf(leader);
+    const { status, body } = await leader.request("DELETE", `/v1/cluster/members/${node_id}`);
+    strictEqual(status, 200, JSON.stringify(body));
+    await leader.kill();
+    strictEqual((await clusterOf(await cluster.leader())).members.length, 2);
+  });
+});
+
+Deno.test("a node that fails to start, or that the leader does not reach where it says it is, becomes no member", async (test) => {
+  await using cluster = await ProcessCluster.start(1);
+  const [first] = cluster.nodes as [NodeProcess];
+  const membersOf = async () => (await first.request("GET", "/v1/cluster")).body.members.length;
+
+  await test.step("the port of a further protocol is taken", async () => {
+    const node = cluster.addNode();
+    node.extra.push("--listen", `dqlite=127.0.0.1:${first.httpPort}`);
+    node.start();
+    const { code, output } = await node.ended();
+    strictEqual(code, 1);
+    match(output, /Cannot listen on .*: it is in use; choose another address with --listen/);
+    strictEqual(await membersOf(), 1);
+  });
+
+  await test.step("nobody, or somebody else, answers at the address", async () => {
+    const lost = cluster.addNode();
+    lost.announcedRaftPort = freePorts(1);
+    const mistaken = cluster.addNode();
+    mistaken.announcedRaftPort = lost.raftPort;
+    lost.start();
+    mistaken.start();
+    for (
+      const [node, reason] of [[lost, /does not reach it there \(Cannot connect/], [
+        mistaken,
+        /another node/,
+      ]] as const
+    ) {
+      await eventually(`${node.name} says what is wrong`, async () => {
+        const { status, body } = await node.request("GET", "/readyz");
+        return status === 503 && reason.test(body.error.message);
+      });
+    }
+    strictEqual(await membersOf(), 1);
+  });
+});
+
+Deno.test("a node with a secret does not found a cluster unless it is told to", async () => {
+  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
+  const node = new NodeProcess("lone", `${cluster.folder}/lone`, [], ["--cluster-secret", "s".repeat(32)]);
+  cluster.nodes.push(node);
+  node.start();
+  const { code, output } = await node.ended();
+  ok(code !== 0);
+  match(output, /Cannot start with an empty data folder: .*--join, or found a new cluster with --bootstrap/);
+});

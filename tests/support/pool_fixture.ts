@@ -1,0 +1,249 @@
+/** A `SqlPool` whose executors do what a test says. */
+import { encodeCreate, encodePages } from "../../core/pages/entry_body.ts";
+import type { CheckpointOrder } from "../../core/pages/checkpoint_plan.ts";
+import { Database, type View } from "../../core/pages/database.ts";
+import { PageStore } from "../../core/pages/page_store.ts";
+import type {
+  MessageFromExecutor,
+  MessageToExecutor,
+  ReadMessage,
+  TransactionResults,
+  TransactionStep,
+  WriteMessage,
+  WriteRequestData,
+  WriteResults,
+} from "../../core/executor/messages.ts";
+import { packResponses } from "../../core/executor/packed_results.ts";
+import { SqlPool } from "../../core/executor/pool.ts";
+import type { ExecutorLost, Running, WriteWork } from "../../core/executor/job.ts";
+import { SlowStatements } from "../../core/executor/slow_statements.ts";
+import { Quarantine } from "../../core/executor/quarantine.ts";
+import { ManualClock } from "./manual_clock.ts";
+
+export class ScriptedExecutor {
+  readonly messages: MessageToExecutor[] = [];
+  isTerminated = false;
+  stoppedJobId = 0;
+  givesWay = false;
+  isUp = false;
+  hasReturned = false;
+  /** What each query it answers took. */
+  cpuMs = 10;
+
+  constructor(
+    readonly name: string,
+    readonly mayWrite: boolean,
+    readonly answer: (message: MessageFromExecutor) => void,
+    readonly die: (reason: string, isCulprit?: boolean) => void,
+  ) {}
+
+  get reads(): ReadMessage[] {
+    return this.messages.filter((message) => message.kind === "read");
+  }
+
+  get writes(): WriteMessage[] {
+    return this.messages.filter((message) => message.kind === "write");
+  }
+
+  /** Answers its newest write. */
+  finishWrite(ending: Partial<WriteResults> = {}): void {
+    const { jobId, databaseId } = this.writes.at(-1)!;
+    const nothing = {
+      responses: packResponses([]),
+      replayed: [],
+      bodies: [],
+      runMs: 0.1,
+      cpuMs: 0.1,
+      ...ending,
+    };
+    this.answer({ kind: "write_results", jobId, databaseId, batchNumber: 1, ...nothing });
+  }
+
+  /** Answers its newest step of a transaction. */
+  finishStep(ending: Partial<TransactionResults> = {}): void {
+    const { jobId, databaseId } = this.messages.findLast(({ kind }) =>
+      kind === "transaction"
+    ) as WriteMessage;
+    const nothing = { responses: packResponses([]), isOpen: true, bodies: [], died: false, ...ending };
+    this.answer({ kind: "transaction_results", jobId, databaseId, batchNumber: 1, ...nothing });
+  }
+
+  /** Answers every job of its newest read message with the job's SQL. */
+  finish(): void {
+    const jobs = this.reads.at(-1)?.jobs ?? [];
+    this.answer({
+      kind: "read_results",
+      jobIds: jobs.map(({ jobId }) => jobId),
+      cpuMs: jobs.map(() => this.cpuMs),
+      responses: packResponses(
+        jobs.map(({ sql }) => ({
+          ok: true,
+          value: { format: "json", count: 1, bytes: new TextEncoder().encode(sql) },
+        })),
+      ),
+    });
+  }
+
+  /** Answers its newest checkpoint or check of a file. */
+  finishLongJob(): void {
+    const { jobId } = this.messages.at(-1) as { jobId: number };
+    this.answer({ kind: "job_done", jobId, outcome: { ok: true, value: { pageSize: 512, pageCount: 1 } } });
+  }
+}
+
+/** A checkpoint of nothing. */
+export const COPY: CheckpointOrder = {
+  ...{
+    groupId: 0,
+    databaseId: 1,
+    index: 1,
+    file: "db/main.db",
+    pageSize: 512,
+    record: undefined,
+    versions: [],
+  },
+};
+
+export class PoolFixture {
+  readonly clock = new ManualClock();
+  readonly executors: ScriptedExecutor[] = [];
+  readonly store = new PageStore();
+  /** Databases whose writer sessions were opened, one after the other. */
+  readonly opened: number[] = [];
+  /** Work that was lost with its executor. */
+  readonly lost: [databaseId: number, isCulprit: boolean][] = [];
+  readonly fatal: string[] = [];
+  readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, tell: () => {} });
+  readonly pool: SqlPool;
+  readonly #databases = new Map<number, Database>();
+  #index = 0;
+
+  /** Others are started when something waits, and have nothing to do before they say that they are ready. */
+  constructor(executorCount = 3) {
+    this.#append(encodeCreate({ name: "main", staged: false, pageSize: 512, wallMs: 0 }));
+    this.store.publish(1);
+    this.pool = new SqlPool({
+      executorCount,
+      endOfTurn: (callback) => callback(),
+      clock: this.clock,
+      events: { event: () => {} },
+      slow: new SlowStatements({ clock: this.clock, events: { event: () => {} } }),
+      quarantine: this.quarantine,
+      start: ({ name, mayWrite, onMessage, onDied }) => {
+        const die = (reason: string, isCulprit = false): void => onDied(reason, isCulprit);
+        const executor = new ScriptedExecutor(name, mayWrite, onMessage, die);
+        this.executors.push(executor);
+        return {
+          post: (message) => executor.messages.push(message),
+          giveWay: () => {
+            executor.givesWay = true;
+          },
+          stopJob: (jobId) => {
+            executor.stoppedJobId = jobId;
+          },
+          terminate: () => {
+            executor.isTerminated = true;
+          },
+        };
+      },
+      segments: () => ({ version: 1, list: [] }),
+      onFatal: (message) => this.fatal.push(message),
+    });
+    this.pool.warm();
+  }
+
+  /** Three are up and idle. */
+  static async withAll(): Promise<PoolFixture> {
+    const bench = new PoolFixture();
+    const responses = ["first", "second"].map((sql) => bench.read(sql));
+    for (const at of [0, 1, 2]) {
+      bench.reader(at).answer({ kind: "ready" });
+      bench.reader(at).isUp = true;
+    }
+    for (const at of [0, 2]) bench.reader(at).finish();
+    await Promise.all(responses);
+    // What new ones take says nothing.
+    bench.clock.advance(1_000);
+    for (const { messages } of bench.executors) messages.length = 0;
+    return bench;
+  }
+
+  /** What an executor was asked, message by message. */
+  sqlOf(at: number): string[][] {
+    return this.reader(at).reads.map(({ jobs }) => jobs.map(({ sql }) => sql));
+  }
+
+  #append(body: Uint8Array): void {
+    this.#index++;
+    this.store.append({ index: this.#index, body, bodyPosition: this.#index * 10_000 });
+  }
+
+  /** Publishes a change of page 1. */
+  change(): number {
+    const frames = [{ pageNumber: 1, bytes: new Uint8Array(512) }];
+    const options = { databaseId: 1, pageSize: 512, pageCount: 1, entryBytesMax: 10_000, wallMs: 0 };
+    for (const body of encodePages(frames, options)) this.#append(body);
+    this.store.publish(this.#index);
+    return this.#index;
+  }
+
+  /** One that the store does not know: the pool does not ask it. */
+  database(id: number): Database {
+    const known = this.#databases.get(id) ?? new Database(id, `database-${id}`, 512, true);
+    this.#databases.set(id, known);
+    return known;
+  }
+
+  write(databaseId: number, sql = "w"): void {
+    const statements = [{ sql, parameters: [] }];
+    const requests: WriteRequestData[] = [
+      { kind: "execute", statements, format: "json", rowShape: "arrays", runMsMax: 1_000 },
+    ];
+    const work = { kind: "write", batchNumber: 1, requests, ...this.#opening(databaseId) } as const;
+    this.#watch(databaseId, this.pool.write(this.database(databaseId), work));
+  }
+
+  step(databaseId: number, step: TransactionStep): Running<TransactionResults> {
+    const work = { kind: "transaction", batchNumber: 1, step, ...this.#opening(databaseId) } as const;
+    const onLost = (): void => void this.lost.push([databaseId, false]);
+    const running = this.pool.transaction(this.database(databaseId), { ...work, onLost });
+    this.#watch(databaseId, running);
+    return running;
+  }
+
+  #opening(databaseId: number): Pick<WriteWork, "beforeOpen"> {
+    return { beforeOpen: () => void this.opened.push(databaseId) };
+  }
+
+  #watch(databaseId: number, { results }: Running<unknown>): void {
+    Promise.resolve(results).catch(({ isCulprit }: ExecutorLost) => this.lost.push([databaseId, isCulprit]));
+  }
+
+  /** The executor that was asked last for a write to the database. */
+  writerOf(databaseId: number): ScriptedExecutor | undefined {
+    return this.executors.findLast(({ messages }) =>
+      messages.some((one) =>
+        (one.kind === "write" || one.kind === "transaction") && one.databaseId === databaseId
+      )
+    );
+  }
+
+  reader(index: number): ScriptedExecutor {
+    return this.executors.filter((executor) => executor.name === `executor-${index + 1}`).at(-1)!;
+  }
+
+  /** The newest one that was sent such a message. */
+  executorOf(kind: MessageToExecutor["kind"]): ScriptedExecutor {
+    return this.executors.findLast(({ messages }) => messages.some((message) => message.kind === kind))!;
+  }
+
+  view(): View {
+    return this.store.find("main")!.openView();
+  }
+
+  async read(sql: string, options: { signal?: AbortSignal; deadlineMs?: number } = {}): Promise<string> {
+    const query = { sql, parameters: [], format: "json", rowShape: "arrays", deadlineMs: 60_000 } as const;
+    const fields = await this.pool.read(this.view(), { ...query, ...options });
+    return new TextDecoder().decode(fields.bytes);
+  }
+}

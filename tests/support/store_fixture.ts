@@ -1,0 +1,237 @@
+/**
+ * A node without Raft and network, in one thread: log, page store, checkpoints and an executor over a simulated disk. What a
+ * leader would commit is committed when the test says so.
+ */
+import { fromErrorRecord } from "../../core/base/errors.ts";
+import { LIMITS } from "../../core/base/limits.ts";
+import { Log } from "../../core/log/log.ts";
+import { chainHash } from "../../core/log/record.ts";
+import { readCheckpoints } from "../../core/group/storage/checkpoints.ts";
+import { writeCheckpointMeta } from "../../core/pages/checkpoint_meta.ts";
+import { orderCheckpoint } from "../../core/pages/checkpoint_plan.ts";
+import type { Database, View } from "../../core/pages/database.ts";
+import { encodeCreate } from "../../core/pages/entry_body.ts";
+import { FeedCursor } from "../../core/pages/feed.ts";
+import type { PageCorruption } from "../../core/pages/page_corruption.ts";
+import { PageStore } from "../../core/pages/page_store.ts";
+import { EntryType } from "../../core/raft/message.ts";
+import type { MessageFromExecutor, PagesJob, ReadJob, WriteResults } from "../../core/executor/messages.ts";
+import { unpackResponses } from "../../core/executor/packed_results.ts";
+import { enginesOf } from "../../core/sql/wasm/load_engine.ts";
+import { ExecutorCore } from "../../core/executor/executor_core.ts";
+import { ManualClock } from "./manual_clock.ts";
+import { SeededRandom } from "./seeded_random.ts";
+import { SimDisk } from "./sim_disk.ts";
+
+const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
+
+export interface BenchRow {
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly unknown[])[];
+}
+
+export class StoreFixture {
+  readonly disk: SimDisk;
+  readonly store: PageStore;
+  readonly log: Log;
+  readonly clock = new ManualClock();
+  readonly #executor: ExecutorCore;
+  readonly #responses: MessageFromExecutor[] = [];
+  readonly #corruption: PageCorruption[] = [];
+  #term: number;
+  #nextJobId = 1;
+  #batchNumber = 0;
+  /** Of the writer session; undefined when none is open. */
+  #writer: FeedCursor | undefined;
+  #reader: FeedCursor | undefined;
+  readonly #pageSize: number;
+
+  constructor(disk: SimDisk, store: PageStore, log: Log, pageSize: number) {
+    this.disk = disk;
+    this.store = store;
+    this.log = log;
+    this.#pageSize = pageSize;
+    this.#term = Math.max(1, log.termAt(log.lastIndex()) ?? 1);
+    this.#executor = this.#newExecutor();
+  }
+
+  /** Opens what the disk holds; everything in the log counts as committed up to `commitIndex`. */
+  static async open(disk: SimDisk, pageSize = 4_096): Promise<StoreFixture> {
+    disk.makeDirectory("db");
+    const store = new PageStore(readCheckpoints(disk));
+    const { log } = await Log.open(disk, {
+      clusterId: CLUSTER_ID,
+      base: { index: 0, term: 0, hash: 0 },
+      onEntry: (entry, bodyPosition) =>
+        void store.append({ index: entry.index, body: entry.data, bodyPosition }),
+    });
+    store.publish(log.lastIndex());
+    return new StoreFixture(disk, store, log, pageSize);
+  }
+
+  #newExecutor(): ExecutorCore {
+    const random = new SeededRandom(7);
+    return new ExecutorCore({
+      engineFor: enginesOf(),
+      diskOf: () => this.disk,
+      clock: this.clock,
+      random,
+      jobToStop: () => 0,
+      // So small that the writer's WAL is moved out of the way all the time.
+      limits: { walBytesMax: 64 * 1024 },
+      post: (message) => {
+        if (message.kind === "page_damaged") this.#corruption.push(structuredClone(message.damage));
+        else this.#responses.push(structuredClone(message));
+      },
+    });
+  }
+
+  /** The database `main`, created on first use. */
+  get database(): Database {
+    const found = this.store.findAtTip("main");
+    if (found !== undefined) return found;
+    this.#append(encodeCreate({ name: "main", staged: false, pageSize: this.#pageSize, wallMs: 0 }));
+    return this.store.findAtTip("main") as Database;
+  }
+
+  /** Runs statements as requests of one batch at the tip and appends what they changed. Nothing is committed yet. */
+  async write(...statements: string[]): Promise<WriteResults> {
+    const { database } = this;
+    this.#batchNumber++;
+    const isNew = this.#writer === undefined;
+    this.#writer ??= new FeedCursor(database, "tip");
+    // What is new is told only with every other batch, as if the entries were late in the log.
+    const updates = isNew || this.#batchNumber % 2 === 0 ? this.#writer.readAll() : [];
+    await this.#executor.handle({
+      kind: "write",
+      groupId: 0,
+      jobId: this.#nextJobId++,
+      databaseId: database.id,
+      batchNumber: this.#batchNumber,
+      requests: statements.map((sql) => ({
+        kind: "execute",
+        statements: [{ sql, parameters: [] }],
+        format: "json",
+        rowShape: "arrays",
+        runMsMax: LIMITS.statementMsMax,
+      })),
+      isNew,
+      updates,
+      segments: this.log.segments().list,
+    });
+    const results = this.#responses.pop() as WriteResults;
+    for (const body of results.bodies) this.#append(body);
+    if (results.diedAt !== undefined) this.dropSession();
+    return results;
+  }
+
+  async commit(): Promise<number> {
+    await this.log.sync();
+    this.store.publish(this.log.lastIndex());
+    return this.log.lastIndex();
+  }
+
+  /** Another leader's log replaces the uncommitted tail. */
+  async loseTail(): Promise<void> {
+    const from = this.store.publishedIndex + 1;
+    if (this.log.lastIndex() < from) return;
+    this.dropSession();
+    this.store.dropFrom(from);
+    this.#term++;
+    this.#append(encodeCreate({ name: `term-${this.#term}`, staged: false, pageSize: 512, wallMs: 0 }), from);
+    await this.commit();
+  }
+
+  dropSession(): void {
+    this.#writer = undefined;
+  }
+
+  openView(): View {
+    return (this.store.find("main") as Database).openView();
+  }
+
+  /** @throws NodeError what the query earns */
+  async read(view: View, sql: string): Promise<BenchRow> {
+    return JSON.parse(`{${new TextDecoder().decode(await this.#run(view, { sql }))}}`);
+  }
+
+  /** What an executor does with whole pages. */
+  async runPagesJob(view: View, pages: PagesJob): Promise<Uint8Array> {
+    return await this.#run(view, { sql: "", pages });
+  }
+
+  async #run(view: View, what: Pick<ReadJob, "sql" | "pages">): Promise<Uint8Array> {
+    const { database } = view;
+    this.#reader ??= new FeedCursor(database, "published");
+    await this.#executor.handle({
+      kind: "read",
+      groupId: 0,
+      jobs: [{
+        ...what,
+        jobId: this.#nextJobId++,
+        databaseId: database.id,
+        viewIndex: view.index,
+        parameters: [],
+        format: "json",
+        rowShape: "arrays",
+        runMsMax: LIMITS.statementMsMax,
+      }],
+      updates: this.#reader.readAll(),
+      segments: this.log.segments().list,
+    });
+    const response = this.#responses.pop();
+    if (response?.kind !== "read_results") throw new Error(`Expected results, got ${response?.kind}`);
+    const outcome = unpackResponses(response.responses)[0]!;
+    if (!outcome.ok) throw fromErrorRecord(outcome.error);
+    return outcome.value.bytes;
+  }
+
+  /** Brings a `.db` file to the state of a file of an archive, both on the disk. */
+  async unpack(ltx: string, into: string): Promise<unknown> {
+    await this.#executor.handle({ kind: "unpack", groupId: 0, jobId: this.#nextJobId++, ltx, into });
+    const response = this.#responses.pop();
+    if (response?.kind !== "job_done") throw new Error(`Expected an end, got ${response?.kind}`);
+    if (!response.outcome.ok) throw fromErrorRecord(response.outcome.error);
+    return response.outcome.value;
+  }
+
+  /** Damaged pages the executor met since the last call. */
+  takeCorruption(): PageCorruption[] {
+    return this.#corruption.splice(0);
+  }
+
+  /**
+   * Copies up to the oldest view, as `core/group/storage/checkpoints.ts` does.
+   *
+   * @throws NodeError `data_damaged` when a page of the log is
+   */
+  async checkpoint(): Promise<void> {
+    const { database } = this;
+    const index = database.oldestView;
+    if (index <= database.checkpoint.index) return;
+    const job = {
+      kind: "checkpoint",
+      jobId: this.#nextJobId++,
+      ...orderCheckpoint(database, index),
+    } as const;
+    await this.#executor.handle({ ...job, segments: this.log.segments().list });
+    const response = this.#responses.pop();
+    if (response?.kind !== "job_done") throw new Error(`Checkpoint ended with ${JSON.stringify(response)}`);
+    if (!response.outcome.ok) throw fromErrorRecord(response.outcome.error);
+    const { id, pageSize } = database;
+    const state = { index, pageCount: response.outcome.value.pageCount, hasSums: true };
+    await writeCheckpointMeta(this.disk, "main", { databaseId: id, pageSize, ...state });
+    database.checkpointed(state);
+  }
+
+  async close(): Promise<void> {
+    await this.log.close();
+  }
+
+  #append(body: Uint8Array, index = this.log.lastIndex() + 1): void {
+    const type = EntryType.data;
+    const hash = chainHash(this.log.hashAt(index - 1) ?? 0, this.#term, index, type, body);
+    this.log.append([{ index, term: this.#term, type, data: body, hash }], this.store.publishedIndex);
+    this.store.append({ index, body, bodyPosition: this.log.positionOf(index) });
+  }
+}

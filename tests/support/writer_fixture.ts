@@ -1,0 +1,213 @@
+import { CommitQueue } from "../../core/group/writes/commit_queue.ts";
+import { DatabaseWriter } from "../../core/group/writes/database_writer.ts";
+import type { PendingWrite, WriteCommitted, WriteOrBundle } from "../../core/group/writes/pending_write.ts";
+import type { Transaction } from "../../core/service/sql.ts";
+import type { NodeError } from "../../core/base/errors.ts";
+import { Database } from "../../core/pages/database.ts";
+import type { TransactionResults, WriteResults } from "../../core/executor/messages.ts";
+import { packResponses } from "../../core/executor/packed_results.ts";
+import { SlowStatements } from "../../core/executor/slow_statements.ts";
+import { ExecutorLost, type Running, type TransactionWork, type WriteWork } from "../../core/executor/job.ts";
+
+const FIELDS = { format: "json", count: 1, bytes: new Uint8Array(0) } as const;
+
+/** A leader whose log is an array; commits happen when the test says so. */
+export class WriterFixture {
+  nowMs = 0;
+  readonly sent: WriteWork[] = [];
+  readonly steps: TransactionWork[] = [];
+  /** Steps that were asked to stop, by number. */
+  readonly stopped: number[] = [];
+  readonly proposed: Uint8Array[] = [];
+  /** How many entries each proposal had. */
+  readonly proposals: number[] = [];
+  refusal: NodeError | undefined;
+  /** The writer has a session; if not, the log is brought up to date before the next one. */
+  hasSession = false;
+  /** Why the log cannot be. */
+  appendRejection: NodeError | undefined;
+  /** What happens meanwhile. */
+  onAppend = () => {};
+  appends = 0;
+  closedSessions = 0;
+  readonly #waiting: ((failure?: NodeError) => void)[] = [];
+  #batchNumber = 0;
+  /** Answers without an entry that asked whether this node still leads. */
+  confirmedCount = 0;
+  readonly commits = new CommitQueue({
+    clock: { nowMs: () => this.nowMs },
+    store: { publishedIndex: 0 },
+    log: { termAt: () => 1 },
+  });
+  /** What the writer waits for. */
+  #running = Promise.withResolvers<WriteResults | TransactionResults>();
+  readonly writer = new DatabaseWriter(new Database(1, "main", 512, true), {
+    quotas: { of: () => ({}), countWrite: () => {}, mustFit: () => {} },
+    clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs },
+    endOfTurn: (callback) => callback(),
+    slow: new SlowStatements({ clock: { nowMs: () => this.nowMs }, events: { event: () => {} } }),
+    quarantine: { admit: () => false, exonerate: () => {} },
+    nextBatchNumber: () => ++this.#batchNumber,
+    commits: this.commits,
+    versions: { keyTable: undefined },
+    systemTables: {
+      refusal: () => undefined,
+      add: () => Promise.resolve(),
+      addFrom: () => Promise.resolve([]),
+      keep: () => {},
+    },
+    pool: {
+      readPages: (_view, _first, count) => Promise.resolve(new Uint8Array(512 * count)),
+      write: (_database, work) => this.#run<WriteResults, WriteWork>(this.sent, work),
+      isWriterWaiting: () => false,
+      transaction: (_database, work) => this.#run<TransactionResults, TransactionWork>(this.steps, work),
+      code: { bring: () => Promise.resolve(false) },
+      closeWriter: () => {
+        this.hasSession = false;
+        this.closedSessions++;
+      },
+    },
+    log: {
+      hasSpace: true,
+      appendProposed: () => {
+        this.appends++;
+        this.onAppend();
+        return this.appendRejection;
+      },
+      isFull: false,
+      proposePages: (bodies) => {
+        if (bodies.length > 0) {
+          if (this.refusal !== undefined) throw this.refusal;
+          this.proposals.push(bodies.length);
+          this.proposed.push(...bodies);
+        }
+        return { index: this.proposed.length, term: 1 };
+      },
+      termAt: () => 1,
+      tip: () => ({ index: this.proposed.length, term: 1 }),
+      committed: ({ index }) => this.#untilCommitted(index),
+      confirmed: ({ index }) => {
+        this.confirmedCount++;
+        return this.#untilCommitted(index);
+      },
+    },
+  });
+
+  #run<R, W extends WriteWork | TransactionWork>(sent: W[], work: W): Running<R> {
+    const running = this.#running = Promise.withResolvers();
+    const rejection = this.hasSession ? undefined : work.beforeOpen();
+    if (rejection !== undefined) running.reject(rejection);
+    else {
+      this.hasSession = true;
+      sent.push(work);
+    }
+    return { results: running.promise as Promise<R>, stop: () => this.stopped.push(work.batchNumber) };
+  }
+
+  /** @returns when the writer has heard of it */
+  async #respond(results: WriteResults | TransactionResults): Promise<void> {
+    this.#running.resolve(results);
+    await this.#running.promise;
+  }
+
+  async loseExecutor(isCulprit: boolean): Promise<void> {
+    const { promise, reject } = this.#running;
+    this.hasSession = false;
+    reject(new ExecutorLost(isCulprit));
+    await promise.catch(() => {});
+  }
+
+  write(name: string, options: Partial<WriteOrBundle> = {}, runsAlone = false): Promise<WriteCommitted> {
+    return new Promise((resolve, reject) => {
+      const request = {
+        database: "main",
+        kind: "execute",
+        statements: [{ sql: name, parameters: [] }],
+        timeoutMs: 1_000,
+        format: "json",
+        rowShape: "arrays",
+        ...options,
+      } as const;
+      const deadlineMs = this.nowMs + 1_000;
+      const write: PendingWrite = {
+        request,
+        runsAlone,
+        bytes: 10,
+        deadlineMs,
+        queuedMs: this.nowMs,
+        resolve,
+        reject,
+      };
+      this.writer.add(write);
+    });
+  }
+
+  /** The executor answers the newest batch. */
+  answer(results: Partial<WriteResults> = {}): Promise<void> {
+    const message = this.sent.at(-1)!;
+    const ok = { ok: true, value: FIELDS } as const;
+    return this.#respond({
+      kind: "write_results",
+      jobId: 1,
+      databaseId: 1,
+      batchNumber: message.batchNumber,
+      responses: packResponses(message.requests.map(() => ok)),
+      replayed: [],
+      runMs: 0,
+      cpuMs: 0,
+      bodies: [new Uint8Array([message.batchNumber])],
+      ...results,
+    });
+  }
+
+  begin(timeoutMs = 1_000): Promise<Transaction> {
+    return new Promise((resolve, reject) =>
+      this.writer.add({
+        client: undefined,
+        deadlineMs: this.nowMs + timeoutMs,
+        queuedMs: this.nowMs,
+        resolve,
+        reject,
+      })
+    );
+  }
+
+  /** Kinds of all steps sent so far. */
+  get stepKinds(): string[] {
+    return this.steps.map(({ step }) => step.kind);
+  }
+
+  /** The executor answers the newest step. */
+  respondToStep(results: Partial<TransactionResults> = {}): Promise<void> {
+    const message = this.steps.at(-1)!;
+    const { kind } = message.step;
+    return this.#respond({
+      kind: "transaction_results",
+      jobId: 1,
+      databaseId: 1,
+      batchNumber: message.batchNumber,
+      responses: packResponses([{ ok: true, value: FIELDS }]),
+      isOpen: kind === "begin" || kind === "run",
+      bodies: kind === "commit" ? [new Uint8Array([message.batchNumber])] : [],
+      died: false,
+      ...results,
+    });
+  }
+
+  /** @param failure why nothing was committed */
+  commit(failure?: NodeError): void {
+    if (failure === undefined) this.commits.published(this.proposed.length);
+    else this.commits.expire(this.nowMs, failure);
+    for (const settle of this.#waiting.splice(0)) settle(failure);
+  }
+
+  #untilCommitted(index: number): Promise<number> {
+    return new Promise((resolve, reject) =>
+      this.#waiting.push((failure) => failure === undefined ? resolve(index) : reject(failure))
+    );
+  }
+
+  names(batch: number): string[] {
+    return this.sent[batch]!.requests.map((request) => request.statements[0]!.sql);
+  }
+}

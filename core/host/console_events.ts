@@ -90,6 +90,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   mysql_command_failed: "error",
   pages_request_failed: "error",
   quorum_lost: "error",
+  archive_conflict: "error",
+  archive_lost: "error",
   fork_detected: "error",
   fork_judged: "error",
   fatal: "error",

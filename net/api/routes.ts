@@ -513,7 +513,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/cluster/archive/takeover",
     needs: "admin",
     summary:
-      "Continue the archive from which the cluster was restored: the last step of `walraft restore --all`. Without a fingerprint, do what `walraft take-archive` does",
+      "Continue the archive from which the cluster was restored: the last step of `walraft restore --all`. With `force`, do what `walraft take-archive` does",
     takes: "body",
     request: "TakeoverRequest",
     status: 200,

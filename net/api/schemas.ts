@@ -210,9 +210,15 @@ export const TransferRequestBody = z.strictObject({ to: z.int().min(1).optional(
 
 export const TakeoverRequestBody = z.strictObject({
   fingerprint: z.string().max(100).optional().describe(
-    "Identifies the archive that was restored; any other archive is left alone. Without it, the cluster takes its archive back from a copy or a later owner",
+    "Identifies the archive that was restored; any other archive is left alone",
+  ),
+  force: z.boolean().default(false).describe(
+    "Instead of a fingerprint: take the archive back from a copy of the cluster or from a later owner",
   ),
   timeout_ms: TimeoutMs,
+}).refine(({ fingerprint, force }) => force === (fingerprint === undefined), {
+  path: ["fingerprint"],
+  error: 'must be given unless "force" is true, and omitted if it is',
 });
 
 const Grant = z.strictObject({

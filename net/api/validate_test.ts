@@ -127,7 +127,7 @@ const CASES: { readonly [name: string]: RequestCase } = {
     schema: REQUEST_SCHEMAS.TakeoverRequest,
     valid: { fingerprint: "1-a", timeout_ms: 1 },
     required: ["fingerprint"],
-    wrong: { fingerprint: [null, 3, "a".repeat(101)], timeout_ms: TIMEOUT },
+    wrong: { fingerprint: [null, 3, "a".repeat(101)], force: ["yes", 1], timeout_ms: TIMEOUT },
   },
   setQuota: {
     schema: REQUEST_SCHEMAS.SetQuotaRequest,

@@ -282,15 +282,16 @@ export class Client {
 
   /**
    * The last step of `walraft restore --all`: the cluster continues its archive, if that has the fingerprint of the restored one.
-   * `archive` is the name of the cluster's own, if it has one. Without a fingerprint, the cluster takes its archive back from a copy or
+   * `archive` is the name of the cluster's own, if it has one. With `{ force: true }`, the cluster takes its archive back from a copy or
    * a later owner, as `walraft take-archive` does.
    */
   async takeOverArchive(
-    fingerprint: string | undefined,
+    fingerprint: string | { readonly force: true },
     options: CallOptions = {},
   ): Promise<{ archive: string | undefined; continued: boolean }> {
     const path = "/v1/cluster/archive/takeover";
-    const { archive, continued } = await this.#change("POST", path, { fingerprint }, options, "always");
+    const body = typeof fingerprint === "string" ? { fingerprint } : { ...fingerprint };
+    const { archive, continued } = await this.#change("POST", path, body, options, "always");
     return { archive: typeof archive === "string" ? archive : undefined, continued: continued === true };
   }
 

@@ -12,7 +12,7 @@ export function markOf({ index, stamp }: FileOrigin): HistoryMark {
 }
 
 /**
- * A cluster's past consists of its own files and those of the owners that it descends from. Files of its copies and of later owners
+ * A cluster's past consists of its own files and its ancestors' files. Files of its copies and of later owners
  * are foreign.
  */
 export async function foreignFiles(

@@ -14,7 +14,7 @@ again in full and deletes nothing. The cluster can still read its own past and s
 cluster stops archiving. If this cluster is archiving normally, the command changes nothing.`,
   async run(_options, { client, output, signal }) {
     const before = (await client.cluster({ signal })).archive;
-    const { archive } = await client.takeOverArchive(undefined, { signal });
+    const { archive } = await client.takeOverArchive({ force: true }, { signal });
     if (archive === undefined) {
       throw new Error("Cannot take over the archive: this cluster has none; start its nodes with --archive");
     }

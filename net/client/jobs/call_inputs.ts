@@ -3,9 +3,12 @@ import type { JobOptions } from "../procedures/procedure_types.ts";
 import { rejectUnknown } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
+/** Programs share these options among calls, and ignoring them does not change what is stored. */
+const SHARED = ["signal", "timeoutMs"];
+
 /** @throws WalraftError invalid_argument */
 export function toJobInput(name: string, data: unknown, options: JobOptions): object {
-  rejectUnknown("jobs.add", options, ["priority", "delayMs", "runAt", "retries", "unique"]);
+  rejectUnknown("jobs.add", options, ["priority", "delayMs", "runAt", "retries", "unique"], SHARED);
   const { priority, delayMs, runAt, retries, unique } = options;
   if (runAt instanceof Date && Number.isNaN(runAt.getTime())) {
     throw invalidArgument(
@@ -17,6 +20,6 @@ export function toJobInput(name: string, data: unknown, options: JobOptions): ob
 
 /** @throws WalraftError invalid_argument */
 export function toCacheInput(key: string, value: unknown, options: { readonly ttlMs?: number }): object {
-  rejectUnknown("cache.set", options, ["ttlMs"]);
+  rejectUnknown("cache.set", options, ["ttlMs"], SHARED);
   return { key, value, ttl_ms: options.ttlMs };
 }

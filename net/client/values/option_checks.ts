@@ -11,14 +11,19 @@ const ON_BY_DEFAULT = /^(?:idempotencyKeys?|discover|foreignKeys)$/;
  * @param call names the method in errors
  * @throws WalraftError invalid_argument
  */
-export function rejectUnknown(call: string, options: unknown, known: readonly string[]): void {
+export function rejectUnknown(
+  call: string,
+  options: unknown,
+  known: readonly string[],
+  ignored: readonly string[] = [],
+): void {
   if (typeof options !== "object" || options === null || options instanceof Date) {
     throw invalidArgument(
       `Cannot call ${call}: its options must be an object with any of: ${known.join(", ")}`,
     );
   }
   for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || known.includes(name)) continue;
+    if (value === undefined || known.includes(name) || ignored.includes(name)) continue;
     const shown = JSON.stringify(name.slice(0, FIELD_LENGTH_MAX));
     throw invalidArgument(`Cannot call ${call}: unknown option ${shown}; ${suggestName(name, known)}`);
   }

@@ -88,8 +88,11 @@ function packObject(value: object, at: Position): unknown {
   // A plain object would lose a property called "__proto__".
   const packed = Object.create(null) as JsonFields;
   for (const name of Object.keys(value)) {
+    const property = (value as JsonFields)[name];
+    // A class's bound methods are own properties, but they are not its data.
+    if (isInstance && typeof property === "function") continue;
     at.keys.push(name);
-    const field = packAt((value as JsonFields)[name], at);
+    const field = packAt(property, at);
     at.keys.pop();
     if (field !== undefined) packed[name] = field;
   }

@@ -105,3 +105,11 @@ Deno.test("pack() accepts class instances, toJSON, undefined properties and shar
   const value = [point, point, new URL("http://a/"), error, undefined, { int64: "5", other: undefined }];
   assert.deepEqual(overTheWire(value), [{ x: 1 }, { x: 1 }, "http://a/", "failed", null, { int64: "5" }]);
 });
+
+Deno.test("the bound methods of an instance are omitted", () => {
+  class Order {
+    id = 7;
+    describe = () => `order ${this.id}`;
+  }
+  assert.equal(JSON.stringify(pack(new Order())), '{"id":7}');
+});

@@ -50,6 +50,7 @@ export const DATES = SHAPE.date | SHAPE.dayFirst | SHAPE.monthFirst | SHAPE.dayO
   SHAPE.version;
 
 const INT64_MAX = "9223372036854775807";
+const INT64_MIN = "-9223372036854775808";
 /** All integers with so many digits are exact in a REAL. */
 const EXACT_DIGITS = 15;
 /** A REAL tells apart so many digits; more of them would be lost. */
@@ -84,6 +85,7 @@ function numberShape(text: string): number {
     const digits = text.replace("-", "");
     // Zeros in front belong to a code.
     if (digits.startsWith("0")) return SHAPE.text;
+    if (text === INT64_MIN) return SHAPE.long;
     if (digits.length < INT64_MAX.length || (digits.length === INT64_MAX.length && digits <= INT64_MAX)) {
       return Number.isSafeInteger(Number(text)) ? SHAPE.integer : SHAPE.long;
     }

@@ -121,3 +121,9 @@ Deno.test("the table's columns decide the header and the delimiter", async () =>
   assert.equal((await load("(id, v)", "id,v\r\n1,a\r\n,\r\n")).values, "'a'");
   assert.equal((await load("(v)", "[]")).values, "");
 });
+
+Deno.test("an INTEGER column takes the whole 64-bit range", async () => {
+  const limits = ["-9223372036854775808", "9223372036854775807"];
+  assert.equal((await cells("INTEGER", limits)).values, limits.join(" "));
+  await assert.rejects(cells("INTEGER", ["9223372036854775808"]), /holds numbers/);
+});

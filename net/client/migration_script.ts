@@ -69,7 +69,9 @@ function forwardSection(script: string): string[] {
     else if (ambiguousLine === undefined) statements.push(text);
     else throw ambiguousHeading(ambiguousLine);
   };
-  for (const [i, line] of script.split("\n").entries()) {
+  for (const [i, wholeLine] of script.split("\n").entries()) {
+    const [code, line] = splitTrailingMarker(wholeLine);
+    for (const { text } of scanner.push(code)) keep(text);
     const comment = commentOf(line, scanner.open);
     const toolMarker = TOOL_MARKERS.find(([pattern]) => pattern.test(comment))?.[1];
     // Headings count only between statements: inside CREATE TABLE, `-- down` may describe a column.
@@ -89,6 +91,15 @@ function forwardSection(script: string): string[] {
   keep(scanner.finish().last?.text);
   if (statements.length > 0 || hasUpMarker || !hasSkipped) return statements;
   throw new MigrationScriptError("it has only a down section; remove the marker to run these statements");
+}
+
+/** Splits `CREATE TABLE a (id); -- migrate:down` after the semicolon. Other lines have an empty first part. */
+function splitTrailingMarker(line: string): readonly [string, string] {
+  const end = line.lastIndexOf(";") + 1;
+  const [, comment = ""] = /^\s*--\s*(.*)/.exec(line.slice(end)) ?? [];
+  const isTrailing = !line.trimStart().startsWith("--") &&
+    TOOL_MARKERS.some(([pattern]) => pattern.test(comment));
+  return isTrailing ? [line.slice(0, end), line.slice(end)] : ["", line];
 }
 
 /** @returns an empty string unless the whole line is a comment */
@@ -112,7 +123,8 @@ function headingMarker(comment: string, style: Style): Marker | undefined {
   if (annotated === "up") return "up";
   if (style === "none") return bare ?? (/^down\s+migration\b/i.test(title) ? "undo" : undefined);
   // The npm package sqlite ends the up section at any comment that starts with "down".
-  return annotated !== undefined ? "down" : /^down\s/i.test(title) ? "undo" : undefined;
+  if (bare !== undefined || annotated === "down") return "down";
+  return annotated ?? (/^down\s/i.test(title) ? "undo" : undefined);
 }
 
 function headingOf(title: string): Marker | undefined {

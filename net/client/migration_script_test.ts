@@ -22,6 +22,8 @@ Deno.test("forwardStatements() skips the undo section of each tool's format", ()
   for (const [up, down] of markers) {
     deepEqual(forwardStatements([`${up}\n${CREATE};\n\n${down}\n${DROP};\n`]), [CREATE], down);
   }
+  deepEqual(forwardStatements([`${CREATE}; -- migrate:down\n${DROP};`]), [CREATE]);
+  deepEqual(forwardStatements(["SELECT '; -- migrate:down\n'"]), ["SELECT '; -- migrate:down\n'"]);
   deepEqual(forwardStatements([`-- Down\n${DROP};\n-- Up\n${CREATE}`]), [CREATE]);
   deepEqual(
     forwardStatements([`-- migrate:up\n${CREATE}\n-- migrate:down\n${DROP}\n-- migrate:up\nSELECT 1`]),
@@ -71,6 +73,10 @@ Deno.test("forwardStatements() rejects scripts whose meaning is unclear", () => 
   ) {
     throws(() => forwardStatements([`${up}\n${CREATE};\n${down}\n${DROP};`]), /comment on line 3 may start/);
   }
+  throws(
+    () => forwardStatements([`-- Upgrade\n${CREATE};\n-- Reverse (lookup table)\n${CREATE};`]),
+    /line 3/,
+  );
   throws(() => forwardStatements([`-- Down\n${DROP};`]), /only a down section/);
   throws(() => forwardStatements([`BEGIN; ${CREATE}; ROLLBACK;`]), /contains ROLLBACK/);
   throws(() => forwardStatements([`BEGIN; ${CREATE};`]), /BEGIN but no COMMIT/);

@@ -2,11 +2,17 @@ import { NodeError } from "../../core/base/errors.ts";
 import { textWithoutValues } from "../../core/sql/text_without_values.ts";
 import { someToken } from "./sql_text.ts";
 
-/** The first of them behind the tables of a WITH says what the statement does. SQLite takes none of them for a name. */
+/**
+ * The first of these keywords after a WITH clause determines the statement type. SQLite never parses them as
+ * names.
+ */
 const MAIN_WORD = /^(?:SELECT|VALUES|INSERT|UPDATE|DELETE)$/i;
 const CHANGES = /^(?:UPDATE|DELETE)$/i;
 
-/** An UPDATE or DELETE whose own part of the text has no WHERE: it means every row. Texts in parentheses belong to others. */
+/**
+ * Whether the statement is an UPDATE or DELETE with no top-level WHERE clause. A WHERE in parentheses does
+ * not count.
+ */
 export function meansEveryRow(sql: string): boolean {
   let depth = 0;
   let isFirst = true;
@@ -26,9 +32,10 @@ export function meansEveryRow(sql: string): boolean {
 }
 
 /**
- * What `guard` asks for. Statements in triggers and procedures are not looked at: their authors have chosen them, not the caller.
+ * Enforces the `guard` option. Statements in triggers and procedures are not checked, because the caller did
+ * not write them.
  *
- * @throws NodeError statement_refused, naming the first UPDATE or DELETE that means every row
+ * @throws NodeError statement_refused, naming the first UPDATE or DELETE that would change every row
  */
 export function mustHaveWhere(statements: readonly { readonly sql: string }[]): void {
   const index = statements.findIndex(({ sql }) => meansEveryRow(sql));

@@ -54,7 +54,7 @@ Deno.test("mustHaveWhere names the statement and the way out, and none of its va
   mustHaveWhere(statements.slice(0, 1));
 });
 
-/** SQLite runs them all: what leaves a row alone had a condition, and what changes each row had none that counts. */
+/** SQLite is the oracle: a statement has no effective WHERE clause exactly if it changes every row. */
 Deno.test("meansEveryRow agrees with what SQLite does to a table, for drawn statements", () => {
   const random = new SeededRandom(7);
   const pick = <T>(items: readonly T[]): T => random.pick(items);

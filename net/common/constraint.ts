@@ -2,24 +2,25 @@ import type { ErrorDetails } from "../../core/base/errors.ts";
 
 type Constraint = NonNullable<ErrorDetails["constraint"]>;
 
-/** By SQLite's extended result codes (https://sqlite.org/rescode.html). */
+/** Constraint kinds by SQLite extended result code (https://sqlite.org/rescode.html). */
 const KINDS: Readonly<Record<number, Constraint["kind"]>> = {
   275: "check",
   787: "foreign_key",
   1299: "not_null",
-  // A primary key, any other key, and a rowid.
+  // Primary key, unique index and rowid.
   1555: "unique",
   2067: "unique",
   2579: "unique",
   3091: "datatype",
 };
-/** Behind these words SQLite names columns, or the CHECK. */
+/** Captures the column list or CHECK name in a SQLite error message. */
 const NAMES =
   /(?:(?:UNIQUE|NOT NULL|CHECK) constraint failed: |^.*cannot store \w+ value in \w+ column )(.*)$/s;
 
 /**
- * What a statement has violated, as SQLite words it. Read from the message, because errors between members have no place for it.
- * Undefined for what is no constraint of a table, such as RAISE in a trigger. SQLite names no columns of a foreign key.
+ * Returns the constraint that a statement violated. It is parsed from SQLite's message because errors sent
+ * between nodes have no field for it. Returns undefined if the cause is not a table constraint, such as RAISE
+ * in a trigger. SQLite does not report the columns of a foreign key.
  */
 export function constraintOf(sqliteCode: number | undefined, message: string): Constraint | undefined {
   const kind = KINDS[sqliteCode ?? 0];
@@ -27,12 +28,12 @@ export function constraintOf(sqliteCode: number | undefined, message: string): C
   if (kind === "foreign_key") return { kind, columns: [] };
   const named = NAMES.exec(message)?.[1];
   if (named === undefined) return undefined;
-  // An index on expressions has a name instead.
+  // For an expression index, SQLite reports the index name instead of columns.
   const name = kind === "check" ? named : /^index '(.*)'$/s.exec(named)?.[1];
   return name === undefined ? { kind, columns: columnsOf(named) } : { kind, columns: [], name };
 }
 
-/** `table.a, table.b`: the name of the table tells where each begins, as a column may have a comma in its name. */
+/** Splits `table.a, table.b` at each table name, because a column name may contain a comma. */
 function columnsOf(list: string): string[] {
   const table = list.slice(0, list.indexOf(".") + 1);
   return list.slice(table.length).split(`, ${table}`).map((column) => `${table}${column}`);

@@ -1,7 +1,10 @@
 import type { ErrorCode, ErrorDetails, NodeError, Retry } from "../../core/base/errors.ts";
 import { constraintOf } from "./constraint.ts";
 
-/** The HTTP status of every code. Only `bad_request` also comes with 417, 431, 501 and 505 (see `net/server/http`). */
+/**
+ * The HTTP status for each error code. `bad_request` may also be sent with 417, 431, 501 or 505 (see
+ * `net/server/http`).
+ */
 export const HTTP_STATUS = {
   bad_request: 400,
   unauthorized: 401,
@@ -50,11 +53,11 @@ export const HTTP_STATUS = {
   internal: 500,
 } as const satisfies Record<ErrorCode, number>;
 
-/** Body of every answer whose status is 400 or more. */
+/** The body of every response with status 400 or above. */
 export interface ErrorBody {
   readonly error: ErrorDetails & {
     readonly code: ErrorCode;
-    /** Text for people: what was attempted, the values, what to do. Not part of the contract. */
+    /** A human-readable description of the failure and how to fix it. The wording may change between versions. */
     readonly message: string;
     readonly retry: Retry;
     readonly may_have_committed: boolean;

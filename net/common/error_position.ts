@@ -1,20 +1,20 @@
 import { isCall } from "../../core/base/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 
-/** To look through a text takes a millisecond for so many characters; nobody reads a longer statement. */
+/** Longer statements are not searched. Searching this many characters takes about a millisecond. */
 const CHARACTERS_MAX = 256 * 1024;
 
 /**
- * The error with the place in the text that was sent, so that an editor can mark it.
+ * Adds the error's offset in the SQL text, so that an editor can highlight it.
  *
- * @param statements those of the request; the error of a batch says which one failed
+ * @param statements the request's statements; a batch error has the index of the one that failed
  */
 export function withPlace(error: unknown, statements: readonly { readonly sql: string }[]): unknown {
   if (!(error instanceof NodeError) || error.code !== "sql_error") return error;
   const { sql_offset: offsetBytes, statement_index: index = 0 } = error.details;
   const sql = statements[index]?.sql;
   if (sql === undefined || sql.length > CHARACTERS_MAX) return error;
-  // The place is in a statement of the procedure, which the message names.
+  // The offset refers to a statement inside the procedure, not to the text that was sent.
   if (isCall(sql)) {
     const { sql_offset: _, ...details } = error.details;
     return new NodeError(error.code, error.message, details, { cause: error });
@@ -24,7 +24,7 @@ export function withPlace(error: unknown, statements: readonly { readonly sql: s
   return new NodeError(error.code, error.message, { ...error.details, offset }, { cause: error });
 }
 
-/** Messages of SQLite that name a piece of the statement. */
+/** SQLite error messages that quote part of the statement. */
 const NAMED = [
   /near "([\s\S]+?)": syntax error/,
   /unrecognized token: "([\s\S]+?)"/,
@@ -36,10 +36,11 @@ const NAMED = [
 ];
 
 /**
- * Where in a statement an error of SQLite is, in characters as JavaScript counts them. SQLite may know the place; else it is where
- * the piece stands that the message names. Undefined when there is none, or several: a wrong one is worse than none. Pure.
+ * Returns the position of a SQLite error in a statement, in UTF-16 code units. If SQLite gave no offset,
+ * searches for the text that the message quotes. Returns undefined unless that text occurs exactly once,
+ * because a wrong position is worse than none.
  *
- * @param offsetBytes place in the UTF-8 text of the statement
+ * @param offsetBytes the offset that SQLite reported, in UTF-8 bytes
  */
 export function errorPlace(sql: string, message: string, offsetBytes?: number): number | undefined {
   if (offsetBytes !== undefined) return toCharacters(sql, offsetBytes);
@@ -58,7 +59,7 @@ function toCharacters(sql: string, offsetBytes: number): number {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes).length;
 }
 
-/** Positions at which the piece stands as a whole word. */
+/** Returns the positions at which `chunk` occurs as a whole word. */
 function findChunks(sql: string, chunk: string): number[] {
   const places: number[] = [];
   const lower = sql.toLowerCase();

@@ -1,12 +1,12 @@
 import { UsageError } from "./usage_error.ts";
 
 export interface HostPort {
-  /** Name or address; an IPv6 address without brackets. */
+  /** A host name or IP address. IPv6 addresses have no brackets. */
   readonly host: string;
   readonly port: number;
 }
 
-/** `HOST:PORT` or `[IPv6]:PORT`. Throws UsageError naming `origin`. */
+/** Parses `HOST:PORT` or `[IPv6]:PORT`. Throws a UsageError that names `origin` if the text is invalid. */
 export function parseHostPort(text: string, origin: string): HostPort {
   const match = /^(?:\[([0-9A-Fa-f:.%]+)\]|([^\s:/@[\]]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
@@ -20,12 +20,15 @@ export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Listens everywhere, so it is no address anyone could connect to. */
+/** Whether the host is a wildcard address, which can be listened on but not connected to. */
 export function isWildcard(host: string): boolean {
   return host === "0.0.0.0" || /^[0:]+$/.test(host);
 }
 
-/** Whether a name or address reaches only this machine. Names other than `localhost` may resolve to anything. */
+/**
+ * Whether a host is a loopback address. Names other than `localhost` do not count, since they may resolve to
+ * anything.
+ */
 export function isLoopback(hostname: string): boolean {
   const name = hostname.toLowerCase().replace(/^\[|\]$/g, "").replace(/^::ffff:/, "");
   if (name === "localhost" || name === "::1") return true;

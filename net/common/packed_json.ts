@@ -20,7 +20,7 @@ const OPAQUE: readonly (readonly [type: abstract new (...args: never) => object,
   [Boolean, "use the primitive value"],
 ];
 
-/** Where `pack` is in a value. */
+/** The position of `pack` within the value, used for error messages and cycle detection. */
 interface Position {
   readonly root: string;
   readonly keys: (string | number)[];
@@ -104,7 +104,10 @@ function kindOf(value: object): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
-/** @returns undefined for an instance whose own properties are its contents */
+/**
+ * Returns advice for an instance that cannot be serialized, or undefined if its own properties hold all of
+ * its data.
+ */
 function adviceFor(value: object, kind: string, prototype: object): string | undefined {
   if (ArrayBuffer.isView(value)) return "use a Uint8Array or an array";
   const known = OPAQUE.find(([type]) => value instanceof type || kind === type.name);
@@ -125,9 +128,10 @@ function unsupported({ root, keys }: Position, what: string, advice: string): Ty
 }
 
 /**
- * Restores a packed value. A malformed tag is an ordinary object, and nesting needs no stack, so no data can make this fail.
+ * Restores a packed value. It never throws: malformed tags are read as ordinary objects, and it does not
+ * recurse.
  *
- * @param json the result of `JSON.parse`; it is changed in place
+ * @param json the result of `JSON.parse`, which is modified in place
  */
 export function unpack(json: unknown): unknown {
   if (typeof json !== "object" || json === null) return json;

@@ -3,39 +3,50 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 
-/** Each allows what the one before it does. `schema` creates, drops and replaces the database itself, too. */
+/**
+ * Permissions in ascending order; each includes the previous ones. `schema` also allows creating, dropping
+ * and replacing the database.
+ */
 export const PERMISSIONS = ["read", "write", "schema"] as const;
 export type Right = typeof PERMISSIONS[number];
 
 export interface Grant {
-  /** A name, or a pattern in which `*` stands for any text. */
+  /** A database name, or a pattern in which `*` matches any text. */
   readonly database: string;
-  /** `call` runs procedures and does nothing else, whatever they do. Older versions take it for no right at all. */
+  /**
+   * `call` allows running procedures, including those that write, and nothing else. Older versions treat it
+   * as no permission.
+   */
   readonly right: Right | "call";
-  /** Those whose procedures it may call; undefined: all modules of users. Only with `call`. */
+  /** The modules that a `call` grant covers. Defaults to all user modules. */
   readonly modules?: readonly string[] | undefined;
 }
 
 /**
- * - `admin` may do everything.
- * - `monitor` sees the state of the cluster and the names and sizes of databases, nothing in them.
- * - `client` may do what its grants say.
+ * An `admin` can do everything. A `monitor` can see cluster status and database names and sizes, but no data.
+ * A `client` can do what its grants allow.
  */
 export type Role = "admin" | "monitor" | "client";
 
-/** A client and its rights. Plain data, so that it can travel with a message that another member answers. */
+/** A client and its permissions. It is plain data so that it can be forwarded to another node with a request. */
 export interface Principal {
-  /** Id of its token; undefined for a signed one, which nobody keeps. */
+  /** The token's ID. Undefined for signed tokens, which are not stored. */
   readonly id: string | undefined;
   readonly role: Role;
   readonly grants: readonly Grant[];
-  /** Wall clock; undefined: it stays valid. */
+  /** The wall-clock expiry time, or undefined if the token never expires. */
   readonly expiresMs?: Milliseconds | undefined;
-  /** When its token was created. It cannot read databases that were dropped before; if undefined, no dropped database at all. */
+  /**
+   * When the token was created. It cannot read databases dropped before then. If undefined, it cannot read
+   * any dropped database.
+   */
   readonly createdMs?: Milliseconds | undefined;
 }
 
-/** The client that has the token of `--token`, and everybody where there is none. No other token has this id. */
+/**
+ * The principal for the `--token` token, and for every client when authentication is off. No other token has
+ * this ID.
+ */
 export const ADMIN: Principal = { id: "admin", role: "admin", grants: [] };
 
 export function may({ role, grants }: Principal, right: Right, database: string): boolean {
@@ -45,12 +56,12 @@ export function may({ role, grants }: Principal, right: Right, database: string)
   return grants.some((grant) => rankOf(grant) >= needed && matches(grant.database, database));
 }
 
-/** Place of its right in `RIGHTS`; -1 for `call`. */
+/** Returns the index of the grant's permission in `PERMISSIONS`, or -1 for `call`. */
 export function rankOf({ right }: Pick<Grant, "right">): number {
   return (PERMISSIONS as readonly string[]).indexOf(right);
 }
 
-/** Whether the principal may run the procedures of a module, those that write too. */
+/** Whether the principal may run a module's procedures, including those that write. */
 export function mayCall(principal: Principal, module: string, database: string): boolean {
   const needed = BUILT_IN_PERMISSIONS.get(module);
   if (may(principal, needed ?? "write", database)) return true;
@@ -58,7 +69,7 @@ export function mayCall(principal: Principal, module: string, database: string):
     callsOf(principal, database).some(({ modules }) => modules?.includes(module) ?? needed === undefined);
 }
 
-/** Whether it may run procedures of some module without a further right. */
+/** Whether the principal has a `call` grant for the database. */
 export function mayCallSome(principal: Principal, database: string): boolean {
   return callsOf(principal, database).length > 0;
 }
@@ -68,7 +79,7 @@ function callsOf({ grants }: Principal, database: string): readonly Grant[] {
   return grants.filter((grant) => grant.right === "call" && matches(grant.database, database));
 }
 
-/** @throws NodeError forbidden; whether there is such a database is not said */
+/** @throws NodeError forbidden, which does not reveal whether the database exists */
 export function requirePermission(principal: Principal, right: Right, database: string): void {
   if (may(principal, right, database)) return;
   throw forbidden(`${WORDS[right]} database ${database}`, `the right to ${right}`);
@@ -84,7 +95,10 @@ const WORDS: Readonly<Record<Right, string>> = {
   schema: "create, drop or change the schema of",
 };
 
-/** Without a regular expression: a pattern comes from a token, and some take forever. */
+/**
+ * Matches a `*` pattern without a regular expression, because a pattern from a token could cause catastrophic
+ * backtracking.
+ */
 function matches(pattern: string, name: string): boolean {
   const [first = "", ...others] = pattern.split("*");
   const last = others.pop();

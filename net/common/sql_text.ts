@@ -1,16 +1,20 @@
 import { LIMITS } from "../../core/base/limits.ts";
 
 /**
- * Cuts SQL text into statements without understanding more than it must: where each ends, what it begins with, and how many
- * parameters it has. What it gets wrong costs a better error, never a wrong result: SQLite compiles every statement itself, and
- * refuses to write through a query.
+ * Splits SQL text into statements, finding only where each ends, its type and its parameter count. A mistake
+ * here can produce a worse error message but never a wrong result, because SQLite compiles every statement
+ * itself and rejects writes in a query.
  */
 
 /**
- * - `read`: a query, unless SQLite says that it writes.
+ * The type of a statement.
+ *
+ * - `read`: a query, unless SQLite reports that it writes.
  * - `call`: `CALL module.procedure(…)`. Only the module knows whether it writes.
- * - `write`: everything else that is not listed; it may return rows as well.
- * - `begin`: a deferred transaction; `begin_immediate` takes the writer at once; `begin_read_only`, which libSQL's clients say, never.
+ * - `write`: any statement not listed here. It may also return rows.
+ * - `begin`: starts a deferred transaction.
+ * - `begin_immediate`: takes the write lock immediately.
+ * - `begin_read_only`: sent by libSQL clients; never takes the write lock.
  * - `savepoint`: SAVEPOINT, RELEASE and ROLLBACK TO.
  */
 export type StatementKind =
@@ -25,20 +29,20 @@ export type StatementKind =
   | "savepoint";
 
 export interface StatementText {
-  /** Without the comments before it and without the semicolon behind it. */
+  /** The statement, without leading comments or the trailing semicolon. */
   readonly text: string;
   readonly kind: StatementKind;
-  /** First word in capitals, such as `INSERT`; empty when the statement begins with something else. */
+  /** The first word in uppercase, such as `INSERT`. Empty if the statement does not start with a word. */
   readonly keyword: string;
-  /** The number of the last parameter: values are bound by position. */
+  /** The highest parameter number, since values are bound by position. */
   readonly parameterCount: number;
-  /** Line the statement begins on, from 1. */
+  /** The 1-based line on which the statement starts. */
   readonly line: number;
-  /** Position in the whole text, in UTF-16 units, behind the semicolon. */
+  /** The offset just after the semicolon in the whole input, in UTF-16 code units. */
   readonly end: number;
 }
 
-/** Part of SQL that a text leaves open at its end. */
+/** The SQL construct that is still unterminated at the end of the input. */
 export type OpenPart = "nothing" | "statement" | "string" | "comment" | "trigger";
 
 export class StatementTooLongError extends Error {
@@ -47,12 +51,12 @@ export class StatementTooLongError extends Error {
 
 type TokenKind = "gap" | "word" | "variable" | "semicolon" | "parenthesis" | "opening" | "other";
 
-/** More text can make these longer, or a comment of a "-". */
+/** Token kinds that the next chunk could extend. For example, "-" could become the start of a comment. */
 const GROWING: ReadonlySet<TokenKind> = new Set(["word", "variable", "other"]);
 
 interface TokenStart {
   readonly kind: TokenKind;
-  /** Whether a character, by its code, goes on with the token. */
+  /** Whether the character with this code continues the token. */
   readonly takes?: (code: number) => boolean;
 }
 
@@ -66,7 +70,7 @@ const isWordPart = (code: number): boolean => code >= 0x80 || WORD_PARTS[code] =
 
 const GAP: TokenStart = { kind: "gap", takes: isSpace };
 const WORD: TokenStart = { kind: "word", takes: isWordPart };
-/** By the code of the first character. */
+/** Token types, indexed by the ASCII code of the first character. */
 const STARTS: readonly TokenStart[] = Array.from({ length: 0x80 }, (_, code) => {
   const character = String.fromCharCode(code);
   if (isSpace(code)) return GAP;
@@ -79,7 +83,10 @@ const STARTS: readonly TokenStart[] = Array.from({ length: 0x80 }, (_, code) => 
   return { kind: /[()]/.test(character) ? "parenthesis" : "other" };
 });
 
-/** Closing characters by their opening. A quote written twice inside a string ends one string and begins the next, which is as good. */
+/**
+ * Maps each opening delimiter to its closing one. A doubled quote is scanned as two adjacent strings, which
+ * has the same effect.
+ */
 export const CLOSINGS: Readonly<Record<string, string>> = {
   "'": "'",
   '"': '"',
@@ -95,37 +102,40 @@ const MINUS = 0x2d;
 const SLASH = 0x2f;
 const QUESTION_MARK = 0x3f;
 
-/** Longest statement that is kept while its end has not arrived, in UTF-16 units. */
+/** The maximum length of an unterminated statement, in UTF-16 code units. */
 const CHARACTERS_MAX = 64 * 1024 * 1024;
 
-/** Takes SQL text in pieces of any size and gives its statements as soon as their semicolon has arrived. */
+/** Accepts SQL text in chunks of any size and returns each statement as soon as its semicolon arrives. */
 export class StatementScanner {
   readonly #charactersMax: number;
-  /** Beginning of the statement under way, as far as it was read before: to look at it again with each piece would take forever. */
+  /**
+   * The chunks of the current statement that were already scanned. Joining them on every push would take
+   * quadratic time.
+   */
   #kept: string[] = [];
   #keptLength = 0;
-  /** Line on which `#kept` begins. */
+  /** The line on which `#kept` starts. */
   #keptLine = 1;
-  /** Text from the statement under way on, or from behind `#kept`. */
+  /** The buffered input that has been neither dropped nor moved to `#kept`. */
   #text = "";
-  /** UTF-16 units before `#text`. */
+  /** The number of UTF-16 code units of input before `#text`. */
   #dropped = 0;
-  /** Start of the token that is read next. */
+  /** The offset of the next token in `#text`. */
   #position = 0;
-  /** Ends the string, quoted name or comment under way. */
+  /** The delimiter that will close the current string, quoted name or comment. */
   #closing: string | undefined;
   #draft = new Draft();
   #line = 1;
-  /** `#line` is the line of this position. */
+  /** The offset in `#text` up to which `#line` has been counted. */
   #linePosition = 0;
 
-  /** @param text what is there already */
+  /** @param text the initial input */
   constructor(text = "", charactersMax: number = CHARACTERS_MAX) {
     this.#text = text;
     this.#charactersMax = charactersMax;
   }
 
-  /** Part of SQL that the next piece goes on with. */
+  /** The unterminated construct that the next chunk will continue. */
   get open(): OpenPart {
     if (this.#closing === "*/") return "comment";
     if (this.#closing !== undefined && this.#closing !== "\n") return "string";
@@ -133,7 +143,10 @@ export class StatementScanner {
     return this.#draft.start === undefined ? "nothing" : "statement";
   }
 
-  /** Throws StatementTooLongError when a statement does not end. */
+  /**
+   * Returns the statements that this chunk completes. Throws StatementTooLongError if an unterminated one
+   * exceeds the limit.
+   */
   push(chunk: string): StatementText[] {
     this.#text += chunk;
     const statements: StatementText[] = [];
@@ -142,7 +155,10 @@ export class StatementScanner {
     return statements;
   }
 
-  /** Gives the statement behind the last semicolon, and what it leaves open. The scanner is empty afterwards. */
+  /**
+   * Returns the statement after the last semicolon and any construct that it leaves open, then resets the
+   * scanner.
+   */
   finish(): { readonly last: StatementText | undefined; readonly open: Exclude<OpenPart, "statement"> } {
     this.next(true);
     const { open } = this;
@@ -151,7 +167,7 @@ export class StatementScanner {
     return { last, open: open === "statement" ? "nothing" : open };
   }
 
-  /** Forgets the statement under way. */
+  /** Discards the current statement. */
   clear(): void {
     this.#takeKept();
     this.#dropTo(this.#text.length);
@@ -160,9 +176,9 @@ export class StatementScanner {
   }
 
   /**
-   * The next statement that ends with a semicolon; looks at nothing behind it.
+   * Returns the next statement that ends with a semicolon, without scanning past it.
    *
-   * @param isFinal no more text comes
+   * @param isFinal whether the input is complete
    */
   next(isFinal: boolean): StatementText | undefined {
     while (this.#position < this.#text.length) {
@@ -190,13 +206,13 @@ export class StatementScanner {
     return undefined;
   }
 
-  /** The text behind the last semicolon. */
+  /** Returns the statement after the last semicolon. */
   rest(): StatementText | undefined {
     this.#position = this.#text.length;
     return this.#cut(this.#position);
   }
 
-  /** @returns whether the end of the string or comment is there */
+  /** @returns whether the closing delimiter was found */
   #skipTo(closing: string): boolean {
     const end = this.#text.indexOf(closing, this.#position);
     if (end < 0) {
@@ -208,7 +224,7 @@ export class StatementScanner {
     return true;
   }
 
-  /** Undefined when there were only semicolons and comments. */
+  /** Ends the current statement. Returns undefined if it had only semicolons and comments. */
   #cut(end: number): StatementText | undefined {
     const draft = this.#draft;
     this.#draft = new Draft();
@@ -261,7 +277,7 @@ export class StatementScanner {
   }
 }
 
-/** The statements of a text, in order; empty ones are left out. Nothing is looked at before it is asked for. */
+/** Lazily yields the nonempty statements in `sql`. */
 export function* statementsOf(sql: string): Generator<StatementText, undefined> {
   const scanner = new StatementScanner(sql);
   for (let next = scanner.next(true); next !== undefined; next = scanner.next(true)) yield next;
@@ -269,7 +285,7 @@ export function* statementsOf(sql: string): Generator<StatementText, undefined> 
   if (last !== undefined) yield last;
 }
 
-/** The first token in capitals; empty for a text without a statement. Looks at nothing behind it, however long the text is. */
+/** Returns the first token in uppercase, or "" if there is no statement. The rest of the text is not scanned. */
 export function keywordOf(sql: string): string {
   for (let position = 0; position < sql.length;) {
     const [kind, end] = tokenAt(sql, position);
@@ -283,7 +299,7 @@ export function keywordOf(sql: string): string {
   return "";
 }
 
-/** Whether one of the functions is called: their names, in small letters. Texts and comments that look like a call are none. */
+/** Whether `sql` calls any of `functions`, whose names must be lowercase. Strings and comments are ignored. */
 export function callsOneOf(functions: ReadonlySet<string>, sql: string): boolean {
   let name = "";
   return someToken(sql, (token, kind) => {
@@ -294,8 +310,8 @@ export function callsOneOf(functions: ReadonlySet<string>, sql: string): boolean
 }
 
 /**
- * Whether a token is what `isWanted` looks for; nothing behind it is read. Blanks and comments are none, and what stands in quotes is
- * one: a `name`, or a `text`, both without their quotes.
+ * Whether any token satisfies `isWanted`, stopping at the first match. Whitespace and comments are skipped.
+ * Quoted names and strings are passed without their quotes, as kinds `name` and `text`.
  */
 export function someToken(
   sql: string,
@@ -319,7 +335,10 @@ export function someToken(
   return false;
 }
 
-/** One look at each character: texts of many MiB are cut on the thread that sends heartbeats. */
+/**
+ * Returns a token's kind and end. Reads each character once, because multi-MiB inputs are split on the thread
+ * that sends heartbeats.
+ */
 function tokenAt(text: string, start: number): readonly [TokenKind, number] {
   const code = text.charCodeAt(start);
   const { kind, takes } = STARTS[code] ?? (isSpace(code) ? GAP : WORD);
@@ -330,7 +349,7 @@ function tokenAt(text: string, start: number): readonly [TokenKind, number] {
     return isComment ? ["opening", end + 1] : [kind, end];
   }
   while (end < text.length && takes(text.charCodeAt(end))) end += 1;
-  // Such as the "$" of a text that is no SQL.
+  // A prefix such as "$" with no name after it is not a variable.
   const isAlone = kind === "variable" && end === start + 1 && code !== QUESTION_MARK;
   return [isAlone ? "other" : kind, end];
 }
@@ -343,17 +362,17 @@ const MAIN_WORDS: ReadonlySet<string> = new Set([
   "UPDATE",
   "DELETE",
 ]);
-/** Words that decide what a statement is stand at its beginning. */
+/** The number of leading words needed to classify a statement. */
 const WORDS_KEPT = 8;
 
-/** Facts about a statement, gathered while its tokens pass by. */
+/** Collects information about a statement as its tokens are scanned. */
 class Draft {
-  /** Position of its first token; undefined while there are only comments. */
+  /** The offset of the first token. Undefined while only comments have been seen. */
   start: number | undefined;
   keyword = "";
   parameterCount = 0;
   readonly #words: string[] = [];
-  /** In a statement that begins with WITH, the first word outside of parentheses that can follow the tables. */
+  /** The first of `MAIN_WORDS` outside parentheses, which gives the type of a WITH statement. */
   #mainWord: string | undefined;
   #depth = 0;
   #isTrigger = false;
@@ -366,7 +385,10 @@ class Draft {
     return this.#hasBody && !(this.#last === "END" && this.#beforeLast === ";");
   }
 
-  /** A trigger has semicolons inside; it ends with `; END ;`, which a CASE … END inside cannot look like. */
+  /**
+   * Whether a semicolon would end the statement. A trigger body ends only at `; END ;`, which CASE … END
+   * cannot produce.
+   */
   get isWhole(): boolean {
     return !this.isInTriggerBody;
   }
@@ -375,7 +397,7 @@ class Draft {
     return kindOf(this.keyword, this.#words, this.#mainWord);
   }
 
-  /** Most tokens of a long statement, and the semicolons before it. */
+  /** Whether a token can be skipped. This covers leading semicolons and most tokens of a long statement. */
   passesOver(kind: TokenKind): boolean {
     return this.start === undefined ? kind === "semicolon" : kind === "other" && !this.#isTrigger;
   }
@@ -393,7 +415,7 @@ class Draft {
     this.#last = word;
   }
 
-  /** Behind the first words only `MAIN_WORDS` and END do. */
+  /** After the leading words, only `MAIN_WORDS` and END matter, so other lengths need not be uppercased. */
   #mayMatter({ length }: string): boolean {
     return this.#words.length < WORDS_KEPT || (length >= 3 && length <= 7);
   }
@@ -407,9 +429,9 @@ class Draft {
     if (this.#depth === 0 && MAIN_WORDS.has(word)) this.#mainWord ??= word;
   }
 
-  /** The numbering of https://www.sqlite.org/lang_expr.html#varparam. */
+  /** Numbers a parameter as described in https://www.sqlite.org/lang_expr.html#varparam. */
   #number(text: string): void {
-    // SQLite refuses the statement.
+    // Stop counting, since SQLite will reject the statement anyway.
     if (this.parameterCount > LIMITS.parametersPerStatementMax) return;
     if (text === "?") {
       this.parameterCount += 1;
@@ -429,7 +451,7 @@ function kindOf(keyword: string, words: readonly string[], mainWord: string | un
     case "SELECT":
     case "VALUES":
     case "EXPLAIN":
-    // SQLite tells the PRAGMAs that write from the others.
+    // SQLite itself detects the PRAGMAs that write.
     case "PRAGMA":
       return "read";
     case "WITH":

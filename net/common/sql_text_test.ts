@@ -123,7 +123,7 @@ Deno.test("statementsOf() agrees with SQLite about where statements of random te
       const sql = chunks.join("");
       for (const { text } of statementsOf(sql)) {
         try {
-          // Native SQLite compiles the first statement only, and says nothing about a text without one.
+          // Native SQLite compiles only the first statement and reports no error for empty input.
           db.prepare(text);
         } catch (error) {
           if (
@@ -142,7 +142,7 @@ Deno.test("statementsOf() agrees with SQLite about where statements of random te
   db.close();
 });
 
-/** A script that arrives in one piece. */
+/** Scans a script that arrives as a single chunk. */
 function scan(script: string): { statements: StatementText[]; open: OpenPart } {
   const scanner = new StatementScanner();
   const statements = scanner.push(script);
@@ -256,7 +256,10 @@ function dump(db: DatabaseSync): unknown {
   ];
 }
 
-/** Runs what SQLite accepts, so that BEGIN in a transaction does not end the comparison. */
+/**
+ * Runs each statement and ignores transaction errors, such as a nested BEGIN, so that the comparison can
+ * continue.
+ */
 function tryEach(db: DatabaseSync, statements: readonly string[]): void {
   for (const statement of statements) {
     try {
@@ -334,6 +337,6 @@ Deno.test("StatementScanner reads a long statement once, however many pieces it 
   for (let i = 0; i < count; i++) scanner.push(row);
   const [statement] = scanner.push("(2, '');");
   strictEqual(statement?.text.length, 21 + count * row.length + 7);
-  // It took minutes when each piece was joined to what was there.
+  // A quadratic implementation takes minutes.
   assert.ok(performance.now() - startMs < 10_000);
 });

@@ -1,24 +1,24 @@
-/** Texts on a terminal: widths, columns, and no control characters. Pure. */
+/** Formats text for a terminal: measures widths, aligns columns and escapes control characters. */
 
-/** A cell of a table is cut here when no terminal says how much room there is. */
+/** Table cells are truncated at this width, even if the terminal width is unknown. */
 export const CELL_WIDTH_MAX = 200;
-/** No column of a table gets narrower than this to make room for others. */
+/** Columns are never shrunk below this width to fit the terminal. */
 const CELL_WIDTH_MIN = 8;
 
-/** Made at its first use: that takes 20 ms, and every executor loads this file. */
+/** Created lazily, because that takes 20 ms and every executor loads this file. */
 let segmenter: Intl.Segmenter | undefined;
 const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Extended_Pictographic}/u;
 const CONTROL = /\p{Cc}/gu;
 const PLAIN = /^[\u0020-\u007e]*$/;
 
-/** The characters of a text, as people count them. */
+/** Splits text into user-perceived characters (grapheme clusters). */
 function segmentsOf(text: string): Intl.Segments {
   segmenter ??= new Intl.Segmenter();
   return segmenter.segment(text);
 }
 
-/** Columns a text takes on a terminal. */
+/** Returns the number of terminal columns that the text occupies. */
 export function displayWidth(text: string): number {
   if (PLAIN.test(text)) return text.length;
   let width = 0;
@@ -31,12 +31,12 @@ function toSign(control: string): string {
   return code < 0x20 ? String.fromCharCode(0x2400 + code) : code === 0x7f ? "\u2421" : "\ufffd";
 }
 
-/** Control characters as visible signs: data must not move the cursor or colour the terminal. */
+/** Replaces control characters with visible symbols, so that data cannot move the cursor or change colors. */
 export function visible(text: string): string {
   return text.replace(CONTROL, toSign);
 }
 
-/** The same for text of several lines: line feeds and tabs stay. */
+/** Like `visible`, but keeps line feeds and tabs. */
 export function visibleLines(text: string): string {
   return text.replace(CONTROL, (control) => control === "\n" || control === "\t" ? control : toSign(control));
 }
@@ -59,7 +59,7 @@ export function pad(text: string, width: number, right: boolean): string {
   return right ? space + text : text + space;
 }
 
-/** Takes width from the widest columns until all fit. */
+/** Shrinks the widest columns until the table fits. */
 function fitWidths(widths: readonly number[], columns: number | undefined): number[] {
   const fitted = widths.map((width) => Math.min(width, CELL_WIDTH_MAX));
   if (columns === undefined) return fitted;
@@ -79,7 +79,10 @@ function fitWidths(widths: readonly number[], columns: number | undefined): numb
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
-/** Cells of equal width in each column, where `right` says so aligned to the right. `fixed` widths count where they are not 0. */
+/**
+ * Pads or truncates cells to their column's width. `right` selects right-aligned columns. A nonzero `fixed`
+ * width overrides the computed one, and a negative one aligns right.
+ */
 export function alignCells(
   rows: readonly (readonly string[])[],
   right: readonly boolean[],
@@ -98,7 +101,7 @@ export function alignCells(
   return { cells, widths };
 }
 
-/** Texts in columns, where `right` says so aligned to the right. */
+/** Formats rows as a table with aligned columns. See `alignCells` for the options. */
 export function alignTable(
   header: readonly string[] | undefined,
   rows: readonly (readonly string[])[],
@@ -117,7 +120,7 @@ export function alignTable(
   return lines.map((line) => `${line}\n`).join("");
 }
 
-/** `1.5 MiB`; bytes below 1 KiB as they are. */
+/** Formats a size, such as `512 B` or `1.5 MiB`. */
 export function formatBytes(bytes: number): string {
   const units = ["KiB", "MiB", "GiB", "TiB"];
   if (bytes < 1024) return `${bytes} B`;

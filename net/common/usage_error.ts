@@ -1,4 +1,4 @@
-/** The command line, the environment or the config file is wrong: exit code 2. */
+/** An error in the command line, environment or config file. The process exits with code 2. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }

@@ -1,4 +1,4 @@
-/** Values as text: for people, in SQL and in JSON. Pure. A number is a REAL, a bigint an INTEGER. */
+/** Formats SQL values for display, as SQL literals and as JSON. A number is a REAL and a bigint is an INTEGER. */
 import type { SqlValue } from "../../core/sql/values.ts";
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
@@ -11,7 +11,7 @@ export function toHex(bytes: Uint8Array): string {
   return text;
 }
 
-/** A REAL in the layout of SQLite, with as many digits as tell it from all others. */
+/** Formats a REAL in SQLite's style, with enough digits to round-trip. */
 export function formatReal(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? "Inf" : "-Inf";
   const [digits = "", exponent = ""] = value.toExponential().split("e");
@@ -21,7 +21,7 @@ export function formatReal(value: number): string {
   return `${withPoint(digits)}e${size < 0 ? "-" : "+"}${String(Math.abs(size)).padStart(2, "0")}`;
 }
 
-/** As SQL would write it, but for the quotes of text. */
+/** Formats a value like a SQL literal, except that strings are not quoted. */
 export function formatValue(value: SqlValue): string {
   if (value === null) return "NULL";
   if (typeof value === "number") return formatReal(value);
@@ -31,16 +31,19 @@ export function formatValue(value: SqlValue): string {
 
 export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
-/** A text as a cell, in quotes where it needs them; an empty one has them, since NULL has none. */
+/** Formats a CSV field, quoting it if necessary. An empty string is quoted to distinguish it from NULL. */
 export function csvField(text: string, delimiter = ","): string {
   const isPlain = text !== "" && !/["\r\n]|^\s|\s$/.test(text) && !text.includes(delimiter);
   return isPlain ? text : `"${text.replaceAll('"', '""')}"`;
 }
 
-/** Neither can stand in a script: SQLite ends a statement at NUL, and its shell drops CR before a line feed. */
+/**
+ * Characters that a script cannot contain: SQLite ends a statement at NUL, and its shell drops a CR before a
+ * line feed.
+ */
 const UNSAFE = /[\0\r]/;
 
-/** What SQLite reads as exactly this value. */
+/** Returns a SQL expression that evaluates to exactly this value. */
 export function sqlLiteral(value: SqlValue): string {
   if (typeof value === "string") {
     if (!UNSAFE.test(value)) return `'${value.replaceAll("'", "''")}'`;
@@ -50,7 +53,10 @@ export function sqlLiteral(value: SqlValue): string {
   return formatValue(value);
 }
 
-/** Integers have all their digits; a blob is `{"base64":"…"}`, as in the HTTP API. */
+/**
+ * Formats a value as JSON. Integers keep all their digits, and a blob becomes `{"base64":"…"}` as in the HTTP
+ * API.
+ */
 export function jsonLiteral(value: SqlValue): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (value === null) return "null";

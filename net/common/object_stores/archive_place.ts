@@ -1,14 +1,17 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** Where an archive is. A folder is an absolute path. */
+/** The location of an archive. `folder` is an absolute path. */
 export type ArchivePlace = { readonly folder: string } | { readonly bucket: string; readonly prefix: string };
 
-/** Also `s3:/bucket`: taken for a folder, that slip would keep the archive on the machine that it is to outlive. */
+/**
+ * Also matches the typo `s3:/bucket`. Treating it as a directory would put the archive on the machine that it
+ * must outlive.
+ */
 const LIKE_URL = /^(?:s3:|[a-z][a-z0-9+.-]+:\/)/i;
 const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9._-]+)(?:\/+([^?#%]*?))?\/*$/i;
 
-/** Reads `s3://BUCKET/PREFIX`, `file:///DIR` or a folder. Throws Error for other texts. */
+/** Parses `s3://BUCKET/PREFIX`, `file:///DIR` or a directory path. Throws on anything else. */
 export function archivePlace(url: string): ArchivePlace {
   const rejection = (reason: string) => new Error(`Cannot use "${url}" as an archive: ${reason}`);
   if (/^~(\/|$)/.test(url)) throw rejection("no shell has replaced the ~; write the whole path");

@@ -3,12 +3,15 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 
-/** Another leader may remove a directory and create one with a different spelling. Rereading for every request would be too slow. */
+/**
+ * How long a directory listing is cached. It must expire because another leader may recreate a directory with
+ * different capitalization, but rereading it for every request would be too slow.
+ */
 const LISTING_MS_MAX = 5_000;
 
 /**
- * Maps database names to the top-level directories of an archive. A directory has the plain name, unless the file system is
- * case-insensitive and another spelling had the directory first.
+ * Maps database names to the top-level directories of an archive. A directory is named after its database,
+ * unless the file system is case-insensitive and a name that differs only in case came first.
  */
 export class DatabaseDirectories {
   readonly #root: string;
@@ -20,13 +23,16 @@ export class DatabaseDirectories {
     this.#clock = clock;
   }
 
-  /** Returns the directory that has the database's files. If there are none, it may not exist. */
+  /** Returns the directory for the database's files. It may not exist if there are no files yet. */
   async find(name: string): Promise<string> {
     const isPlain = !DATABASE_NAME_PATTERN.test(name) || await this.#hasExactly(name);
     return isPlain ? name : withCaseSuffix(name);
   }
 
-  /** Returns the directory to write to. Of two spellings that are written concurrently, `mkdir` gives the plain name to one. */
+  /**
+   * Returns the directory to write to. If names that differ only in case race, `mkdir` decides which gets the
+   * plain name.
+   */
   async claim(name: string): Promise<string> {
     const found = await this.find(name);
     if (found === name || await this.#exists(found)) return found;

@@ -12,13 +12,16 @@ import type {
 import { DatabaseDirectories } from "./database_directories.ts";
 import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
 
-/** Objects that are being written. Lists leave it out, since no name of an object begins with a dot. */
+/** The directory for objects that are still being written. Listings skip it because its name starts with a dot. */
 const UNFINISHED = ".unfinished";
 const LEVELS = "ltx/";
-/** A write that has not moved for so long was suspended, and knows an old state of the archive. S3 has the same limit. */
+/**
+ * A write that stalls for this long is rejected: its process was suspended and has a stale view of the
+ * archive. S3 has the same limit.
+ */
 const STANDSTILL_MS_MAX = 15 * 60_000;
 
-/** An archive in a folder, where stock Litestream finds it, too. */
+/** An object store in a local directory, using a layout that unmodified Litestream can read. */
 export class DirectoryStore implements ObjectStore {
   readonly name: string;
   readonly #clock: Pick<Clock, "wallMs">;
@@ -77,7 +80,7 @@ export class DirectoryStore implements ObjectStore {
     for await (
       const { name, path } of this.#objectsBelow(prefix.slice(0, prefix.lastIndexOf("/") + 1), prefix, after)
     ) {
-      // It may have been removed since its folder was read.
+      // The file may have been removed since its directory was read.
       const info = await this.#run("list", () => unlessMissing(Deno.stat(path)));
       if (info === undefined) continue;
       const writtenMs = (info.ctime ?? info.mtime)?.getTime() ?? 0;
@@ -101,7 +104,7 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** A store of objects has none. */
+  /** Removes empty parent directories, since object stores do not have empty directories. */
   async #removeEmptyDirectories(path: string): Promise<void> {
     for (let end = path.lastIndexOf("/"); end > this.name.length; end = path.lastIndexOf("/", end - 1)) {
       try {
@@ -113,7 +116,10 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** False if a disk was unmounted: the archive must not continue in the empty directory underneath. */
+  /**
+   * Whether the archive directory was deleted or emptied. Returns false if its disk was unmounted instead,
+   * because the archive must not continue in the empty mount point.
+   */
   async #wasEmptied(): Promise<boolean> {
     if (await unlessMissing(Deno.stat(`${this.name}/${UNFINISHED}`)) !== undefined) return false;
     const info = await unlessMissing(Deno.stat(this.name)) ??
@@ -132,7 +138,10 @@ export class DirectoryStore implements ObjectStore {
     this.#device = (await Deno.stat(dir)).dev;
   }
 
-  /** Unlike a rename it fails where something is. */
+  /**
+   * Publishes a file with a hard link, which unlike a rename fails if the target exists. Returns false in
+   * that case.
+   */
   async #link(from: string, name: string): Promise<boolean> {
     let dir: string;
     for (let isLast = false;; isLast = true) {
@@ -144,11 +153,11 @@ export class DirectoryStore implements ObjectStore {
         break;
       } catch (error) {
         if (error instanceof Deno.errors.AlreadyExists) return false;
-        // Somebody has removed the last object of the folder, and the folder with it.
+        // Retry once if another process removed the directory along with its last object.
         if (isLast || !(error instanceof Deno.errors.NotFound)) throw error;
       }
     }
-    // The folders may be new, too.
+    // Sync the parent directories too, since they may have just been created.
     for (let end = dir.length; end >= this.name.length; end = dir.lastIndexOf("/", end - 1)) {
       using opened = await Deno.open(dir.slice(0, end));
       await opened.sync();
@@ -156,7 +165,7 @@ export class DirectoryStore implements ObjectStore {
     return true;
   }
 
-  /** All objects below a folder in the order of their names. */
+  /** Yields all objects under a directory, sorted by name. */
   async *#objectsBelow(
     dir: string,
     prefix: string,
@@ -166,14 +175,14 @@ export class DirectoryStore implements ObjectStore {
     for (const name of names) {
       const whole = dir + name;
       const isWanted = whole.startsWith(prefix) || prefix.startsWith(whole);
-      // All that is below a folder comes before `after` when the folder does and `after` is not in it.
+      // Skip a directory that sorts before `after` and does not contain it.
       if (!isWanted || whole <= after && !after.startsWith(whole)) continue;
       if (name.endsWith("/")) yield* this.#objectsBelow(whole, prefix, after);
       else if (whole > after) yield { name: whole, path: path + name };
     }
   }
 
-  /** The path of a directory, and its entries in order. Directory names end with `/`. */
+  /** Returns a directory's path and its sorted entries. Subdirectory names end with `/`. */
   async #entries(dir: string): Promise<{ path: string; names: string[] }> {
     const names: string[] = [];
     const path = await this.#run("list", () => this.#pathOf(dir));
@@ -196,7 +205,10 @@ export class DirectoryStore implements ObjectStore {
     return `${this.name}/${directory}${name.slice(slash).replace(/^\/000([0-9])\//, `/${LEVELS}$1/`)}`;
   }
 
-  /** Errors of the system say which archive it is; those of what is written stay as they are. */
+  /**
+   * Runs `action` and adds the archive's name to file system errors. Errors from the data source pass through
+   * unchanged.
+   */
   async #run<Result>(what: string, action: () => Promise<Result>): Promise<Result> {
     try {
       return await action();
@@ -213,7 +225,10 @@ async function addEntries(path: string, before: string, names: string[]): Promis
   }
 }
 
-/** The time first: it must be right as soon as somebody sees the file. */
+/**
+ * Writes and syncs a file. The modification time is set here because it must be correct before the file
+ * becomes visible.
+ */
 async function writeWhole(
   path: string,
   chunks: ObjectChunks,

@@ -115,7 +115,7 @@ Deno.test("DirectoryStore separates names that differ only in case on a case-ins
       await store.remove([fileOf("Shop")]);
       assert.equal(await putOwnName(store, "shop"), false, "it stays in its directory");
     }
-    // As if it had been copied to a case-sensitive file system.
+    // Simulates copying the archive to a case-sensitive file system.
     await expectDatabases(new DirectoryStore(directory, CLOCK), ["SHOP", "shop"]);
   }));
 

@@ -7,8 +7,8 @@ import { S3Store } from "./s3/s3_store.ts";
 import type { StoreDeps } from "./store_deps.ts";
 
 /**
- * The store at a URL: `s3://BUCKET/PREFIX`, `file:///DIR` or a folder. Throws Error for what is neither, and where there are no
- * keys; nothing is asked over the network.
+ * Opens the store at `s3://BUCKET/PREFIX`, `file:///DIR` or a directory path. Throws if the URL is invalid or
+ * S3 credentials are missing. Makes no network requests.
  */
 export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM): ObjectStore {
   const place = archivePlace(url);

@@ -5,13 +5,13 @@ import { type Placed, Places } from "./places.ts";
 import type { TlsDemands } from "./server_tls.ts";
 import { type PortTls, TlsConnection } from "./tls_connection.ts";
 
-/** What is served on an accepted socket. */
+/** A protocol's handler for one accepted socket. */
 export interface ServedConnection extends Placed {
-  /** Ends when the connection is closed; never rejects. */
+  /** Resolves when the connection is closed. Never rejects. */
   run(): Promise<void>;
-  /** Closes now when no request is under way, else after its answer. */
+  /** Closes the connection now if it is idle, or else after the current response. */
   drain(): void;
-  /** Closes when its deadline has passed. */
+  /** Closes the connection if its deadline has passed. */
   expire(nowMs: Milliseconds): void;
 }
 
@@ -19,28 +19,32 @@ export interface AcceptorOptions extends TlsDemands {
   readonly listener: Deno.TcpListener;
   readonly clock: Clock;
   readonly connectionCountMax: number;
-  /** Undefined: clients speak in clear. */
+  /** Undefined if the port is unencrypted. */
   readonly tls?: PortTls | undefined;
-  /** @param from address of the client */
+  /** @param from the client's address */
   readonly open: (stream: ByteStream, from: string) => ServedConnection;
   /**
-   * Tells a client that there is no place for it; without this, or with undefined, its socket is closed. With TLS it is always
-   * closed, since a handshake costs more than most requests.
+   * Sends an error to a client that exceeds the connection limit. If this is missing or returns undefined,
+   * the socket is just closed. It is never called on a TLS port, since a handshake costs more than most
+   * requests.
    */
   readonly refuse?: (stream: ByteStream) => ServedConnection | undefined;
-  /** Tells a client that it has to speak TLS; without this, or with undefined, its socket is closed. */
+  /**
+   * Sends an error to a client that must use TLS. If this is missing or returns undefined, the socket is just
+   * closed.
+   */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
   readonly onAcceptFailed: (error: unknown) => void;
-  /** Called with every look at the deadlines. */
+  /** Called each time the deadlines are checked. */
   readonly onTick?: (nowMs: Milliseconds) => void;
 }
 
-/** How often deadlines are looked at: they pass late by up to twice this. */
+/** The interval between deadline checks. A deadline can fire up to two intervals late. */
 const TICK_MS = 250;
-/** After `accept` failed, usually for want of file descriptors. */
+/** The retry delay after `accept` fails, usually because file descriptors have run out. */
 const ACCEPT_RETRY_MS = 100;
 
-/** Accepts sockets, compares the deadlines of all connections with one timer, and drains them at the end. */
+/** Accepts connections, checks all their deadlines with a single timer, and drains them on shutdown. */
 export class Acceptor {
   readonly #options: AcceptorOptions;
   readonly #connections = new Set<ServedConnection>();
@@ -51,7 +55,7 @@ export class Acceptor {
   #isStopping = false;
   #onEmpty: (() => void) | undefined;
 
-  /** Begins at once; `open` is not called before the constructor has returned. */
+  /** Starts accepting immediately, but never calls `open` before the constructor returns. */
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#places = new Places(options.connectionCountMax);
@@ -59,14 +63,15 @@ export class Acceptor {
     this.#accepting = this.#acceptAll();
   }
 
-  /** Without those that are being refused. */
+  /** The number of open connections, excluding those being rejected. */
   get connectionCount(): number {
     return this.#places.taken;
   }
 
   /**
-   * Stops accepting, closes idle connections, lets requests under way finish, and closes what is left after `drainMs`.
-   * Resolves when every connection is closed; a handler that ignores its signal may still run then.
+   * Stops accepting, closes idle connections and lets in-flight requests finish. Connections that remain
+   * after `drainMs` are closed. Resolves when all are closed, although a handler that ignores its signal may
+   * still be running.
    */
   async stop(drainMs: Milliseconds): Promise<void> {
     const { listener, clock } = this.#options;
@@ -115,10 +120,10 @@ export class Acceptor {
   #admit(socket: Deno.TcpConn): void {
     try {
       socket.setNoDelay(true);
-      // A client that vanished without a word holds a place, and perhaps a transaction.
+      // Detect dead clients, which would otherwise hold a connection slot and possibly a transaction.
       socket.setKeepAlive(true);
     } catch {
-      // Reset by the client before it was accepted; the first read will say so.
+      // The client reset the connection before it was accepted. The first read will report that.
     }
     const connection = this.#place(socket);
     if (connection === undefined) return socket.close();

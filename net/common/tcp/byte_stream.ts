@@ -1,13 +1,13 @@
-/** What a protocol needs of a socket. `Deno.TcpConn` has it, and so has a socket that is encrypted. */
+/** The socket operations that protocols need. Both `Deno.TcpConn` and `TlsStream` implement it. */
 export interface ByteStream {
-  /** Common name (CN) on the certificate that the client has shown. */
+  /** The common name (CN) in the client's certificate. */
   readonly clientName?: string | undefined;
-  /** Null at the end. One call at a time. */
+  /** Resolves with the number of bytes read, or null at the end of the stream. Calls must not overlap. */
   read(into: Uint8Array): Promise<number | null>;
-  /** Resolves with how many bytes were taken. One call at a time. */
+  /** Resolves with the number of bytes written. Calls must not overlap. */
   write(bytes: Uint8Array): Promise<number>;
   closeWrite(): Promise<void>;
-  /** Calls that are under way end, or reject. */
+  /** Closes the stream. Pending reads and writes resolve or reject. */
   close(): void;
 }
 
@@ -19,7 +19,7 @@ export async function writeAll(socket: ByteStream, bytes: Uint8Array): Promise<v
   }
 }
 
-/** Closing twice is no error: the other side, a deadline and `close()` race. */
+/** Closes a socket unless it is already closed. The peer, a deadline and `close()` can race to close it. */
 export function closeSocket(socket: ByteStream): void {
   try {
     socket.close();
@@ -28,7 +28,7 @@ export function closeSocket(socket: ByteStream): void {
   }
 }
 
-/** A stream whose first bytes were read before, to find out which protocol it speaks. */
+/** A stream that replays the bytes that were read ahead to detect its protocol. */
 export class BegunStream implements ByteStream {
   #begun: Uint8Array;
   readonly #rest: ByteStream;

@@ -7,39 +7,39 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 
 export interface TlsFiles {
-  /** Certificate of this node, and those between it and its authority. */
+  /** The file with this node's certificate and any intermediate certificates. */
   readonly certificate: string;
   readonly key: string;
-  /** Authorities whose certificates let the other side in. */
+  /** The file with the CA certificates used to verify the other side. */
   readonly authority?: string | undefined;
 }
 
 export interface TlsOptions {
   readonly files: TlsFiles;
-  /** Which options of the command line name the files, for errors. */
+  /** The command-line options that named the files, for error messages. */
   readonly origins?: TlsFiles;
   readonly clock: Clock;
   readonly events: EventSink;
-  /** Why a certificate would be of no use, although it is valid. */
+  /** Returns the reason why an otherwise valid certificate is unsuitable, if there is one. */
   readonly problem?: (certificate: X509Certificate) => string | undefined;
 }
 
-/** How often, at most, the files are compared with what is in use. */
+/** The minimum interval between checks for changed files. */
 const LOOK_MS = 1_000;
 const DAY_MS = 86_400_000;
-/** Before the certificate expires. */
+/** How long before a certificate expires the warnings start. */
 const WARN_MS = 30 * DAY_MS;
 const ADVICE = "`walraft certs` makes certificates";
 const ORIGINS = { certificate: "--tls-cert", key: "--tls-key", authority: "--tls-ca" };
 
 /**
- * Certificate and key of this node, and the authority that it trusts. Each use looks at the files. New files are used from then on;
- * files that cannot be used are told as an event.
+ * This node's certificate, private key and trusted CA, reloaded on use when the files change. If the new
+ * files are unusable, an event is logged and the previous credentials stay in use.
  */
 export class CredentialFiles {
   readonly #options: TlsOptions;
   #lookedMs: Milliseconds;
-  /** The files at the last look, whether they were of use or not. */
+  /** The file contents at the last check, even if they were unusable. */
   #texts: Texts;
   #inUse: Credentials;
   #warnedMs = -Infinity;
@@ -82,7 +82,7 @@ export class CredentialFiles {
     return this.current.certificate.validToDate.getTime() - this.#options.clock.wallMs();
   }
 
-  /** Once a day: nobody reads what a log said a month ago. */
+  /** Warns about an expiring certificate daily, since a single old log line is easy to miss. */
   #warnInTime(): void {
     const { clock, events, files } = this.#options;
     const until = this.#inUse.certificate.validToDate;
@@ -93,7 +93,7 @@ export class CredentialFiles {
   }
 }
 
-/** Each file, or why it cannot be read. */
+/** The contents of each file, or the error from reading it. */
 type Texts = { readonly [Name in keyof Required<TlsFiles>]: string | Error };
 
 export interface Credentials {
@@ -119,7 +119,10 @@ function readTexts({ certificate, key, authority }: TlsFiles): Texts {
   };
 }
 
-/** Throws NodeError: `node:tls` itself would only fail at every handshake. */
+/**
+ * Validates the files and throws a NodeError if they are unusable. `node:tls` would accept them and then fail
+ * every handshake.
+ */
 function openCredentials(options: TlsOptions, texts: Texts): Credentials {
   const parse = <T>(name: keyof TlsFiles, parseText: (text: string) => T): T => {
     const text = texts[name];

@@ -3,20 +3,20 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 const UNSEEN = -1;
 
 /**
- * A time limit that is set for every request and hardly ever passes. It counts from the first sweep that sees it, so that
- * setting it needs no clock: it passes up to two intervals of the sweep late, and never early.
+ * A timeout that is cheap enough to set for every request. It starts counting at the first tick that sees it,
+ * so setting it does not read the clock. It can fire up to two ticks late, but never early.
  */
 export class Deadline {
   #limitMs: Milliseconds = Infinity;
   #sinceMs: Milliseconds = UNSEEN;
 
-  /** Begins anew. Infinity: there is none. */
+  /** Restarts the timeout. Pass Infinity to disable it. */
   set(limitMs: Milliseconds): void {
     this.#limitMs = limitMs;
     this.#sinceMs = UNSEEN;
   }
 
-  /** Whether the time is over. Each sweep asks. */
+  /** Whether the timeout has expired. Must be called on every tick. */
   hasPassed(nowMs: Milliseconds): boolean {
     if (this.#limitMs === Infinity) return false;
     if (this.#sinceMs === UNSEEN) this.#sinceMs = nowMs;

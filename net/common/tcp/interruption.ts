@@ -1,11 +1,11 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 
 /**
- * A signal that aborts a query when its client closes the connection, or sends a message that cancels the query.
+ * A signal that aborts a query when its client disconnects or sends a message that cancels the query.
  *
- * The next message is read only when somebody reads `aborted` or adds a listener: most queries end before that, and an
- * AbortController would cost more than the rest of a short query. So `aborted` is false at its first reading. Add a listener to hear of
- * an earlier message.
+ * The next message is read ahead only once `aborted` is read or a listener is added. Most queries finish
+ * before that, and an AbortController would cost more than a short query. As a result, `aborted` is false the
+ * first time it is read. Add a listener to be notified of a message that has already arrived.
  */
 export class Interruption<Message> implements CancelSignal {
   readonly #read: () => Promise<Message | undefined>;
@@ -15,20 +15,23 @@ export class Interruption<Message> implements CancelSignal {
   #listeners: Set<() => void> | undefined;
 
   /**
-   * @param read resolves with the client's next message; undefined at the end. Never rejects.
-   * @param isInterrupt which messages say that the client does not want the rest
+   * @param read resolves with the client's next message, or undefined at the end of the stream; never rejects
+   * @param isInterrupt whether a message cancels the current query
    */
   constructor(read: () => Promise<Message | undefined>, isInterrupt: (message: Message) => boolean) {
     this.#read = read;
     this.#isInterrupt = isInterrupt;
   }
 
-  /** The client's next message, to be asked for when the query is answered. */
+  /** The client's next message. Read this after responding to the query. */
   get next(): Promise<Message | undefined> {
     return this.#next ??= this.#read();
   }
 
-  /** False when asked for the first time. */
+  /**
+   * The first read of this property only starts watching the connection, so it cannot reflect an earlier
+   * message.
+   */
   get aborted(): boolean {
     this.#watch();
     return this.#aborted;

@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { Interruption } from "./interruption.ts";
 
-/** What a listener hears, and one that left, when the next thing on the connection is `next`. */
+/** Returns which listeners fire when `next` arrives. One of the two listeners is removed beforehand. */
 async function heardOf(next: Promise<string | undefined>): Promise<string> {
   const interruption = new Interruption(() => next, (message) => message === "stop");
   const heard: string[] = [];

@@ -1,11 +1,11 @@
 import { NodeError } from "../../../core/base/errors.ts";
 
 /**
- * Listens at once.
+ * Opens a TCP listener synchronously.
  *
- * @param port 0 lets the system choose
- * @param option of the command line that names the address
- * @throws NodeError bad_request when the address is taken or not of this machine
+ * @param port 0 lets the operating system choose
+ * @param option the command-line option that set the address, for error messages
+ * @throws NodeError bad_request if the address is in use or not local
  */
 export function listen(hostname: string, port: number, option: string): Deno.TcpListener {
   try {

@@ -5,16 +5,16 @@ import { BegunStream, type ByteStream, closeSocket } from "./byte_stream.ts";
 import { Deadline } from "./deadline.ts";
 import type { ServerTls } from "./server_tls.ts";
 
-/** Bytes that all connections of a server hold together. */
+/** A memory budget shared by all of a server's connections. */
 export interface ByteBudget {
   bytes: number;
   readonly bytesMax: number;
 }
 
 export interface MessageStreamLimits {
-  /** Time limit for what the connection opens with, and between two reads inside a message. */
+  /** The timeout for the opening handshake, and between reads within a message. */
   readonly readMsMax: Milliseconds;
-  /** Between two steps of an answer. */
+  /** The timeout for each write of a response to make progress. */
   readonly writeMsMax: Milliseconds;
 }
 
@@ -23,24 +23,27 @@ export const STREAM_LIMITS: MessageStreamLimits = {
   writeMsMax: LIMITS.responseWriteMsMax,
 };
 
-/** Finds the borders of messages in a stream of bytes. */
+/** Splits a byte stream into messages. */
 export interface MessageReader<T> {
-  /** The next bytes, up to `end`. Everything complete of the chunk before has been taken. */
+  /** Adds the bytes of `chunk` up to `end`. It is called only after all complete messages have been consumed. */
   push(chunk: Uint8Array, end: number): void;
-  /** @throws MessageError */
+  /** Returns the next complete message, if any. @throws MessageError if the input is malformed */
   next(): T | undefined;
-  /** Bytes are held that are no complete message yet. */
+  /** Whether part of a message is buffered. */
   readonly isMidMessage: boolean;
-  /** The client sends no more. @throws MessageError for what it should be told then */
+  /** Called at the end of the stream. It may throw a MessageError to report to the client. */
   end?(): void;
 }
 
-/** Bytes of a stream that is not of the protocol. The connection must be closed: nothing behind them can be trusted. */
+/**
+ * The client violated the protocol. The connection must be closed, because later bytes cannot be parsed
+ * reliably.
+ */
 export class MessageError extends Error {
   override name = "MessageError";
 }
 
-/** The client is gone, or does not take its answer. */
+/** The client disconnected or stopped reading its response. */
 export class SendError extends Error {
   override name = "SendError";
 }
@@ -48,8 +51,8 @@ export class SendError extends Error {
 const LINGER_MS_MAX = 2_000;
 
 /**
- * Messages in, bytes out, over one socket. The server's sweep looks at the deadlines; one that has passed closes the socket.
- * One read and one write may be under way at once.
+ * Reads messages from a socket and writes bytes to it. The server's tick checks the deadlines and closes the
+ * socket if one has passed. One read and one write may be in flight at the same time.
  */
 export class MessageStream<T> {
   #stream: ByteStream;
@@ -57,10 +60,10 @@ export class MessageStream<T> {
   #budget: ByteBudget;
   readonly #reader: MessageReader<T>;
   readonly #chunk = new Uint8Array(LIMITS.connectionBufferBytes);
-  /** Bytes of the budget that are this connection's. */
+  /** The bytes that this connection has charged to the budget. */
   #held = 0;
   #isClosed = false;
-  /** Whether the client may be silent between two messages, for as long as it likes. */
+  /** Whether the client may stay idle between messages indefinitely. */
   mayPause = true;
   #rejection: MessageError | undefined;
   readonly #reading = new Deadline();
@@ -80,19 +83,20 @@ export class MessageStream<T> {
   }
 
   /**
-   * The next message; undefined when the client has left, and when what it sent is none (`refusal`). One call at a time;
-   * `release` it when it is served. Never rejects: perhaps nobody waits for it yet.
+   * Resolves with the next message, or undefined if the client disconnected or sent invalid input (see
+   * `refusal`). Calls must not overlap. Call `release` after serving the message. Never rejects, because the
+   * promise may not be awaited yet.
    */
   next(): Promise<T | undefined> {
     return this.received(this.#takeMessage);
   }
 
-  /** Why there is no next message; undefined while there may be one, and when the client has left. */
+  /** The protocol error that ended the stream. Undefined while the stream is open and after a plain disconnect. */
   get refusal(): MessageError | undefined {
     return this.#rejection;
   }
 
-  /** Reads until `take` finds what it looks for, for what is no message. */
+  /** Reads until `take` returns a value. Use this directly for input that is not a message. */
   async received<Found>(take: () => Found | undefined): Promise<Found | undefined> {
     try {
       for (;;) {
@@ -103,16 +107,16 @@ export class MessageStream<T> {
         if (!this.#take(await this.#stream.read(this.#chunk))) return undefined;
       }
     } catch (error) {
-      // A broken socket is an ended one.
+      // Treat a socket error as the end of the stream.
       if (error instanceof MessageError) this.#rejection = error;
       return undefined;
     }
   }
 
   /**
-   * For protocols that begin in clear: behind its last message the client speaks TLS. Rejects when it is not let in.
+   * Upgrades an unencrypted connection to TLS. Rejects if the handshake or client verification fails.
    *
-   * @param begun what the reader holds behind that message
+   * @param begun the bytes that the reader has buffered after the last unencrypted message
    */
   async startTls(tls: ServerTls, begun: Uint8Array): Promise<void> {
     this.#reading.set(this.#limits.readMsMax);
@@ -120,24 +124,24 @@ export class MessageStream<T> {
     this.#stream = await tls.accept(new BegunStream(begun, this.#stream));
   }
 
-  /** Gives up the bytes of a message that is served. */
+  /** Returns a served message's bytes to the budget. */
   release(bytes: number): void {
     const released = Math.min(bytes, this.#held);
     this.#held -= released;
     this.#budget.bytes -= released;
   }
 
-  /** Gives up all but so many bytes, for protocols where messages overlap. */
+  /** Releases all but `bytes` bytes. This is for protocols whose messages overlap. */
   releaseAllBut(bytes: number): void {
     this.release(Math.max(0, this.#held - bytes));
   }
 
-  /** Lets others go on. Messages that are there already can be served without ever waiting, and a client may send them endlessly. */
+  /** Yields to the event loop. Otherwise a client that keeps sending messages could starve other connections. */
   endTurn(): Promise<void> {
     return new Promise((resolve) => void setImmediate(resolve));
   }
 
-  /** Counts the bytes that this connection holds in another budget from now on. */
+  /** Charges this connection's bytes to a different budget from now on. */
   moveTo(budget: ByteBudget): void {
     this.#budget.bytes -= this.#held;
     this.#budget = budget;
@@ -145,9 +149,9 @@ export class MessageStream<T> {
   }
 
   /**
-   * Writes all bytes.
+   * Writes all of `bytes`.
    *
-   * @throws SendError when the client is gone or does not take them in time
+   * @throws SendError if the client disconnects or does not read them in time
    */
   async write(bytes: Uint8Array): Promise<void> {
     try {
@@ -162,8 +166,8 @@ export class MessageStream<T> {
   }
 
   /**
-   * Ends a connection whose client may still be sending: after an immediate close the kernel would reset it, and the client could
-   * lose the answer. What comes is dropped.
+   * Closes the connection after discarding any further input. Closing immediately while the client is still
+   * sending would make the kernel reset the connection, and the client could lose the response.
    */
   async linger(): Promise<void> {
     this.#reading.set(LINGER_MS_MAX);
@@ -171,12 +175,12 @@ export class MessageStream<T> {
       await this.#stream.closeWrite();
       while (await this.#stream.read(this.#chunk) !== null);
     } catch {
-      // The client is gone, or the time is over.
+      // The client disconnected or the deadline passed.
     }
     this.close();
   }
 
-  /** Called by the server's sweep. */
+  /** Closes the socket if a deadline has passed. Called on every server tick. */
   expire(nowMs: Milliseconds): void {
     if (this.#reading.hasPassed(nowMs) || this.#writing.hasPassed(nowMs)) this.close();
   }
@@ -190,7 +194,7 @@ export class MessageStream<T> {
 
   readonly #takeMessage = (): T | undefined => this.#reader.next();
 
-  /** @returns false at the end */
+  /** @returns false at the end of the stream */
   #take(count: number | null): boolean {
     if (this.#isClosed) return false;
     if (count === null) {

@@ -3,7 +3,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "./message_stream.ts";
 
-/** Messages are as long as they are said to be, and a client sends them without a pause. */
+/** A reader that splits any input into messages of the given lengths. */
 class Lengths implements MessageReader<number> {
   readonly #lengths: number[];
   #bytes = 0;

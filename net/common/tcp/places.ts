@@ -1,18 +1,18 @@
-/** A connection that takes up one of the places of a listener. */
+/** A connection that occupies one of a listener's slots. */
 export interface Placed {
-  /** Nobody would miss it: who opened it has not shown that he may be served, and no request is under way. */
+  /** Whether the connection may be evicted, because it is unauthenticated and has no request in flight. */
   readonly givesWay: boolean;
   close(): void;
 }
 
-/** Part of all places that one address may take: the rest is for others, however many connections it opens. */
+/** The fraction of slots that one address may occupy. The rest is reserved for other clients. */
 const SHARE_OF_ONE_SOURCE = 3 / 4;
 
-/** The connections of one listener up to a limit, where the oldest that gives way makes room for a new one. */
+/** Limits a listener's connections. At the limit, the oldest evictable connection is closed to admit a new one. */
 export class Places {
   readonly #countMax: number;
   readonly #countOfSourceMax: number;
-  /** In the order of their arrival, each with its source. */
+  /** Maps each connection to its source address, in order of arrival. */
   readonly #taken = new Map<Placed, string>();
   readonly #countBySource = new Map<string, number>();
 
@@ -25,7 +25,7 @@ export class Places {
     return this.#taken.size;
   }
 
-  /** Whether a connection from this address has a place now; another one may have been closed for it. */
+  /** Returns whether a slot is available for this address, evicting another connection if necessary. */
   makeSpaceFor(address: string): boolean {
     const source = sourceOf(address);
     const isShareTaken = (this.#countBySource.get(source) ?? 0) >= this.#countOfSourceMax;
@@ -39,7 +39,7 @@ export class Places {
     return false;
   }
 
-  /** Closes all; each leaves when it has ended. */
+  /** Closes all connections. Each one frees its slot when it ends. */
   close(): void {
     for (const connection of this.#taken.keys()) connection.close();
   }
@@ -50,7 +50,7 @@ export class Places {
     this.#countBySource.set(source, (this.#countBySource.get(source) ?? 0) + 1);
   }
 
-  /** Again is no error: a connection that was closed to make room ends a moment later. */
+  /** Frees a connection's slot. This is idempotent, because it is called again when an evicted connection ends. */
   leave(connection: Placed): void {
     const source = this.#taken.get(connection);
     if (source === undefined) return;
@@ -61,7 +61,10 @@ export class Places {
   }
 }
 
-/** The address, of IPv6 the network: whoever has one address there has 2^64. */
+/**
+ * Returns the key for per-address limits. For IPv6 it is the /64 network, since one client usually controls
+ * all of it.
+ */
 function sourceOf(address: string): string {
   if (address.includes(".")) return address;
   return address.replace(/::.*/, "").split(":", 4).join(":");

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { Places } from "./places.ts";
 
-/** Places with what has one; names are those of connections. */
+/** Simulates named connections that compete for slots. */
 class Guests {
   readonly places: Places;
   readonly #closed: string[] = [];
@@ -10,7 +10,7 @@ class Guests {
     this.places = new Places(countMax);
   }
 
-  /** @returns whether there was a place, and who was closed for it */
+  /** @returns whether a slot was available, followed by the names of any evicted connections */
   arrives(name: string, address: string, givesWay = true): [boolean, ...string[]] {
     this.#closed.length = 0;
     const hasSpace = this.places.makeSpaceFor(address);

@@ -5,28 +5,28 @@ import type { ServedConnection } from "./acceptor.ts";
 import { Interruption } from "./interruption.ts";
 import { type ByteBudget, type MessageStream, SendError } from "./message_stream.ts";
 
-/** Objects that all connections of a server share. */
+/** Dependencies shared by all of a server's connections. */
 export interface ServedMessagesDeps {
-  /** Bytes that clients make the node hold: see `ClientMemory`. */
+  /** The memory that the node holds on behalf of clients. See `ClientMemory`. */
   readonly memory: {
     readonly requests: ByteBudget;
-    /** Answers that clients have not taken yet. */
+    /** Responses that clients have not read yet. */
     readonly responses: { bytes: number; refusal(): NodeError | undefined };
   };
-  /** Hears of a defect; the client is only told that there was one. */
+  /** Reports an internal error. The client receives no details. */
   onFailure(error: unknown): void;
 }
 
 /**
- * A connection whose messages are served in order, one at a time. A protocol says how one is served (`serve`) and what its clients hear
- * instead of an answer (`refuse`).
+ * Base class for a connection whose messages are served in order, one at a time. A protocol implements
+ * `serve` to handle a message and `refuse` to send an error.
  */
 export abstract class ServedMessages<T> implements ServedConnection {
   protected readonly stream: MessageStream<T>;
   readonly #deps: ServedMessagesDeps;
   #isAdmitted = false;
   #isDraining = false;
-  /** The signal of the message under way. */
+  /** The cancellation signal for the message being served. */
   #interruption: Interruption<T> | undefined;
 
   constructor(stream: MessageStream<T>, deps: ServedMessagesDeps) {
@@ -35,42 +35,42 @@ export abstract class ServedMessages<T> implements ServedConnection {
   }
 
   /**
-   * Answers a message.
+   * Handles a message and sends the response.
    *
-   * @param signal aborts when the client leaves, or `isInterrupt`. It reads ahead, so a protocol does not touch it whose clients may
-   * end their side after the last message.
-   * @returns whether the connection goes on
-   * @throws SendError, or what `refuse` can word
+   * @param signal aborts when the client disconnects or sends a message for which `isInterrupt` is true.
+   * Using it reads ahead, so protocols whose clients may half-close after their last message must not use it.
+   * @returns whether to keep the connection open
+   * @throws SendError, or any error that `refuse` can report
    */
   protected abstract serve(message: T, signal: CancelSignal): Promise<boolean>;
 
   /**
-   * Tells the client why it gets no answer.
+   * Sends an error response.
    *
-   * @param message undefined: what it sent is no message, and the connection ends
-   * @returns whether the connection goes on
+   * @param message undefined if the input was malformed, in which case the connection is closed
+   * @returns whether to keep the connection open
    */
   protected abstract refuse(error: unknown, message?: T): Promise<boolean>;
 
-  /** Bytes that a message took on the way. */
+  /** Returns the encoded size of a message in bytes. */
   protected abstract sizeOf(message: T): number;
 
-  /** What comes before the first message. @returns whether the connection goes on */
+  /** Runs the protocol's handshake, if it has one. Resolves with whether to keep the connection open. */
   protected begin(): Promise<boolean> {
     return Promise.resolve(true);
   }
 
-  /** The connection is closed: what was not committed is undone. */
+  /** Called after the connection closes, to roll back uncommitted work. */
   protected end(): Promise<void> {
     return Promise.resolve();
   }
 
-  /** The client does not want the rest of the answer to the message before. */
+  /** Whether a message cancels the previous request. */
   protected isInterrupt(_message: T): boolean {
     return false;
   }
 
-  /** Whether the log of the node should tell of it. */
+  /** Whether an error is unexpected and belongs in the server log. */
   protected isDefect(error: unknown): boolean {
     return !(error instanceof NodeError || error instanceof SendError);
   }
@@ -123,7 +123,10 @@ export abstract class ServedMessages<T> implements ServedConnection {
   readonly #readNext = (): Promise<T | undefined> => this.stream.next();
   readonly #isInterrupt = (message: T): boolean => this.isInterrupt(message);
 
-  /** The client has shown who it is, as far as it must: it keeps its place, and its requests find room beside those of others. */
+  /**
+   * Marks the client as authenticated. It can no longer be evicted, and its requests use the main memory
+   * budget.
+   */
   protected admit(): void {
     this.#isAdmitted = true;
     this.stream.moveTo(this.#deps.memory.requests);
@@ -133,16 +136,19 @@ export abstract class ServedMessages<T> implements ServedConnection {
     return !this.#isAdmitted && this.#interruption === undefined;
   }
 
-  /** To be asked before anything is done for a message. @throws NodeError queue_full */
+  /**
+   * Call this before doing any work for a message. Throws a `queue_full` NodeError if unread responses use
+   * too much memory.
+   */
   protected requireFreeSpace(): void {
     const rejection = this.#deps.memory.responses.refusal();
     if (rejection !== undefined) throw rejection;
   }
 
   /**
-   * Writes an answer, which lies in memory until the client has taken it.
+   * Writes a response, which counts against the memory budget until the client has read it.
    *
-   * @param length of all pieces
+   * @param length the total length of `chunks`
    * @throws SendError
    */
   protected async send(length: number, chunks: Iterable<Uint8Array>): Promise<void> {
@@ -159,7 +165,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
     if (this.isDefect(error)) this.#deps.onFailure(error);
   }
 
-  /** Stops what is under way for the client. */
+  /** Cancels the request in flight. */
   interrupt(): void {
     this.#interruption?.abort();
   }

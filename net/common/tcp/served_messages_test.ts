@@ -8,16 +8,16 @@ import { ServedMessages } from "./served_messages.ts";
 
 const UTF8 = { encoder: new TextEncoder(), decoder: new TextDecoder() };
 
-/** A client whose messages are single letters. It reads all that it is sent. */
+/** A fake client that sends single-letter messages and records everything it receives. */
 class Letters implements ByteStream, MessageReader<string> {
   readonly #sent: string[];
   #chunk = "";
-  /** Resolves a read for which nothing has been sent. */
+  /** Resolves a read that is waiting for input. */
   #end = Promise.withResolvers<null>();
   heard = "";
   isMidMessage = false;
 
-  /** @param sent what each read gives; afterwards the client waits */
+  /** @param sent the data for each read; later reads block */
   constructor(...sent: string[]) {
     this.#sent = sent;
   }
@@ -58,7 +58,7 @@ class Letters implements ByteStream, MessageReader<string> {
   }
 }
 
-/** Answers each letter with itself in capitals, but for some that mean something else. */
+/** A protocol that echoes each letter in uppercase. A few letters trigger errors, waiting or closing instead. */
 class Capitals extends ServedMessages<string> {
   static readonly budget = { bytes: 0, bytesMax: 1_000 };
   readonly defects: unknown[];

@@ -4,15 +4,18 @@ import type { ByteStream } from "./byte_stream.ts";
 import { CredentialFiles, type TlsOptions } from "./credentials.ts";
 import { EncryptedSocket, TlsStream } from "./tls_stream.ts";
 
-/** What a protocol asks of its clients in the handshake. */
+/** A protocol's requirements for the TLS handshake. */
 export interface TlsDemands {
-  /** A certificate, where there is an authority for clients: the protocol knows no tokens. */
+  /**
+   * Whether to require a client certificate if a client CA is configured. This is for protocols that have no
+   * tokens.
+   */
   readonly asksClient?: boolean;
-  /** The name of the protocol inside TLS (ALPN), for clients that insist on it: `h2`. */
+  /** The ALPN protocol name, such as `h2`, for clients that require one. */
   readonly alpn?: string;
 }
 
-/** The server's side of TLS, for every protocol of clients. */
+/** Server-side TLS for all client protocols. */
 export class ServerTls {
   readonly #credentials: CredentialFiles;
 
@@ -22,10 +25,10 @@ export class ServerTls {
   }
 
   /**
-   * Resolves after the handshake with what the client says in clear; until then the caller may close the stream. Rejects
-   * when the client leaves or is not let in.
+   * Performs the handshake and resolves with the decrypted stream. The caller may close `stream` to cancel
+   * the handshake. Rejects if the client disconnects or fails verification.
    *
-   * @param stream a socket, or a `BegunStream`
+   * @param stream a socket or a `BegunStream`
    */
   async accept(stream: ByteStream, { asksClient = false, alpn }: TlsDemands = {}): Promise<ByteStream> {
     const { context: secureContext, authority } = this.#credentials.current;
@@ -49,7 +52,7 @@ export class ServerTls {
   }
 }
 
-/** The server's side of a handshake. Rejects when the client leaves, or breaks it. */
+/** Performs the server side of a TLS handshake. Rejects if it fails or the client disconnects. */
 export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketOptions): Promise<TLSSocket> {
   const socket = new TLSSocket(encrypted, { ...options, isServer: true });
   try {
@@ -68,11 +71,12 @@ export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketO
 }
 
 /**
- * Why the certificate of the client is not to be trusted; undefined: it is. The handshake has proved that the client has a
- * certificate and its key, and not yet whose.
+ * Returns the verification error for the client's certificate, or undefined if it is trusted. The handshake
+ * proves only that the client has the certificate's key, not that a trusted CA signed it.
  */
 export function rejectionOf(socket: TLSSocket): unknown {
-  // As `tls.Server` does, which alone sets `authorized`. It has no way to say which of its connections has become secure.
+  // Only `tls.Server` sets `authorized`, so use the internal call that it uses. We cannot use `tls.Server`
+  // itself, because it does not report which connection finished its handshake.
   const { _handle: handle } = socket as unknown as { readonly _handle: { verifyError(): unknown } };
   return handle.verifyError() || undefined;
 }

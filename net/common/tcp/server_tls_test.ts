@@ -1,4 +1,4 @@
-/** The server's side of TLS over loopback, with the clients of Deno and a clock that only tests move. */
+/** Tests server-side TLS over loopback, using Deno's TLS client and a manual clock. */
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { type CertificateFiles, TestAuthority } from "../../../tests/support/certificates.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
@@ -37,7 +37,7 @@ class TlsFixture implements Disposable {
     return Deno.connect({ hostname: "127.0.0.1", port: this.#listener.addr.port });
   }
 
-  /** Both ends of a connection, after the handshake. */
+  /** Returns both ends of a connection after the handshake. */
   async pair(
     options: Partial<Deno.ConnectTlsOptions>,
     asksClient = false,
@@ -92,7 +92,7 @@ Deno.test("ServerTls makes a writer wait for a client that does not read", async
   const part = new Uint8Array(64 * 1024);
   let written = 0;
   const writing = (async () => {
-    // More than systems keep for a connection on loopback.
+    // This is more than any operating system buffers for a loopback connection.
     while (written < 64 * 1024 * 1024) written += await server.write(part);
   })();
   let before = -1;
@@ -106,7 +106,7 @@ Deno.test("ServerTls makes a writer wait for a client that does not read", async
   client.close();
 });
 
-/** Messages of four letters. */
+/** Splits the input into four-letter messages. */
 class WordReader implements MessageReader<string> {
   rest = new Uint8Array();
 
@@ -133,7 +133,8 @@ Deno.test("a MessageStream that begins in clear goes on over TLS", async () => {
   await writeAll(inClear, bytesOf("tls?"));
   const client = await Deno.startTls(inClear, { hostname: "127.0.0.1", caCerts: [authority.text] });
   const handshake = client.handshake();
-  // The client does not wait for an answer, so the beginning of the handshake arrives with its last word in clear.
+  // The client does not wait for a response, so the start of the handshake arrives together with its last
+  // unencrypted message.
   const socket = await fixture.accept();
   const begun = new BegunStream(await readAll(socket, 11), socket);
   const reader = new WordReader();
@@ -192,7 +193,7 @@ Deno.test("ServerTls lets in whom its authority knows, where clients are asked",
     const stranger = await fixture.connect(rejected);
     const accepted = fixture.accept().then((socket) => fixture.tls.accept(socket, { asksClient: true }));
     await Promise.all([rejects(accepted), stranger.handshake().catch(() => {})]);
-    // With TLS 1.3 a client hears of it after its own part of the handshake.
+    // With TLS 1.3, the client learns of the rejection only after finishing its side of the handshake.
     await rejects(async () => ok(await stranger.read(new Uint8Array(1)) !== null));
     stranger.close();
   }

@@ -4,19 +4,19 @@ import { BegunStream, type ByteStream, closeSocket } from "./byte_stream.ts";
 import { Deadline } from "./deadline.ts";
 import type { ServerTls } from "./server_tls.ts";
 
-/** How a port speaks TLS. */
+/** The TLS configuration of a port. */
 export interface PortTls {
   readonly server: ServerTls;
-  /** Clients may speak in clear as well. */
+  /** Whether unencrypted connections are also accepted. */
   readonly allowsClear: boolean;
 }
 
 const HANDSHAKE_MS_MAX = 10_000;
 const BEGIN_BYTES = 4 * 1024;
-/** The first byte of every TLS connection, and of none in the protocols here. */
+/** The first byte of every TLS connection. None of our unencrypted protocols starts with it. */
 const HANDSHAKE_RECORD = 22;
 
-/** A socket until it is known what the client speaks, and its handshake has ended; then the connection of the protocol. */
+/** Detects whether a client uses TLS and performs the handshake, then delegates to the protocol's connection. */
 export class TlsConnection implements ServedConnection {
   readonly #socket: ByteStream;
   readonly #from: string;
@@ -38,7 +38,7 @@ export class TlsConnection implements ServedConnection {
     try {
       this.#opened = await this.#open();
     } catch {
-      // The client has left, or is not let in.
+      // The client disconnected or failed verification.
     }
     if (this.#opened === undefined || this.#isClosed) closeSocket(this.#socket);
     await this.#opened?.run();

@@ -6,7 +6,7 @@ import type { ByteStream } from "./byte_stream.ts";
 import { listen } from "./listen.ts";
 import { ServerTls } from "./server_tls.ts";
 
-/** Says one word and closes. */
+/** Returns a connection that responds with one word and closes. */
 function saying(word: string, stream: ByteStream): ServedConnection {
   const run = async (): Promise<void> => {
     await stream.read(new Uint8Array(1));
@@ -65,7 +65,7 @@ for (const [allowsClear, inClear] of [[false, "refused"], [true, "served"]] as c
 Deno.test("a port with TLS closes a client that does not go on with its handshake", () =>
   withPort(false, async (port, _, clock) => {
     const client = await Deno.connect({ hostname: "127.0.0.1", port });
-    // The beginning of a handshake.
+    // Send only the start of a handshake.
     await client.write(Uint8Array.of(22, 3, 1));
     const end = client.read(new Uint8Array(1)).catch(() => null);
     let hasEnded = false;
@@ -86,7 +86,7 @@ Deno.test("a port with TLS names its protocol to clients that ask", () =>
     equal(await ask(client), "served");
   }));
 
-/** What clients begin with. */
+/** Captures a real TLS ClientHello message. */
 async function clientHello(): Promise<Uint8Array> {
   using listener = listen("127.0.0.1", 0, "--http");
   const client = await Deno.connectTls({ hostname: "127.0.0.1", port: listener.addr.port });
@@ -108,7 +108,8 @@ Deno.test("a port with TLS serves on after clients that leave in the middle of a
     ) {
       const client = await Deno.connect({ hostname: "127.0.0.1", port });
       await client.write(Uint8Array.of(...hello.subarray(0, length), ...new Uint8Array(tail).fill(7)));
-      // With a broken handshake the server says why; who closes without reading resets the connection.
+      // The server sends an alert for a malformed handshake. Closing without reading it would reset the
+      // connection.
       if (tail > 0) await client.read(new Uint8Array(1)).catch(() => {});
       client.close();
     }

@@ -4,18 +4,18 @@ import type { TLSSocket } from "node:tls";
 import { type ByteStream, closeSocket, writeAll } from "./byte_stream.ts";
 
 const READ_BYTES = 16 * 1024;
-/** Encrypted in one go; the deadline of the writer sees progress after each. */
+/** The maximum number of bytes encrypted per write, so that the write deadline sees regular progress. */
 const WRITE_BYTES_MAX = 64 * 1024;
 
 type Done = (error?: Error | null) => void;
 
 /**
- * A socket as `node:tls` wants it. `node:tls` keeps reading although nobody takes the data, which would fill the memory. So after the
- * handshake the socket is read only while `TlsStream.read` waits.
+ * Adapts a ByteStream for `node:tls`. That module keeps reading even if the data is not consumed, which would
+ * exhaust memory. After the handshake, the socket is therefore read only while `TlsStream.read` is waiting.
  */
 export class EncryptedSocket extends Duplex {
   readonly #stream: ByteStream;
-  /** `node:tls` has asked for more bytes. */
+  /** Whether `node:tls` has requested more bytes. */
   #isAsked = false;
   #isAwaited = true;
 
@@ -102,7 +102,7 @@ export class TlsStream implements ByteStream {
     return new Promise((resolve) => void this.#socket.end(resolve));
   }
 
-  /** Says goodbye, without which some clients take an answer for cut off, and does not wait until it is heard. */
+  /** Sends close_notify without waiting for a reply. Some clients treat a response as truncated without it. */
   close(): void {
     this.#socket.end();
     setTimeout(() => this.#socket.destroy(), 0);

@@ -1,27 +1,33 @@
-/** Keys, region and endpoint, from where Amazon's own tools take them. */
+/** Reads the credentials, region and endpoint from the same places as the AWS CLI. */
 
 export interface AwsSettings {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken: string | undefined;
   readonly region: string | undefined;
-  /** URL of a store that is not Amazon's; undefined: Amazon's own. */
+  /** The URL of an S3-compatible store, or undefined for Amazon S3. */
   readonly endpoint: string | undefined;
-  /** Text of a PEM file: who signed the endpoint's certificate, beside the authorities that everybody knows. */
+  /** PEM text of CA certificates to trust in addition to the public CAs. */
   readonly authority: string | undefined;
 }
 
 export interface AwsSources {
-  /** A variable of the environment. */
+  /** Returns the value of an environment variable. */
   readonly variable: (name: string) => string | undefined;
-  /** Throws, or gives undefined, when there is no such file, or the program may not read it. */
+  /** Throws or returns undefined if the file is missing or unreadable. */
   readonly readFile: (path: string) => string | undefined;
 }
 
-/** Keys of a section; those of an indented group have its name in front: `s3.endpoint_url`. */
+/**
+ * The settings in one section. Keys in an indented group are prefixed with the group's name, as in
+ * `s3.endpoint_url`.
+ */
 type Section = ReadonlyMap<string, string>;
 
-/** Throws Error where there are no keys. What needs a program or a server to get them, such as SSO, is not asked. */
+/**
+ * Throws if no credentials are found. Sources that need an external program or server, such as SSO, are not
+ * supported.
+ */
 export function readAwsSettings(sources: AwsSources): AwsSettings {
   const readFile = (path: string): string | undefined => {
     try {
@@ -30,7 +36,7 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
       return undefined;
     }
   };
-  // An empty variable is how shells and container files leave something unset.
+  // Treat an empty variable as unset, as shell scripts and container files commonly do.
   const given = (...names: string[]) =>
     names.map(sources.variable).find((value) => value !== undefined && value !== "");
   const directory = `${given("HOME", "USERPROFILE") ?? "."}/.aws`;
@@ -58,7 +64,7 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   };
 }
 
-/** Both keys come from one place. */
+/** Returns the first complete key pair. Keys from different sources are never mixed. */
 function findKeys(
   given: (name: string) => string | undefined,
   sections: readonly (Section | undefined)[],

@@ -1,19 +1,22 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { ObjectChunks } from "../../../../core/archive/object_store.ts";
 
-/** S3 takes 10,000 parts: with larger ones at the end they hold 1 TiB, as much as a database may have. */
+/**
+ * S3 allows 10,000 parts. Parts after this many are larger, so that an upload can hold the largest database
+ * (1 TiB).
+ */
 const SMALL_PARTS = 5_000;
 const LARGER = 26;
 
-/** The bytes of an object in parts as S3 takes them: of one size, but for the last one. */
+/** Splits an object into parts for a multipart upload. */
 export async function* partsOf(chunks: ObjectChunks): AsyncGenerator<Uint8Array<ArrayBuffer>, undefined> {
   let partBytes: number = LIMITS.archivePieceBytesMax;
-  // Most objects have a few KiB: memory for a part is taken when its size is known.
+  // Most objects are only a few KiB, so allocate a part only once its size is known.
   let held: Uint8Array[] = [];
   let [length, count] = [0, 0];
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length;) {
-      // Only when there is more: an object that fills its last part has no empty one after it.
+      // Yield a full part only when more data follows, so that the last part is never empty.
       if (length === partBytes) {
         yield joined(held, length);
         if (++count === SMALL_PARTS) partBytes *= LARGER;

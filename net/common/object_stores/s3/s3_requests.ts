@@ -1,4 +1,4 @@
-/** Requests to S3 and its like: signed, and repeated while that may help. */
+/** Signs requests to S3-compatible stores and retries transient failures. */
 import { AwsV4Signer } from "aws4fetch";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
@@ -8,14 +8,17 @@ import { readError, textOf } from "./s3_responses.ts";
 
 export interface S3Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** Undefined: it is about the bucket. */
+  /** The object key, or undefined for a request on the bucket. */
   readonly key?: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer>;
-  /** The store refuses the request when it arrives more than 15 minutes after this. Undefined: each attempt has its own time. */
+  /**
+   * The signing time. The store rejects a request that arrives more than 15 minutes later. Defaults to the
+   * time of each attempt.
+   */
   readonly signedMs?: Milliseconds;
-  /** Answers with an error that the caller understands. */
+  /** Error statuses that are returned to the caller instead of thrown. */
   readonly accepts?: readonly number[];
 }
 
@@ -26,14 +29,14 @@ export interface S3Response {
 }
 
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
-/** With status 400: the body came too slowly. */
+/** S3 sends `RequestTimeout` with status 400 when the request body arrived too slowly. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
-/** Keys that are valid for some hours are replaced in the file that they come from. */
+/** Error codes that trigger rereading the credentials, since temporary credentials are rotated in their file. */
 const OLD_KEYS_CODES: ReadonlySet<string> = new Set(["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"]);
 const REGION_DEFAULT = "us-east-1";
-/** Answers that are longer are no errors. */
+/** Only this much of a response body is searched for an error. */
 const ERROR_BYTES_MAX = 64 * 1024;
-/** What a slow line still carries. */
+/** The slowest transfer rate that the request timeout allows for. */
 const BYTES_PER_MS_MIN = 64;
 
 const decoder = new TextDecoder();
@@ -57,9 +60,9 @@ export class S3Requests {
   }
 
   /**
-   * Rejects with NodeError `archive_failed`.
+   * Sends a request with retries. Rejects with an `archive_failed` NodeError.
    *
-   * @param what for its message: `write shop/0000/….ltx to s3://bucket`
+   * @param what the action for the error message, such as `write shop/0000/….ltx to s3://bucket`
    */
   async send(what: string, request: S3Request): Promise<S3Response> {
     for (let attempt = 1;; attempt++) {
@@ -82,7 +85,7 @@ export class S3Requests {
       return { reason, mayPass: true, cause };
     }
     const { status, body, headers } = result;
-    // Stores that work on a request for long begin their answer before they know its end.
+    // A slow POST can send status 200 first and then report an error in the body.
     const isDone = status < 300 && request.method !== "POST";
     const text = isDone ? "" : decoder.decode(body.subarray(0, ERROR_BYTES_MAX));
     const error = readError(text);
@@ -102,7 +105,7 @@ export class S3Requests {
 
   async #exchange({ method, key, query = {}, headers = {}, body, signedMs }: S3Request): Promise<S3Response> {
     const url = this.#urlOf(key);
-    // Not `searchParams`, which writes a space as `+`: stores disagree on what that means.
+    // `searchParams` would encode a space as `+`, which stores interpret inconsistently.
     url.search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
     const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", body ?? new Uint8Array()));
     const { accessKeyId, secretAccessKey, sessionToken } = this.#settings;
@@ -144,18 +147,21 @@ export class S3Requests {
     return objectUrl({ endpoint: this.#settings.endpoint, region: this.#region }, this.#bucket, key);
   }
 
-  /** Another request may have read them already. */
+  /**
+   * Rereads the credentials and returns whether they differ from the rejected ones. Another request may have
+   * reread them first.
+   */
   #hasOtherKeysThan(rejected: string): boolean {
     try {
       const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
       this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
     } catch {
-      // The file is being written anew. The refusal of the store says what is wrong.
+      // The file may be in the middle of being rewritten. The store's error is reported instead.
     }
     return this.#settings.accessKeyId !== rejected;
   }
 
-  /** Random, so that all who were refused at once do not come back at once. */
+  /** Backs off with jitter, so that requests that failed together do not retry together. */
   #pause(attempt: number): Promise<void> {
     const { clock, random, signal } = this.#deps;
     const longest = LIMITS.archivePauseMsMin * 3 ** (attempt - 1);
@@ -174,9 +180,10 @@ export class S3Requests {
 }
 
 /**
- * Amazon's buckets have hosts of their own, unless a dot in the name keeps it from being on a certificate.
+ * Returns the URL of an object. Amazon buckets use virtual-hosted URLs, unless a dot in the name would break
+ * certificate matching.
  *
- * @param key undefined: the bucket itself
+ * @param key undefined for the bucket itself
  */
 export function objectUrl(
   { endpoint, region }: { readonly endpoint: string | undefined; readonly region: string },
@@ -192,12 +199,12 @@ export function objectUrl(
 
 interface Problem {
   readonly reason: string;
-  /** It may be gone at the next attempt. */
+  /** Whether a retry may succeed. */
   readonly mayPass: boolean;
   readonly cause?: unknown;
 }
 
-/** `fetch` hides the reason below an error that only says that there is one. */
+/** Returns the underlying reason, which `fetch` wraps in a generic error. */
 function causeOf(error: unknown): string {
   const inner = error instanceof Error && error.cause !== undefined ? error.cause : error;
   return inner instanceof Error ? inner.message : String(inner);

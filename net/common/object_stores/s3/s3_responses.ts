@@ -1,22 +1,23 @@
-/** The few lines of XML that S3 and its like speak. */
+/** A minimal parser for the XML responses of S3-compatible stores. */
 import type { ObjectInfo } from "../../../../core/archive/object_store.ts";
 
 export interface ListPage {
   readonly objects: readonly ObjectInfo[];
-  /** Parts of names up to and including a `/`. */
+  /** Common name prefixes, each ending with `/`. */
   readonly directories: readonly string[];
-  /** Where the next page begins; undefined: this is the last one. */
+  /** The continuation token, or undefined on the last page. */
   readonly token: string | undefined;
 }
 
 export function readList(text: string): ListPage {
   if (!text.includes("<ListBucketResult")) throw new Error("the answer is no list of objects");
-  // Names may have characters that XML has not; stores that know the option say so.
+  // Names may contain characters that XML cannot represent, so stores that support it URL-encode them.
   const isEncoded = textOf(text, "EncodingType") === "url";
   const nameOf = (name: string) => isEncoded ? decodeURIComponent(name.replaceAll("+", " ")) : name;
   const isTruncated = textOf(text, "IsTruncated") === "true";
   const token = isTruncated ? textOf(text, "NextContinuationToken") : undefined;
-  // Stores that only know the first version of lists. A list that seems to end here would hide databases.
+  // Stores that support only ListObjects v1 send no token. Treating the listing as complete would hide
+  // databases.
   if (isTruncated && token === undefined) throw new Error("the list does not say where it goes on");
   return {
     objects: elements(text, "Contents").map((each) => ({
@@ -29,7 +30,7 @@ export function readList(text: string): ListPage {
   };
 }
 
-/** An upload in parts that was begun and has not ended. */
+/** A multipart upload that has been neither completed nor aborted. */
 export interface OpenUpload {
   readonly key: string;
   readonly uploadId: string;
@@ -44,14 +45,14 @@ export function readUploads(text: string): OpenUpload[] {
   }));
 }
 
-/** `AccessDenied (Access Denied.)`; undefined where there is no error in it. */
+/** Returns the error in a response body, or undefined if there is none. */
 export function readError(text: string): { readonly code: string; readonly message: string } | undefined {
   const [error] = elements(text, "Error");
   if (error === undefined) return undefined;
   return { code: textOf(error, "Code") ?? "", message: textOf(error, "Message") ?? "" };
 }
 
-/** The text of the first element of that name. */
+/** Returns the text of the first element with this name. */
 export function textOf(xml: string, name: string): string | undefined {
   const [text] = elements(xml, name);
   return text === undefined ? undefined : unescapeXml(text);
@@ -70,7 +71,7 @@ function unescapeXml(text: string): string {
   });
 }
 
-/** What stands between the tags of each; none of them lies within another one of its name. */
+/** Returns the content of every element with this name. Assumes that such elements are not nested. */
 function elements(xml: string, name: string): string[] {
   const found: string[] = [];
   for (let at = 0;;) {
@@ -79,7 +80,7 @@ function elements(xml: string, name: string): string[] {
     const opened = xml.indexOf(">", start);
     const end = xml.indexOf(`</${name}>`, opened);
     at = start + 1;
-    // `<KeyCount>` is no `<Key>`.
+    // Do not mistake `<KeyCount>` for `<Key>`.
     if (!/[\s>]/.test(xml[start + name.length + 1] ?? "") || opened < 0 || end < 0) continue;
     found.push(xml.slice(opened + 1, end));
     at = end;

@@ -14,23 +14,23 @@ import { partsOf } from "./parts.ts";
 import { type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
 
 const NEW_ONLY = { "if-none-match": "*" };
-/** As many as S3 removes with one request. */
+/** The maximum number of objects that S3 deletes in one request. */
 const REMOVAL_BATCH_SIZE = 1_000;
-/** How often parts are looked for that a killed process has left. */
+/** The interval between checks for multipart uploads that a killed process left behind. */
 const TICK_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
-/** A bucket of S3, or of a store that speaks as S3 does, or the part of it below a prefix. */
+/** An object store in an S3-compatible bucket, optionally under a prefix. */
 export class S3Store implements ObjectStore {
   readonly name: string;
-  /** Empty, or with a `/` at its end. */
+  /** The key prefix. It is either empty or ends with `/`. */
   readonly #root: string;
   readonly #requests: S3Requests;
   readonly #deps: StoreDeps;
   #cleanedUpMs: Milliseconds = -Infinity;
 
-  /** @param prefix without `/` at its ends */
+  /** @param prefix the key prefix, without leading or trailing `/` */
   constructor(bucket: string, prefix: string, readSettings: () => AwsSettings, deps: StoreDeps) {
     this.name = `s3://${bucket}${prefix === "" ? "" : `/${prefix}`}`;
     this.#root = prefix === "" ? "" : `${prefix}/`;
@@ -39,7 +39,8 @@ export class S3Store implements ObjectStore {
   }
 
   async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
-    // A process that was suspended meanwhile knows an old state of the archive: the store refuses what is signed so long ago.
+    // Sign every attempt with the start time. If the process is suspended and its view of the archive goes
+    // stale, the store then rejects the old signature.
     const signedMs = this.#deps.clock.wallMs();
     const headers = { "x-amz-meta-litestream-timestamp": new Date(timeMs).toISOString() };
     const parts = partsOf(chunks);
@@ -92,8 +93,9 @@ export class S3Store implements ObjectStore {
   }
 
   /**
-   * In parts, which become an object with the last request. That may take hours, so each request is signed with the time at which the one
-   * before began: wherever the process is suspended, the next request is too old.
+   * Writes an object as a multipart upload. This can take hours, so each request is signed with the start
+   * time of the previous one. If the process is suspended at any point, the store rejects the next request as
+   * too old.
    */
   async #upload(
     name: string,
@@ -134,24 +136,24 @@ export class S3Store implements ObjectStore {
         body,
         accepts: [404, 412],
       });
-      // 404: an attempt before this one has ended the upload, and its answer was lost.
+      // A 404 can mean that an earlier attempt completed the upload but its response was lost.
       isDone = ended.status !== 412;
       if (ended.status !== 404) return isDone;
       if (await this.get(name, { last: 1 }) !== undefined) return false;
       throw archiveFailed(`write ${name} to ${this.name}`, "the store has forgotten the parts of the upload");
     } finally {
-      // Parts that are left cost money, and no list shows them.
+      // Leftover parts are billed but do not appear in object listings.
       if (!isDone) await this.#abandon(name, uploadId);
     }
   }
 
   async #abandon(name: string, uploadId: string): Promise<void> {
     const request = { method: "DELETE", query: { uploadId }, accepts: [404] } as const;
-    // What made the upload fail is told already.
+    // Ignore failures here, so that they do not hide the error that ended the upload.
     await this.#send("write", name, request).catch(() => {});
   }
 
-  /** Removes the parts of files whose process was killed. Keys without the right to that are no reason to stop. */
+  /** Aborts uploads that a killed process left behind. Failures, such as missing permissions, are ignored. */
   async #sweep(): Promise<void> {
     const nowMs = this.#deps.clock.wallMs();
     if (nowMs - this.#cleanedUpMs < TICK_MS) return;

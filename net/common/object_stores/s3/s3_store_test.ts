@@ -11,13 +11,13 @@ const KEYS = { accessKeyId: "key", secretAccessKey: "secret", sessionToken: unde
 
 interface Asked {
   readonly method: string;
-  /** Path and query below the bucket. */
+  /** The path and query string, relative to the bucket. */
   readonly path: string;
   readonly headers: Headers;
   readonly body: string;
 }
 
-/** Pauses are over at once, and are noted. Time limits only pass when the test says so. */
+/** A clock that records backoff delays and skips them. Timeouts fire only when the test calls `passLimits()`. */
 class HurriedClock implements Clock {
   readonly pauses: number[] = [];
   readonly limits = new Set<() => void>();
@@ -40,7 +40,7 @@ class HurriedClock implements Clock {
   }
 }
 
-/** A store that answers what the test says. */
+/** Starts a fake S3 server whose responses come from `respond`. */
 function scripted(
   respond: (asked: Asked, count: number) => Response | Promise<Response>,
   clock: Clock = new HurriedClock(),

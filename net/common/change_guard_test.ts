@@ -4,7 +4,7 @@ import type { NodeError } from "../../core/base/errors.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { meansEveryRow, mustHaveWhere } from "./change_guard.ts";
 
-Deno.test("an UPDATE or DELETE without a WHERE of its own means every row", () => {
+Deno.test("meansEveryRow() detects an UPDATE or DELETE without a top-level WHERE clause", () => {
   const texts = [
     "DELETE FROM t",
     "delete\nfrom t;",
@@ -24,7 +24,7 @@ Deno.test("an UPDATE or DELETE without a WHERE of its own means every row", () =
   for (const sql of texts) assert.ok(meansEveryRow(sql), sql);
 });
 
-Deno.test("every other statement passes", () => {
+Deno.test("meansEveryRow() is false for all other statements", () => {
   const texts = [
     "DELETE FROM t WHERE id = 1",
     "UPDATE t SET a = 'x''y' WHERE true RETURNING a",
@@ -43,7 +43,7 @@ Deno.test("every other statement passes", () => {
   for (const sql of texts) assert.ok(!meansEveryRow(sql), sql);
 });
 
-Deno.test("mustHaveWhere names the statement and the way out, and none of its values", () => {
+Deno.test("requireWhereClause() reports the statement and a fix without revealing values", () => {
   const statements = [{ sql: "DELETE FROM t WHERE id = 1" }, { sql: "UPDATE person SET name = 'Ada'" }];
   assert.throws(() => mustHaveWhere(statements), (error: NodeError) => {
     assert.equal(error.code, "statement_refused");
@@ -55,7 +55,7 @@ Deno.test("mustHaveWhere names the statement and the way out, and none of its va
 });
 
 /** SQLite is the oracle: a statement has no effective WHERE clause exactly if it changes every row. */
-Deno.test("meansEveryRow agrees with what SQLite does to a table, for drawn statements", () => {
+Deno.test("meansEveryRow() agrees with SQLite on random statements", () => {
   const random = new SeededRandom(7);
   const pick = <T>(items: readonly T[]): T => random.pick(items);
   using database = new DatabaseSync(":memory:");

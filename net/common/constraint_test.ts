@@ -3,7 +3,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import { SqlDatabase } from "../../tests/support/sql_database.ts";
 import { toErrorBody } from "./error_body.ts";
 
-Deno.test("an error names the columns that a statement has violated, and the kind of the constraint", async () => {
+Deno.test("a constraint error reports the constraint's kind and columns", async () => {
   const database = await SqlDatabase.open();
   database.batch([
     'CREATE TABLE t (id INTEGER PRIMARY KEY, a, "b, c", n NOT NULL DEFAULT 1, p CONSTRAINT positive CHECK (p > 0), q CHECK (q <> 7), UNIQUE (a, "b, c"))',

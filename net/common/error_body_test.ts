@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ERROR_CODES, type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import { HTTP_STATUS, toErrorBody } from "./error_body.ts";
 
-Deno.test("the body has code, message, advice and the details under their own names", () => {
+Deno.test("an error body contains the code, message, retry advice and details", () => {
   const error = new NodeError("commit_unknown", "Lost the leader", { leader: "h:1", statement_index: 0 });
   assert.deepEqual(toErrorBody(error), {
     error: {
@@ -24,7 +24,7 @@ const OF_ONE_CLIENT = new Set([
   "rate_limited",
 ]);
 
-Deno.test("what may be retried blindly is a failure of the node, not of the request, but where only one client is concerned", () => {
+Deno.test("errors that are safe to retry have a 5xx status unless they affect only one client", () => {
   for (const [code, info] of Object.entries(ERROR_CODES)) {
     const status = HTTP_STATUS[code as ErrorCode];
     assert(status >= 400 && status < 600, code);
@@ -35,7 +35,7 @@ Deno.test("what may be retried blindly is a failure of the node, not of the requ
   }
 });
 
-Deno.test("the table of the README is the list of codes", () => {
+Deno.test("the documented error table matches the error codes", () => {
   const rows = Deno.readTextFileSync(new URL("../server/api/README.md", import.meta.url)).split("\n")
     .filter((line) => /^\| `\w+` +\| [0-9]{3} /.test(line)).map((line) =>
       line.split("|").map((cell) => cell.trim())

@@ -4,7 +4,7 @@ import { pack, unpack } from "./packed_json.ts";
 
 const overTheWire = (value: unknown): unknown => unpack(JSON.parse(JSON.stringify(pack(value))));
 
-Deno.test("pack() and unpack() keep every value through JSON, whatever its objects look like", () => {
+Deno.test("pack() and unpack() round-trip any value, including objects that look like tags", () => {
   const leaf = fc.oneof(
     fc.constant(null),
     fc.boolean(),
@@ -38,7 +38,7 @@ Deno.test("pack() and unpack() keep every value through JSON, whatever its objec
   });
 });
 
-Deno.test("pack() writes the forms that the API has, and what JSON has for all else", () => {
+Deno.test("pack() uses the API's tags for special values and plain JSON otherwise", () => {
   const value = { blob: new Uint8Array([0, 1, 2]), big: 2n, when: new Date(0), nothing: undefined };
   const packed = '{"blob":{"base64":"AAEC"},"big":{"int64":"2"},"when":"1970-01-01T00:00:00.000Z"}';
   assert.equal(JSON.stringify(pack(value)), packed);

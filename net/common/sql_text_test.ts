@@ -15,7 +15,7 @@ const texts = (sql: string): string[] => [...statementsOf(sql)].map(({ text }) =
 const kind = (sql: string): StatementKind | undefined => statementsOf(sql).next().value?.kind;
 const count = (sql: string): number | undefined => statementsOf(sql).next().value?.parameterCount;
 
-Deno.test("statementsOf() cuts at semicolons, but not in strings, names, comments and triggers", () => {
+Deno.test("statementsOf() splits at semicolons outside strings, names, comments and triggers", () => {
   deepStrictEqual(texts("SELECT 1; SELECT 2"), ["SELECT 1", "SELECT 2"]);
   deepStrictEqual(texts(" ;; -- only; this\n /* and; that */ ; "), []);
   deepStrictEqual(texts(`SELECT ';''', ";", [;], \`;\`, x'00' -- ;\n, 2 /* ; */; SELECT 3`), [
@@ -33,7 +33,7 @@ Deno.test("statementsOf() cuts at semicolons, but not in strings, names, comment
   deepStrictEqual([...statementsOf("SELECT 1 ; x")].map(({ end }) => end), [10, 12]);
 });
 
-Deno.test("keywordOf() is what a statement begins with, behind whatever comes before it", () => {
+Deno.test("keywordOf() returns the first token after any comments and semicolons", () => {
   deepStrictEqual(["; -- a\n/* b; */\uFEFF drop Table t", "(SELECT 1)", "/* SELECT", ""].map(keywordOf), [
     "DROP",
     "(",
@@ -42,7 +42,7 @@ Deno.test("keywordOf() is what a statement begins with, behind whatever comes be
   ]);
 });
 
-Deno.test("statementsOf() takes text that does not end in any state", () => {
+Deno.test("statementsOf() accepts unterminated input", () => {
   for (
     const sql of [
       "SELECT 'a",
@@ -59,7 +59,7 @@ Deno.test("statementsOf() takes text that does not end in any state", () => {
   }
 });
 
-Deno.test("statementsOf() knows what belongs to reads, writes and the transaction", () => {
+Deno.test("statementsOf() classifies reads, writes and transaction control statements", () => {
   const expected: [StatementKind, string[]][] = [
     ["read", ["SELECT 1", "/* c */ select 1", "VALUES (1)", "EXPLAIN DELETE FROM t", "PRAGMA user_version"]],
     ["read", ["WITH x AS (DELETE) SELECT 1", "WITH RECURSIVE n(i) AS (VALUES (1)) VALUES (2)"]],
@@ -99,7 +99,7 @@ Deno.test("statementsOf() counts parameters as SQLite numbers them", () => {
   for (const [sql, wanted] of expected) strictEqual(count(sql), wanted, sql);
 });
 
-Deno.test("statementsOf() agrees with SQLite about where statements of random texts end", () => {
+Deno.test("statementsOf() agrees with SQLite on statement boundaries in random input", () => {
   const chunk = fc.constantFrom(
     "SELECT",
     " ",
@@ -153,7 +153,7 @@ function scan(script: string): { statements: StatementText[]; open: OpenPart } {
 
 const scanned = (script: string): string[] => scan(script).statements.map(({ text }) => text);
 
-Deno.test("StatementScanner cuts at semicolons outside of strings, names and comments", () => {
+Deno.test("StatementScanner splits at semicolons outside strings, names and comments", () => {
   assert.deepEqual(scanned("SELECT 1; SELECT 2"), ["SELECT 1", "SELECT 2"]);
   assert.deepEqual(scanned(`SELECT 'a;''b;'; SELECT "c;""d", [e;f], \`g;\`\`h\`;`), [
     "SELECT 'a;''b;'",
@@ -185,7 +185,7 @@ Deno.test("StatementScanner keeps a trigger together", () => {
   ]);
 });
 
-Deno.test("StatementScanner names keyword and line", () => {
+Deno.test("StatementScanner reports each statement's keyword and line", () => {
   const { statements } = scan(
     "\n-- c\ninsert\ninto t values ('\n');\n\n(1); With x AS (SELECT 1) SELECT * FROM x",
   );
@@ -195,7 +195,7 @@ Deno.test("StatementScanner names keyword and line", () => {
   ]]);
 });
 
-Deno.test("StatementScanner says what is left open", () => {
+Deno.test("StatementScanner reports an unterminated construct at the end of the input", () => {
   const open = (script: string) => scan(script).open;
   assert.equal(open("SELECT 1"), "nothing");
   assert.equal(open("SELECT 'a''"), "string");
@@ -207,7 +207,7 @@ Deno.test("StatementScanner says what is left open", () => {
   assert.deepEqual(scanned("SELECT 1; SELECT 'a"), ["SELECT 1"], "an open statement is not given out");
 });
 
-Deno.test("StatementScanner says while typing what the next line goes on with", () => {
+Deno.test("StatementScanner reports the open construct after each line", () => {
   const splitter = new StatementScanner();
   assert.deepEqual([splitter.push("SELECT\n").length, splitter.open], [0, "statement"]);
   assert.deepEqual([splitter.push("'a\n").length, splitter.open], [0, "string"]);
@@ -270,7 +270,7 @@ function tryEach(db: DatabaseSync, statements: readonly string[]): void {
   }
 }
 
-Deno.test("StatementScanner gives native SQLite the statements the script was made of", () => {
+Deno.test("StatementScanner's statements have the same effect in SQLite as the original ones", () => {
   fc.assert(
     fc.property(script, (parts) => {
       const cut = scanned(parts.map(([text, separator]) => text + separator).join(""));
@@ -286,7 +286,7 @@ Deno.test("StatementScanner gives native SQLite the statements the script was ma
   );
 });
 
-Deno.test("StatementScanner gives the same statements however the script arrives", () => {
+Deno.test("StatementScanner returns the same statements however the input is chunked", () => {
   const anyText = fc.array(
     fc.constantFrom(
       "'",
@@ -329,7 +329,7 @@ Deno.test("StatementScanner gives the same statements however the script arrives
   );
 });
 
-Deno.test("StatementScanner reads a long statement once, however many pieces it comes in", () => {
+Deno.test("StatementScanner scans a long statement in linear time", () => {
   const scanner = new StatementScanner();
   const [row, count] = [`(1, '${"x".repeat(100)}'),\n`, 100_000];
   const startMs = performance.now();

@@ -15,7 +15,7 @@ function format(mode: ResultStyle["mode"], options: Partial<ResultStyle> = {}, r
   return formatRows(NAMES, rows, { mode, headers: true, columns: undefined, ...options });
 }
 
-Deno.test("formatRows() table aligns numbers to the right and shows NULL, blobs and control characters", () => {
+Deno.test("formatRows() in table mode right-aligns numbers and shows NULL, blobs and control characters", () => {
   const expected = [
     "               id  name    data",
     "-----------------  ------  -------",
@@ -27,7 +27,7 @@ Deno.test("formatRows() table aligns numbers to the right and shows NULL, blobs 
   assert.equal(format("table"), expected.join("\n"));
 });
 
-Deno.test("formatRows() table fits the terminal and bounds cells", () => {
+Deno.test("formatRows() in table mode truncates cells to fit the terminal", () => {
   const rows: SqlValue[][] = [[1n, "word ".repeat(100), "y".repeat(30)]];
   for (const columns of [20, 40, 80, 120]) {
     const lines = format("table", { columns }, rows).split("\n");
@@ -44,7 +44,7 @@ Deno.test("formatRows() table fits the terminal and bounds cells", () => {
   );
 });
 
-Deno.test("formatRows() writes the other modes", () => {
+Deno.test("formatRows() supports list, CSV, line and JSON modes", () => {
   assert.equal(
     format("list"),
     "id|name|data\n1|a|\n10000000000000000|日本|x'00ff'\n|x,\"y\"\n|1.5\n",
@@ -62,7 +62,7 @@ Deno.test("formatRows() writes the other modes", () => {
   assert.equal(format("json", {}, []), "[]\n");
 });
 
-Deno.test("formatRows() lays a REAL out as SQLite does, with the digits that it needs", () => {
+Deno.test("formatRows() formats a REAL like SQLite without losing precision", () => {
   const reals: [number, string][] = [
     [3, "3.0"],
     [-3, "-3.0"],
@@ -86,14 +86,14 @@ Deno.test("formatRows() lays a REAL out as SQLite does, with the digits that it 
   assert.equal(format("json", {}, [[3, 3n]]), '[{"id":3.0,"name":3}]\n');
 });
 
-Deno.test("formatRows() spreadsheet lets no text become a formula", () => {
+Deno.test("formatRows() in spreadsheet mode escapes text that looks like a formula", () => {
   const rows: SqlValue[][] = [["=1+1", "+1", "-1"], ["@a", "\t=1", "a=1"], [-1n, -1.5, '=HYPERLINK("x")']];
   const expected = ["id,name,data", "'=1+1,'+1,'-1", "'@a,'\t=1,a=1", '-1,-1.5,"\'=HYPERLINK(""x"")"', ""];
   assert.equal(format("spreadsheet", {}, rows), expected.join("\n"));
   assert.match(format("csv", {}, rows), /^=1\+1,\+1,-1$/m);
 });
 
-Deno.test("visible() leaves nothing that moves the cursor", () => {
+Deno.test("visible() replaces every control character", () => {
   fc.assert(fc.property(fc.string({ unit: "binary", maxLength: 20 }), (text) => {
     assert.doesNotMatch(visible(text), /\p{Cc}/u);
   }));
@@ -110,7 +110,7 @@ Deno.test("formatBytes() picks a unit", () => {
   ]);
 });
 
-Deno.test("alignTable() handles more rows than a function call has room for arguments", () => {
+Deno.test("alignTable() handles more rows than the JavaScript argument limit", () => {
   const rows = Array.from({ length: 200_000 }, () => ["1"]);
   assert.equal(alignTable(undefined, rows, [true], undefined).length, 400_000);
 });

@@ -15,7 +15,7 @@ async function inDirectory(test: (directory: string) => Promise<void>): Promise<
   }
 }
 
-Deno.test("DirectoryStore has files where Litestream looks for them, with the time of their state", () =>
+Deno.test("DirectoryStore uses Litestream's layout and sets each file's modification time", () =>
   inDirectory(async (directory) => {
     const store = new DirectoryStore(`${directory}/new/archive`, CLOCK);
     await store.put(NAME, [new Uint8Array(3)], TIME_MS);
@@ -24,7 +24,7 @@ Deno.test("DirectoryStore has files where Litestream looks for them, with the ti
     assert.deepEqual((await Array.fromAsync(store.list(""))).map(({ name }) => name), [NAME]);
   }));
 
-Deno.test("DirectoryStore does not go on in the empty folder below a disk that is gone", () =>
+Deno.test("DirectoryStore does not continue in the mount point of an unmounted disk", () =>
   inDirectory(async (directory) => {
     const store = new DirectoryStore(`${directory}/disk/archive`, CLOCK);
     await store.put(NAME, [], TIME_MS);
@@ -35,7 +35,7 @@ Deno.test("DirectoryStore does not go on in the empty folder below a disk that i
     });
   }));
 
-Deno.test("DirectoryStore continues after its directory was deleted from a disk that is still there", () =>
+Deno.test("DirectoryStore continues after its directory is deleted from a mounted disk", () =>
   inDirectory(async (directory) => {
     const store = new DirectoryStore(`${directory}/archive`, CLOCK);
     await store.put(NAME, [], TIME_MS);
@@ -43,7 +43,7 @@ Deno.test("DirectoryStore continues after its directory was deleted from a disk 
     assert.equal(await store.put(NAME, [], TIME_MS), true);
   }));
 
-Deno.test("DirectoryStore leaves alone what others are writing", () =>
+Deno.test("DirectoryStore keeps files that other processes are still writing", () =>
   inDirectory(async (directory) => {
     await Deno.mkdir(`${directory}/.unfinished`);
     await Deno.writeTextFile(`${directory}/.unfinished/now`, "x");
@@ -51,7 +51,7 @@ Deno.test("DirectoryStore leaves alone what others are writing", () =>
     assert.deepEqual((await Array.fromAsync(Deno.readDir(`${directory}/.unfinished`))).length, 1);
   }));
 
-Deno.test("DirectoryStore takes a write that is slow, but none that stood still for hours", () =>
+Deno.test("DirectoryStore accepts a slow write but rejects one that stalled for hours", () =>
   inDirectory(async (directory) => {
     let nowMs = TIME_MS;
     const store = new DirectoryStore(directory, { wallMs: () => nowMs });
@@ -67,7 +67,7 @@ Deno.test("DirectoryStore takes a write that is slow, but none that stood still 
     assert.equal(await store.put(NAME, chunks(Array(20).fill(600_000)), TIME_MS), true);
   }));
 
-Deno.test("DirectoryStore names the place of an error", () =>
+Deno.test("DirectoryStore errors include the archive's path", () =>
   inDirectory(async (directory) => {
     await Deno.writeTextFile(`${directory}/file`, "x");
     const store = new DirectoryStore(`${directory}/file`, CLOCK);

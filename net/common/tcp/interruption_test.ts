@@ -16,13 +16,13 @@ async function heardOf(next: Promise<string | undefined>): Promise<string> {
   return heard.join();
 }
 
-Deno.test("Interruption tells those who listen of a message that means it, and of the end", async () => {
+Deno.test("Interruption notifies listeners on a cancel message or a disconnect", async () => {
   strictEqual(await heardOf(Promise.resolve("stop")), "stays");
   strictEqual(await heardOf(Promise.resolve(undefined)), "stays");
   strictEqual(await heardOf(Promise.resolve("query")), "");
 });
 
-Deno.test("Interruption reads ahead only for those who ask, and each message once", async () => {
+Deno.test("Interruption reads ahead only when watched and reads each message once", async () => {
   const messages = ["first", "second"];
   const read = () => Promise.resolve(messages.shift());
   const ignored = new Interruption(read, () => false);
@@ -34,7 +34,7 @@ Deno.test("Interruption reads ahead only for those who ask, and each message onc
   strictEqual(await watched.next, "second");
 });
 
-Deno.test("Interruption knows of what came before it was asked", async () => {
+Deno.test("Interruption detects a disconnect that happened before it was watched", async () => {
   const interruption = new Interruption(() => Promise.resolve(undefined), () => false);
   await Promise.resolve();
   strictEqual(interruption.aborted, false);

@@ -2,7 +2,7 @@ import { ok, strictEqual, throws } from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { listen } from "./listen.ts";
 
-Deno.test("listen() says which address it could not have, why, and which option names another one", () => {
+Deno.test("listen() errors give the address, the reason and the option to change", () => {
   using listener = listen("127.0.0.1", 0, "--http");
   const { port } = listener.addr;
   ok(port > 0);

@@ -35,7 +35,7 @@ const client: ByteStream = {
   close() {},
 };
 
-Deno.test("MessageStream: only a message that needs more than its connection has is refused for those of others", async () => {
+Deno.test("MessageStream rejects only messages larger than the connection buffer when the shared budget is full", async () => {
   const budget = { bytes: 100_000, bytesMax: 100_000 };
   const stream = new MessageStream(
     client,

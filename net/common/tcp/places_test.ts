@@ -19,7 +19,7 @@ class Guests {
   }
 }
 
-Deno.test("Places: at the limit the oldest connection that gives way is closed for a new one", () => {
+Deno.test("Places evicts the oldest evictable connection at the limit", () => {
   const guests = new Guests(4);
   const arrivals = [
     guests.arrives("client", "10.0.0.1", false),
@@ -35,7 +35,7 @@ Deno.test("Places: at the limit the oldest connection that gives way is closed f
   deepEqual(guests.arrives("too late", "10.0.0.8", false), [false], "nobody gives way any more");
 });
 
-Deno.test("Places: one address takes three quarters at most, and pushes out only its own", () => {
+Deno.test("Places limits one address to three quarters of the slots and evicts only its connections", () => {
   const guests = new Guests(4);
   guests.arrives("other", "10.0.0.1");
   for (const name of ["a", "b", "c"]) deepEqual(guests.arrives(name, "10.0.0.2"), [true]);
@@ -46,7 +46,7 @@ Deno.test("Places: one address takes three quarters at most, and pushes out only
   deepEqual(greedy.arrives("other", "10.0.0.1", false), [true]);
 });
 
-Deno.test("Places: a network of IPv6 is one address, one of IPv4 behind IPv6 is not", () => {
+Deno.test("Places groups IPv6 addresses by network but keeps IPv4-mapped addresses separate", () => {
   const guests = new Guests(4);
   for (const address of ["2001:db8:1:2::1", "2001:db8:1:2:3:4:5:6", "2001:db8:1:2:3::"]) {
     guests.arrives(address, address, false);
@@ -59,7 +59,7 @@ Deno.test("Places: a network of IPv6 is one address, one of IPv4 behind IPv6 is 
   }
 });
 
-Deno.test("Places: who leaves makes room, once", () => {
+Deno.test("Places frees a slot only once when a connection leaves", () => {
   const places = new Places(1);
   const connection = { givesWay: false, close: () => {} };
   places.take(connection, "::1");

@@ -101,7 +101,7 @@ class Capitals extends ServedMessages<string> {
   }
 }
 
-Deno.test("ServedMessages answers in order, goes on after errors, and reports defects only", async () => {
+Deno.test("ServedMessages responds in order, continues after errors and reports only internal errors", async () => {
   const client = new Letters("ae", "db");
   const connection = new Capitals(client);
   const over = connection.run();
@@ -114,7 +114,7 @@ Deno.test("ServedMessages answers in order, goes on after errors, and reports de
   equal(Capitals.budget.bytes, 0);
 });
 
-Deno.test("ServedMessages ends with the message that asks for it, and serves nothing behind", async () => {
+Deno.test("ServedMessages closes on request and ignores later messages", async () => {
   const client = new Letters("aqb");
   const over = new Capitals(client).run();
   while (!client.heard.endsWith(".")) await setImmediate();
@@ -123,7 +123,7 @@ Deno.test("ServedMessages ends with the message that asks for it, and serves not
   equal(client.heard, "AQ.");
 });
 
-Deno.test("ServedMessages stops what the client interrupts, and serves the message that does so", async () => {
+Deno.test("ServedMessages cancels an interrupted request and then serves the interrupting message", async () => {
   const client = new Letters("w", "ib");
   const over = new Capitals(client).run();
   while (client.heard.length < 3) await setImmediate();
@@ -132,7 +132,7 @@ Deno.test("ServedMessages stops what the client interrupts, and serves the messa
   equal(client.heard, "WIB");
 });
 
-Deno.test("ServedMessages drains: an idle connection closes at once, another one after its answer", async () => {
+Deno.test("ServedMessages drains an idle connection immediately and a busy one after its response", async () => {
   const idle = new Capitals(new Letters());
   const idleOver = idle.run();
   await setImmediate();

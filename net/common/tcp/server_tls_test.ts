@@ -66,7 +66,7 @@ async function readAll(from: Pick<ByteStream, "read">, count: number): Promise<U
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 const bytesOf = (words: string) => new TextEncoder().encode(words);
 
-Deno.test("ServerTls carries megabytes both ways at once, and both ends hear of the end", async () => {
+Deno.test("ServerTls transfers megabytes in both directions concurrently, and both ends see the close", async () => {
   using authority = await TestAuthority.create();
   using fixture = new TlsFixture(await authority.sign("node-1"));
   const [server, client] = await fixture.pair({ caCerts: [authority.text] });
@@ -85,7 +85,7 @@ Deno.test("ServerTls carries megabytes both ways at once, and both ends hear of 
   equal(await server.read(new Uint8Array(1)), null);
 });
 
-Deno.test("ServerTls makes a writer wait for a client that does not read", async () => {
+Deno.test("ServerTls applies backpressure when the client does not read", async () => {
   using authority = await TestAuthority.create();
   using fixture = new TlsFixture(await authority.sign("node-1"));
   const [server, client] = await fixture.pair({ caCerts: [authority.text] });
@@ -126,7 +126,7 @@ class WordReader implements MessageReader<string> {
   }
 }
 
-Deno.test("a MessageStream that begins in clear goes on over TLS", async () => {
+Deno.test("an unencrypted MessageStream can be upgraded to TLS", async () => {
   using authority = await TestAuthority.create();
   using fixture = new TlsFixture(await authority.sign("node-1"));
   const inClear = await fixture.connectInClear();
@@ -150,7 +150,7 @@ Deno.test("a MessageStream that begins in clear goes on over TLS", async () => {
   stream.close();
 });
 
-Deno.test("ServerTls uses new files for new connections, and keeps the old ones while they cannot be used", async () => {
+Deno.test("ServerTls reloads changed files and keeps the old credentials while the new ones are unusable", async () => {
   using authority = await TestAuthority.create();
   using other = await TestAuthority.create();
   const files = await authority.sign("node-1");
@@ -173,7 +173,7 @@ Deno.test("ServerTls uses new files for new connections, and keeps the old ones 
   for (const end of [oldServer, kept, server, oldClient, keptClient, client]) end.close();
 });
 
-Deno.test("ServerTls lets in whom its authority knows, where clients are asked", async () => {
+Deno.test("ServerTls accepts only client certificates signed by its CA when they are required", async () => {
   using authority = await TestAuthority.create();
   using other = await TestAuthority.create();
   using fixture = new TlsFixture(await authority.sign("node-1"), authority.file);
@@ -199,13 +199,13 @@ Deno.test("ServerTls lets in whom its authority knows, where clients are asked",
   }
 });
 
-Deno.test("nobody takes the certificate of a client for that of a node", async () => {
+Deno.test("a client certificate is not accepted as a server certificate", async () => {
   using authority = await TestAuthority.create();
   using fixture = new TlsFixture(await authority.sign("mallory", "client"));
   await rejects(fixture.pair({ caCerts: [authority.text] }), /certificate/);
 });
 
-Deno.test("ServerTls says at the start which file it cannot use, and warns once a day before a certificate expires", async () => {
+Deno.test("ServerTls reports unusable files at startup and warns daily before a certificate expires", async () => {
   using authority = await TestAuthority.create();
   const files = await authority.sign("node-1");
   throws(

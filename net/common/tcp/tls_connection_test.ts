@@ -62,7 +62,7 @@ for (const [allowsClear, inClear] of [[false, "refused"], [true, "served"]] as c
     }));
 }
 
-Deno.test("a port with TLS closes a client that does not go on with its handshake", () =>
+Deno.test("a TLS port closes a connection whose handshake stalls", () =>
   withPort(false, async (port, _, clock) => {
     const client = await Deno.connect({ hostname: "127.0.0.1", port });
     // Send only the start of a handshake.
@@ -78,7 +78,7 @@ Deno.test("a port with TLS closes a client that does not go on with its handshak
     client.close();
   }));
 
-Deno.test("a port with TLS names its protocol to clients that ask", () =>
+Deno.test("a TLS port negotiates its protocol with ALPN", () =>
   withPort(false, async (port, authority) => {
     const options = { hostname: "127.0.0.1", port, caCerts: [authority] };
     const client = await Deno.connectTls({ ...options, alpnProtocols: ["h2"] });
@@ -100,7 +100,7 @@ async function clientHello(): Promise<Uint8Array> {
   return bytes.slice(0, count);
 }
 
-Deno.test("a port with TLS serves on after clients that leave in the middle of a handshake, or break it", () =>
+Deno.test("a TLS port keeps serving after abandoned and malformed handshakes", () =>
   withPort(false, async (port, authority) => {
     const hello = await clientHello();
     for (

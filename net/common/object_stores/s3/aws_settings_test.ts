@@ -37,7 +37,7 @@ function read(variables: Readonly<Record<string, string>>) {
   return readAwsSettings({ variable: (name) => all[name], readFile: (path) => files[path] });
 }
 
-Deno.test("readAwsSettings() takes the profile's keys, region and endpoint", () => {
+Deno.test("readAwsSettings() reads the profile's credentials, region and endpoint", () => {
   assert.deepEqual(read({}), {
     accessKeyId: "usual",
     secretAccessKey: "a/b+c=",
@@ -56,7 +56,7 @@ Deno.test("readAwsSettings() takes the profile's keys, region and endpoint", () 
   });
 });
 
-Deno.test("readAwsSettings() prefers variables, and never mixes keys of two places", () => {
+Deno.test("readAwsSettings() prefers environment variables and never mixes keys from two sources", () => {
   const keys = { AWS_ACCESS_KEY_ID: "mine", AWS_SECRET_ACCESS_KEY: "own" };
   const rest = { AWS_REGION: "", AWS_DEFAULT_REGION: "us-west-1", AWS_ENDPOINT_URL: "http://127.0.0.1:9000" };
   const { accessKeyId, sessionToken, region, endpoint } = read({ AWS_PROFILE: "backup", ...keys, ...rest });
@@ -69,7 +69,7 @@ Deno.test("readAwsSettings() prefers variables, and never mixes keys of two plac
   assert.equal(read({ AWS_ACCESS_KEY_ID: "alone" }).accessKeyId, "usual");
 });
 
-Deno.test("readAwsSettings() says what is missing", () => {
+Deno.test("readAwsSettings() reports missing or invalid settings", () => {
   assert.throws(() => read({ AWS_PROFILE: "none" }), /there are no keys.*below \[none\]/);
   assert.throws(() => read({ AWS_CA_BUNDLE: "/none.pem" }), /\/none\.pem, which AWS_CA_BUNDLE names/);
   assert.throws(() => read({ AWS_ENDPOINT_URL: "localhost:9000" }), /"localhost:9000" is no URL/);

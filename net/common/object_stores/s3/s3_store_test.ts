@@ -72,7 +72,7 @@ const rejection = (status: number, code: string, message = code, more = "") =>
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-Deno.test("S3Store repeats what may pass, with growing pauses", async () => {
+Deno.test("S3Store retries transient failures with exponential backoff", async () => {
   const clock = new HurriedClock();
   const statuses = [503, 500, 429, 409];
   await using fixture = scripted((_, count) => {
@@ -97,7 +97,7 @@ Deno.test("S3Store repeats what may pass, with growing pauses", async () => {
   );
 });
 
-Deno.test("S3Store gives up in the end, and at once what will not pass; the next call tries anew", async () => {
+Deno.test("S3Store limits retries, does not retry permanent failures, and recovers on the next call", async () => {
   let status = 503;
   await using fixture = scripted(() =>
     status === 200 ? new Response("whole") : rejection(status, "XMinioStorageFull", "No room")
@@ -116,7 +116,7 @@ Deno.test("S3Store gives up in the end, and at once what will not pass; the next
   assert.equal(new TextDecoder().decode(await get()), "whole");
 });
 
-Deno.test("S3Store: a write whose answer was lost is found taken, also one in parts", async () => {
+Deno.test("S3Store reports that the object exists after a lost response to a single or multipart upload", async () => {
   let written = 0;
   const clock = new HurriedClock();
   await using fixture = scripted(({ method, path }) => {
@@ -138,7 +138,7 @@ Deno.test("S3Store: a write whose answer was lost is found taken, also one in pa
   ]);
 });
 
-Deno.test("S3Store notices an error that comes after status 200, and leaves no parts", async () => {
+Deno.test("S3Store detects an error sent with status 200 and aborts the upload", async () => {
   await using fixture = scripted(({ method, path }) => {
     if (path.endsWith("?uploads=")) return new Response("<UploadId>1</UploadId>");
     return method === "POST"
@@ -151,7 +151,7 @@ Deno.test("S3Store notices an error that comes after status 200, and leaves no p
   assert.deepEqual([last?.method, last?.path], ["DELETE", "/a/shop/0009/1.ltx?uploadId=1"]);
 });
 
-Deno.test("S3Store does not wait forever for an answer", async () => {
+Deno.test("S3Store retries a request that times out", async () => {
   const clock = new HurriedClock();
   await using fixture = scripted((_, count) => {
     if (count === 1) clock.passLimits();
@@ -161,7 +161,7 @@ Deno.test("S3Store does not wait forever for an answer", async () => {
   assert.equal(fixture.asked.length, 2);
 });
 
-Deno.test("S3Store takes half an answer for none", async () => {
+Deno.test("S3Store retries after a truncated response", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const serve = async () => {
     for (const body of ["who", "whole"]) {
@@ -181,7 +181,7 @@ Deno.test("S3Store takes half an answer for none", async () => {
   await served;
 });
 
-Deno.test("S3Store finds a store again that was away", async () => {
+Deno.test("S3Store reconnects after an outage", async () => {
   const fixture = scripted(() => new Response("first"));
   const { port } = fixture.server.addr;
   await fixture.server.shutdown();
@@ -198,7 +198,7 @@ Deno.test("S3Store finds a store again that was away", async () => {
   void server;
 });
 
-Deno.test("S3Store goes through lists in pages, and names of any characters", async () => {
+Deno.test("S3Store paginates listings and decodes URL-encoded names", async () => {
   const page = (items: string, token?: string) =>
     new Response(
       `<ListBucketResult><KeyCount>1</KeyCount><EncodingType>url</EncodingType><IsTruncated>${
@@ -224,7 +224,7 @@ Deno.test("S3Store goes through lists in pages, and names of any characters", as
   ]);
 });
 
-Deno.test("S3Store takes what answers no list for no store", async () => {
+Deno.test("S3Store rejects a response that is not an object listing", async () => {
   await using fixture = scripted(() => new Response("<html>Welcome</html>"));
   await assert.rejects(Array.fromAsync(fixture.store.list("")), {
     code: "archive_failed",
@@ -232,7 +232,7 @@ Deno.test("S3Store takes what answers no list for no store", async () => {
   });
 });
 
-Deno.test("S3Store signs a write with the time at which it was asked for", async () => {
+Deno.test("S3Store signs every attempt of a write with the original start time", async () => {
   const clock = new HurriedClock();
   await using fixture = scripted(({ headers }, count) => {
     clock.wall += 3_600_000;
@@ -246,7 +246,7 @@ Deno.test("S3Store signs a write with the time at which it was asked for", async
   );
 });
 
-Deno.test("S3Store signs each request of an upload in parts with the time of the one before", async () => {
+Deno.test("S3Store signs each multipart request with the start time of the previous one", async () => {
   const clock = new HurriedClock();
   await using fixture = scripted(({ method, path }) => {
     if (method !== "GET") clock.wall += 600_000;
@@ -259,7 +259,7 @@ Deno.test("S3Store signs each request of an upload in parts with the time of the
   assert.deepEqual(times, ["0506", "0506", "0516", "0526"]);
 });
 
-Deno.test("S3Store removes old parts of its own files, once a day", async () => {
+Deno.test("S3Store aborts its own stale multipart uploads once a day", async () => {
   const own = "a/shop/0009/0000000000000001-0000000000000001.ltx";
   const upload = (id: string, key: string, daysAgo: number) =>
     `<Upload><Key>${key}</Key><UploadId>${id}</UploadId><Initiated>${
@@ -275,7 +275,7 @@ Deno.test("S3Store removes old parts of its own files, once a day", async () => 
   assert.deepEqual(others.map(({ path }) => path), ["?uploads=&prefix=a%2F", `/${own}?uploadId=old`]);
 });
 
-Deno.test("S3Store takes no list for whole that is cut off, and no whole object for a range", async () => {
+Deno.test("S3Store detects a truncated listing and handles an ignored Range header", async () => {
   const cutOff = "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>";
   await using fixture = scripted(({ path }) => new Response(path.startsWith("?") ? cutOff : "abcdef"));
   await assert.rejects(Array.fromAsync(fixture.store.list("")), { code: "archive_failed" });
@@ -283,7 +283,7 @@ Deno.test("S3Store takes no list for whole that is cut off, and no whole object 
   assert.deepEqual(await fixture.store.get("x", { last: 2 }), bytes("ef"));
 });
 
-Deno.test("objectUrl() names objects at Amazon and elsewhere", () => {
+Deno.test("objectUrl() builds URLs for Amazon S3 and custom endpoints", () => {
   const url = (bucket: string, key: string | undefined, region = "eu-west-3", endpoint?: string) =>
     objectUrl({ region, endpoint }, bucket, key).href;
   assert.equal(url("b1", "a b/1.ltx"), "https://b1.s3.eu-west-3.amazonaws.com/a%20b/1.ltx");
@@ -293,7 +293,7 @@ Deno.test("objectUrl() names objects at Amazon and elsewhere", () => {
   assert.equal(url("b1", "x", "auto", "http://127.0.0.1:9000/s3/"), "http://127.0.0.1:9000/s3/b1/x");
 });
 
-Deno.test("S3Store follows the bucket's region, and keys that were replaced", async () => {
+Deno.test("S3Store switches to the bucket's region and picks up rotated credentials", async () => {
   let keys = KEYS;
   await using fixture = scripted(({ headers }) => {
     const [, key, region] = /Credential=(\w+)\/\d+\/([\w-]+)\//.exec(headers.get("authorization") ?? "") ??
@@ -310,7 +310,7 @@ Deno.test("S3Store follows the bucket's region, and keys that were replaced", as
   assert.deepEqual(found, [bytes("x"), bytes("x")], "also for a request that was under way meanwhile");
 });
 
-Deno.test("S3Store ends what is under way when the node stops", async () => {
+Deno.test("S3Store cancels in-flight requests when the node stops", async () => {
   const closing = new AbortController();
   await using fixture = scripted(() => {
     closing.abort(new Error("the node stops"));

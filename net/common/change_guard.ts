@@ -44,10 +44,8 @@ export function mustHaveWhere(statements: readonly { readonly sql: string }[]): 
   const place = statements.length === 1 ? "" : `statement ${index + 1} of ${statements.length}, `;
   throw new NodeError(
     "statement_refused",
-    `Cannot run ${place}${
-      textWithoutValues(sql)
-    }: it has no WHERE of its own, so it would change every row, and guard is on; ` +
-      "write WHERE true if every row is meant",
+    `Cannot run ${place}${textWithoutValues(sql)}: it has no WHERE clause, so it would change every row, ` +
+      "and guard is on; write WHERE true to change every row",
     statements.length === 1 ? {} : { statement_index: index },
   );
 }

@@ -84,5 +84,5 @@ Deno.test("meansEveryRow() agrees with SQLite on random statements", () => {
     assert.equal(meansEveryRow(sql), changed === 3, sql);
     rejected += changed === 3 ? 1 : 0;
   }
-  assert.ok(rejected > 50 && rejected < 250, `${rejected} of 300 meant every row`);
+  assert.ok(rejected > 50 && rejected < 250, `${rejected} of 300 statements changed every row`);
 });

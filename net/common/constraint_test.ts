@@ -41,5 +41,5 @@ function constraintIn(run: () => unknown): object | undefined {
     if (error instanceof NodeError) return toErrorBody(error).error.constraint;
     throw error;
   }
-  throw new Error("It did not fail");
+  throw new Error("Expected the statement to fail");
 }

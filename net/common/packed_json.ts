@@ -170,7 +170,7 @@ export function encodeBytes(bytes: Uint8Array): string {
 
 export function decodeBytes(text: string): Uint8Array {
   const digits = text.replace(/={1,2}$/, "");
-  if (text.length % 4 !== 0 || /[^A-Za-z0-9+/]/.test(digits)) throw new SyntaxError("This is no base64");
+  if (text.length % 4 !== 0 || /[^A-Za-z0-9+/]/.test(digits)) throw new SyntaxError("Invalid base64 string");
   const bytes = new Uint8Array(Math.floor(digits.length * 3 / 4));
   let bits = 0;
   let at = 0;

@@ -204,7 +204,7 @@ Deno.test("StatementScanner reports an unterminated construct at the end of the 
   assert.equal(open("SELECT 1 -- x"), "nothing");
   assert.equal(open("CREATE TRIGGER t AFTER INSERT ON a BEGIN SELECT 1;"), "trigger");
   assert.equal(open("CREATE TRIGGER t AFTER INSERT ON a BEGIN SELECT 1; END"), "nothing");
-  assert.deepEqual(scanned("SELECT 1; SELECT 'a"), ["SELECT 1"], "an open statement is not given out");
+  assert.deepEqual(scanned("SELECT 1; SELECT 'a"), ["SELECT 1"], "an unterminated statement is not returned");
 });
 
 Deno.test("StatementScanner reports the open construct after each line", () => {

@@ -14,11 +14,11 @@ const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9._-]+)(?:\/+([^?#%]*?))?\/*$/i;
 /** Parses `s3://BUCKET/PREFIX`, `file:///DIR` or a directory path. Throws on anything else. */
 export function archivePlace(url: string): ArchivePlace {
   const rejection = (reason: string) => new Error(`Cannot use "${url}" as an archive: ${reason}`);
-  if (/^~(\/|$)/.test(url)) throw rejection("no shell has replaced the ~; write the whole path");
+  if (/^~(\/|$)/.test(url)) throw rejection("the shell did not expand ~; use the full path");
   if (!LIKE_URL.test(url)) return { folder: resolve(url) };
   if (/^file:\/\/(localhost)?\//.test(url)) return { folder: resolve(fileURLToPath(url)) };
   const [, bucket, prefix = ""] = S3_URL.exec(url) ?? [];
   if (bucket !== undefined) return { bucket, prefix };
-  const advice = /^https?:/i.test(url) ? "; the address of a store belongs in AWS_ENDPOINT_URL_S3" : "";
-  throw rejection(`it must be s3://BUCKET/PREFIX, or a folder${advice}`);
+  const advice = /^https?:/i.test(url) ? "; set the store's address in AWS_ENDPOINT_URL_S3" : "";
+  throw rejection(`it must be s3://BUCKET/PREFIX or a directory${advice}`);
 }

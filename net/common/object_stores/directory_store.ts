@@ -40,7 +40,7 @@ export class DirectoryStore implements ObjectStore {
     const step = (): void => {
       const nowMs = this.#clock.wallMs();
       if (nowMs - stepMs > STANDSTILL_MS_MAX) {
-        throw archiveFailed(`write ${name} to ${this.name}`, "this process was suspended meanwhile");
+        throw archiveFailed(`write ${name} to ${this.name}`, "this process was suspended during the write");
       }
       stepMs = nowMs;
     };

@@ -113,7 +113,7 @@ Deno.test("DirectoryStore separates names that differ only in case on a case-ins
       assert.deepEqual(directoriesIn(directory), ["SHOP~case-f", "Shop", "shop~case-0"]);
       await expectDatabases(new DirectoryStore(directory, CLOCK), SPELLINGS);
       await store.remove([fileOf("Shop")]);
-      assert.equal(await putOwnName(store, "shop"), false, "it stays in its directory");
+      assert.equal(await putOwnName(store, "shop"), false, "the database keeps its directory");
     }
     // Simulates copying the archive to a case-sensitive file system.
     await expectDatabases(new DirectoryStore(directory, CLOCK), ["SHOP", "shop"]);

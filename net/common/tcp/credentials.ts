@@ -29,7 +29,7 @@ const LOOK_MS = 1_000;
 const DAY_MS = 86_400_000;
 /** How long before a certificate expires the warnings start. */
 const WARN_MS = 30 * DAY_MS;
-const ADVICE = "`walraft certs` makes certificates";
+const ADVICE = "`walraft certs` creates certificates";
 const ORIGINS = { certificate: "--tls-cert", key: "--tls-key", authority: "--tls-ca" };
 
 /**
@@ -138,7 +138,7 @@ function openCredentials(options: TlsOptions, texts: Texts): Credentials {
   if (problem !== undefined) throw unusable(options, "certificate", problem);
   const key = parse("key", createPrivateKey);
   if (!certificate.checkPrivateKey(key)) {
-    throw unusable(options, "key", `it is not the key of ${options.files.certificate}`);
+    throw unusable(options, "key", `it does not match the certificate ${options.files.certificate}`);
   }
   const authority = options.files.authority === undefined
     ? undefined

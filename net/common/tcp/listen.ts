@@ -23,6 +23,6 @@ export function listen(hostname: string, port: number, option: string): Deno.Tcp
 function reasonOf(error: unknown): string {
   if (error instanceof Deno.errors.AddrInUse) return "it is in use";
   if (error instanceof Deno.errors.AddrNotAvailable) return "this machine has no such address";
-  if (error instanceof Deno.errors.PermissionDenied) return "this user may not";
+  if (error instanceof Deno.errors.PermissionDenied) return "permission denied";
   return error instanceof Error ? error.message : String(error);
 }

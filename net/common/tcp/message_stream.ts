@@ -160,7 +160,7 @@ export class MessageStream<T> {
         offset += await this.#stream.write(offset === 0 ? bytes : bytes.subarray(offset));
       }
     } catch (cause) {
-      throw new SendError("The client is gone, or does not take its answer", { cause });
+      throw new SendError("The client disconnected or stopped reading its response", { cause });
     }
     this.#writing.set(Infinity);
   }
@@ -204,7 +204,7 @@ export class MessageStream<T> {
     this.#held += count;
     this.#budget.bytes += count;
     if (this.#held > LIMITS.connectionBufferBytes && this.#budget.bytes > this.#budget.bytesMax) {
-      throw new MessageError("Cannot receive the message: those of all clients together are too large now");
+      throw new MessageError("Cannot receive the message: the node's request memory is full; retry later");
     }
     this.#reader.push(this.#chunk, count);
     return true;

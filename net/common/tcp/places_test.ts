@@ -32,7 +32,7 @@ Deno.test("Places evicts the oldest evictable connection at the limit", () => {
   deepEqual(arrivals, [[true], [true], [true], [true], [true, "idle 1"], [true, "idle 2"]]);
   equal(guests.places.taken, 4);
   deepEqual(guests.arrives("last", "10.0.0.7", false), [true, "idle 3"]);
-  deepEqual(guests.arrives("too late", "10.0.0.8", false), [false], "nobody gives way any more");
+  deepEqual(guests.arrives("too late", "10.0.0.8", false), [false], "no evictable connection is left");
 });
 
 Deno.test("Places limits one address to three quarters of the slots and evicts only its connections", () => {
@@ -42,7 +42,7 @@ Deno.test("Places limits one address to three quarters of the slots and evicts o
   deepEqual(guests.arrives("d", "10.0.0.2"), [true, "a"]);
   const greedy = new Guests(4);
   for (const name of ["a", "b", "c"]) greedy.arrives(name, "10.0.0.2", false);
-  deepEqual(greedy.arrives("d", "10.0.0.2", false), [false], "although a place is free");
+  deepEqual(greedy.arrives("d", "10.0.0.2", false), [false], "rejected even though a slot is free");
   deepEqual(greedy.arrives("other", "10.0.0.1", false), [true]);
 });
 

@@ -43,7 +43,7 @@ export class ServerTls {
     const rejection = requestCert ? rejectionOf(socket) : undefined;
     if (rejection === undefined) return new TlsStream(encrypted, socket);
     socket.destroy();
-    throw new Error(`The certificate of the client is refused: ${rejection}`);
+    throw new Error(`The client certificate was rejected: ${rejection}`);
   }
 
   /** Time until the certificate for new connections expires. */
@@ -60,7 +60,7 @@ export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketO
       socket.once("secure", resolve);
       socket.on("error", reject);
       for (const event of ["end", "close"]) {
-        socket.once(event, () => reject(new Error("The client has left during the TLS handshake")));
+        socket.once(event, () => reject(new Error("The client disconnected during the TLS handshake")));
       }
     });
   } catch (error) {

@@ -100,7 +100,7 @@ Deno.test("ServerTls applies backpressure when the client does not read", async 
     before = written;
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
-  ok(written < 64 * 1024 * 1024, "it waits");
+  ok(written < 64 * 1024 * 1024, "the writer is blocked");
   server.close();
   await rejects(writing);
   client.close();

@@ -51,7 +51,7 @@ async function ask(client: Deno.Conn): Promise<string> {
 }
 
 for (const [allowsClear, inClear] of [[false, "refused"], [true, "served"]] as const) {
-  Deno.test(`a port with TLS: who speaks in clear is ${inClear} when allowsClear is ${allowsClear}`, () =>
+  Deno.test(`an unencrypted client on a TLS port is ${inClear} when allowsClear is ${allowsClear}`, () =>
     withPort(allowsClear, async (port, authority) => {
       const hostname = "127.0.0.1";
       const responses = [

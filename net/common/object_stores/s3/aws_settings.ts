@@ -49,12 +49,12 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   const bundle = given("AWS_CA_BUNDLE") ?? rest?.get("ca_bundle");
   const authority = bundle === undefined ? undefined : readFile(bundle);
   if (bundle !== undefined && authority === undefined) {
-    throw new Error(`Cannot read ${bundle}, which AWS_CA_BUNDLE names: there is no such file`);
+    throw new Error(`Cannot read the CA bundle ${bundle}: no such file; check AWS_CA_BUNDLE`);
   }
   const endpoint = given("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? service?.get("s3.endpoint_url") ??
     rest?.get("endpoint_url");
   if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint))) {
-    throw new Error(`the endpoint "${endpoint}" is no URL; write it as https://HOST:PORT`);
+    throw new Error(`the endpoint "${endpoint}" is not a URL; use the form https://HOST:PORT`);
   }
   return {
     ...findKeys(given, [keys, rest], profile),
@@ -77,8 +77,8 @@ function findKeys(
     return { accessKeyId, secretAccessKey, sessionToken: place("AWS_SESSION_TOKEN") };
   }
   throw new Error(
-    `there are no keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them into ~/.aws/credentials below ` +
-      `[${profile}]`,
+    "no credentials were found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
+      `or add them to ~/.aws/credentials under [${profile}]`,
   );
 }
 

@@ -97,7 +97,7 @@ export class S3Requests {
       this.#region = region;
       return { reason: `the bucket is in the region ${region}; set AWS_REGION`, mayPass: true };
     }
-    const reason = `the store answers ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
+    const reason = `the store returned ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
     const mayPass = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
       OLD_KEYS_CODES.has(code) && this.#hasOtherKeysThan(accessKeyId);
     return { reason: reason + adviceFor(code), mayPass };
@@ -125,7 +125,7 @@ export class S3Requests {
     const limitMs = LIMITS.archiveAnswerMsMax + bytesMax / BYTES_PER_MS_MIN;
     const forget = this.#deps.clock.after(
       limitMs,
-      () => limit.abort(new Error("it does not answer in time")),
+      () => limit.abort(new Error("the request timed out")),
     );
     const { signal } = this.#deps;
     try {
@@ -213,15 +213,15 @@ function causeOf(error: unknown): string {
 function adviceFor(code: string): string {
   switch (code) {
     case "NoSuchBucket":
-      return "; make the bucket first";
+      return "; create the bucket first";
     case "RequestTimeTooSkewed":
-      return "; set the clock of this machine, unless it was suspended meanwhile";
+      return "; check this machine's clock, or retry if the process was suspended";
     case "InvalidAccessKeyId":
     case "SignatureDoesNotMatch":
     case "ExpiredToken":
       return "; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or ~/.aws/credentials";
     case "AccessDenied":
-      return "; the keys need the rights to list, read, write and delete objects there";
+      return "; the credentials need permission to list, read, write and delete objects at this location";
     default:
       return "";
   }

@@ -10,7 +10,7 @@ export interface ListPage {
 }
 
 export function readList(text: string): ListPage {
-  if (!text.includes("<ListBucketResult")) throw new Error("the answer is no list of objects");
+  if (!text.includes("<ListBucketResult")) throw new Error("the response is not an object listing");
   // Names may contain characters that XML cannot represent, so stores that support it URL-encode them.
   const isEncoded = textOf(text, "EncodingType") === "url";
   const nameOf = (name: string) => isEncoded ? decodeURIComponent(name.replaceAll("+", " ")) : name;
@@ -18,7 +18,9 @@ export function readList(text: string): ListPage {
   const token = isTruncated ? textOf(text, "NextContinuationToken") : undefined;
   // Stores that support only ListObjects v1 send no token. Treating the listing as complete would hide
   // databases.
-  if (isTruncated && token === undefined) throw new Error("the list does not say where it goes on");
+  if (isTruncated && token === undefined) {
+    throw new Error("the listing is truncated but has no continuation token");
+  }
   return {
     objects: elements(text, "Contents").map((each) => ({
       name: nameOf(textOf(each, "Key") ?? ""),

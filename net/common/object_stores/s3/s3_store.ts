@@ -83,7 +83,7 @@ export class S3Store implements ObjectStore {
       const objects = some.map((name) => `<Object><Key>${escapeXml(this.#root + name)}</Key></Object>`);
       const body = encoder.encode(`<Delete><Quiet>true</Quiet>${objects.join("")}</Delete>`);
       const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
-      await this.#requests.send(`remove objects of ${this.name}`, {
+      await this.#requests.send(`remove objects from ${this.name}`, {
         method: "POST",
         query: { delete: "" },
         headers,
@@ -112,7 +112,7 @@ export class S3Store implements ObjectStore {
     const begun = await send({ method: "POST", query: { uploads: "" }, headers });
     const uploadId = textOf(decoder.decode(begun.body), "UploadId");
     if (uploadId === undefined) {
-      throw archiveFailed(`write ${name} to ${this.name}`, "the store gives no UploadId");
+      throw archiveFailed(`write ${name} to ${this.name}`, "the store returned no UploadId");
     }
     const tags: string[] = [];
     const sendPart = async (body: Uint8Array<ArrayBuffer>) => {
@@ -140,7 +140,7 @@ export class S3Store implements ObjectStore {
       isDone = ended.status !== 412;
       if (ended.status !== 404) return isDone;
       if (await this.get(name, { last: 1 }) !== undefined) return false;
-      throw archiveFailed(`write ${name} to ${this.name}`, "the store has forgotten the parts of the upload");
+      throw archiveFailed(`write ${name} to ${this.name}`, "the store discarded the multipart upload");
     } finally {
       // Leftover parts are billed but do not appear in object listings.
       if (!isDone) await this.#abandon(name, uploadId);
@@ -187,7 +187,7 @@ export class S3Store implements ObjectStore {
       } catch (cause) {
         throw archiveFailed(
           what,
-          "the answer is no list of objects; is this the address of an S3 store?",
+          "the response is not an object listing; check that the endpoint is an S3-compatible store",
           cause,
         );
       }

@@ -106,7 +106,7 @@ Deno.test("S3Store limits retries, does not retry permanent failures, and recove
   await assert.rejects(get(), {
     code: "archive_failed",
     message:
-      "Cannot read shop/0000/1.ltx from s3://bucket/a: the store answers 503 XMinioStorageFull (No room)",
+      "Cannot read shop/0000/1.ltx from s3://bucket/a: the store returned 503 XMinioStorageFull (No room)",
   });
   assert.equal(fixture.asked.length, LIMITS.archiveAttemptsMax);
   status = 507;
@@ -307,7 +307,7 @@ Deno.test("S3Store switches to the bucket's region and picks up rotated credenti
   });
   const store = new S3Store("bucket", "a", () => ({ ...fixture.settings, ...keys }), fixture.deps);
   const found = await Promise.all([store.get("shop/0000/1.ltx"), store.get("shop/0000/2.ltx")]);
-  assert.deepEqual(found, [bytes("x"), bytes("x")], "also for a request that was under way meanwhile");
+  assert.deepEqual(found, [bytes("x"), bytes("x")], "the concurrent request also succeeds");
 });
 
 Deno.test("S3Store cancels in-flight requests when the node stops", async () => {

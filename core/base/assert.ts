@@ -1,12 +1,12 @@
-/** Thrown when the program itself is wrong. Never a consequence of input, disk or network. */
+/** Indicates a bug in walraft. Bad input and disk or network failures never cause this error. */
 export class AssertionError extends Error {
   override name = "AssertionError";
 }
 
 /**
- * States a fact the following code relies on. Stays on in production.
+ * Checks an invariant. Assertions stay enabled in production.
  *
- * @param message text, or a function for texts that cost something to build
+ * @param message a string, or a function if the string is expensive to build
  */
 export function assert(condition: boolean, message: string | (() => string)): asserts condition {
   if (!condition) throw new AssertionError(typeof message === "string" ? message : message());
@@ -17,7 +17,7 @@ export function assertNever(value: never, what: string): never {
   throw new AssertionError(`Unreachable ${what}: ${JSON.stringify(value)}`);
 }
 
-/** For a value the types think may be missing, although an invariant says otherwise. */
+/** Returns a value that is optional according to its type, but that an invariant guarantees to be present. */
 export function mustHave<T>(value: T | undefined | null, what: string | (() => string)): T {
   if (value === undefined || value === null) {
     throw new AssertionError(`Missing ${typeof what === "string" ? what : what()}`);

@@ -1,9 +1,9 @@
-/** Why a procedure call with asynchronous work fails. A node and `local()` use the same messages. */
+/** The error message for a procedure that leaves asynchronous work pending. Nodes and `local()` share it. */
 
 export const PENDING_WORK = "It returned while asynchronous work was still waiting for a promise; " +
   "remove async and await (db methods are synchronous), or add a job for work that must wait";
 
-/** An unhandled rejection, in the form in which a module reports an error. */
+/** Converts an unhandled rejection to the format in which modules report errors. */
 export function describeRejection(reason: unknown): object {
   const { name, message, stack, code, statement } = Object(reason) as { [field: string]: unknown };
   const isError = typeof message === "string" && typeof stack === "string";

@@ -1,4 +1,4 @@
-/** What follows white space, semicolons and comments. */
+/** Strips leading whitespace, semicolons and comments. */
 export function withoutBlank(sql: string): string {
   let rest = sql;
   for (;;) {

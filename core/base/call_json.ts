@@ -14,18 +14,18 @@ export interface CallInput {
 }
 
 interface Conversion {
-  /** Objects that look like tags are data. */
+  /** Whether objects that look like tags are ordinary data. */
   readonly isPlain: boolean;
-  /** Wraps malformed tags, which the modules and clients of earlier versions cannot read otherwise. */
+  /** Whether to wrap malformed tags, which older modules and clients cannot read otherwise. */
   readonly escapes: boolean;
   isChanged: boolean;
 }
 
-/** Text without a match has no number that a double would alter. */
+/** Matches any JSON text that may contain a number that a double cannot represent. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
-/** The most that `toExponential` prints. */
+/** The maximum precision of `toExponential`. */
 const DIGITS_MAX = 100;
-/** The time to convert a bigint grows faster than its length. */
+/** Integer length is capped because parsing a bigint takes superlinear time. */
 const INTEGER_DIGITS_MAX = 10_000;
 
 /**
@@ -93,7 +93,7 @@ function readNumber(value: number, source: string, isPlain: boolean): number | b
   throw new NodeError("bad_request", `${message}; send it as a string`);
 }
 
-/** The significant digits of a number. */
+/** Returns the significant digits of a number. */
 function digitsOf(number: string): string {
   const digits = number.replace(/[eE].*|[-.]/g, "").replace(/^0+/, "");
   let end = digits.length;

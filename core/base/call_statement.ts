@@ -1,27 +1,28 @@
 import { withoutBlank } from "./blank_text.ts";
 
 /**
- * `CALL module.procedure(argument)`: a statement that SQLite has not. It runs a user's procedure beside the data, wherever a
- * statement may stand, and has one row: what the procedure has returned, as JSON, and what it has printed.
+ * A parsed `CALL module.procedure(argument)` statement, which is walraft's extension to SQLite. It runs a
+ * stored procedure and is allowed wherever other statements are. The result is one row with the return value
+ * as JSON and the printed output.
  */
 export interface ProcedureCall {
   readonly module: string;
   readonly procedure: string;
-  /** An expression of SQL with its parentheses, which gives the input as JSON: `(?)`, `('{"item":7}')`, `()`. */
+  /** The SQL expression that yields the JSON input, including its parentheses: `(?)`, `('{"item":7}')`, `()`. */
   readonly argument: string;
   /** Input and result are plain JSON, not tagged JSON: `CALL module.procedure(input, 'plain')`. */
   readonly isPlain?: true;
 }
 
 const HEAD = /^\s*CALL\s+([A-Za-z_]\w*)\s*\.\s*([A-Za-z_]\w*)\s*(?=\()/i;
-/** Libraries that trace statements add a comment at the end. */
+/** Matches the trailing comment that tracing libraries append to statements. */
 const COMMENT = /^\/\*[^*()]*\*\/$/;
 /** The optional second argument, which is always a literal. */
 const JSON_MODE = /,\s*'(plain|tagged)'\s*\)$/i;
 const BEGINS_WITH_CALL = /^\s*CALL\b/i;
 const BEGINS_WITH_COMMENT = /^\s*(?:--|\/\*)/;
 
-/** Cheap: it is asked of every statement. */
+/** Whether the statement starts with CALL. This check runs for every statement, so it must be cheap. */
 export function isCall(sql: string): boolean {
   return BEGINS_WITH_CALL.test(withoutComment(sql));
 }
@@ -30,12 +31,12 @@ function withoutComment(sql: string): string {
   return BEGINS_WITH_COMMENT.test(sql) ? withoutBlank(sql) : sql;
 }
 
-/** @returns undefined for a text that is no such statement, or not a whole one */
+/** @returns undefined unless the text is a complete CALL statement */
 export function parseCall(text: string): ProcedureCall | undefined {
   const sql = withoutComment(text);
   const [head, module, procedure] = HEAD.exec(sql) ?? [];
   if (head === undefined || module === undefined || procedure === undefined) return undefined;
-  // Not by one pattern: it would try each way to share out a run of spaces.
+  // A single regular expression would backtrack badly on long runs of spaces.
   const end = sql.lastIndexOf(")") + 1;
   const rest = sql.slice(end).trim().replace(/^;/, "").trim();
   if (end <= head.length || (rest !== "" && !COMMENT.test(rest))) return undefined;
@@ -46,12 +47,12 @@ export function parseCall(text: string): ProcedureCall | undefined {
   return { module, procedure, argument, ...(mode?.toLowerCase() === "plain" && { isPlain: true }) };
 }
 
-/** With the input as its only parameter. */
+/** Returns a CALL statement that takes the input as its only parameter. */
 export function callText(module: string, procedure: string, json?: "plain" | "tagged"): string {
   return `CALL ${module}.${procedure}(${json === "plain" ? "?, 'plain'" : "?"})`;
 }
 
-/** Modules that every database has, and the right that their procedures need which write. */
+/** The modules built into every database, each with the permission required to call its procedures that write. */
 export const BUILT_IN_PERMISSIONS: ReadonlyMap<string, "write" | "schema"> = new Map([
   ["modules", "schema"],
   ["timers", "schema"],

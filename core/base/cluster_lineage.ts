@@ -1,11 +1,15 @@
 /**
- * The id of a recovered cluster tells which cluster it comes from: the first half is drawn anew, the second half counts up. So every
- * member knows it, also one that joins later, and nothing else has to be stored.
+ * A recovered cluster's ID encodes its ancestry: the first half is random, and the second half is incremented
+ * by each recovery. Every node, including one that joins later, can therefore recognize a predecessor without
+ * any extra stored state.
  */
 import type { Random } from "./ports.ts";
 
 const HALF_BYTES = 8;
-/** Recoveries in a row, interrupted ones included. Two founded clusters pass for related once in 2^54 times. */
+/**
+ * Maximum number of consecutive recoveries, including interrupted ones. Two unrelated clusters match with
+ * probability 2^-54.
+ */
 const GENERATIONS_MAX = 1_024n;
 
 export function drawSuccessorId(clusterId: string, random: Random): string {
@@ -13,7 +17,7 @@ export function drawSuccessorId(clusterId: string, random: Random): string {
   return drawn.join("") + toHex(BigInt.asUintN(64, generationOf(clusterId) + 1n), HALF_BYTES);
 }
 
-/** Whether a cluster was recovered from the other one, in one step or in several. */
+/** Whether `clusterId` descends from `formerId` through one or more recoveries. */
 export function isSuccessor(clusterId: string, formerId: string): boolean {
   if (![clusterId, formerId].every((id) => /^[0-9a-f]{32}$/.test(id))) return false;
   const steps = BigInt.asUintN(64, generationOf(clusterId) - generationOf(formerId));

@@ -1,6 +1,6 @@
 /**
- * Does the work for each item, in their order, for at most `countMax` at once. After a failure no further item is begun, and the first
- * error is thrown when the others have ended: nothing goes on behind the back of the caller.
+ * Runs `work` on the items in order, at most `countMax` at a time. After a failure, no more items are
+ * started. The first error is thrown once the running items have finished, so no work outlives the call.
  */
 export async function forEachConcurrently<T>(
   items: readonly T[],

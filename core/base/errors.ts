@@ -1,14 +1,15 @@
 /**
- * The one list of errors that leave the process. Nothing is declared elsewhere; `net/common/error_body.ts` gives each
- * code its HTTP status. For every code the list says two things a caller must know (promise 5):
- * may the same request be sent again, and may the write have happened although the answer is an error.
+ * All error codes that clients and peers can receive. `net/common/error_body.ts` maps each code to an HTTP
+ * status. Each code specifies whether a retry is safe and whether the write may have committed despite the
+ * error (promise 5).
  */
 import { truncate, truncateStrings } from "./truncate.ts";
 
 /**
- * - `safe`: nothing happened; sending the same request again, here or at another node, cannot do harm.
- * - `with_key`: the fate is unknown; a retry is safe only with the same idempotency key.
- * - `never`: the same request will fail again unless it or the configuration changes; or its client has given it up.
+ * - `safe`: the request had no effect and can be retried on any node.
+ * - `with_key`: the outcome is unknown, so a retry is safe only with the same idempotency key.
+ * - `never`: a retry fails again unless the request or the configuration changes, or the request was
+ * canceled.
  */
 export type Retry = "safe" | "with_key" | "never";
 
@@ -22,7 +23,7 @@ const never = (meaning: string): ErrorInfo => ({ retry: "never", mayHaveCommitte
 const safe = (meaning: string): ErrorInfo => ({ retry: "safe", mayHaveCommitted: false, meaning });
 
 export const ERROR_CODES = {
-  // The request itself.
+  // Request errors.
   bad_request: never("The request is malformed; `field` names the part that is wrong."),
   unauthorized: never("The token is missing or wrong."),
   forbidden: never("The token does not give the right to this."),
@@ -32,7 +33,7 @@ export const ERROR_CODES = {
   body_too_large: never("The request body is larger than the limit."),
   request_timeout: safe("The request did not arrive completely in time."),
   too_many_connections: safe("The node serves as many connections as it may."),
-  // The statement.
+  // Statement errors.
   sql_error: never("SQLite refused the statement; `sqlite_code` and `statement_index` say more."),
   constraint_failed: never("A constraint of the schema was violated; nothing was changed."),
   statement_refused: never(
@@ -52,7 +53,7 @@ export const ERROR_CODES = {
   ),
   procedure_failed: never("The procedure has thrown an error, `thrown`; nothing was changed."),
   idempotency_mismatch: never("The idempotency key was used before with a different request."),
-  // Databases.
+  // Database errors.
   database_not_found: never("There is no database of that name."),
   database_exists: never("A database of that name exists."),
   database_mounted: safe("Another program has mounted the database to write; nothing was logged."),
@@ -61,7 +62,7 @@ export const ERROR_CODES = {
   view_expired: safe("The index asked for is older than the retained history."),
   archive_failed: safe("The object store of the archive could not be reached, or refused."),
   data_damaged: safe("A page of this node's copy is damaged; it is being repaired."),
-  // The cluster.
+  // Cluster errors.
   wrong_cluster: never("The node belongs to another cluster than those the client has spoken to."),
   not_leader: safe("This node does not lead and could not pass the request on; nothing was logged."),
   no_leader: safe("No leader is known; nothing was logged."),
@@ -85,7 +86,7 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** Facts about one occurrence. Names appear unchanged in the JSON error body. */
+/** Details of an error. The field names appear unchanged in the JSON error body. */
 export interface ErrorDetails {
   /** Path of the offending field, such as `statements[2].params`. */
   readonly field?: string;
@@ -93,33 +94,36 @@ export interface ErrorDetails {
   readonly limit?: { readonly name: string; readonly value: number };
   /** SQLite's extended result code. */
   readonly sqlite_code?: number;
-  /** What `constraint_failed` is about: the columns as `table.column`, or the name of a CHECK or of an index on expressions. */
+  /**
+   * The violated constraint: its columns as `table.column`, or the name of a CHECK constraint or expression
+   * index.
+   */
   readonly constraint?: {
     readonly kind: "unique" | "not_null" | "check" | "foreign_key" | "datatype";
     readonly columns: readonly string[];
     readonly name?: string;
   };
-  /** What a procedure has thrown: `stack` has the lines of its source. */
+  /** The error that a procedure threw. `stack` refers to lines in the procedure's source. */
   readonly thrown?: { readonly name?: string; readonly code?: string | number; readonly stack?: string };
-  /** What it had printed before. */
+  /** The output that the procedure printed before it failed. */
   readonly printed?: string;
-  /** Hash of the code that a procedure lacks. */
+  /** Hash of the shared module code that the call needed but did not find. */
   readonly module_code?: string;
-  /** Byte offset in the text of the statement that SQLite's error points at. */
+  /** Byte offset of the error in the statement, as reported by SQLite. */
   readonly sql_offset?: number;
-  /** Where the error is in that text, in characters as JavaScript and Java count them: UTF-16 code units. */
+  /** Offset of the error in the statement in UTF-16 code units, as JavaScript and Java index strings. */
   readonly offset?: number;
-  /** Position of the failing statement in a batch, from 0. */
+  /** Zero-based index of the failing statement in a batch. */
   readonly statement_index?: number;
-  /** The migration that failed, from 1; `statement_index` is the place in it then. */
+  /** One-based number of the migration that failed. If set, `statement_index` is relative to that migration. */
   readonly migration?: number;
   /** Log index at which the database was created, if a diff asked for an earlier time. */
   readonly created_index?: number;
-  /** HTTP address of the leader as far as this node knows. */
+  /** HTTP address of the last leader known to this node. */
   readonly leader?: string;
 }
 
-/** An error with a code of the list. Messages follow "Cannot do this with VALUE: reason; what to do". */
+/** An error with one of the `ERROR_CODES`. A message states the failure, the values involved and a fix. */
 export class NodeError extends Error {
   override name = "NodeError";
   readonly details: ErrorDetails;
@@ -145,12 +149,12 @@ export class NodeError extends Error {
   }
 }
 
-/** There was no room for a write, or for making it durable; with room it may be repeated. */
+/** Whether a write or sync failed for lack of disk space. It can be retried once space is available. */
 export function isDiskFull(error: unknown): boolean {
   return error instanceof NodeError && error.code === "disk_full";
 }
 
-/** A NodeError as plain data: how errors cross from executor to main and from node to node. */
+/** A serializable NodeError, as sent from an executor to the main process or between nodes. */
 export interface ErrorRecord {
   readonly code: ErrorCode;
   readonly message: string;
@@ -167,7 +171,7 @@ export function fromErrorRecord(record: ErrorRecord): NodeError {
   return new NodeError(record.code, record.message, record.details);
 }
 
-/** What was thrown, and where: for the log of the node. */
+/** Returns the stack trace of a thrown value, or else its text, for the server log. */
 export function stackOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.stack ?? thrown.message : String(thrown);
 }

@@ -6,11 +6,12 @@ const FOREIGN_KEYS =
 export const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 
 /**
- * What `PRAGMA foreign_keys` with a value switches them to; undefined for every other text, and where another statement follows.
- * Clients, scripts and the writer have to agree on it.
+ * Returns the setting that a `PRAGMA foreign_keys = VALUE` statement selects, or undefined for any other SQL,
+ * including this PRAGMA followed by another statement. Clients, scripts and the writer share this function so
+ * that they always agree.
  */
 export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
-  // No PRAGMA is that long.
+  // Skip long statements, which are not this PRAGMA in practice.
   if (sql.length > LIMITS.cachedStatementLengthMax) return undefined;
   const [, value] = FOREIGN_KEYS.exec(sql.replace(COMMENTS, " ")) ?? [];
   if (value === undefined) return undefined;

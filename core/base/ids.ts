@@ -1,31 +1,31 @@
 /**
- * The numbers the whole system is built on. All are safe integers (asserted where they enter) and take
- * eight bytes on disk and on the wire.
+ * Basic numeric types. All are safe integers, which is asserted on input, and take eight bytes on disk and on
+ * the wire.
  */
 
-/** Position of an entry in the Raft log; the first entry is 1, "nothing yet" is 0. */
+/** Index of an entry in the Raft log. The first entry is 1, and 0 means none. */
 export type LogIndex = number;
 
-/** Raft term, from 1; 0 before the first election. */
+/** Raft term. It is 0 before the first election. */
 export type Term = number;
 
-/** A member of the cluster. Given out by the leader, never reused. */
+/** Identifies a node in the cluster. The leader assigns IDs and never reuses them. */
 export type NodeId = number;
 
-/** A Raft group of this node: it has a log and databases of its own. */
+/** Identifies a Raft group on this node. Each group has its own log and databases. */
 export type GroupId = number;
 
-/** The log index of the entry that created the database: in its group unique for ever, unlike its name. */
+/** The index of the log entry that created the database. Unlike the name, it is never reused within a group. */
 export type DatabaseId = number;
 
-/** SQLite's page number, from 1. */
+/** One-based SQLite page number. */
 export type PageNumber = number;
 
-/** Byte position in the whole log: grows for ever, over the borders of segment files. */
+/** Byte offset in the Raft log as a whole. It keeps growing across segment files. */
 export type LogPosition = number;
 
-/** Milliseconds. Monotonic unless a name says `wall`. */
+/** A duration or time in milliseconds. Times are monotonic unless the name contains `wall`. */
 export type Milliseconds = number;
 
-/** An unsigned integer of 64 bits: a bigint where it is larger than a number holds exactly, never otherwise. */
+/** An unsigned 64-bit integer. It is a bigint only if it is too large for a number to hold exactly. */
 export type Unsigned64 = number | bigint;

@@ -16,7 +16,7 @@ const INTEGER = /^[+-]?\d+$/;
 const REAL = /^(?:NaN|[+-]?(?:Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?))$/;
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** The only key of an object that looks like a tag, whether or not its content is valid. */
+/** Returns the key of an object that looks like a tag, whether or not its content is valid. */
 export function tagName(value: object): JsonTag | undefined {
   if (Array.isArray(value)) return undefined;
   const names = Object.keys(value);
@@ -25,7 +25,7 @@ export function tagName(value: object): JsonTag | undefined {
     : undefined;
 }
 
-/** The name of a well-formed tag. Any other object, such as `{"object":"invoice"}`, is ordinary data. */
+/** Returns the name of a well-formed tag. Any other object, such as `{"object":"invoice"}`, is ordinary data. */
 export function validTag(value: object): JsonTag | undefined {
   const name = tagName(value);
   if (name === undefined) return undefined;

@@ -6,18 +6,18 @@ export interface LimitedEventsDeps {
   readonly events: EventSink;
 }
 
-/** At most 10 events in 10 s: one cause can have thousands of them. */
+/** At most 10 events are logged per 10 s, because a single cause can trigger thousands. */
 const EVENTS_MAX = 10;
 const PERIOD_MS = 10_000;
 
-/** Tells the node's log of things that may happen very often, and how many of them it has left out. */
+/** Rate-limits frequent events in the server log, and reports how many were suppressed. */
 export class LimitedEvents implements EventSink {
   readonly #deps: LimitedEventsDeps;
   readonly #leftOut: string;
   #periodBeganMs: Milliseconds = -Infinity;
   #count = 0;
 
-  /** @param leftOut name of the event that says how many were left out */
+  /** @param leftOut name of the event that reports the number of suppressed events */
   constructor(deps: LimitedEventsDeps, leftOut: string) {
     this.#deps = deps;
     this.#leftOut = leftOut;

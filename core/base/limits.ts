@@ -4,338 +4,619 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /**
- * Every bound of the system with its reason. What an operator may change is an option whose default stands here;
- * the rest is fixed.
+ * All limits of the system, with their rationale. Where an option overrides a limit, the value here is its
+ * default. The limits reference in the manual is generated from these comments, so each one must make sense
+ * alone.
  */
 export const LIMITS = {
-  /** HTTP bodies other than database uploads. A batch of 100,000 short statements fits. */
+  /**
+   * Maximum size of an HTTP request body, except for database uploads. A batch of 100,000 short statements
+   * fits.
+   */
   requestBodyBytesMax: 16 * MIB,
-  /** Nesting of JSON and msgpack bodies: the deepest legal request has 5 levels. */
+  /** Maximum nesting depth of a JSON or MessagePack request body. The deepest valid request has 5 levels. */
   requestDepthMax: 16,
   /**
-   * Values of one JSON or msgpack body. What it costs to read them holds up heartbeats: a third of a second for so many. The
-   * largest batch fits with two parameters a statement.
+   * Maximum number of values in a JSON or MessagePack request body. Parsing this many delays heartbeats by
+   * about 0.3 s. The largest batch fits with two parameters per statement.
    */
   requestValuesMax: 500_000,
-  /** Of a batch in JSON, which is read with pauses: handing it to an executor takes a third of a second for so many. */
+  /**
+   * Maximum number of values in a JSON batch, which is parsed incrementally. Passing this many to an executor
+   * takes about 0.3 s.
+   */
   batchValuesMax: 1_000_000,
-  /** Request line and headers. Browsers and proxies stay under 16 KiB. */
+  /** Maximum size of the HTTP request line and headers. Browsers and proxies stay under 16 KiB. */
   requestHeadBytesMax: 32 * KIB,
-  /** Time for request line and headers to arrive, and again for the body between two reads. */
+  /**
+   * Timeout for receiving the HTTP request line and headers, so that a stalled client cannot hold a
+   * connection.
+   */
   requestHeadMsMax: 10_000,
   requestBodyMsMax: 60_000,
-  /** Requests under way of all clients together; without it, each connection could hold a full body. */
+  /**
+   * Maximum total size of the requests in flight on a node. Without it, every connection could buffer a
+   * maximum-size body.
+   */
   requestBodiesBytesMax: 256 * MIB,
-  /** The same of clients that have not shown who they are: a thousand logins that come at once. */
+  /** Maximum total size of buffered messages from unauthenticated clients. It allows 1,000 concurrent logins. */
   strangersBytesMax: 64 * MIB,
-  /** The buffer of a connection. A message that fits into it is taken, however much others have sent. */
+  /**
+   * Size of a connection's receive buffer. A message that fits is accepted even when the node-wide memory
+   * limits are reached.
+   */
   connectionBufferBytes: 16 * KIB,
-  /** Prepared statements, and values sent ahead of their statement, of all connections together. */
+  /**
+   * Maximum memory that all connections together can hold in prepared statements and in parameter values sent
+   * before execution.
+   */
   keptBytesMax: 256 * MIB,
-  /** Answers that clients have not taken yet, together; beyond it new requests are refused. */
+  /**
+   * Maximum total size of the responses that clients have not yet read. Above it, the node rejects new
+   * requests.
+   */
   responsesBytesMax: 512 * MIB,
-  /** A client must take some bytes of its answer within this. */
+  /**
+   * Maximum time that a client can go without reading any of its response, so that a stalled client cannot
+   * hold memory.
+   */
   responseWriteMsMax: 30_000,
-  /** An uploaded database file. It is streamed, never held; this only stops an endless sender. */
+  /**
+   * Maximum size of an uploaded database file. Uploads are streamed to disk, so this limit only stops an
+   * endless stream.
+   */
   databaseUploadBytesMax: 1024 * 1024 * MIB,
-  /** A connection without a request is closed after this. */
+  /** Time after which an idle HTTP connection is closed. */
   connectionIdleMsMax: 75_000,
-  /** HTTP connections of one node, where it may open that many files; each costs about 40 KiB when idle. */
+  /**
+   * Maximum number of HTTP connections per node, if the open file limit allows this many. An idle connection
+   * uses about 40 KiB.
+   */
   connectionCountMax: 4_096,
-  /** Files and sockets that clients leave to logs, databases and members; half of all where there are few. */
+  /**
+   * File descriptors that client connections cannot use, reserved for the Raft log, databases and peers. If
+   * the open file limit is low, half of it is reserved instead.
+   */
   filesReserved: 1_024,
 
-  /** Statements that ran when their executor was lost: as many as run at once. Each is compared with all that come. */
+  /**
+   * Maximum number of statements that are tracked because they were running when an executor crashed. Every
+   * incoming statement is checked against them.
+   */
   suspectsMax: 256,
-  /** After an hour a statement that has ended an executor is a new one. */
+  /** Time after which a node forgets that a statement crashed an executor. */
   suspectMsMax: 3_600_000,
-  /** No member runs a statement for so long that has ended two executors: clients that send it again do so within seconds. */
+  /**
+   * Time for which all nodes reject a statement that crashed two executors. It outlasts client retries, which
+   * come within seconds.
+   */
   statementRefusedMs: 300_000,
 
-  /** Text of one statement: SQLite's own limit is 1,000,000 bytes by default; generated scripts need a bit more. */
+  /**
+   * Maximum size of one SQL statement. Generated scripts can exceed SQLite's traditional default of 1,000,000
+   * bytes.
+   */
   statementBytesMax: 4 * MIB,
   statementsPerBatchMax: 100_000,
   parametersPerStatementMax: 32_766,
   resultRowsMax: 1_000_000,
-  /** Encoded bytes of one answer. Larger results are for `backup`, or for several queries. */
+  /**
+   * Maximum encoded size of a result, which is buffered in memory. To read more, use several queries or
+   * `backup`.
+   */
   resultBytesMax: 64 * MIB,
   statementMsMax: 30_000,
-  /** Rows in one answer of a diff, as objects in an executor: some 50,000 short ones. The rest is counted, or streamed. */
+  /**
+   * Maximum memory for the rows in one diff response, about 50,000 short rows. Further rows are only counted,
+   * unless the diff is streamed.
+   */
   diffRowBytesMax: 8 * MIB,
-  /** Of a longer text or blob a diff shows the beginning, so that a row of the widest table fits into an answer. */
+  /**
+   * Maximum size of a text or blob value shown in a diff. Longer values are truncated so that even the widest
+   * row fits in a response.
+   */
   diffValueBytesMax: 4 * KIB,
-  /** Longest a caller may ask a query to run or wait. */
+  /** Maximum timeout that a request can specify for running or waiting. */
   requestMsMax: 600_000,
   requestMsDefault: 30_000,
 
-  /** Pages one transaction may change, in bytes. It is held in memory once on the leader. */
+  /** Maximum total size of the pages that one transaction changes. The leader holds them in memory. */
   transactionBytesMax: 256 * MIB,
-  /** Body of one log entry. A larger transaction spans several entries. Bounds the time a heartbeat may wait. */
+  /**
+   * Maximum body size of a Raft log entry, which bounds how long an entry can delay a heartbeat. Larger
+   * transactions span several entries.
+   */
   entryBytesMax: 4 * MIB,
-  /** A transaction over several requests may keep other writers of its database waiting so long between two statements. */
+  /** Maximum idle time between the statements of an interactive transaction while it blocks other writers. */
   transactionIdleMsMax: 10_000,
-  /** And so long from its beginning to its commit: twice the longest statement. */
+  /**
+   * Maximum duration of an interactive transaction that blocks other writers. It is twice the default
+   * statement timeout.
+   */
   transactionMsMax: 60_000,
-  /** Held by the leader for clients of other members; those that have not written yet cost a few KiB. */
+  /**
+   * Maximum number of transactions that the leader holds for clients of other nodes. One that has not written
+   * uses a few KiB.
+   */
   remoteTransactionsMax: 4_096,
-  /** So long while nobody waits, or while it only reads: its writer, or what it sees, holds the log. */
+  /**
+   * Maximum duration of a transaction that is read-only or blocks no writer. An open transaction prevents
+   * Raft log compaction.
+   */
   transactionAloneMsMax: 600_000,
-  /** Queries that a transaction remembers until it writes: 256 MiB if every connection and stream of a node has one. */
+  /**
+   * Maximum size of the queries that a transaction records for conflict detection before its first write. All
+   * connections and streams of a node together use at most 256 MiB.
+   */
   transactionReadsBytesMax: 32 * KIB,
-  /** Their answers are hashed on the main thread: a few milliseconds together. */
+  /**
+   * Maximum total size of the query results that a transaction hashes for conflict detection. Hashing this
+   * much blocks the main thread for a few milliseconds.
+   */
   transactionAnswersBytesMax: 4 * MIB,
-  /** To run them again, while others wait for the writer: less than it may be idle. */
+  /**
+   * Time limit for rerunning a transaction's queries to detect conflicts at its first write. Other writers
+   * wait in the meantime, so it is shorter than the idle limit.
+   */
   transactionRereadMsMax: 5_000,
   /**
-   * Values that refer to missing rows, remembered while a batch runs without foreign keys: some 10 MiB. Nobody repairs more by
-   * hand.
+   * Maximum number of foreign key violations that are tracked while a batch runs with foreign keys off. This
+   * many use about 10 MiB.
    */
   foreignKeyViolationsMax: 100_000,
-  /** Writes in one batch of group commit. */
+  /** Maximum number of writes in one group commit. Further writes wait for the next one. */
   writesPerBatchMax: 512,
-  /** Writes that may wait per database; at 10,000 writes/s this is under half a second. */
+  /**
+   * Maximum number of writes waiting for one database. At 10,000 writes per second, a full queue drains in
+   * under 0.5 s.
+   */
   writeQueueLengthMax: 4_096,
   writeQueueBytesMax: 64 * MIB,
-  /** Writes of all databases that were answered when they were queued: nothing else holds their clients back. */
+  /**
+   * Maximum number of pending queued writes across all databases. They are acknowledged before they run, so
+   * this is the only backpressure on their clients.
+   */
   queuedWritesMax: 65_536,
   queuedWritesBytesMax: 256 * MIB,
-  /** Errors of such writes that a leader remembers, a few hundred bytes each. */
+  /** Maximum number of errors from queued writes that the leader retains. Each takes a few hundred bytes. */
   queuedFailuresMax: 10_000,
-  /** Their memory in total: 10,000 typical errors fit, or 500 of the longest. */
+  /**
+   * Maximum memory for retained errors from queued writes. It holds 10,000 typical errors, or 500 of the
+   * longest.
+   */
   queuedFailuresBytesMax: 16 * MIB,
-  /** Characters of an error message, of each string in its details, and of each value in the server log. Errors can quote user data. */
+  /**
+   * Maximum length in characters of an error message, of each string in its details, and of each value in the
+   * server log. Longer strings are truncated, because errors can quote user data.
+   */
   messageLengthMax: 16 * KIB,
-  /** Queries that may wait for an executor. */
+  /**
+   * Maximum number of queries waiting for an executor. Above it, queries are rejected instead of waiting ever
+   * longer.
+   */
   readQueueLengthMax: 8_192,
-  /** Statements that one member tells of: more than a person reads, and 50 KiB. */
+  /** Maximum number of statements in one node's activity report. This many take about 50 KiB. */
   activitiesMax: 200,
-  /** Links to downloads that were not used yet, 300 bytes each; people click on few at once. */
+  /** Maximum number of unused download links. Each takes about 300 bytes. */
   downloadLinksMax: 1_000,
-  /** From the answer to the browser's request pass milliseconds; what is left is for a slow network. */
+  /**
+   * Lifetime of a download link. A browser normally follows it within milliseconds, and the rest allows for a
+   * slow network.
+   */
   downloadLinkMsMax: 60_000,
-  /** Steps of 5 s of which a member keeps the traffic: a quarter of an hour, 10 KiB. */
+  /** Number of 5-second traffic samples that a node keeps. They cover 15 minutes and take 10 KiB. */
   trafficStepsMax: 180,
-  /** Databases whose calls are counted within a minute: to sort them when somebody asks takes 5 ms. */
+  /** Maximum number of databases whose requests are counted per minute. Ranking this many takes 5 ms. */
   busyDatabasesMax: 10_000,
-  /** Of which one member tells: 40 KiB. The others are used less than these. */
+  /** Maximum number of databases in one node's report of its busiest databases. This many take 40 KiB. */
   databasesToldMax: 1_000,
 
-  /** Leader: bytes appended but not committed. Without a quorum the log must not grow (etcd: MaxUncommittedEntriesSize). */
+  /**
+   * Maximum size of the leader's uncommitted entries. It stops the Raft log from growing without a quorum,
+   * like etcd's MaxUncommittedEntriesSize.
+   */
   uncommittedBytesMax: 512 * MIB,
-  /** Entries of one append message, in bytes; one entry is always sent. */
+  /** Maximum size of the entries in one Raft append message. A larger entry is sent alone. */
   appendBytesMax: 1 * MIB,
-  /** Append messages under way to one follower. */
+  /**
+   * Maximum number of unacknowledged Raft append messages per follower, so that a slow follower is not
+   * flooded.
+   */
   appendsInFlightMax: 64,
   appendBytesInFlightMax: 16 * MIB,
-  /** A frame on a peer connection: the largest entry and its headers. */
+  /**
+   * Maximum size of a frame between nodes. It must hold the largest log entry or forwarded write, plus
+   * headers.
+   */
   peerFrameBytesMax: 24 * MIB,
-  /** Bytes that may wait for one peer; beyond that messages are dropped and Raft sends again. */
+  /** Maximum size of the send queue for one peer. Above it, messages are dropped and Raft retransmits them. */
   peerQueueBytesMax: 64 * MIB,
-  /** Peer calls (forwarded writes and administration) under way to one peer. */
+  /** Maximum number of calls in flight to one peer, such as forwarded writes and administrative requests. */
   peerCallsMax: 8_192,
 
-  /** Calls of another process that use this node, under way; as many as members may have. */
+  /**
+   * Maximum number of calls in flight from another process on the same machine that uses this node. It
+   * matches the limit for peers.
+   */
   channelCallsMax: 8_192,
-  /** Transactions, views, uploads and backups that such a process has at once. */
+  /**
+   * Maximum number of transactions, views, uploads and backups that another process on the same machine can
+   * have open on this node.
+   */
   channelObjectsMax: 8_192,
-  /** Bytes that wait because the other process does not read; beyond it calls are refused. The largest answer fits. */
+  /**
+   * Maximum size of the responses that another process on the same machine has not yet read. Above it, its
+   * calls are rejected. The largest result fits.
+   */
   channelBytesMax: 128 * MIB,
 
-  /** A promise to a leader that holds a lease: so long a member neither votes nor campaigns after a start. */
+  /**
+   * Maximum duration of a leader lease. After starting, a node neither votes nor campaigns for this long, to
+   * honor any lease that it granted before.
+   */
   leaseMsMax: 500,
 
-  /** Given up when the disk is full: for what is under way, votes, membership, and writes that make databases smaller. */
+  /**
+   * Disk space that a node reserves and releases when the disk fills up. It lets in-flight writes, votes,
+   * membership changes and writes that shrink a database complete.
+   */
   diskReserveBytes: 24 * MIB,
   /**
-   * On a full disk the log goes file by file: what is in one has to fit into the `.db` files first, with the room of the reserve.
+   * Maximum size of a Raft log segment file. On a full disk, segments are freed one at a time, so
+   * checkpointing one must fit in the disk reserve.
    */
   segmentBytesMax: 16 * MIB,
-  /** Segments the largest log is cut into at least: what is removed at once is a small part of it. */
+  /**
+   * Minimum number of segments in a Raft log of maximum size, so that removing one segment discards only a
+   * small part of the log.
+   */
   logSegmentsMin: 16,
-  /** Small databases whose checkpoints start with one tick: up to 640 a second. One that is asked for waits for as many. */
+  /**
+   * Maximum number of small databases whose checkpoints start in one tick, or 640 per second. An explicit
+   * checkpoint waits behind at most this many.
+   */
   checkpointsPerRoundMax: 64,
-  /** Databases of which one tick asks whether their checkpoint is due: 0.2 ms. With 20,000 changed ones, each is asked every 4 s. */
+  /**
+   * Maximum number of databases examined per tick for a due checkpoint, which takes 0.2 ms. With 20,000
+   * modified databases, each is examined every 4 s.
+   */
   checkpointLooksPerTickMax: 512,
-  /** Pages of a snapshot in one answer: a millisecond of reading and comparing on the leader's main thread. */
+  /**
+   * Maximum size of the pages in one snapshot chunk. Reading and comparing them takes about 1 ms on the
+   * leader's main thread.
+   */
   snapshotChunkBytesMax: 256 * KIB,
-  /** Databases of one chunk that are fetched at once, 4 MiB at most: each mostly waits for the leader and for syncs. */
+  /**
+   * Maximum number of databases that a node fetches concurrently during a snapshot, using at most 4 MiB. Each
+   * fetch mostly waits for the leader and the disk.
+   */
   snapshotDatabasesAtOnceMax: 16,
-  /** Members that are sent a snapshot at once; each holds views of all databases. */
+  /**
+   * Maximum number of nodes that receive a snapshot concurrently. Each transfer holds a view of every
+   * database.
+   */
   snapshotSessionsMax: 4,
-  /** Damaged places that are being repaired or wait for it. */
+  /** Maximum number of corrupt locations that a node tracks for repair. */
   repairsKnownMax: 1_024,
-  /** Explicit checkpoints that may wait on one node; each is for one file. */
+  /** Maximum number of explicitly requested checkpoints waiting on one node. Each covers one database file. */
   checkpointsWaitingMax: 64,
-  /** Moments remembered for reads at a time: one each 1.3 s for a window of a day, 16 bytes each. */
+  /**
+   * Maximum number of timestamps kept for point-in-time reads, at 16 bytes each. With one day of history, the
+   * resolution is 1.3 s.
+   */
   historyTimesMax: 65_536,
-  /** Zeros written ahead of the log's end: some 60 syncs of 16 KiB; larger makes the sync that carries them slower. */
+  /**
+   * Space that is preallocated with zeros past the end of the Raft log, enough for about 60 syncs of 16 KiB.
+   * A larger value slows the sync that writes the zeros.
+   */
   logFillAheadBytes: 1 * MIB,
-  /** Newest entries kept in memory: what may be in flight to a follower, which all of them read. Older ones are on disk. */
+  /**
+   * Size of the in-memory cache of recent Raft log entries. It covers what can be in flight to a follower.
+   * Older entries are read from disk.
+   */
   logCacheBytesMax: 16 * MIB,
-  /** Segment files one thread keeps open for reading: the log as it usually is, without opening a file. */
+  /**
+   * Maximum number of Raft log segment files that one thread keeps open for reading. It covers a log of
+   * typical size.
+   */
   logFilesOpenMax: 16,
 
-  /** Memory SQLite may allocate in one instance. A sort beyond it goes to temporary files or fails. */
+  /** Maximum heap size of one SQLite instance. A larger sort spills to temporary files or fails. */
   engineHeapBytesMax: 512 * MIB,
-  /** Temporary files of one instance: sorts, statement journals, the copy VACUUM makes. They lie in memory. */
+  /**
+   * Maximum size of one SQLite instance's temporary files, which are kept in memory. Sorts, statement
+   * journals and VACUUM use them.
+   */
   temporaryBytesMax: 512 * MIB,
-  /** One text or blob inside SQLite; what is larger could not be returned anyway. */
+  /** Maximum size of a text or blob value. A larger value would not fit in a result. */
   valueBytesMax: 64 * MIB,
-  /** Larger databases that another build of SQLite has written wait for a REINDEX: this size takes 0.2 to 0.5 s. */
+  /**
+   * Maximum size of a database that is reindexed automatically after a different SQLite build wrote it, which
+   * takes 0.2 to 0.5 s. Larger databases need an explicit REINDEX.
+   */
   reindexedAtOnceBytesMax: 4 * MIB,
-  /** The writer's WAL is moved out of the way when it is larger, between two batches. About 2,000 pages. */
+  /** Size above which the writer's in-memory WAL is reset between batches. It is about 2,000 pages. */
   walBytesMax: 8 * MIB,
-  /** SQLite's own default. The pinned build does not check it, and loses its stack at about 3,500. */
+  /**
+   * Maximum depth of an SQL expression, as in SQLite's default. Without this check, the engine overflows its
+   * stack at a depth of about 3,500.
+   */
   expressionDepthMax: 1_000,
-  /** SQLite's parser: nested parentheses, subqueries, function calls. */
+  /**
+   * Maximum depth of SQLite's parser stack, which bounds the nesting of parentheses, subqueries and function
+   * calls.
+   */
   parserDepthMax: 1_000,
   /**
-   * Of LIKE and GLOB, which compare the whole pattern at each position: up to half a minute for each megabyte of a text, in one
-   * operation. They run in executors only, and one that does not stop at its time limit is killed.
+   * Maximum size of a LIKE or GLOB pattern. Matching cannot be interrupted and can take 30 s per megabyte of
+   * text, so it runs only in executors, which are killed if they overrun the timeout.
    */
   likePatternBytesMax: 10_000,
-  /** Of MySQL's REGEXP, for each character of a text: `(a{100}){100}` has 10,000. */
+  /**
+   * Maximum complexity of a MySQL REGEXP pattern, in steps per input character. For example, `(a{100}){100}`
+   * takes 10,000.
+   */
   patternStepsMax: 10_000,
-  /** Instructions of one compiled statement, 24 bytes each. */
+  /** Maximum number of bytecode instructions in a compiled statement. Each takes 24 bytes. */
   statementOperationsMax: 5_000_000,
-  /** Compiled statements kept by one connection, and the longest text of one. */
+  /** Maximum number of compiled statements cached per SQLite connection. */
   cachedStatementCountMax: 128,
   cachedStatementLengthMax: 16 * KIB,
-  /** A procedure holds the writer of its database: so long it may compute, its statements not counted. */
+  /**
+   * Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its
+   * database while it runs.
+   */
   procedureMsMax: 1_000,
-  /** Of all procedures of a database. An answer of a statement is there three times: as bytes, as text and as objects. */
+  /**
+   * Maximum memory for all procedures of one database. A statement's result counts three times: as bytes, as
+   * text and as objects.
+   */
   procedureMemoryBytesMax: 64 * MIB,
-  /** WebAssembly gives no memory back: one that has grown to more is replaced after the call. With a large library it has 20 MiB. */
+  /**
+   * Memory size above which a procedure runtime is replaced after a call, because WebAssembly memory never
+   * shrinks. A runtime with a large library needs about 20 MiB.
+   */
   procedureMemoryKeptBytesMax: 32 * MIB,
   procedureAnswerBytesMax: 8 * MIB,
-  /** Memories that one executor keeps; the oldest goes, and its modules are loaded again when they are called. */
+  /**
+   * Maximum number of procedure runtimes per executor. The oldest is evicted, and its modules are reloaded on
+   * their next call.
+   */
   procedureMemoriesMax: 16,
-  /** QuickJS needs some hundred bytes for a call of a function; more than this its WebAssembly has not. */
+  /**
+   * Maximum stack size of a procedure, bounded by the WebAssembly stack of QuickJS. A function call takes a
+   * few hundred bytes.
+   */
   procedureStackBytesMax: 256 * KIB,
-  /** To load a library of 500 KB takes 0.1 s, and many times that on a busy machine. */
+  /**
+   * Time limit for loading a module. A 500 KB library loads in 0.1 s, but takes many times longer on a busy
+   * machine.
+   */
   moduleLoadMsMax: 5_000,
-  /** The code of a module. */
+  /** Maximum length of a module's code in characters. */
   moduleLengthMax: 1 * MIB,
-  /** It has the source of the module and of its libraries, too. */
+  /**
+   * Maximum length of a module's source map in characters. The map includes the source of the module and its
+   * libraries.
+   */
   moduleMapLengthMax: 4 * MIB,
-  /** Compressed code up to this size lies in each database that has the module; longer code lies in the cluster once. */
+  /**
+   * Maximum compressed size of module code that is stored in each database that uses it. Larger code is
+   * stored once per cluster and shared.
+   */
   ownCodeBytesMax: 16 * KIB,
-  /** Modules of one database that share their code. Further ones have a copy: a backup needs all shared code in one executor. */
+  /**
+   * Maximum number of modules per database that use shared code. Further modules store their own copy,
+   * because a backup must load all shared code into one executor.
+   */
   sharedModulesMax: 8,
-  /** Such code that an executor keeps, compressed: some 300 modules with a library, and the largest ones of any one database. */
+  /**
+   * Size of an executor's cache of compressed shared module code. It holds about 300 modules with a library,
+   * or all shared modules of any one database.
+   */
   sharedCodeBytesMax: 32 * MIB,
-  /** Such code that one database has brought to the cluster, where no quota counts it. Beyond this, its oldest unused code goes. */
+  /**
+   * Maximum shared module code that one database can add to the cluster, since no quota covers it. Above it,
+   * that database's oldest unused code is removed.
+   */
   broughtCodeBytesMax: 64 * MIB,
-  /** So long at least it stays when no database has it any more: archives and backups may bring such a database back. */
+  /**
+   * Minimum time that shared module code is kept after its last use, because an archive or backup may restore
+   * a database that needs it.
+   */
   sharedCodeKeptMs: 30 * 86_400_000,
-  /** What a procedure prints travels with its answer. */
+  /** Maximum length of a procedure's printed output, which is returned with its result. */
   procedurePrintedLengthMax: 16 * KIB,
-  /** Nesting of a procedure's input, a job's data or a cached value. SQLite has the same limit; much more overflows the stack of readers. */
+  /**
+   * Maximum nesting depth of a procedure's input, a job's data or a cached value. SQLite has the same limit,
+   * and much deeper JSON overflows the stack of parsers.
+   */
   jsonDepthMax: 1_000,
-  /** Of one job, as JSON: it is written anew whenever its state changes. What is taken at once has no more together. */
+  /**
+   * Maximum length of a job's data as JSON, because the data is rewritten at every state change. It also
+   * bounds the total data of the jobs taken in one call.
+   */
   jobDataLengthMax: 256 * KIB,
-  /** Names of jobs, and what makes one unique, are parts of indexes. */
+  /** Maximum length of a job's name or unique key. Both are stored in indexes. */
   jobNameLengthMax: 200,
-  /** To add so many takes some 50 ms, in which others wait. */
+  /** Maximum number of jobs added in one call. Adding this many blocks other writes for about 50 ms. */
   jobsPerCallMax: 1_000,
-  /** Each may bring a quarter of a MiB. */
+  /** Maximum number of jobs that a worker can take in one call, which bounds the size of the response. */
   jobsTakenMax: 100,
-  /** All values of a database's cache, unless `cache.limit` says otherwise: what a small database can do without. */
+  /**
+   * Default maximum size of all values in a database's cache, chosen so that a small database can spare it.
+   * `cache.limit` overrides it.
+   */
   cacheSizeMax: 64 * MIB,
-  /** One of them, as JSON: it is written whole, into the log of each member. */
+  /** Maximum length of a cached value as JSON. The whole value is written to the Raft log of every node. */
   cacheValueLengthMax: 512 * KIB,
-  /** Keys are parts of indexes. */
+  /** Maximum length of a cache key. Keys are stored in indexes. */
   cacheKeyLengthMax: 500,
-  /** Calls that wait for jobs on one node: as many as it has connections. */
+  /** Maximum number of long polls for jobs on one node. It matches the connection limit. */
   jobWaitsMax: 4_096,
-  /** Less than proxies let a request wait: 60 s is their usual limit. */
+  /** Maximum duration of a long poll for jobs. It stays below the 60 s timeout that is common in proxies. */
   jobWaitMsMax: 30_000,
-  /** Each run is a write, whose own cost is some milliseconds of the leader. */
+  /** Minimum interval of a timer. Each run is a write that costs the leader a few milliseconds. */
   timerMsMin: 1_000,
-  /** A year. */
+  /** Maximum interval of a timer: one year. */
   timerMsMax: 31_536_000_000,
   timersPerModuleMax: 100,
-  /** Databases whose timers run at once: as many writes may come before those of clients, which wait some 0.1 s then. */
+  /**
+   * Maximum number of databases whose timers run concurrently. This many timer writes can delay client writes
+   * by about 0.1 s.
+   */
   timersAtOnceMax: 32,
-  /** And of those that take longer than a second, mostly because they wait for somebody. Each costs some KiB. */
+  /**
+   * Maximum number of additional timer runs that have taken over a second, usually because they wait for
+   * another writer. Each uses a few KiB.
+   */
   slowTimersMax: 512,
-  /** What a timer keeps of the error of its last run. */
+  /** Maximum length of the error message that a timer stores from its last run. */
   timerErrorLengthMax: 1_000,
-  /** Of an object of the archive that is sent at once, and again where it fails: S3 takes parts of 5 MiB and more, 10,000 of them. */
+  /**
+   * Size of one part of a multipart upload to the archive, which is also the unit of retry. S3 allows up to
+   * 10,000 parts of at least 5 MiB.
+   */
   archivePieceBytesMax: 8 * MIB,
-  /** What stores refuse for the moment passes within seconds; the archiver tries again later anyway. */
+  /**
+   * Maximum number of attempts per object store request. Transient errors clear within seconds, and the
+   * archiver tries again later in any case.
+   */
   archiveAttemptsMax: 5,
-  /** Before the second attempt; three times as long before each further one. */
+  /** Delay before the first retry of an object store request. The delay triples with each further retry. */
   archivePauseMsMin: 200,
-  /** For the answer of a store, beside the time that bytes need on a slow line: Amazon's own tools wait a minute. */
+  /**
+   * Timeout for an object store response, in addition to the transfer time allowed for a slow link. The AWS
+   * tools wait 60 s.
+   */
   archiveAnswerMsMax: 30_000,
-  /** Databases that are written to the archive at once: each takes some MiB, and most of its time it waits for the store. */
+  /**
+   * Maximum number of databases uploaded to the archive concurrently. Each upload uses a few MiB and mostly
+   * waits for the object store.
+   */
   archiveUploadsMax: 16,
-  /** States that a node fetches from the archive at once: each takes room for its database on the disk, and 32 MiB of memory. */
+  /**
+   * Maximum number of concurrent downloads from the archive per node. Each needs disk space for its database
+   * and 32 MiB of memory.
+   */
   archiveFetchesMax: 8,
-  /** Databases of whose archive the leader knows where it ends: some hundred bytes each. For others it asks the store again. */
+  /**
+   * Maximum number of databases whose latest archive position the leader caches, at a few hundred bytes each.
+   * For others, it queries the object store.
+   */
   archivesKnownMax: 10_000,
-  /** An answer that is stored under an idempotency key. */
+  /** Maximum size of a response that is stored under an idempotency key. */
   idempotencyAnswerBytesMax: 1 * MIB,
   idempotencyKeyLengthMax: 256,
-  /** A key is remembered for so many hours in which others came: for a day, although clocks may step forward twice meanwhile. */
+  /**
+   * Retention of an idempotency key, counted in hours that had keyed writes. It guarantees a full day even if
+   * the clock jumps forward twice.
+   */
   idempotencyKeyHours: 26,
-  /** Every so many keyed writes of a session some old keys are removed: more than were added, so that their number falls. */
+  /** Number of writes with an idempotency key between two cleanups of expired keys. */
   idempotencyWritesPerRemoval: 16,
   idempotencyKeysPerRemoval: 128,
-  /** Keys of requests other than SQL writes, for each database name. They take about 500 bytes each, which no quota counts. */
+  /**
+   * Maximum number of idempotency keys per database name for requests other than SQL writes. Each takes about
+   * 500 bytes, which no quota covers.
+   */
   requestKeysMax: 1_000,
 
-  /** Body of one frame of the dqlite protocol: the largest value and the longest statement, and 1 MiB for the rest. */
+  /**
+   * Maximum body size of a dqlite protocol frame. It fits the largest value, the longest statement and 1 MiB
+   * of overhead.
+   */
   dqliteFrameBytesMax: 69 * MIB,
-  /** Connections that speak the dqlite protocol; each costs about 20 KiB when idle. */
+  /** Maximum number of dqlite protocol connections per node. An idle connection uses about 20 KiB. */
   dqliteConnectionCountMax: 4_096,
-  /** Statements one connection may hold prepared, and the characters of their texts together. */
+  /** Maximum number of prepared statements per connection, which bounds the memory that one client can hold. */
   preparedStatementsMax: 4_096,
-  /** A query of MySQL's clients on the schema of all databases reads so many: some milliseconds each. With more, it reads its own. */
+  /**
+   * Maximum number of databases that a MySQL schema query reads, at a few milliseconds each. If there are
+   * more, it reads only the current database.
+   */
   mysqlSchemaDatabasesMax: 200,
   preparedCharactersMax: 16 * MIB,
 
-  /** Payload of one packet of MySQL's protocol: the largest value and the longest statement, and 1 MiB for the rest. */
+  /**
+   * Maximum payload size of a MySQL packet. It fits the largest value, the longest statement and 1 MiB of
+   * overhead.
+   */
   mysqlPayloadBytesMax: 69 * MIB,
-  /** Before its client has shown its password: a name, a token, and what the client says of itself. */
+  /**
+   * Maximum size of a MySQL packet before authentication. It fits a user name, a token and connection
+   * attributes.
+   */
   mysqlLoginBytesMax: 64 * KIB,
 
-  /** Headers of a request in lines, and its body. To cut a MiB of SQL into its statements holds up heartbeats for 40 ms. */
+  /**
+   * Maximum size of the headers, and of the body, of a line protocol request. Splitting 1 MiB of SQL into
+   * statements delays heartbeats by 40 ms.
+   */
   lineBytesMax: 1 * MIB,
 
-  /** Streams of libSQL's clients on one node: between two requests over HTTP, and of WebSockets. Each is a session, a few KiB. */
+  /**
+   * Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Each uses a few
+   * KiB.
+   */
   hranaStreamsMax: 4_096,
-  /** After this pause a client over HTTP is taken to be gone. */
+  /** Idle time after which a libSQL (Hrana) stream over HTTP is considered abandoned and closed. */
   hranaStreamIdleMsMax: 60_000,
-  /** Of a WebSocket before its client has shown its token: what others may say holds memory only afterwards. */
+  /**
+   * Maximum size of a libSQL (Hrana) WebSocket message before authentication, so that unauthenticated clients
+   * can hold little memory.
+   */
   hranaHelloBytesMax: 256 * KIB,
   hranaHelloMsMax: 10_000,
-  /** Requests of one WebSocket that are not answered yet; then no more are read from it. */
+  /**
+   * Maximum number of pending requests per libSQL (Hrana) WebSocket. At this limit, the node stops reading
+   * from the socket.
+   */
   hranaRequestsWaitingMax: 64,
-  /** Texts that one stream may store, and the length of each: as much as libSQL's server takes. */
+  /** Maximum number of SQL strings that one libSQL (Hrana) stream can store for reuse. */
   hranaStoredTextsMax: 256,
   hranaStoredTextLengthMax: 5 * KIB,
 
-  /** Programs that mount databases. Beyond it, the one that was silent for longest is forgotten. */
+  /**
+   * Maximum number of clients that mount databases. Above it, the client that has been inactive longest is
+   * dropped.
+   */
   pagesClientsMax: 1_024,
-  /** Moments that one such program can look at: transactions of a few connections. Each holds the log. */
+  /**
+   * Maximum number of read views per mounting client, enough for the transactions of a few connections. Each
+   * view prevents Raft log compaction.
+   */
   pagesViewsOfClientMax: 8,
-  /** The protocol does not say when a transaction that reads has ended. What it sees is kept so long after its last read. */
+  /**
+   * Time that a mounting client's read view is kept after its last read. The protocol does not signal the end
+   * of a read transaction.
+   */
   pagesViewIdleMsMax: 60_000,
-  /** A program that has mounted a database to write loses it after so long without a heartbeat. It sends three in this time. */
+  /**
+   * Time without a heartbeat after which a client loses its writable mount. Clients send three heartbeats in
+   * this period.
+   */
   pagesHoldMs: 15_000,
 
-  /** A node reads a token whole when it is shown. */
+  /** Maximum number of grants in a token. A node reads all of them when the token is presented. */
   tokenGrantsMax: 100,
   tokenNoteLengthMax: 200,
 
-  /** Branches of the present between their entry and their name. A member copies one after the other. */
+  /**
+   * Maximum number of branches of a current state that can be in creation at one time. A node copies them
+   * sequentially.
+   */
   branchesAtOnceMax: 64,
   databaseNameLengthMax: 64,
-  /** A snapshot names all of them in one frame between members: at most 150 bytes each. */
+  /**
+   * Maximum number of databases. A snapshot lists them all in one frame between nodes, at up to 150 bytes
+   * each.
+   */
   databaseCountMax: 150_000,
-  /** Of a longer list so many are described, encoded, sent to a spare or opened for a snapshot at once: a few milliseconds. */
+  /**
+   * Number of databases processed per event loop turn when a long list is described, encoded, sent to a spare
+   * or opened for a snapshot. This many take a few milliseconds.
+   */
   databasesListedPerTurn: 1_000,
 } as const;
 
@@ -363,5 +644,8 @@ assert(
   "Old idempotency keys must go faster than new ones come",
 );
 
-/** Name of a database: also a file name, so nothing that a file system or a URL treats specially. */
+/**
+ * Valid database names. A name is also used in file names and URLs, so it contains no characters that are
+ * special there.
+ */
 export const DATABASE_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/;

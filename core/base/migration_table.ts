@@ -1,18 +1,21 @@
 import type { ErrorDetails } from "./errors.ts";
 
-/** The table that knows which migrations a database has had, whoever applied them: a client, or the deployment of a module. */
+/**
+ * The table that records a database's applied migrations, whether a client or a module deployment applied
+ * them.
+ */
 const TABLE = "applied_migration";
 
-/** The statements of such a table. Migrations are known by their place in the list, from 1. */
+/** The SQL statements for a migration table. A migration is identified by its one-based position in the list. */
 export interface MigrationList {
   readonly create: string;
   readonly add: string;
-  /** No row: none was applied yet. */
+  /** Returns no row if no migration has been applied. */
   readonly find: string;
   readonly select: string;
 }
 
-/** @param module that has a list of its own */
+/** @param module the name of a module that has its own migration table */
 export function migrationList(module?: string): MigrationList {
   const table = module === undefined ? TABLE : `${TABLE}_${module}`;
   return {
@@ -30,7 +33,7 @@ export const {
   find: FIND_MIGRATIONS,
   select: SELECT_MIGRATIONS,
 } = migrationList();
-/** Position of ADD_MIGRATION in the batch of a migration, whose own statements follow. */
+/** Index of ADD_MIGRATION in a migration's batch. The migration's own statements follow it. */
 export const ADD_POSITION = 1;
 
 export interface AppliedMigration {
@@ -40,8 +43,8 @@ export interface AppliedMigration {
 }
 
 /**
- * What the error of a batch says as that of a migration: the place of the statement as its author counts, without the two that go
- * first.
+ * Rewrites a batch error as a migration error. The statement is renumbered to exclude the two bookkeeping
+ * statements at the start of the batch.
  */
 export function inMigration(
   number: number,
@@ -58,7 +61,7 @@ export function inMigration(
   };
 }
 
-/** Why a list of migrations is refused whose beginning is not what was applied. */
+/** Returns the error message for a migration that was edited after it was applied. */
 export function changedMigration(number: number, applied: AppliedMigration | undefined): string {
   return `migration ${number} was applied on ${applied?.applied_at} with another text, ` +
     `"${applied?.sql.slice(0, 100)}"; restore that text and put the change into a new migration at the end`;

@@ -1,13 +1,13 @@
-/** A part of a list of names, in the order of their bytes. What is left out sets no bound. */
+/** A range of names in byte order. An omitted field imposes no bound. */
 export interface NameRange {
   readonly prefix?: string | undefined;
-  /** Only names behind this one: the last one of the page before. */
+  /** Exclusive lower bound, usually the last name on the previous page. */
   readonly after?: string | undefined;
-  /** The first so many. */
+  /** Maximum number of names. */
   readonly limit?: number | undefined;
 }
 
-/** The part of a list that is in the order of its names. */
+/** Returns the items within the range. The list must be sorted by name. */
 export function inRange<T extends { readonly name: string }>(
   list: readonly T[],
   { prefix = "", after = "", limit }: NameRange,

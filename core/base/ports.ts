@@ -1,23 +1,23 @@
 /**
- * The world as the core sees it. Every port has a real implementation in `core/host` (or `net/peer`) and one that
- * the simulator drives; `tests/contracts` runs one test body over both.
+ * The interfaces through which the core reaches the outside world. Each port has a real implementation in
+ * `core/host` or `net/peer` and a simulated one. `tests/contracts` runs the same tests against both.
  */
 import type { Message } from "../raft/message.ts";
 import type { Milliseconds, NodeId } from "./ids.ts";
 
 /**
- * An open file. Reads and writes are synchronous: they go to the operating system's cache and take microseconds;
- * only `sync` waits for the device. Used by the main thread and by executors, each with files of its own.
+ * An open file. Reads and writes are synchronous because they usually hit the OS page cache and take
+ * microseconds. Only `sync` waits for the device. The main thread and each executor open their own files.
  */
 export interface DiskFile {
-  /** Fills `into` from `offset`; returns the bytes read, fewer than asked only at the end of the file. */
+  /** Reads into `into` from `offset` and returns the byte count, which is short only at the end of the file. */
   readAt(into: Uint8Array, offset: number): number;
-  /** Writes all bytes at `offset`, growing the file where needed. */
+  /** Writes all bytes at `offset`, extending the file if necessary. */
   writeAt(bytes: Uint8Array, offset: number): void;
   /**
-   * Resolves when everything written before the call is on the device. After a rejection the data may be lost although a
-   * later call succeeds (promise 1). It is fatal to the process, except with NodeError `disk_full`: what was written since the
-   * last sync may be written again, and counts then.
+   * Resolves when all earlier writes are durable. After a failure, the data may be lost even if a later sync
+   * succeeds (promise 1), so a failure is fatal to the process. The exception is NodeError `disk_full`: the
+   * caller may rewrite everything since the last successful sync and sync again.
    */
   sync(): Promise<void>;
   truncate(size: number): void;
@@ -25,41 +25,41 @@ export interface DiskFile {
   close(): void;
 }
 
-/** Files below the data folder of one node. Paths are relative to it and use `/`. */
+/** The files in a node's data directory. Paths are relative to that directory and use `/`. */
 export interface Disk {
-  /** `read`: must exist. `write`: read and write, created when missing. */
+  /** In `read` mode, the file must exist. In `write` mode, it is also readable and is created if missing. */
   openFile(path: string, mode: "read" | "write"): DiskFile;
   exists(path: string): boolean;
-  /** Names in a folder, sorted; empty when the folder is missing. */
+  /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
   list(path: string): string[];
-  /** Creates the folder and its parents; no error when it exists. */
+  /** Creates a directory and its parents, unless it already exists. */
   makeDirectory(path: string): void;
   remove(path: string): void;
   rename(from: string, to: string): void;
-  /** Replaces the content of `to`, which is not durable yet. Both files share their blocks where the file system can. */
+  /** Overwrites `to` without syncing it. The files share their blocks if the file system supports that. */
   copyFile(from: string, to: string): void;
-  /** Makes creations, renames and removals in the folder durable. */
+  /** Makes file creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
-  /** Room for new bytes, as far as the system tells; Infinity when it does not. */
+  /** Returns the free disk space, or Infinity if it is unknown. */
   freeBytes(): number;
 }
 
 export interface Clock {
-  /** Monotonic. */
+  /** Returns monotonic time. */
   nowMs(): Milliseconds;
-  /** Since 1970, for what people read and for SQL's `datetime('now')`. Never for time limits. */
+  /** Returns Unix time, for display and for SQL's `datetime('now')`. Never use it for timeouts. */
   wallMs(): Milliseconds;
-  /** Calls back once, not before `delayMs`; the result cancels it. */
+  /** Runs the callback once, after at least `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: Milliseconds, callback: () => void): () => void;
 }
 
 /**
- * Calls back once everything that has arrived by now was handed on. What is sent to an executor in one message costs a
- * fraction of what the same costs in many, so work gathers until then.
+ * Runs the callback after all input received so far has been dispatched. Work for an executor is batched
+ * until then, because one large message is much cheaper than many small ones.
  */
 export type EndOfTurn = (callback: () => void) => void;
 
-/** Tells that somebody gave up. An AbortSignal is one; where millions pass by, something smaller does. */
+/** The subset of AbortSignal that the core uses. Hot paths supply a lighter implementation. */
 export interface CancelSignal {
   readonly aborted: boolean;
   addEventListener(type: "abort", listener: () => void): void;
@@ -67,49 +67,56 @@ export interface CancelSignal {
 }
 
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   next(): number;
   bytes(length: number): Uint8Array;
 }
 
 /**
- * Messages and calls between members. Called by the main thread.
+ * Carries messages and calls between nodes. Only the main thread uses it.
  *
- * `send` is fire and forget: a message may be lost, delayed or repeated, and arrives unchanged or not at all.
+ * `send` is fire-and-forget: a message may be lost, delayed or duplicated, but never arrives altered.
  */
 export interface Transport {
-  /** Since the start. */
+  /** Traffic totals since startup. */
   readonly traffic: PeerTraffic;
   /**
-   * This node is a member from now on, which the handler hears. Before, the transport only has calls answered, of nodes that are
-   * no members either.
+   * Gives this node its cluster identity and starts delivering to `handler`. Until then, the transport only
+   * serves calls from other nodes that are not members.
    */
   become(identity: MemberIdentity, handler: TransportHandler): void;
   send(message: Message): void;
   /**
-   * Asks another member and waits for its answer. Rejects with NodeError: `no_leader`-like codes for what never left,
-   * `commit_unknown` when the request left and the answer did not come.
+   * Calls another node and waits for the response. Rejects with a NodeError: a retryable code such as
+   * `no_leader` if the request was never sent, or `commit_unknown` if it was sent but no response arrived.
    */
   call(to: NodeId, method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array>;
   /**
-   * The members to keep connections to; called at each change. Whoever else of the cluster connects to this node is a
-   * peer meanwhile: the log that names it may not be here yet, and what it sends must be answered.
+   * Sets the peers to stay connected to, and is called on every membership change. Any other node of the
+   * cluster that connects is also treated as a peer, because the entry that adds it may not have arrived here
+   * yet.
    *
-   * @param certificates of all members, past ones and this node included
+   * @param certificates the certificate names of all current and former members, including this node
    */
   setPeers(peers: readonly PeerAddress[], certificates?: MemberCertificates): void;
-  /** A member that is connected here says where it is reached, and its version cannot say so when it connects. */
+  /**
+   * Records the address of a connected peer whose protocol version does not include the address in the
+   * handshake.
+   */
   introduced(peer: PeerAddress): void;
-  /** The peers that this node is connected to, each with the address where it answered. */
+  /** Returns the connected peers, each with the address at which it responded. */
   reached(): readonly PeerAddress[];
-  /** The last attempt to connect to it failed because its cluster secret is another one. */
+  /** Whether the last attempt to connect to the peer failed because it has a different cluster secret. */
   hasOtherSecret(peer: NodeId): boolean;
-  /** The peer may be dead without a word. If it gives no sign of life within a second, calls to it end. */
+  /**
+   * Probes a peer that may have died without closing its connection. Pending calls fail unless it responds
+   * within a second.
+   */
   doubt(peer: NodeId): void;
   close(): Promise<void>;
 }
 
-/** Bytes of messages and calls with all members together; what opens a connection is not counted. */
+/** Bytes of messages and calls exchanged with all peers, excluding connection handshakes. */
 export interface PeerTraffic {
   readonly sentBytes: number;
   readonly receivedBytes: number;
@@ -118,7 +125,7 @@ export interface PeerTraffic {
 export interface MemberIdentity {
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** Where this node tells others to reach it. */
+  /** The address that this node advertises to its peers. */
   readonly raftAddress: string;
 }
 
@@ -128,58 +135,64 @@ export interface PeerAddress {
   readonly raftAddress: string;
 }
 
-/** Names on the certificates that members show each other, where they do. A membership has them. */
+/**
+ * The names on the members' TLS certificates, if peers authenticate with certificates. A membership satisfies
+ * this interface.
+ */
 export interface MemberCertificates {
   readonly members: readonly { readonly id: NodeId; readonly certificateName?: string }[];
-  /** Of past members. */
+  /** Certificate names of former members. */
   readonly removedCertificates?: readonly string[];
 }
 
 /** The node that makes a call. */
 export interface Caller {
-  /** 0: it is no member. */
+  /** The caller's node ID, or 0 if it is not a member. */
   readonly id: NodeId;
-  /** The name on the certificate that it has shown, where it has shown one. */
+  /** The name on the caller's certificate, if it presented one. */
   readonly certificateName?: string | undefined;
-  /** Of a node that is no member: the newest version of the protocol between members that both speak. */
+  /** The newest peer protocol version that both sides support. Set only if the caller is not a member. */
   readonly version?: number;
 }
 
-/** Serves a call of another node; a rejection travels back as an ErrorRecord. */
+/** Handles a call from another node. A rejection is returned to the caller as an ErrorRecord. */
 export type ServeCall = (from: Caller, method: string, body: Uint8Array) => Promise<Uint8Array>;
 
-/** A member as its transport knows it; all calls come on the main thread. */
+/** The transport's callbacks into the node. All of them run on the main thread. */
 export interface TransportHandler {
   onMessage(message: Message): void;
   readonly onCall: ServeCall;
   /** A message to the peer could not be delivered. */
   onUnreachable(peer: NodeId): void;
   /**
-   * What is sent to the peer can arrive from now on: it came up, or the way to it did.
+   * The peer has become reachable.
    *
-   * @param version of the protocol between members: the newest that both speak
+   * @param version the newest peer protocol version that both sides support
    */
   onConnected(peer: NodeId, version: number): void;
-  /** A live connection to the peer was closed by the other side: often the process died. */
+  /** The peer closed an established connection, which often means that its process died. */
   onDisconnected(peer: NodeId): void;
 }
 
-/** A way to another process of this machine for plain data: numbers, bigints, texts, typed arrays, and lists and records of them. */
+/**
+ * A channel to another process on this machine. Messages may contain numbers, bigints, strings, typed arrays,
+ * arrays and plain objects.
+ */
 export interface MessagePipe {
-  /** Typed arrays are not copied before they are written; do not change them. */
+  /** Sends a message. Typed arrays are not copied, so the caller must not modify them afterward. */
   send(message: object): void;
-  /** What was sent and the other process has not taken yet. */
+  /** Bytes sent that the other process has not yet read. */
   readonly waitingBytes: number;
   /** @param onEnd called once, when the other process has closed its end or died */
   listen(onMessage: (message: unknown) => void, onEnd: () => void): void;
 }
 
-/** One named fact for the log of the node and for tests: `became_leader`, `log_truncated`. */
+/** Receives named events, such as `became_leader` or `log_truncated`, for the server log and for tests. */
 export interface EventSink {
   event(name: string, facts: Record<string, unknown>): void;
 }
 
-/** One call to a node by one that is no member of its cluster. */
+/** Makes a single call to a node from outside its cluster. */
 export type CallOnce = (
   raftAddress: string,
   method: string,

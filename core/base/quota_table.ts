@@ -1,9 +1,9 @@
-/** The table of quotas in the settings database, as the API writes it and every node reads it. */
+/** The quota table in the settings database. The API writes it, and every node reads it. */
 
-/** Stands for all databases that have no quota of their own. */
+/** The name of the default quota, which applies to databases without their own. */
 export const ALL_DATABASES = "*";
 
-/** NULL: what is set for all databases holds. 0: no limit. */
+/** In each quota column, NULL selects the default quota and 0 means unlimited. */
 export const CREATE_QUOTAS = `CREATE TABLE IF NOT EXISTS quotas (
   database TEXT PRIMARY KEY,
   size_bytes INTEGER,
@@ -14,7 +14,7 @@ export const CREATE_QUOTAS = `CREATE TABLE IF NOT EXISTS quotas (
 export const SELECT_QUOTAS =
   "SELECT database, size_bytes, writes_per_second, executor_percent FROM quotas ORDER BY database";
 
-/** Of `SELECT_QUOTAS`. */
+/** A row returned by `SELECT_QUOTAS`. */
 export type QuotaRow = readonly [
   database: string,
   sizeBytes: number | null,

@@ -6,13 +6,12 @@ interface Entry<V> {
 }
 
 /**
- * A map of bounded size that forgets what was not used for a while. An entry that is next to go but was used since it came
- * there goes to the end instead ("second chance"), so using one costs no more than finding it: a strict order of use would
- * have to move it each time.
+ * A bounded map with second-chance eviction: an eviction candidate that was used since it was queued moves to
+ * the back instead. Unlike strict LRU, a lookup does not have to reorder entries.
  */
 export class RecentMap<K, V> {
   readonly #countMax: number;
-  /** The next to go first. */
+  /** Entries in eviction order. */
   readonly #entries = new Map<K, Entry<V>>();
 
   constructor(countMax: number) {
@@ -27,7 +26,7 @@ export class RecentMap<K, V> {
     return entry.value;
   }
 
-  /** @returns what is not in the map any more: the value it replaces, or the one that had to go */
+  /** @returns the value that was replaced or evicted, if any */
   set(key: K, value: V): V | undefined {
     const known = this.#entries.get(key);
     if (known !== undefined) {
@@ -41,7 +40,7 @@ export class RecentMap<K, V> {
     return gone;
   }
 
-  /** @returns whether it was there */
+  /** @returns whether the key was present */
   delete(key: K): boolean {
     return this.#entries.delete(key);
   }
@@ -55,7 +54,7 @@ export class RecentMap<K, V> {
   }
 
   #forgetOne(): V {
-    // Entries that get their second chance here are met once more at most.
+    // The loop terminates because it revisits a requeued entry at most once.
     for (const [key, entry] of this.#entries) {
       this.#entries.delete(key);
       if (!entry.isUsed) return entry.value;

@@ -12,7 +12,7 @@ Deno.test("RecentMap forgets what was not used, the oldest first", () => {
   deepStrictEqual(map.values().sort(), [10, 2, 3]);
   map.clear();
   deepStrictEqual(map.values(), []);
-  // To replace a value is to use it.
+  // Replacing a value counts as a use.
   const two = new RecentMap<string, number>(2);
   two.set("kept", 1);
   two.set("other", 2);
@@ -26,7 +26,7 @@ Deno.test("RecentMap finds room when everything was used", () => {
   for (let key = 0; key < 4; key++) map.set(key, key);
   for (let key = 0; key < 4; key++) map.get(key);
   strictEqual(map.set(4, 4), 0);
-  // The second chance is over.
+  // The remaining entries have used up their second chance.
   strictEqual(map.set(5, 5), 1);
 });
 

@@ -1,4 +1,7 @@
-/** `object` with some members of its own replaced. All others are asked of it, also those that its class computes from private fields. */
+/**
+ * Returns a proxy that overrides some members of `object` and delegates the rest, including those that use
+ * private fields.
+ */
 export function replacing<T extends object>(object: T, members: Partial<T>): T {
   return new Proxy(object, {
     get(_, name) {

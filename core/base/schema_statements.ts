@@ -1,23 +1,22 @@
 /**
- * Changes of a schema that SQLite has no statement for. They run inside a transaction over several requests; the writer knows them by
- * their texts, and a member of an older version answers with a syntax error.
+ * Schema changes for which SQLite has no statement. They run inside an interactive transaction. The writer
+ * recognizes them by their exact text, and an older node returns a syntax error.
  */
 
 /**
- * Gives a table another definition. Its parameters:
+ * Replaces a table's definition. The parameters are:
  *
- * 1. the name of the table
- * 2. what would follow that name in CREATE TABLE
- * 3. where the values of its columns come from, as JSON: see `ColumnSource`
+ * 1. the table name
+ * 2. the text that would follow the name in CREATE TABLE
+ * 3. the source of each column's values, as JSON (see `ColumnSource`)
  */
 export const REDEFINE_TABLE = "ALTER TABLE ?1 AS ?2 FROM ?3";
 
-/** Gives an index another name. */
 export const RENAME_INDEX = "ALTER INDEX ?1 RENAME TO ?2";
 
 /**
- * A column of the new definition, and what its rows get: the value of a column that is there, or this value. Columns that are not
- * named get their default.
+ * A column of the new definition and the source of its values: an existing column or a constant. Unlisted
+ * columns get their default.
  */
 export type ColumnSource =
   | readonly [column: string, from: string]

@@ -1,9 +1,12 @@
 import { NodeError } from "./errors.ts";
 
-/** Settings of the cluster, such as tokens and quotas, are rows of this database: replicated, backed up and restored as all others. */
+/**
+ * The database that stores cluster settings, such as tokens and quotas. It is replicated, backed up and
+ * restored like any other.
+ */
 export const SETTINGS_DATABASE = "_walraft";
 
-/** How rows of it are asked for; `toRows` reads the answer. */
+/** Query options for reading settings. `toRows` parses the result. */
 export const AS_ROWS = { format: "json", rowShape: "arrays" } as const;
 
 export function toRows<Row>(fields: Uint8Array): Row[] {
@@ -11,8 +14,9 @@ export function toRows<Row>(fields: Uint8Array): Row[] {
 }
 
 /**
- * Why a query of settings failed: database and table are made with the first one. A table without the columns is that of a user:
- * version 0.1 left the name of this database to them.
+ * Whether a settings query failed only because nothing has been set: the database and its tables are created
+ * on first use. A table with other columns belongs to a user, because version 0.1 did not reserve the
+ * database name.
  */
 export function isNothingSet(error: unknown): boolean {
   if (!(error instanceof NodeError)) return false;
@@ -20,7 +24,7 @@ export function isNothingSet(error: unknown): boolean {
     (error.code === "sql_error" && /no such (table|column)/.test(error.message));
 }
 
-/** What to throw when settings cannot be written: says what to do about such a table. */
+/** If a settings write failed because a user's table has the same name, returns an error that explains the fix. */
 export function toSettingsError(error: unknown, table: string): unknown {
   if (!(error instanceof NodeError) || !/no (such column|column named)/.test(error.message)) return error;
   return new NodeError(

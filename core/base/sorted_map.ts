@@ -1,4 +1,7 @@
-/** A map whose keys can also be gone through in their order. They are sorted when that is first asked for, and kept so from then on. */
+/**
+ * A map that can also iterate over its keys in sorted order. The keys are sorted on first use and kept sorted
+ * afterward.
+ */
 export class SortedMap<V> extends Map<string, V> {
   #sorted: string[] | undefined;
 
@@ -17,14 +20,14 @@ export class SortedMap<V> extends Map<string, V> {
     super.clear();
   }
 
-  /** Ascending, from the first key that is not before `first`. The map must not change meanwhile. */
+  /** Yields the keys that are at least `first`, in ascending order. The map must not change during iteration. */
   *keysFrom(first: string): IterableIterator<string> {
     const sorted = this.#sorted ??= [...this.keys()].sort();
     for (let at = positionOf(sorted, first); at < sorted.length; at++) yield sorted[at] as string;
   }
 }
 
-/** How many keys are before this one. */
+/** Returns the number of keys less than `key`. */
 function positionOf(sorted: readonly string[], key: string): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {

@@ -1,11 +1,11 @@
 import type { Milliseconds } from "./ids.ts";
 
-/** Upper bounds of the buckets; a last one takes the rest. */
+/** Upper bounds of the histogram buckets. An implicit last bucket holds longer delays. */
 const BOUNDS_MS = [1, 5, 20, 100] as const;
 
 /**
- * How late the timers of a thread were. Nothing but another turn of the thread can hold up a timer that is due, so this tells how
- * long turns are, and costs no timer of its own.
+ * A histogram of how late a thread's timers fired. Only a busy event loop delays a due timer, so this
+ * measures event loop lag without needing a timer of its own.
  */
 export class TimerDelays {
   readonly #counts = BOUNDS_MS.map(() => 0);
@@ -21,7 +21,7 @@ export class TimerDelays {
     if (bucket >= 0) this.#counts[bucket] = (this.#counts[bucket] as number) + 1;
   }
 
-  /** How many were at most so late. */
+  /** Cumulative number of delays at or below each bound. */
   get buckets(): readonly { readonly boundMs: Milliseconds; readonly count: number }[] {
     let count = 0;
     return BOUNDS_MS.map((boundMs, i) => ({ boundMs, count: count += this.#counts[i] as number }));

@@ -1,11 +1,11 @@
 import { LIMITS } from "./limits.ts";
 
-/** The end of a message has the source line or the fix. */
+/** The end of a message is preserved because it contains the source line or the fix. */
 const TAIL_LENGTH = 1_000;
-/** Enough for the note about the omission. */
+/** Space reserved for the "characters omitted" note. */
 const NOTE_LENGTH_MAX = 64;
 
-/** The string, without its middle if it is longer than `LIMITS.messageLengthMax`. */
+/** Removes the middle of a string that is longer than `LIMITS.messageLengthMax`. */
 export function truncate(text: string): string {
   if (text.length <= LIMITS.messageLengthMax) return text;
   const head = text.slice(0, LIMITS.messageLengthMax - TAIL_LENGTH - NOTE_LENGTH_MAX);
@@ -15,7 +15,7 @@ export function truncate(text: string): string {
   return new TextDecoder().decode(new TextEncoder().encode(short));
 }
 
-/** A copy in which every string is truncated, including those in nested plain objects. */
+/** Returns a copy in which every string is truncated, including strings in nested plain objects. */
 export function truncateStrings<T>(value: T): T {
   if (typeof value === "string") return truncate(value) as T;
   if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype) {

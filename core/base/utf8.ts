@@ -1,11 +1,14 @@
 const FIRST_NOT_ASCII = 0x80;
-/** Texts up to this length are checked byte by byte for being ASCII; longer ones are decoded at once. */
+/** Strings up to this size are first scanned for non-ASCII bytes. Longer ones are always decoded. */
 const SCANNED_BYTES_MAX = 4096;
 const ENCODER = new TextEncoder();
-/** Not fatal: SQLite stores any bytes as text. A byte order mark is text like any other. */
+/**
+ * The decoder tolerates invalid UTF-8, because SQLite stores any bytes as text. It preserves a byte order
+ * mark.
+ */
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** A text of SQLite as UTF-8: what is not becomes U+FFFD. The same bytes where they are in order at first sight. */
+/** Replaces invalid UTF-8 sequences with U+FFFD. Short ASCII input is returned without copying. */
 export function wellFormed(text: Uint8Array): Uint8Array {
   return isAscii(text) ? text : ENCODER.encode(DECODER.decode(text));
 }

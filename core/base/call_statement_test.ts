@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { isCall, parseCall } from "./call_statement.ts";
 
-Deno.test("parseCall() takes whole calls, with what people and libraries write around them", () => {
+Deno.test("parseCall() accepts calls surrounded by whitespace, comments and a semicolon", () => {
   const call = { module: "shop", procedure: "buy", argument: "(?)" };
   for (
     const sql of [
@@ -18,7 +18,7 @@ Deno.test("parseCall() takes whole calls, with what people and libraries write a
   strictEqual(parseCall("CALL shop.buy(json_object('a', (1)))")?.argument, "(json_object('a', (1)))");
 });
 
-Deno.test("parseCall() refuses what is no whole call, and ends with texts of any length", () => {
+Deno.test("parseCall() rejects incomplete calls and terminates on very long input", () => {
   const long = " ".repeat(2_000_000);
   const others = [
     "",

@@ -1,7 +1,7 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { forEachConcurrently } from "./concurrently.ts";
 
-Deno.test("forEachConcurrently() begins nothing after a failure, and throws when the others have ended", async () => {
+Deno.test("forEachConcurrently() starts no items after a failure, and waits for running ones before it throws", async () => {
   const reported: string[] = [];
   const slow = Promise.withResolvers<void>();
   const all = forEachConcurrently([1, 2, 3, 4], 2, async (item) => {

@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { foreignKeysSwitch } from "./foreign_keys_switch.ts";
 
-Deno.test("foreignKeysSwitch() reads past comments, and takes nothing but this PRAGMA", () => {
+Deno.test("foreignKeysSwitch() ignores comments and matches only a lone PRAGMA foreign_keys", () => {
   const texts: Record<string, ReturnType<typeof foreignKeysSwitch>> = {
     "PRAGMA /* a */ foreign_keys -- b\n = /* OFF */ ON": "on",
     "PRAGMA/**/foreign_keys/**/=/**/OFF": "off",

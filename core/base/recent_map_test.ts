@@ -2,7 +2,7 @@ import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import fc from "fast-check";
 import { RecentMap } from "./recent_map.ts";
 
-Deno.test("RecentMap forgets what was not used, the oldest first", () => {
+Deno.test("RecentMap evicts the oldest unused entry first", () => {
   const map = new RecentMap<string, number>(3);
   for (const [value, key] of ["a", "b", "c"].entries()) strictEqual(map.set(key, value), undefined);
   strictEqual(map.get("a"), 0);
@@ -21,7 +21,7 @@ Deno.test("RecentMap forgets what was not used, the oldest first", () => {
   throws(() => new RecentMap(0), /holds nothing/);
 });
 
-Deno.test("RecentMap finds room when everything was used", () => {
+Deno.test("RecentMap evicts an entry even if all entries were used", () => {
   const map = new RecentMap<number, number>(4);
   for (let key = 0; key < 4; key++) map.set(key, key);
   for (let key = 0; key < 4; key++) map.get(key);
@@ -30,7 +30,7 @@ Deno.test("RecentMap finds room when everything was used", () => {
   strictEqual(map.set(5, 5), 1);
 });
 
-Deno.test("RecentMap gives back every value that goes, and keeps no more than it may", () => {
+Deno.test("RecentMap returns every displaced value and never exceeds its capacity", () => {
   const step = fc.record({ isSet: fc.boolean(), key: fc.nat(9) });
   fc.assert(fc.property(fc.integer({ min: 1, max: 6 }), fc.array(step), (countMax, steps) => {
     const map = new RecentMap<number, number>(countMax);

@@ -11,7 +11,7 @@ Deno.test("truncate() keeps both ends of a long string, and splits no character"
   ok(short.length <= LIMITS.messageLengthMax && short.isWellFormed());
 });
 
-Deno.test("errors have no message or detail longer than the limit", () => {
+Deno.test("error messages and details are truncated to the limit", () => {
   const long = "x".repeat(1_000_000);
   const short = truncate(long);
   const error = new NodeError("procedure_failed", long, { thrown: { name: long, code: 7, stack: long } });

@@ -631,17 +631,17 @@ assert(
 assert(LIMITS.peerFrameBytesMax <= LIMITS.peerQueueBytesMax, "One frame must fit into the queue of a peer");
 assert(
   LIMITS.transactionBytesMax <= LIMITS.uncommittedBytesMax,
-  "One transaction must be allowed to be uncommitted",
+  "The largest transaction must fit within the limit on uncommitted bytes",
 );
 
 assert(
   LIMITS.idempotencyAnswerBytesMax < LIMITS.valueBytesMax,
-  "A stored answer must be a value SQLite takes",
+  "A stored response must fit in an SQLite value",
 );
 
 assert(
   LIMITS.idempotencyWritesPerRemoval < LIMITS.idempotencyKeysPerRemoval,
-  "Old idempotency keys must go faster than new ones come",
+  "Expired idempotency keys must be removed faster than new ones are added",
 );
 
 /**

@@ -63,6 +63,6 @@ export function inMigration(
 
 /** Returns the error message for a migration that was edited after it was applied. */
 export function changedMigration(number: number, applied: AppliedMigration | undefined): string {
-  return `migration ${number} was applied on ${applied?.applied_at} with another text, ` +
-    `"${applied?.sql.slice(0, 100)}"; restore that text and put the change into a new migration at the end`;
+  return `migration ${number} was applied on ${applied?.applied_at} with different SQL, ` +
+    `"${applied?.sql.slice(0, 100)}"; restore the original SQL and append the change as a new migration`;
 }

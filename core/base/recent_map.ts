@@ -15,7 +15,7 @@ export class RecentMap<K, V> {
   readonly #entries = new Map<K, Entry<V>>();
 
   constructor(countMax: number) {
-    assert(countMax >= 1, () => `A map of at most ${countMax} entries holds nothing`);
+    assert(countMax >= 1, () => `RecentMap needs a capacity of at least 1, got ${countMax}`);
     this.#countMax = countMax;
   }
 
@@ -61,6 +61,6 @@ export class RecentMap<K, V> {
       entry.isUsed = false;
       this.#entries.set(key, entry);
     }
-    throw new Error("An entry that was not used is always met");
+    throw new Error("RecentMap found no entry to evict");
   }
 }

@@ -29,7 +29,7 @@ export function toSettingsError(error: unknown, table: string): unknown {
   if (!(error instanceof NodeError) || !/no (such column|column named)/.test(error.message)) return error;
   return new NodeError(
     error.code,
-    `Cannot write ${table} of this cluster: the database ${SETTINGS_DATABASE} has another table of that name, made by a user of ` +
+    `Cannot write the cluster's ${table}: the database ${SETTINGS_DATABASE} has a user table with that name, created under ` +
       `version 0.1. Rename it first: ALTER TABLE ${table} RENAME TO my_${table}`,
     error.details,
     { cause: error },

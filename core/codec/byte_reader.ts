@@ -1,13 +1,13 @@
 const TEXT = new TextDecoder("utf-8", { fatal: true });
 
-/** Bytes that do not have the layout they should have. The message names the field. */
+/** Thrown when the input does not have the expected layout. The message names the field. */
 export class ByteReadError extends Error {
   override name = "ByteReadError";
 }
 
 /**
- * Reads little-endian fields one after the other. Every read names its field and throws ByteReadError when the bytes
- * do not hold it; lengths are checked against what is left before anything is allocated.
+ * Reads little-endian fields sequentially. Each read takes a field name for the ByteReadError that it throws
+ * on malformed input. Lengths are checked against the remaining input before anything is allocated.
  */
 export class ByteReader {
   readonly #bytes: Uint8Array;
@@ -39,7 +39,7 @@ export class ByteReader {
     return this.#view.getUint32(this.#advance(4, field), true);
   }
 
-  /** An unsigned number of eight bytes; larger than a safe integer is an error. */
+  /** Reads an unsigned 64-bit integer, and throws if it is not a safe integer. */
   u64(field: string): number {
     const offset = this.#advance(8, field);
     const value = this.#view.getUint32(offset + 4, true) * 0x1_0000_0000 + this.#view.getUint32(offset, true);
@@ -55,13 +55,13 @@ export class ByteReader {
     return this.#view.getFloat64(this.#advance(8, field), true);
   }
 
-  /** A view of the next `length` bytes, not a copy. */
+  /** Returns the next `length` bytes without copying them. */
   bytes(length: number, field: string): Uint8Array {
     const offset = this.#advance(length, field);
     return this.#bytes.subarray(offset, offset + length);
   }
 
-  /** u32 length, then that many bytes as a view. */
+  /** Reads a u32 length and then that many bytes, without copying them. */
   bytesWithLength(lengthMax: number, field: string): Uint8Array {
     const length = this.u32(field);
     if (length > lengthMax) {
@@ -70,7 +70,7 @@ export class ByteReader {
     return this.bytes(length, field);
   }
 
-  /** u32 length in bytes, then UTF-8. */
+  /** Reads a u32 byte length and then a UTF-8 string. */
   text(bytesMax: number, field: string): string {
     const bytes = this.bytesWithLength(bytesMax, field);
     try {
@@ -80,7 +80,7 @@ export class ByteReader {
     }
   }
 
-  /** Throws when bytes are left: a layout that is longer than known is not understood. */
+  /** Throws if any input remains, since trailing bytes indicate an unknown format. */
   end(what: string): void {
     if (this.remaining !== 0) {
       throw new ByteReadError(`Cannot read ${what}: ${this.remaining} bytes are left after its last field`);

@@ -3,13 +3,13 @@ import { assert } from "../base/assert.ts";
 const TEXT = new TextEncoder();
 const CAPACITY_BYTES_MIN = 64;
 
-/** Writes little-endian fields into a buffer that grows by doubling. For layouts that are fixed byte by byte. */
+/** Writes little-endian fields of a fixed binary format into a buffer that grows by doubling. */
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
   #view: DataView;
   #length = 0;
 
-  /** @param capacityBytes expected size; exact when known, so that nothing is copied */
+  /** @param capacityBytes the expected size; passing the exact size avoids reallocation */
   constructor(capacityBytes = CAPACITY_BYTES_MIN) {
     this.#bytes = new Uint8Array(Math.max(capacityBytes, 1));
     this.#view = new DataView(this.#bytes.buffer);
@@ -41,7 +41,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Eight bytes for an unsigned safe integer: indexes, terms, ids, positions. */
+  /** Writes an unsigned safe integer, such as an index, term, ID or position, as eight bytes. */
   u64(value: number): this {
     assertUnsigned(value, Number.MAX_SAFE_INTEGER);
     const offset = this.#reserve(8);
@@ -63,24 +63,24 @@ export class ByteWriter {
     return this;
   }
 
-  /** The bytes alone; their length must be known to the reader. */
+  /** Writes bytes without a length prefix. */
   bytes(value: Uint8Array): this {
     const offset = this.#reserve(value.byteLength);
     this.#bytes.set(value, offset);
     return this;
   }
 
-  /** u32 length, then the bytes. */
+  /** Writes a u32 length and then the bytes. */
   bytesWithLength(value: Uint8Array): this {
     return this.u32(value.byteLength).bytes(value);
   }
 
-  /** u32 length in bytes, then UTF-8. */
+  /** Writes a u32 byte length and then the string as UTF-8. */
   text(value: string): this {
     return this.bytesWithLength(TEXT.encode(value));
   }
 
-  /** Replaces four bytes written before: lengths and checksums known only at the end. */
+  /** Overwrites four earlier bytes, for a length or checksum that is known only at the end. */
   patchU32(offset: number, value: number): void {
     assertUnsigned(value, 0xffff_ffff);
     assert(
@@ -90,12 +90,15 @@ export class ByteWriter {
     this.#view.setUint32(offset, value, true);
   }
 
-  /** What was written, as a view: further writes may or may not show in it, so finish writing first. */
+  /**
+   * Returns the output without copying it. Do not use the writer afterward, because later writes may or may
+   * not affect the result.
+   */
   finish(): Uint8Array<ArrayBuffer> {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Makes room for `count` bytes and returns where they begin. */
+  /** Reserves `count` bytes and returns their offset. */
   #reserve(count: number): number {
     const offset = this.#length;
     const needed = offset + count;

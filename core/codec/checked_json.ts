@@ -1,8 +1,8 @@
 import { crc32 } from "./crc32.ts";
 
 /**
- * JSON on one line, then its CRC-32 in eight hexadecimal digits on the next: for small files that people look at first when
- * something is wrong.
+ * Encodes a value as one line of JSON, followed by a line with its CRC-32 as eight hex digits. The format is
+ * meant for small files that operators read when troubleshooting.
  */
 export function encodeCheckedJson(value: unknown): Uint8Array {
   const line = new TextEncoder().encode(JSON.stringify(value));
@@ -13,7 +13,7 @@ export function encodeCheckedJson(value: unknown): Uint8Array {
   return bytes;
 }
 
-/** @throws Error when the checksum does not fit */
+/** @throws Error if the checksum does not match */
 export function decodeCheckedJson(bytes: Uint8Array): unknown {
   const [line = "", checksum = ""] = new TextDecoder().decode(bytes).split("\n");
   if (crc32(new TextEncoder().encode(line)) !== Number.parseInt(checksum, 16)) {

@@ -1,9 +1,9 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 
 /**
- * CRC-32 (IEEE 802.3, the polynomial of zlib) as an unsigned 32-bit number; 0.2 µs for a page of 4 KiB.
+ * Returns the CRC-32 (IEEE 802.3, as in zlib) as an unsigned 32-bit number. A 4 KiB page takes 0.2 µs.
  *
- * @param seed checksum of the bytes before, to go on over several pieces
+ * @param seed the checksum of the preceding bytes, to checksum data in chunks
  */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   return zlibCrc32(bytes, seed);

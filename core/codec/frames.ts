@@ -1,23 +1,27 @@
 /**
- * Messages as bytes: `[bytes of all behind these four][bytes of the head][parts][bytes of each part][head][parts]`, numbers of 32 bits.
- * The head is JSON. Typed arrays are parts, and what else JSON lacks is marked by an object whose only key is empty.
+ * Binary message framing. The layout is `[length of the rest][head length][part count][length of each
+ * part][head][parts]`, with 32-bit numbers. The head is JSON. Typed arrays are stored as parts. In the head,
+ * an object whose only key is the empty string stands for a value that JSON cannot represent.
  */
 import { Buffer } from "node:buffer";
 
 const ARRAYS = { u: Uint32Array, f: Float64Array, b: Uint8Array } as const;
 type ArrayType = keyof typeof ARRAYS;
 
-/** `part` and a type: a typed array. `number`, `bigint`: in digits. `record`: its keys come from a client and could be anything. */
+/**
+ * A placeholder in the head: a typed array's type and part index, a number or bigint as a string, or the
+ * entries of a record whose keys come from a client and may be arbitrary.
+ */
 type Mark = [ArrayType, part: number] | ["number" | "bigint", digits: string] | [
   "record",
   entries: (readonly [string, unknown])[],
 ];
 
 const LENGTH_BYTES = 4;
-/** Parts up to this size are copied behind the head, so that all leaves at once. */
+/** Frames up to this size are copied into one buffer, so that they take a single write. */
 const JOINED_BYTES_MAX = 64 * 1024;
 
-/** @returns pieces to be written one after another */
+/** @returns the chunks to write, in order */
 export function encodeFrame(message: object): Uint8Array[] {
   const parts: Uint8Array[] = [];
   const head = Buffer.from(JSON.stringify(toJson(message, parts)));
@@ -40,13 +44,13 @@ export function encodeFrame(message: object): Uint8Array[] {
   return [first];
 }
 
-/** A message as one piece that can lie in another one. */
+/** Encodes a message as a single buffer, which can be embedded in another message. */
 export function toBytes(message: object): Uint8Array {
   const chunks = encodeFrame(message);
   return chunks.length === 1 ? chunks[0] as Uint8Array : Buffer.concat(chunks);
 }
 
-/** @param bytes made by `toBytes`; typed arrays of the message may be views into them */
+/** @param bytes the output of `toBytes`; typed arrays in the result may share its memory */
 export function fromBytes({ buffer, byteOffset, length }: Uint8Array): unknown {
   return decodeFrame(Buffer.from(buffer, byteOffset + LENGTH_BYTES, length - LENGTH_BYTES));
 }
@@ -89,7 +93,7 @@ function decodeFrame(frame: Buffer): unknown {
   return fromJson(JSON.parse(head), parts);
 }
 
-/** Changes the value in place where it can. */
+/** Replaces placeholders with their values, in place if possible. */
 function fromJson(value: unknown, parts: readonly Buffer[]): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) {
@@ -118,11 +122,14 @@ function fromMark(mark: Mark, parts: readonly Buffer[]): unknown {
   const [type, part] = mark;
   const { buffer, byteOffset, length } = parts[part] as Buffer<ArrayBuffer>;
   if (type === "b") return new Uint8Array(buffer, byteOffset, length);
-  // Larger numbers must begin at a multiple of their size.
+  // Copy the bytes, because arrays with wider elements must be aligned.
   return new ARRAYS[type](buffer.slice(byteOffset, byteOffset + length));
 }
 
-/** Puts frames together from pieces of any size. Each frame has memory of its own: what is kept of it keeps nothing else. */
+/**
+ * Reassembles frames from chunks of any size. Each frame gets its own buffer, so retaining one message does
+ * not retain others.
+ */
 export class FrameReader<M> {
   readonly #onMessage: (message: M) => void;
   readonly #length = Buffer.alloc(LENGTH_BYTES);

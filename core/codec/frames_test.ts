@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { encodeFrame, FrameReader, fromBytes, toBytes } from "./frames.ts";
 
-/** What arrives when the bytes come in pieces of a size. */
+/** Encodes the messages and decodes them from chunks of the given size. */
 function across(messages: readonly object[], chunkBytes: number): unknown[] {
   const arrived: unknown[] = [];
   const reader = new FrameReader((message) => arrived.push(message));

@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
 
 /**
- * Bytes of a digest. Two nodes compare pages by it instead of by their bytes, so it has to rule out chance and intent:
- * half of a SHA-256.
+ * Size of a page digest, which is a truncated SHA-256. Nodes compare pages by digest, so it must resist both
+ * accidental and deliberate collisions.
  */
 export const PAGE_DIGEST_BYTES = 16;
 
-/** Digests of consecutive pages, one after the other. @param bytes a whole number of pages */
+/** Returns the concatenated digests of consecutive pages. `bytes` must hold a whole number of pages. */
 export function pageDigests(bytes: Uint8Array, pageSize: number): Uint8Array {
   const count = bytes.length / pageSize;
   const digests = new Uint8Array(count * PAGE_DIGEST_BYTES);

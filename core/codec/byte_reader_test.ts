@@ -8,7 +8,7 @@ function mustReject(read: (reader: ByteReader) => unknown, bytes: number[], mess
   });
 }
 
-Deno.test("ByteReader names the field that is cut off", () => {
+Deno.test("ByteReader names the truncated field", () => {
   mustReject(
     (reader) => reader.u32("term"),
     [1, 2, 3],
@@ -18,18 +18,18 @@ Deno.test("ByteReader names the field that is cut off", () => {
   mustReject((reader) => reader.bytes(1, "body"), [], /body/);
 });
 
-Deno.test("ByteReader checks lengths before it takes bytes", () => {
+Deno.test("ByteReader validates a length before reading the bytes", () => {
   mustReject((reader) => reader.bytesWithLength(10, "body"), [0xff, 0xff, 0xff, 0xff], /limit 10/);
   mustReject((reader) => reader.bytesWithLength(10, "body"), [3, 0, 0, 0, 1], /takes 3 bytes, 1 are left/);
 });
 
-Deno.test("ByteReader refuses numbers above 2^53, bad UTF-8 and bytes at the end", () => {
+Deno.test("ByteReader rejects numbers above 2^53, invalid UTF-8 and trailing bytes", () => {
   mustReject((reader) => reader.u64("index"), [0, 0, 0, 0, 0, 0, 0x20, 0], /above 2\^53/);
   mustReject((reader) => reader.text(10, "name"), [1, 0, 0, 0, 0xff], /name: it is not UTF-8/);
   mustReject((reader) => reader.end("record"), [1], /record: 1 bytes are left/);
 });
 
-Deno.test("ByteReader gives views, and works inside a larger buffer", () => {
+Deno.test("ByteReader reads from a slice of a larger buffer without copying", () => {
   const buffer = new Uint8Array([9, 9, 2, 0, 0, 0, 5, 6, 9]);
   const reader = new ByteReader(buffer.subarray(2, 8));
   const bytes = reader.bytesWithLength(2, "body");

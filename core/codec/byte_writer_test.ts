@@ -4,7 +4,7 @@ import { AssertionError } from "../base/assert.ts";
 import { ByteReader } from "./byte_reader.ts";
 import { ByteWriter } from "./byte_writer.ts";
 
-Deno.test("ByteWriter writes little-endian fields one after the other", () => {
+Deno.test("ByteWriter writes little-endian fields in order", () => {
   const writer = new ByteWriter(1).u8(1).u16(0x0203).u32(0x04050607).u64(0x1_0000_0002).text("é");
   deepEqual(
     [...writer.finish()],
@@ -12,7 +12,7 @@ Deno.test("ByteWriter writes little-endian fields one after the other", () => {
   );
 });
 
-Deno.test("ByteWriter refuses values that do not fit", () => {
+Deno.test("ByteWriter rejects out-of-range values", () => {
   const writer = new ByteWriter();
   throws(() => writer.u8(256), AssertionError);
   throws(() => writer.u16(-1), AssertionError);
@@ -29,7 +29,7 @@ Deno.test("ByteWriter patches a length known only later", () => {
   deepEqual([...writer.finish()], [2, 0, 0, 0, 9, 9]);
 });
 
-Deno.test("ByteWriter and ByteReader agree on any fields", () => {
+Deno.test("ByteReader reads back any fields that ByteWriter wrote", () => {
   const fields = fc.record({
     u8: fc.nat(0xff),
     u16: fc.nat(0xffff),

@@ -1,7 +1,7 @@
 import { deepStrictEqual, throws } from "node:assert/strict";
 import { decodeCheckedJson, encodeCheckedJson } from "./checked_json.ts";
 
-Deno.test("decodeCheckedJson() gives what was encoded, and refuses any changed bit", () => {
+Deno.test("decodeCheckedJson() returns the encoded value and detects a flipped bit", () => {
   const value = { name: "ü", numbers: [1, 2.5, -3] };
   const bytes = encodeCheckedJson(value);
   deepStrictEqual(decodeCheckedJson(bytes), value);

@@ -19,23 +19,23 @@ const MESSAGES = [
   { odd: new Uint8Array(3), words: Uint32Array.of(1, 2 ** 32 - 1), doubles: Float64Array.of(0.1, -0, NaN) },
 ];
 
-Deno.test("frames: every value of a message arrives as it left, in pieces of any size", () => {
+Deno.test("frames: all value types survive a round trip at any chunk size", () => {
   for (const chunkBytes of [1, 3, 7, 1_000_000]) deepStrictEqual(across(MESSAGES, chunkBytes), MESSAGES);
 });
 
-Deno.test("frames: large parts are not copied before they are written, and arrive", () => {
+Deno.test("frames: large parts are sent without copying", () => {
   const large = new Uint8Array(100_000).map((_, i) => i);
   const chunks = encodeFrame({ small: Uint8Array.of(1), large });
   strictEqual(chunks[2]?.buffer, large.buffer);
   deepStrictEqual(across([{ large }, { after: 1 }], 65_536), [{ large }, { after: 1 }]);
 });
 
-Deno.test("frames: what is kept of a message keeps no other message in memory", () => {
+Deno.test("frames: retaining one message does not keep others in memory", () => {
   const [first] = across([{ body: new Uint8Array(10) }, { body: new Uint8Array(50_000) }], 1_000_000);
   strictEqual((first as { body: Uint8Array }).body.buffer.byteLength < 200, true);
 });
 
-Deno.test("frames: a message can lie in another one as bytes, large parts included", () => {
+Deno.test("frames: a message can be embedded in another, even with large parts", () => {
   const large = { bytes: new Uint8Array(100_000).map((_, i) => i) };
   for (const message of [...MESSAGES, large]) deepStrictEqual(fromBytes(toBytes(message)), message);
   const sealed = toBytes(large);

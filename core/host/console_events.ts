@@ -6,9 +6,9 @@ export type LogFormat = "text" | "json";
 
 const ORDER: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 
-/** An event that is missing here is a `warn`: it must not go unseen because somebody forgot to list it. */
+/** The log level of each event. Unlisted events default to `warn`, so that an omission cannot hide them. */
 const LEVELS: Readonly<Record<string, LogLevel>> = {
-  // For people who look for a fault.
+  // Events that are useful only for troubleshooting.
   append_malformed: "debug",
   became_follower: "debug",
   campaign_started: "debug",
@@ -98,8 +98,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
 };
 
 /**
- * Alerts on an event's former name must keep working, so the event is logged again under that name. Text on a terminal is for people:
- * it has one line, with the former names as a field.
+ * A renamed event is also logged under its former names, so that existing alerts keep working. On a terminal,
+ * the text format prints a single line instead, with the former names in a field.
  */
 const FORMER_NAMES: Readonly<Record<string, readonly string[]>> = {
   dqlite_accept_failed: ["wire_accept_failed"],

@@ -16,7 +16,7 @@ function linesOf(level: LogLevel, names: readonly string[]): string[] {
   return lines.map((line) => JSON.parse(line)).map(({ event, level }) => `${event} ${level}`);
 }
 
-/** @returns the text lines without their time */
+/** @returns the text lines without their timestamps */
 function textOf(name: string, facts: Record<string, unknown>, isTerminal: boolean): string[] {
   const lines: string[] = [];
   const { error } = console;

@@ -5,9 +5,9 @@ import { endLeftExecutors } from "./executor/executor_file.ts";
 const LOCK_FILE = "lock";
 
 /**
- * Keeps every other process out of a data folder: two nodes on one log would destroy it. The operating system gives
- * the lock back when the process ends, however it ends, so a leftover file does no harm. Executors that a killed node left
- * behind are ended first.
+ * An exclusive lock on a data directory, since two nodes sharing a Raft log would corrupt it. The OS releases
+ * the lock however the process exits, so a leftover lock file is harmless. Taking the lock also kills any
+ * orphaned executors.
  */
 export class DataDirLock {
   readonly #file: Deno.FsFile;
@@ -18,8 +18,8 @@ export class DataDirLock {
   }
 
   /**
-   * @param dataDirectory created with its parents when missing
-   * @throws NodeError `internal` when another process holds the folder; the message names it
+   * @param dataDirectory created with its parents if missing
+   * @throws NodeError `internal` with the process ID if another process holds the lock
    */
   static take(dataDirectory: string): DataDirLock {
     try {
@@ -56,13 +56,16 @@ export class DataDirLock {
     return !file.tryLockSync(false);
   }
 
-  /** The file stays: removing it could take the lock away from a process that has just opened it. */
+  /**
+   * Releases the lock but keeps the file. Removing it could defeat the lock of a process that has just opened
+   * it.
+   */
   release(): void {
     this.#file.close();
   }
 }
 
-/** What the system says often lacks the path. */
+/** Wraps a permission error, because the OS message often omits the path. */
 export function rejectedBySystem(dataDirectory: string, cause: Error): NodeError {
   const text =
     `Cannot use the data folder ${dataDirectory}: ${cause.message}. It must belong to the user who runs the node: ` +

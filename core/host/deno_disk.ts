@@ -3,7 +3,10 @@ import { dirname, resolve } from "node:path";
 import { NodeError } from "../base/errors.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
 
-/** No room for a write. What fitted was written; the file is otherwise sound, and a later write may succeed. */
+/**
+ * A write ran out of disk space. It may have been partly applied, but the file is otherwise intact and a
+ * later write may succeed.
+ */
 export class DiskFullError extends NodeError {
   override name = "DiskFullError";
 
@@ -12,9 +15,9 @@ export class DiskFullError extends NodeError {
   }
 }
 
-/** Asked for, since Deno stops at a terminal to ask a person for what a program uses and was not given. */
+/** This permission is queried before use, because Deno would otherwise block on a terminal prompt. */
 const STATFS = { name: "sys", kind: "statfs" } as const;
-/** Codes for "no room": the device is full, or the quota of the user. */
+/** The error codes for a full device and an exhausted user quota. */
 const DISK_FULL_CODES = new Set(["ENOSPC", "EDQUOT"]);
 
 class DenoFile implements DiskFile {
@@ -48,7 +51,7 @@ class DenoFile implements DiskFile {
     }
   }
 
-  /** Some file systems find out only here that there is no room: NFS, btrfs, thin volumes, quotas. */
+  /** A sync can also fail for lack of space, for example on NFS, btrfs, thin volumes or with quotas. */
   async sync(): Promise<void> {
     try {
       await this.#file.syncData();
@@ -70,11 +73,11 @@ class DenoFile implements DiskFile {
   }
 }
 
-/** For new folders and files: data is the business of the user who runs the node, and of nobody else. */
+/** New directories and files are accessible only to the user who runs the node. */
 const DIRECTORY_MODE = 0o700;
 export const FILE_MODE = 0o600;
 
-/** Creates a data folder with its parents where it is missing; every new name is durable in the folder that has it. */
+/** Creates a directory and any missing parents, and syncs each new directory entry. */
 export function makeDirectory(path: string): void {
   const missing: string[] = [];
   for (let each = resolve(path); mayRead(each) && !existsSync(each); each = dirname(each)) missing.push(each);
@@ -86,19 +89,19 @@ export function makeDirectory(path: string): void {
   }
 }
 
-/** A node may have been given its data folder only. */
+/** The process may have permission to read only its data directory. */
 function mayRead(path: string): boolean {
   return Deno.permissions.querySync({ name: "read", path }).state === "granted";
 }
 
-/** The data folder of a node on the real disk. Creates nothing but what it is asked for. */
+/** The `Disk` implementation for a data directory on the real file system. */
 export class DenoDisk implements Disk {
   readonly #root: string;
 
-  /** @param root the data folder; created with its parents when missing */
+  /** @param root the data directory, which is created with its parents if missing */
   constructor(root: string) {
     this.#root = root.endsWith("/") ? root.slice(0, -1) : root;
-    // Executors may not create anything.
+    // This does nothing if the directory exists, so it also works in executors that lack write permission.
     makeDirectory(this.#root);
   }
 

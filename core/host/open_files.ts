@@ -1,8 +1,9 @@
 /**
- * How many files and sockets this process may still open, counted up to `enough`. Deno shows the limit (`ulimit -n`) to
- * programs with all permissions only, so they are opened (5 µs each). Nobody else in the process may need one meanwhile.
+ * Returns the number of free file descriptors, up to `enough`. Deno requires all permissions to read `ulimit
+ * -n`, so this function opens files until it fails, at 5 µs each. No other code in the process may open a
+ * file in the meantime.
  *
- * @param path a file or folder that may be read
+ * @param path any readable file or directory
  */
 export function countFreeFiles(enough: number, path: string): number {
   const files: Deno.FsFile[] = [];

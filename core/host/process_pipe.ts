@@ -2,7 +2,7 @@ import { finished, type Readable, type Writable } from "node:stream";
 import type { MessagePipe } from "../base/ports.ts";
 import { encodeFrame, FrameReader } from "../codec/frames.ts";
 
-/** Messages between two processes: over the `stdin` and `stdout` of one, and those of its child in the other. */
+/** Exchanges messages between a parent and a child process over the child's standard input and output. */
 export class ProcessPipe implements MessagePipe {
   readonly #input: Readable;
   readonly #output: Writable;
@@ -11,7 +11,8 @@ export class ProcessPipe implements MessagePipe {
   constructor(input: Readable, output: Writable) {
     this.#input = input;
     this.#output = output;
-    // Whoever writes last may find nobody there; that the other process has ended is told by the input.
+    // A write can fail if the other process has exited. The input stream reports that, so ignore the error
+    // here.
     output.on("error", () => {});
   }
 
@@ -19,7 +20,7 @@ export class ProcessPipe implements MessagePipe {
     return this.#output.writableLength;
   }
 
-  /** What one turn sends leaves in one call of the system. */
+  /** Messages sent in the same event loop turn are combined into one system call. */
   send(message: object): void {
     if (!this.#isCorked) {
       this.#isCorked = true;

@@ -1,12 +1,16 @@
 /**
- * What this program calls itself. `deno.json` has the version: `0.2.0` in the commit of a release, `0.3.0-dev` in those after it,
- * which git tells apart. A build writes the answer into its bundle, so only a program that runs from source asks git.
+ * Determines the program's version. `deno.json` has a version such as `0.2.0` in a release commit, and
+ * `0.3.0-dev` in later commits, which are distinguished by their Git hash. A build embeds the result in the
+ * bundle, so Git runs only when the program runs from source.
  */
 import { crc32 } from "node:zlib";
 import project from "../../deno.json" with { type: "json" };
 
 const ROOT = new URL("../../", import.meta.url);
-/** Git answers within milliseconds; a repository on a network that hangs must not keep a node from starting. */
+/**
+ * Git normally responds within milliseconds, but a hung network file system must not prevent a node from
+ * starting.
+ */
 const GIT_MS_MAX = 5_000;
 const COMMIT_DIGITS = 8;
 
@@ -19,10 +23,10 @@ export function programVersion(entry: string): Promise<string> {
 }
 
 /**
- * `0.3.0-dev` becomes `0.3.0-dev.gCOMMIT`. Changes that are not committed add `xHASH` to any version, since they make another
- * program of it. Without git, or without its history, the version stays as it is.
+ * Turns `0.3.0-dev` into `0.3.0-dev.gCOMMIT`. Uncommitted changes add `xHASH` to any version. If Git or the
+ * repository is unavailable, the version is returned unchanged.
  *
- * @param folder root of the source, which ends in `/`
+ * @param directory the source root, ending in `/`
  */
 export async function versionOfTree(version: string, directory: string): Promise<string> {
   const described = await git(directory, ["describe", "--always", "--abbrev=40", "--exclude=*", "--dirty=!"]);
@@ -32,7 +36,7 @@ export async function versionOfTree(version: string, directory: string): Promise
   return parts.length === 0 ? version : `${version}${version.includes("-") ? "." : "-"}${parts.join(".")}`;
 }
 
-/** Of changed files, and of those that git does not know yet, which changed ones may import. */
+/** Hashes the uncommitted changes, including untracked files, which modified files may import. */
 async function hashOfChanges(directory: string): Promise<string> {
   const changes = await git(directory, ["diff", "HEAD", "--binary", "--no-ext-diff", "--no-color"]) ?? "";
   const unknown =
@@ -45,13 +49,13 @@ async function hashOfChanges(directory: string): Promise<string> {
   return hash.toString(16).padStart(8, "0");
 }
 
-/** What it prints; undefined when that is impossible here. */
+/** Returns the output of a Git command, or undefined if it cannot run or fails. */
 async function git(directory: string, args: readonly string[]): Promise<string | undefined> {
-  // A question to the person at the terminal would come with every command.
+  // Only query the permission. Requesting it would prompt the user on every command.
   if (Deno.permissions.querySync({ name: "run", command: "git" }).state !== "granted") return undefined;
   try {
     const { success, stdout } = await new Deno.Command("git", {
-      // Not the repository around a folder that has none of its own.
+      // Explicit paths keep Git from using an enclosing repository.
       args: [`--git-dir=${directory}.git`, `--work-tree=${directory}`, ...args],
       cwd: directory,
       env: { GIT_OPTIONAL_LOCKS: "0" },

@@ -2,7 +2,7 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { TimerDelays } from "../base/timer_delays.ts";
 
-/** The clock of the machine. */
+/** The real clock. It also records how late its timers fire. */
 export class SystemClock implements Clock {
   readonly delays = new TimerDelays();
 

@@ -1,10 +1,10 @@
 import type { Random } from "../base/ports.ts";
 
-/** `crypto.getRandomValues` fills at most this many bytes at once. */
+/** `crypto.getRandomValues` fills at most this many bytes per call. */
 const DRAW_BYTES_MAX = 65_536;
 const TWO_TO_MINUS_53 = 2 ** -53;
 
-/** The random numbers of the operating system: also good for ids and tokens that nobody may guess. */
+/** Cryptographically secure randomness from the OS, suitable for IDs and tokens. */
 export class SystemRandom implements Random {
   readonly #words = new Uint32Array(2);
 

@@ -1,7 +1,7 @@
 /**
- * `executors` in the data folder: two numbers of 32 bits for each executor, the job that must stop and its process id. A
- * process that runs SQL reads no messages, but it can look into a file. Each executor has a shared lock on the file as long as
- * it lives.
+ * The `executors` file in the data directory holds two 32-bit numbers per executor: the ID of the job to
+ * cancel, and the process ID. An executor cannot read messages while it runs SQL, but it can poll this file.
+ * Each executor holds a shared lock on the file until it exits.
  */
 import { NodeError } from "../../base/errors.ts";
 import { FILE_MODE } from "../deno_disk.ts";
@@ -10,7 +10,7 @@ const FILE = "executors";
 const NUMBER_BYTES = 4;
 const RECORD_BYTES = 2 * NUMBER_BYTES;
 
-/** The side of the node. */
+/** The node's handle on the `executors` file. */
 export class ExecutorFile {
   readonly #file: Deno.FsFile;
   readonly #taken = new Set<number>();
@@ -26,11 +26,12 @@ export class ExecutorFile {
     this.#file = Deno.openSync(`${dataDirectory}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
     // A longer file of an earlier node is cleared completely: its process ids may belong to other programs by now.
     this.#file.writeSync(new Uint8Array(Math.max(recordCount * RECORD_BYTES, this.#file.statSync().size)));
-    // After a power failure its length still tells which versions have used the folder.
+    // Sync the file, because its length identifies the versions that used the directory, even after a power
+    // failure.
     this.#file.syncDataSync();
   }
 
-  /** @returns the number of a free record; undefined if all are in use */
+  /** @returns the index of a free record, or undefined if all are in use */
   take(): number | undefined {
     for (let record = 0; record < this.recordCount; record++) {
       if (this.#taken.has(record)) continue;
@@ -45,7 +46,7 @@ export class ExecutorFile {
     this.#write(record * RECORD_BYTES, jobId);
   }
 
-  /** To be called before the process is given anything to do. */
+  /** Records the process ID. This must happen before the process receives any work. */
   started(record: number, processId: number): void {
     this.#write(record * RECORD_BYTES + NUMBER_BYTES, processId);
   }
@@ -61,10 +62,10 @@ export class ExecutorFile {
   }
 }
 
-/** How often a statement that runs looks whether it has to stop: a look takes 5 µs. */
+/** Interval at which a running statement polls for cancellation. One poll takes 5 µs. */
 const LOOK_MS = 2;
 
-/** The side of an executor. */
+/** An executor's handle on its record in the `executors` file. */
 export class StopWord {
   readonly #file: Deno.FsFile;
   readonly #offset: number;
@@ -79,12 +80,15 @@ export class StopWord {
     this.#offset = record * RECORD_BYTES;
   }
 
-  /** The node that started this process is gone; another one may use the folder. */
+  /** Whether the parent node has exited, in which case another node may take over the directory. */
   get isLeft(): boolean {
     return Deno.ppid !== this.#nodeProcessId;
   }
 
-  /** The job that must stop, as it was a moment ago; 0 for none. Ends a process that was left. */
+  /**
+   * Returns the ID of the job to cancel as of the last poll, or 0 for none. Exits the process if it is
+   * orphaned.
+   */
   readonly look = (nowMs: number): number => {
     if (nowMs - this.#lookedMs >= LOOK_MS) {
       this.#lookedMs = nowMs;
@@ -100,8 +104,8 @@ const ENDING_MS_MAX = 5_000;
 const PAUSE_MS = 5;
 
 /**
- * Ends the executors of a node that was killed. One may be inside a long operation, or copy pages into a `.db` file: nobody
- * else may use the folder before it is gone.
+ * Kills the orphaned executors of a previous node. One may still be in a long operation or be copying pages
+ * into a `.db` file, so the directory is unsafe to use until all have exited.
  */
 export function endLeftExecutors(dataDirectory: string): void {
   const path = `${dataDirectory}/${FILE}`;
@@ -128,6 +132,6 @@ function kill(processId: number): void {
   try {
     Deno.kill(processId, "SIGKILL");
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }

@@ -13,40 +13,46 @@ import { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
 import { ProcessPipe } from "../process_pipe.ts";
 
-/** What an executor is told at its start, as JSON behind the command `executor`. */
+/** An executor's startup settings, passed as a JSON argument to the `executor` command. */
 export interface ExecutorSettings {
   readonly dataDirectory: string;
-  /** Of the file through which it is told to stop. */
+  /** Index of this executor's record in the `executors` file. */
   readonly record: number;
   readonly nodeProcessId: number;
-  /** For databases that are not in UTF-16. */
+  /** The engine for databases that are not encoded in UTF-16. */
   readonly engine: EngineName;
   readonly engineFiles: Readonly<Record<EngineName, string>>;
-  /** Of what runs procedures. */
+  /** Path of the JavaScript engine that runs procedures. */
   readonly scriptFile: string;
   readonly limits: Partial<SessionLimits>;
-  /** How the node logs: an executor does the same, on the same standard error. */
+  /** The node's log settings. Executors use the same settings and share its standard error. */
   readonly log: readonly [LogLevel, LogFormat];
 }
 
 export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "nodeProcessId" | "engine"> {
-  /** Asked when an executor starts: a node that joins a cluster learns it there. */
+  /** Called each time an executor starts, because a node learns the engine only when it joins a cluster. */
   readonly engine: () => EngineName;
-  /** URL of main.ts, or of the bundle: the program is its own executor, so one file is enough for everything. */
+  /**
+   * URL of main.ts or the bundle. Executors run the same program as the node, so a single file is enough to
+   * deploy.
+   */
   readonly program: string;
-  /** The most executors that the pool has at one time. */
+  /** Maximum number of executors in the pool. */
   readonly countMax: number;
 }
 
-/** Starts executors as processes that may read the data folder and SQLite's files. Only one with `mayWrite` may write, and only there. */
+/**
+ * Starts executors as processes that can read the data directory and the engine files. With `mayWrite`, a
+ * process can also write to the data directory.
+ */
 export function executorProcesses({ program, countMax, ...settings }: ExecutorOptions): StartExecutor {
-  // It would start itself instead, with all its permissions.
+  // A compiled binary would start a copy of itself with all of its permissions, instead of a sandboxed Deno.
   if (Deno.build.standalone) {
     throw new Error(
       "Cannot run SQL in a program made by `deno compile`; `deno task build` makes one file that can",
     );
   }
-  // Where there is a terminal, Deno asks there.
+  // On a terminal, Deno prompts for the permission.
   if (Deno.permissions.requestSync({ name: "run", command: Deno.execPath() }).state !== "granted") {
     throw new Error(
       "Cannot run SQL without processes of its own: start the program with `deno run --allow-run`",
@@ -91,10 +97,10 @@ function connect(
 ): Executor {
   file.started(record, child.pid!);
   const pipe = new ProcessPipe(child.stdout, child.stdin);
-  // That it ended is told below, with the reason.
+  // The `close` handler below reports the exit, along with its reason.
   pipe.listen((message) => onMessage(message as MessageFromExecutor), () => {});
   let wasComputing: Promise<boolean> | undefined;
-  // Everything it said has arrived then.
+  // `close` fires only after all of the process's output has been read.
   child.on("close", async (code, signal) => {
     file.ended(record);
     const isCulprit = await wasComputing ?? (signal === null ? code !== 0 : FAULTS.has(signal));
@@ -116,13 +122,14 @@ function connect(
   };
 }
 
-/** What the system ends a process with that has failed. Others come from outside: from people, or when the machine has no memory left. */
+/** Signals that indicate a crash. Other signals have an external cause, such as an operator or the OOM killer. */
 const FAULTS: ReadonlySet<string> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /**
- * Ends process `$0`, with code 0 if that has computed for 0.2 s since: SQL that can be stopped needs less to find out that its time is
- * up, however busy the machine is. Within 5 s, one that was stopped or waits for a disk has not. A shell does it, because Deno lets
- * nobody read below /proc who has not all permissions. Without /proc, nothing is known.
+ * A shell script that kills process `$0`. It exits with 0 if the process first used 0.2 s more CPU time,
+ * which shows that the SQL was at fault: interruptible SQL notices its timeout sooner, however busy the
+ * machine is. A process that is suspended or blocked on I/O does not use that much within 5 s. Without /proc,
+ * the script exits with 1. A shell is needed because Deno requires all permissions to read /proc.
  */
 const END_HUNG = `first=
 for look in $(seq 50); do
@@ -135,41 +142,44 @@ done
 kill -9 "$0"; exit 1`;
 
 /**
- * When memory runs out, Linux is to end an executor and not the node. A process may always say so of itself, but Deno lets nobody
- * write below /proc who has not all permissions.
+ * A command prefix that makes the Linux OOM killer prefer executors to the node. A process may always raise
+ * its own score, but a shell has to do it because Deno requires all permissions to write to /proc.
  */
 const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
   ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
   : [];
 
-/** Of 19, which gets nearly nothing while others want the processor. */
+/** The nice value for low-priority work. The maximum, 19, would starve the process on a busy machine. */
 const LOW_PRIORITY = 10;
 
 function giveWay(processId: number | undefined): void {
   try {
     if (processId !== undefined) setPriority(processId, LOW_PRIORITY);
   } catch {
-    // It has ended, or the system has no priorities: then it takes its share.
+    // The process has exited, or the system does not support priorities. Neither is a problem.
   }
 }
 
-/** Where a path has a comma, which Deno takes for its end, all paths are allowed. */
+/**
+ * Returns a Deno permission flag. If a path contains a comma, which Deno treats as a separator, the flag
+ * allows all paths.
+ */
 function allow(what: "read" | "write", ...paths: string[]): string {
   return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;
 }
 
-/** How Deno starts this program with some permissions. */
+/** Returns the Deno arguments that run this program with the given permissions. */
 function selfArguments(program: string, permissions: readonly string[]): string[] {
   const path = fileURLToPath(program);
   const flags = ["--v8-flags=--max-semi-space-size=2", "--no-prompt", "--cached-only"];
-  // A bundle needs nothing else.
+  // A bundle has no dependencies.
   if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
-  // Else Deno looks for newer packages than those that the node has loaded.
+  // Without these flags, Deno would look for newer packages than the node has loaded.
   else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
   return ["run", ...flags, ...permissions, path];
 }
 
-/** Where Deno looks: beside the nearest configuration. */
+/** Whether there is a lock file next to the nearest configuration file, which is where Deno looks for it. */
 function hasLockFile(directory: string): boolean {
   if (["deno.json", "deno.jsonc"].some((name) => existsSync(`${directory}/${name}`))) {
     return existsSync(`${directory}/deno.lock`);

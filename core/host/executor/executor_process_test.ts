@@ -1,4 +1,4 @@
-/** Real processes of this program. */
+/** These tests start real executor processes. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { MessageFromExecutor, ReadJob } from "../../executor/messages.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
@@ -27,7 +27,7 @@ class Reader {
     });
   }
 
-  /** Jobs that came back without an answer. */
+  /** The IDs of jobs that the executor handed back without running them. */
   readonly returned = Promise.withResolvers<readonly number[]>();
 
   /** The first report of a running statement's CPU time. */
@@ -47,7 +47,7 @@ class Reader {
     return this.#jobId;
   }
 
-  /** One message; the first one tells of the database. */
+  /** Sends the queries in one message. The first message also describes the database. */
   read(...queries: [sql: string, ...parameters: ReadJob["parameters"][]][]): Promise<string>[] {
     const viewIndex = 1;
     const file = { path: undefined, pageSize: 4_096, index: 0, pageCount: 0, hasSums: false };
@@ -67,7 +67,7 @@ class Reader {
     return responses;
   }
 
-  /** Resolves when a statement is about to begin that takes hours. */
+  /** Resolves just before the executor starts a statement that would take hours. */
   async runForHours(): Promise<void> {
     const [before] = this.read(["SELECT 1"]);
     this.read([COUNT, [1e12]]);
@@ -111,9 +111,9 @@ Deno.test("an executor answers, stops one job when it is told to, and can be end
     await using executor = new Reader(start);
     match(await executor.read(["SELECT ? + 1", [2n ** 60n]])[0]!, /1152921504606846977/);
     const [quick, stopped] = executor.read(["SELECT 1"], [COUNT, [1e12]], [COUNT, [10]]);
-    // A query that runs for long holds back no answer that is there.
+    // A slow query does not delay results that are already complete.
     match(await quick!, /\[\[1\]\]/);
-    // What waits behind it is for others.
+    // Jobs queued behind the slow query are handed back for other executors.
     deepStrictEqual(await executor.returned.promise, [executor.lastJobId]);
     executor.process.stopJob(executor.lastJobId - 1);
     strictEqual(await stopped, "cancelled");

@@ -1,6 +1,7 @@
 /**
- * A process that runs SQL, and its composition root. It waits without an event loop: one blocking read, the work, one write.
- * That takes a third of the time that the same pipes take otherwise. When its input ends, so does the process.
+ * The entry point and composition root of an executor process. It bypasses the event loop: each cycle is one
+ * blocking read, the work and one write, which takes a third of the time of asynchronous I/O. The process
+ * exits at the end of its input.
  */
 import process from "node:process";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
@@ -19,8 +20,8 @@ import { encodeFrame, FrameReader } from "../../codec/frames.ts";
 const READ_BYTES = 256 * 1024;
 
 /**
- * @param settings as `executor_process.ts` writes them
- * @param protocols what they add where SQL runs
+ * @param settings the JSON that `executor_process.ts` passes on the command line
+ * @param protocols the result formats and SQL functions that client protocols add
  */
 export async function runExecutor(
   settings: string,
@@ -28,12 +29,12 @@ export async function runExecutor(
     & Pick<ExecutorCoreOptions, "formats" | "functions">
     & Pick<CpuCounters, "sleptMs">,
 ): Promise<void> {
-  // They are meant for the node, which lets what runs come to its end.
+  // Ignore these signals. They are meant for the node, which lets running work finish.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
-  // Before the first job, whose time is measured: one that seems slow is given another executor.
+  // Load the engine now. Otherwise the first job would appear slow and cause another executor to be assigned.
   void engineFor(false);
   const disk = new DenoDisk(given.dataDirectory);
   const events = new ConsoleEvents(...given.log);
@@ -61,7 +62,7 @@ export async function runExecutor(
     if (count === null) return;
     reader.push(buffer.subarray(0, count));
     for (const message of messages.splice(0)) {
-      // What is still in the pipe is void when the node is gone.
+      // Discard buffered messages if the node has exited.
       if (stopWord.isLeft) return;
       await core.handle(message);
     }
@@ -86,7 +87,7 @@ function post(message: MessageFromExecutor): void {
       for (let at = 0; at < chunk.length;) at += Deno.stdout.writeSync(chunk.subarray(at));
     }
   } catch (error) {
-    // The node is gone, and with it whoever wanted to know.
+    // The node has exited, so the message has no recipient.
     if (error instanceof Deno.errors.BrokenPipe) Deno.exit();
     throw error;
   }

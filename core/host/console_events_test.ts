@@ -45,7 +45,7 @@ Deno.test("a renamed event has one text line on a terminal, and one for each nam
   ]);
 });
 
-Deno.test("a request that failed through a defect is in the log, whatever the protocol", () => {
+Deno.test("an unexpected request failure is logged as an error for every protocol", () => {
   const names = ["http_request", "line_request", "dqlite_request", "mysql_command", "pages_request"];
   const failures = names.map((name) => `${name}_failed`);
   assert.deepEqual(linesOf("error", failures), [
@@ -58,14 +58,14 @@ Deno.test("a request that failed through a defect is in the log, whatever the pr
   ]);
 });
 
-Deno.test("an event that was renamed is told under its former name, too", () => {
+Deno.test("a renamed event is also logged under its former name", () => {
   assert.deepEqual(linesOf("info", ["executor_replaced"]), [
     "executor_replaced warn",
     "sql_worker_replaced warn",
   ]);
 });
 
-Deno.test("an event that nobody gave a level is a warning", () => {
+Deno.test("an event without a configured level is a warning", () => {
   assert.deepEqual(linesOf("info", ["http_accept_failed", "checkpoint_done"]), ["http_accept_failed warn"]);
 });
 

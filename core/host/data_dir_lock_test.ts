@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { DataDirLock, rejectedBySystem } from "./data_dir_lock.ts";
 
-Deno.test("DataDirLock keeps a second process out, names the first, and ends with it", async () => {
+Deno.test("DataDirLock excludes a second process, names the holder, and is released when the holder exits", async () => {
   const directory = `${await Deno.makeTempDir({ prefix: "walraft_lock_" })}/data`;
   try {
     const source = `import { DataDirLock, refusedBySystem } from ${
@@ -34,7 +34,7 @@ Deno.test("DataDirLock keeps a second process out, names the first, and ends wit
   }
 });
 
-Deno.test("who may not use the data folder hears which one, and whose it must be", () => {
+Deno.test("a permission error names the data directory and explains how to change its owner", () => {
   const { message } = rejectedBySystem("/srv/walraft", new Error("Permission denied (os error 13)"));
   assert.match(
     message,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DataDirLock } from "./data_dir_lock.ts";
 import { DenoDisk } from "./deno_disk.ts";
 
-Deno.test("the data of a node is for its user alone", {
+Deno.test("a node's files are accessible only to their owner", {
   ignore: Deno.build.os === "windows",
 }, async () => {
   const parent = await Deno.makeTempDir({ prefix: "walraft_disk_" });

@@ -24,7 +24,7 @@ async function repository() {
   return { folder, git, commit, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
 }
 
-Deno.test("versionOfTree() names a release by its version, and what comes after it by the commit", async () => {
+Deno.test("versionOfTree() appends the commit to development versions only", async () => {
   await using tree = await repository();
   strictEqual(await versionOfTree("0.2.0", tree.folder), "0.2.0");
   strictEqual(await versionOfTree("0.3.0-dev", tree.folder), `0.3.0-dev.g${tree.commit}`);
@@ -32,7 +32,7 @@ Deno.test("versionOfTree() names a release by its version, and what comes after 
   strictEqual(await versionOfTree("0.3.0-dev", tree.folder), `0.3.0-dev.g${tree.commit}`);
 });
 
-Deno.test("versionOfTree() tells changed work trees from their commit and from each other", async () => {
+Deno.test("versionOfTree() gives each modified work tree a distinct version", async () => {
   await using tree = await repository();
   const versions: string[] = [];
   const note = async () => versions.push(await versionOfTree("0.2.0", tree.folder));
@@ -52,12 +52,12 @@ Deno.test("versionOfTree() tells changed work trees from their commit and from e
   );
 });
 
-Deno.test("versionOfTree() does not take the commit of a repository around the source", async () => {
+Deno.test("versionOfTree() ignores an enclosing repository", async () => {
   await using tree = await repository();
   strictEqual(await versionOfTree("0.3.0-dev", `${tree.folder}core/`), "0.3.0-dev");
 });
 
-Deno.test("programVersion() asks git for a program that runs from source only", async () => {
+Deno.test("programVersion() uses Git only when running from source", async () => {
   const source = await programVersion(import.meta.url);
   ok(source.startsWith(project.version), source);
   strictEqual(await programVersion("file:///cache/walraft.js"), project.version);

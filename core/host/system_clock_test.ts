@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SystemClock } from "./system_clock.ts";
 
-Deno.test("SystemClock moves on, calls back and can be cancelled", async () => {
+Deno.test("SystemClock advances, fires timers and cancels them", async () => {
   const clock = new SystemClock();
   const before = clock.nowMs();
   const cancelled = clock.after(0, () => assert.fail("was cancelled"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SystemRandom } from "./system_random.ts";
 
-Deno.test("SystemRandom draws numbers in [0, 1) and any number of bytes", () => {
+Deno.test("SystemRandom generates numbers in [0, 1) and byte arrays of any length", () => {
   const random = new SystemRandom();
   const drawn = Array.from({ length: 1000 }, () => random.next());
   assert.ok(drawn.every((number) => number >= 0 && number < 1));

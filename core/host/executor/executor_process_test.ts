@@ -106,7 +106,7 @@ async function withDirectory(
   }
 }
 
-Deno.test("an executor answers, stops one job when it is told to, and can be ended while it runs one (promise 7)", async () => {
+Deno.test("an executor returns results, cancels a job on request, and can be killed during a job (promise 7)", async () => {
   await withDirectory(async (_folder, start) => {
     await using executor = new Reader(start);
     match(await executor.read(["SELECT ? + 1", [2n ** 60n]])[0]!, /1152921504606846977/);
@@ -161,7 +161,7 @@ Deno.test("a process that cannot be created is reported, and its record is reuse
   }, { countMax: 1, scriptFile });
 });
 
-Deno.test("who takes the data folder of a killed node first ends the executors that it left", async () => {
+Deno.test("locking the data directory kills the orphaned executors of a previous node", async () => {
   await withDirectory(async (directory, start) => {
     const executor = new Reader(start);
     await executor.runForHours();
@@ -170,7 +170,7 @@ Deno.test("who takes the data folder of a killed node first ends the executors t
   });
 });
 
-Deno.test("signals that end a node do not end its executors", async () => {
+Deno.test("executors ignore SIGINT and SIGTERM", async () => {
   await withDirectory(async (directory, start) => {
     await using executor = new Reader(start);
     await executor.read(["SELECT 1"])[0];
@@ -184,7 +184,7 @@ Deno.test("signals that end a node do not end its executors", async () => {
   });
 });
 
-Deno.test("an executor whose node died while it started ends without a word", async () => {
+Deno.test("an executor exits silently if its node dies during startup", async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "walraft-executor-" });
   try {
     await Deno.writeFile(`${dataDirectory}/executors`, new Uint8Array(8));

@@ -38,10 +38,10 @@ export class DataDirLock {
       const holder = Deno.readTextFileSync(path).trim();
       throw new NodeError(
         "internal",
-        `Cannot use the data folder ${dataDirectory}: ${
+        `Cannot use the data directory ${dataDirectory}: ${
           holder === "" ? "another process" : `process ${holder}`
         } ` +
-          "uses it; stop that process, or start this node with another folder",
+          "uses it; stop that process, or start this node with another directory",
       );
     }
     endLeftExecutors(dataDirectory);
@@ -68,7 +68,7 @@ export class DataDirLock {
 /** Wraps a permission error, because the OS message often omits the path. */
 export function rejectedBySystem(dataDirectory: string, cause: Error): NodeError {
   const text =
-    `Cannot use the data folder ${dataDirectory}: ${cause.message}. It must belong to the user who runs the node: ` +
-    `start the node as that user, or give the folder away with chown -R USER ${dataDirectory}`;
+    `Cannot use the data directory ${dataDirectory}: ${cause.message}. It must belong to the user who runs the node: ` +
+    `start the node as its owner, or change the owner with chown -R USER ${dataDirectory}`;
   return new NodeError("internal", text, {}, { cause });
 }

@@ -45,7 +45,11 @@ Deno.test("versionOfTree() gives each modified work tree a distinct version", as
   await note();
   strictEqual(new Set(versions).size, 4, versions.join());
   for (const version of versions.slice(1)) match(version, /^0\.2\.0-x[0-9a-f]{8}$/);
-  strictEqual(await versionOfTree("0.2.0", tree.folder), versions.at(-1), "the same tree has the same name");
+  strictEqual(
+    await versionOfTree("0.2.0", tree.folder),
+    versions.at(-1),
+    "the same tree has the same version",
+  );
   match(
     await versionOfTree("0.3.0-dev", tree.folder),
     new RegExp(`^0\\.3\\.0-dev\\.g${tree.commit}\\.x[0-9a-f]{8}$`),

@@ -117,10 +117,8 @@ export function endLeftExecutors(dataDirectory: string): void {
     if (performance.now() > untilMs) {
       throw new NodeError(
         "internal",
-        `Cannot use the data folder ${dataDirectory}: of the processes ${
-          processIds.join(", ")
-        }, which the node before ` +
-          "started, one does not end; end it, then try again",
+        `Cannot use the data directory ${dataDirectory}: an executor of the previous node does not exit ` +
+          `(process IDs: ${processIds.join(", ")}); kill it, then try again`,
       );
     }
     processIds.forEach(kill);

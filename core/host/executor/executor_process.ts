@@ -49,13 +49,13 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
   // A compiled binary would start a copy of itself with all of its permissions, instead of a sandboxed Deno.
   if (Deno.build.standalone) {
     throw new Error(
-      "Cannot run SQL in a program made by `deno compile`; `deno task build` makes one file that can",
+      "Cannot run SQL in a binary built with `deno compile`; use `deno task build` to create a single-file bundle",
     );
   }
   // On a terminal, Deno prompts for the permission.
   if (Deno.permissions.requestSync({ name: "run", command: Deno.execPath() }).state !== "granted") {
     throw new Error(
-      "Cannot run SQL without processes of its own: start the program with `deno run --allow-run`",
+      "Cannot run SQL without permission to start executor processes; start the program with `deno run --allow-run`",
     );
   }
   const dataDirectory = Deno.realPathSync(settings.dataDirectory);

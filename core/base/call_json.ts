@@ -45,7 +45,7 @@ export function readCallInput(call: ProcedureCall, text: string, isForModule: bo
     if (error instanceof NodeError) {
       throw new NodeError(error.code, `${start} ${error.message}`, error.details);
     }
-    if (error instanceof SyntaxError) throw new NodeError("bad_request", `${start} is no JSON`);
+    if (error instanceof SyntaxError) throw new NodeError("bad_request", `${start} is not valid JSON`);
     // The reviver overflows the stack before the depth is checked.
     const { message, details } = tooDeep();
     throw new NodeError("bad_request", `${start} ${message}`, details, { cause: error });

@@ -24,64 +24,133 @@ const safe = (meaning: string): ErrorInfo => ({ retry: "safe", mayHaveCommitted:
 
 export const ERROR_CODES = {
   // Request errors.
-  bad_request: never("The request is malformed; `field` names the part that is wrong."),
-  unauthorized: never("The token is missing or wrong."),
-  forbidden: never("The token does not give the right to this."),
-  not_found: never("There is no such path or object."),
-  method_not_allowed: never("The path exists, the method does not."),
-  unsupported_media_type: never("The body is neither JSON nor msgpack."),
-  body_too_large: never("The request body is larger than the limit."),
-  request_timeout: safe("The request did not arrive completely in time."),
-  too_many_connections: safe("The node serves as many connections as it may."),
+  /** The request is malformed. Correct the part that `field` names. */
+  bad_request: never("The request is malformed."),
+  /** The token is missing or invalid. Send a valid token. */
+  unauthorized: never("The token is missing or invalid."),
+  /** The token does not permit this operation. Use a token that has the required permission. */
+  forbidden: never("The token does not permit this operation."),
+  /** The path or object does not exist. Check the URL. */
+  not_found: never("The path or object does not exist."),
+  /** The path does not support this HTTP method. Use a method listed for the route. */
+  method_not_allowed: never("The path does not support this HTTP method."),
+  /** The request body is neither JSON nor MessagePack. Set the Content-Type header to one of these formats. */
+  unsupported_media_type: never("The request body is neither JSON nor MessagePack."),
+  /** The request body exceeds the size limit. Split the request into smaller ones. */
+  body_too_large: never("The request body exceeds the size limit."),
+  /** The node did not receive the complete request in time. Check the network and retry. */
+  request_timeout: safe("The node did not receive the complete request in time."),
+  /** The node has reached its connection limit. Close idle connections, or retry on another node. */
+  too_many_connections: safe("The node has reached its connection limit."),
   // Statement errors.
-  sql_error: never("SQLite refused the statement; `sqlite_code` and `statement_index` say more."),
-  constraint_failed: never("A constraint of the schema was violated; nothing was changed."),
+  /** SQLite rejected the statement. Correct the SQL; `sqlite_code` and `statement_index` identify the cause. */
+  sql_error: never("SQLite rejected the statement."),
+  /** The write violated a constraint and was rolled back. Correct the data; `constraint` identifies the constraint. */
+  constraint_failed: never("The write violated a constraint and was rolled back."),
+  /**
+   * The statement is unsafe to replicate, reaches outside its database, or is forbidden by a request option. Rewrite it as
+   * the message suggests.
+   */
   statement_refused: never(
-    "The statement would break replication or leave its database, or an option of its request forbids it.",
+    "The statement is unsafe to replicate, reaches outside its database, or is forbidden by a request option.",
   ),
-  read_only: never("A statement that writes was sent to the query call."),
-  statement_timeout: never("The statement ran longer than its time limit and was stopped."),
-  result_too_large: never("The result has more rows or bytes than the limit."),
-  transaction_too_large: never("The transaction changes more bytes than the limit."),
-  parameter_mismatch: never("The parameters do not fit the statement."),
-  cancelled: never("The caller or somebody else stopped the statement; nothing of it was logged."),
+  /** A statement tried to write in a read-only request. Send it as a write instead of a query. */
+  read_only: never("A statement tried to write in a read-only request."),
+  /**
+   * The statement exceeded its time limit and was stopped. Make it faster, for example with an index, or raise the timeout.
+   */
+  statement_timeout: never("The statement exceeded its time limit and was stopped."),
+  /** The result exceeds the row or size limit. Select fewer rows or columns, or paginate. */
+  result_too_large: never("The result exceeds the row or size limit."),
+  /** The transaction changes more data than the limit allows. Split it into smaller transactions. */
+  transaction_too_large: never("The transaction changes more data than the limit allows."),
+  /** The parameters do not match the statement's placeholders. Check their number and names. */
+  parameter_mismatch: never("The parameters do not match the statement's placeholders."),
+  /** The statement was canceled and had no effect. Send it again only if it is still needed. */
+  cancelled: never("The statement was canceled and had no effect."),
+  /** Another write changed data that this transaction read. Retry the whole transaction. */
   transaction_conflict: safe(
-    "What the transaction has read was changed by others: retry the whole transaction.",
+    "Another write changed data that this transaction read.",
   ),
+  /**
+   * SQLite crashed while running this request, or the request is blocked after causing two crashes. Change the statement,
+   * and check the server log for the cause.
+   */
   engine_failed: never(
-    "SQLite was lost while it ran this request, or the request is refused after two such losses.",
+    "SQLite crashed while running this request, or the request is blocked after causing two crashes.",
   ),
-  procedure_failed: never("The procedure has thrown an error, `thrown`; nothing was changed."),
-  idempotency_mismatch: never("The idempotency key was used before with a different request."),
+  /** The procedure threw an error, and its changes were rolled back. See `thrown` for the error and its stack trace. */
+  procedure_failed: never("The procedure threw an error, and its changes were rolled back."),
+  /** The idempotency key was already used for a different request. Use a new key for each distinct request. */
+  idempotency_mismatch: never("The idempotency key was already used for a different request."),
   // Database errors.
-  database_not_found: never("There is no database of that name."),
-  database_exists: never("A database of that name exists."),
-  database_mounted: safe("Another program has mounted the database to write; nothing was logged."),
-  database_full: never("The database would be larger than its quota; nothing was changed."),
-  database_file_invalid: never("The uploaded file is not a sound SQLite database."),
-  view_expired: safe("The index asked for is older than the retained history."),
-  archive_failed: safe("The object store of the archive could not be reached, or refused."),
-  data_damaged: safe("A page of this node's copy is damaged; it is being repaired."),
+  /** The database does not exist. Check the name, or create the database. */
+  database_not_found: never("The database does not exist."),
+  /** A database with this name already exists. Choose another name, or drop the existing database. */
+  database_exists: never("A database with this name already exists."),
+  /** Another client has mounted the database for writing; the write had no effect. Retry after that client unmounts it. */
+  database_mounted: safe("Another client has mounted the database for writing; the write had no effect."),
+  /** The write would exceed the database's size quota and was rolled back. Delete data or raise the quota. */
+  database_full: never("The write would exceed the database's size quota and was rolled back."),
+  /** The uploaded file is not a valid SQLite database. Check it with `PRAGMA integrity_check` and upload it again. */
+  database_file_invalid: never("The uploaded file is not a valid SQLite database."),
+  /**
+   * The requested index or time is older than the retained history. Read a more recent state, or restore from the archive.
+   */
+  view_expired: safe("The requested index or time is older than the retained history."),
+  /** The archive's object store is unreachable or rejected the request. Check its address and credentials, and retry. */
+  archive_failed: safe("The archive's object store is unreachable or rejected the request."),
+  /** A page in this node's copy of the database is corrupt and is being repaired. Retry shortly, or use another node. */
+  data_damaged: safe("A page in this node's copy of the database is corrupt and is being repaired."),
   // Cluster errors.
-  wrong_cluster: never("The node belongs to another cluster than those the client has spoken to."),
-  not_leader: safe("This node does not lead and could not pass the request on; nothing was logged."),
-  no_leader: safe("No leader is known; nothing was logged."),
-  no_quorum: safe("No majority of the voters has answered in time; nothing was logged."),
+  /**
+   * The node belongs to a different cluster than the nodes that the client used before. Check the client's node addresses.
+   */
+  wrong_cluster: never("The node belongs to a different cluster than the nodes that the client used before."),
+  /**
+   * This node is not the leader and could not forward the request, which had no effect. Retry, preferably at the address in
+   * `leader`.
+   */
+  not_leader: safe("This node is not the leader and could not forward the request, which had no effect."),
+  /**
+   * No leader is known; the request had no effect. Retry after the election. If the error persists, check that a majority of
+   * voters is running.
+   */
+  no_leader: safe("No leader is known; the request had no effect."),
+  /**
+   * A majority of voters did not respond in time; the request had no effect. Check that the voters are running and
+   * connected, and retry.
+   */
+  no_quorum: safe("A majority of voters did not respond in time; the request had no effect."),
+  /** The write may or may not have committed. Retry with the same idempotency key, or check whether the write took effect. */
   commit_unknown: {
-    retry: "with_key",
+    retry: "The write may or may not have committed.",
     mayHaveCommitted: true,
     meaning: "The write was logged, but whether it was committed is not known.",
   },
-  timeout: safe("The request could not be served in time; nothing was logged."),
-  index_not_reached: safe("This node has not reached the index asked for in time."),
-  too_stale: safe("This node's data is older than the age allowed."),
-  queue_full: safe("More requests wait than the node may hold; nothing was logged."),
-  rate_limited: safe("The database has had the writes a second that its quota allows; try again later."),
-  membership_change_refused: never("The change of members is not possible in this state."),
-  member_not_found: never("There is no member of that id."),
-  disk_full: safe("The disk of the leader is full; nothing was logged."),
-  stopping: safe("The node is stopping; nothing was logged."),
-  internal: never("A defect of walraft; the node's log says more."),
+  /** The request timed out and had no effect. Retry, with a longer timeout if necessary. */
+  timeout: safe("The request timed out and had no effect."),
+  /** This node did not reach the requested log index in time. Retry, or use another node. */
+  index_not_reached: safe("This node did not reach the requested log index in time."),
+  /** This node's data is older than the requested maximum age. Use another node, or raise `max_age_ms`. */
+  too_stale: safe("This node's data is older than the requested maximum age."),
+  /** Too many requests are waiting on this node; the request had no effect. Retry with backoff, or reduce concurrency. */
+  queue_full: safe("Too many requests are waiting on this node; the request had no effect."),
+  /** The database exceeded its quota of writes per second. Retry later, or raise the quota. */
+  rate_limited: safe("The database exceeded its quota of writes per second."),
+  /**
+   * The membership change is not possible in the cluster's current state. Resolve the cause that the message gives, then try
+   * again.
+   */
+  membership_change_refused: never("The membership change is not possible in the cluster's current state."),
+  /** The cluster has no member with this ID. Look up the ID with `walraft status`. */
+  member_not_found: never("The cluster has no member with this ID."),
+  /** The leader's disk is full; the write had no effect. Free disk space and retry. */
+  disk_full: safe("The leader's disk is full; the write had no effect."),
+  /** The node is shutting down; the request had no effect. Retry on another node. */
+  stopping: safe("The node is shutting down; the request had no effect."),
+  /** An unexpected error occurred in walraft. Check the server log for details, and report the bug. */
+  internal: never("An unexpected error occurred in walraft."),
 } as const satisfies Record<string, ErrorInfo>;
 
 export type ErrorCode = keyof typeof ERROR_CODES;

@@ -33,6 +33,7 @@ export const LIMITS = {
    * connection.
    */
   requestHeadMsMax: 10_000,
+  /** Maximum pause while receiving an HTTP request body, so that a stalled client cannot hold a connection. */
   requestBodyMsMax: 60_000,
   /**
    * Maximum total size of the requests in flight on a node. Without it, every connection could buffer a
@@ -97,14 +98,18 @@ export const LIMITS = {
    * bytes.
    */
   statementBytesMax: 4 * MIB,
+  /** Maximum number of statements in a batch, which runs as one transaction and blocks other writes to its database. */
   statementsPerBatchMax: 100_000,
+  /** Maximum number of parameters in a statement, as in SQLite's default. */
   parametersPerStatementMax: 32_766,
+  /** Maximum number of rows in a result, which is buffered in memory. To read more, use several queries. */
   resultRowsMax: 1_000_000,
   /**
    * Maximum encoded size of a result, which is buffered in memory. To read more, use several queries or
    * `backup`.
    */
   resultBytesMax: 64 * MIB,
+  /** Default time limit for a statement, so that a runaway statement cannot occupy an executor indefinitely. */
   statementMsMax: 30_000,
   /**
    * Maximum memory for the rows in one diff response, about 50,000 short rows. Further rows are only counted,
@@ -118,6 +123,7 @@ export const LIMITS = {
   diffValueBytesMax: 4 * KIB,
   /** Maximum timeout that a request can specify for running or waiting. */
   requestMsMax: 600_000,
+  /** Timeout of a request that does not specify one. */
   requestMsDefault: 30_000,
 
   /** Maximum total size of the pages that one transaction changes. The leader holds them in memory. */
@@ -171,12 +177,14 @@ export const LIMITS = {
    * under 0.5 s.
    */
   writeQueueLengthMax: 4_096,
+  /** Maximum total size of the writes waiting for one database, which are held in memory. */
   writeQueueBytesMax: 64 * MIB,
   /**
    * Maximum number of pending queued writes across all databases. They are acknowledged before they run, so
    * this is the only backpressure on their clients.
    */
   queuedWritesMax: 65_536,
+  /** Maximum total size of the pending queued writes across all databases, which are held in memory. */
   queuedWritesBytesMax: 256 * MIB,
   /** Maximum number of errors from queued writes that the leader retains. Each takes a few hundred bytes. */
   queuedFailuresMax: 10_000,
@@ -223,6 +231,7 @@ export const LIMITS = {
    * flooded.
    */
   appendsInFlightMax: 64,
+  /** Maximum size of the unacknowledged Raft log entries per follower, so that a slow follower is not flooded. */
   appendBytesInFlightMax: 16 * MIB,
   /**
    * Maximum size of a frame between nodes. It must hold the largest log entry or forwarded write, plus
@@ -361,6 +370,7 @@ export const LIMITS = {
   statementOperationsMax: 5_000_000,
   /** Maximum number of compiled statements cached per SQLite connection. */
   cachedStatementCountMax: 128,
+  /** Maximum length of a statement whose compiled form is cached. Longer statements are compiled on every use. */
   cachedStatementLengthMax: 16 * KIB,
   /**
    * Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its
@@ -377,6 +387,7 @@ export const LIMITS = {
    * shrinks. A runtime with a large library needs about 20 MiB.
    */
   procedureMemoryKeptBytesMax: 32 * MIB,
+  /** Maximum size of a statement's result inside a procedure, where it must fit in the procedure's memory. */
   procedureAnswerBytesMax: 8 * MIB,
   /**
    * Maximum number of procedure runtimes per executor. The oldest is evicted, and its modules are reloaded on
@@ -460,6 +471,7 @@ export const LIMITS = {
   timerMsMin: 1_000,
   /** Maximum interval of a timer: one year. */
   timerMsMax: 31_536_000_000,
+  /** Maximum number of timers that one module can define. */
   timersPerModuleMax: 100,
   /**
    * Maximum number of databases whose timers run concurrently. This many timer writes can delay client writes
@@ -507,6 +519,7 @@ export const LIMITS = {
   archivesKnownMax: 10_000,
   /** Maximum size of a response that is stored under an idempotency key. */
   idempotencyAnswerBytesMax: 1 * MIB,
+  /** Maximum length of an idempotency key. Keys are stored in the database. */
   idempotencyKeyLengthMax: 256,
   /**
    * Retention of an idempotency key, counted in hours that had keyed writes. It guarantees a full day even if
@@ -515,6 +528,7 @@ export const LIMITS = {
   idempotencyKeyHours: 26,
   /** Number of writes with an idempotency key between two cleanups of expired keys. */
   idempotencyWritesPerRemoval: 16,
+  /** Maximum number of expired idempotency keys removed per cleanup. It exceeds the number added between cleanups. */
   idempotencyKeysPerRemoval: 128,
   /**
    * Maximum number of idempotency keys per database name for requests other than SQL writes. Each takes about
@@ -536,6 +550,7 @@ export const LIMITS = {
    * more, it reads only the current database.
    */
   mysqlSchemaDatabasesMax: 200,
+  /** Maximum total length of the prepared statements of one connection, which are held in memory. */
   preparedCharactersMax: 16 * MIB,
 
   /**
@@ -567,6 +582,7 @@ export const LIMITS = {
    * can hold little memory.
    */
   hranaHelloBytesMax: 256 * KIB,
+  /** Time within which a libSQL (Hrana) WebSocket client must authenticate. */
   hranaHelloMsMax: 10_000,
   /**
    * Maximum number of pending requests per libSQL (Hrana) WebSocket. At this limit, the node stops reading
@@ -575,6 +591,7 @@ export const LIMITS = {
   hranaRequestsWaitingMax: 64,
   /** Maximum number of SQL strings that one libSQL (Hrana) stream can store for reuse. */
   hranaStoredTextsMax: 256,
+  /** Maximum length of an SQL string that a libSQL (Hrana) stream stores for reuse, as in the libSQL server. */
   hranaStoredTextLengthMax: 5 * KIB,
 
   /**
@@ -600,6 +617,7 @@ export const LIMITS = {
 
   /** Maximum number of grants in a token. A node reads all of them when the token is presented. */
   tokenGrantsMax: 100,
+  /** Maximum length of the note that describes a token. */
   tokenNoteLengthMax: 200,
 
   /**
@@ -607,6 +625,7 @@ export const LIMITS = {
    * sequentially.
    */
   branchesAtOnceMax: 64,
+  /** Maximum length of a database name, which is also used as a file name. */
   databaseNameLengthMax: 64,
   /**
    * Maximum number of databases. A snapshot lists them all in one frame between nodes, at up to 150 bytes

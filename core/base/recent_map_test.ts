@@ -18,7 +18,7 @@ Deno.test("RecentMap evicts the oldest unused entry first", () => {
   two.set("other", 2);
   two.set("kept", 3);
   deepStrictEqual([two.set("third", 4), two.get("kept")], [2, 3]);
-  throws(() => new RecentMap(0), /holds nothing/);
+  throws(() => new RecentMap(0), /capacity of at least 1/);
 });
 
 Deno.test("RecentMap evicts an entry even if all entries were used", () => {

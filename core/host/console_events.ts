@@ -36,6 +36,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   standing_down: "debug",
   transfer_aborted: "debug",
 
+  archive_checked: "info",
   engine_kept: "info",
   log_restarted: "info",
   started: "info",
@@ -89,6 +90,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   dqlite_request_failed: "error",
   mysql_command_failed: "error",
   pages_request_failed: "error",
+  archive_conflict: "error",
+  archive_lost: "error",
   quorum_lost: "error",
   archive_conflict: "error",
   archive_lost: "error",

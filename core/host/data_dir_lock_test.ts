@@ -4,7 +4,7 @@ import { DataDirLock, rejectedBySystem } from "./data_dir_lock.ts";
 Deno.test("DataDirLock excludes a second process, names the holder, and is released when the holder exits", async () => {
   const directory = `${await Deno.makeTempDir({ prefix: "walraft_lock_" })}/data`;
   try {
-    const source = `import { DataDirLock, refusedBySystem } from ${
+    const source = `import { DataDirLock } from ${
       JSON.stringify(new URL("./data_dir_lock.ts", import.meta.url).href)
     };
       DataDirLock.take(${JSON.stringify(directory)});
@@ -20,7 +20,7 @@ Deno.test("DataDirLock excludes a second process, names the holder, and is relea
     assert.match(new TextDecoder().decode(value), /taken/);
     assert.throws(
       () => DataDirLock.take(directory),
-      new RegExp(`Cannot use the data folder .*: process ${child.pid} uses it; stop that process`),
+      new RegExp(`Cannot use the data directory .*: process ${child.pid} uses it; stop that process`),
     );
     await output.cancel();
     await child.stdin.close();
@@ -38,6 +38,6 @@ Deno.test("a permission error names the data directory and explains how to chang
   const { message } = rejectedBySystem("/srv/walraft", new Error("Permission denied (os error 13)"));
   assert.match(
     message,
-    /^Cannot use the data folder \/srv\/walraft: Permission denied .* chown -R USER \/srv\/walraft$/,
+    /^Cannot use the data directory \/srv\/walraft: Permission denied .* chown -R USER \/srv\/walraft$/,
   );
 });

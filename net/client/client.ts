@@ -3,6 +3,7 @@ import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner } from "./calls/call_runner.ts";
+import { lacksListRange } from "./calls/retry.ts";
 import {
   type ClusterInfo,
   type DatabaseInfo,
@@ -147,7 +148,7 @@ export class Client {
       return toDatabaseInfos(await this.#read(path, call, isStale ? "any" : "leader"));
     };
     const found = await list({ prefix, after, limit }).catch((error) => {
-      const isOlder = isWalraftError(error) && /"(?:prefix|after|limit)" is not known/.test(error.message);
+      const isOlder = isWalraftError(error) && lacksListRange(error);
       return isOlder ? list({}) : Promise.reject(error);
     });
     return inRange(found, options);

@@ -132,12 +132,18 @@ export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMet
   return decode(bytes, DECODE) as PeerMethods[M]["answer"];
 }
 
-/** Members of all versions say it of a call that they do not know. */
+/** Released nodes detect an unknown method by this suffix of the message, so it must not change. */
 const UNKNOWN = "which this version lacks";
 
-/** The member asked is too old for the call. `not_found` alone may as well be the answer to it. */
+/**
+ * Whether the called node is too old to have the method. A method may itself fail with `not_found`, so the error also has the `field`
+ * "method". It cannot use `unrecognized`, because a failure frame carries a fixed set of details.
+ */
 export function isUnknownCall(error: unknown): boolean {
-  return error instanceof NodeError && error.code === "not_found" && error.message.endsWith(UNKNOWN);
+  if (!(error instanceof NodeError) || error.code !== "not_found") return false;
+  const { field } = error.details;
+  // Released nodes send only the message.
+  return field === undefined ? error.message.endsWith(UNKNOWN) : field === "method";
 }
 
 /** Serves a call of a peer. Peers are authenticated and run the same program: shapes are not checked again. */
@@ -151,6 +157,7 @@ export async function servePeerCall(
     throw new NodeError(
       "not_found",
       `Member ${from.id} called ${JSON.stringify(method)}, ${UNKNOWN}`,
+      { field: "method" },
     );
   }
   const { timeoutMs, request } = decode(body, DECODE) as Envelope;

@@ -1,6 +1,13 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
+import { NodeError } from "../../base/errors.ts";
 import type { Caller } from "../../base/ports.ts";
-import { decodeResponse, encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
+import {
+  decodeResponse,
+  encodeRequest,
+  isUnknownCall,
+  type PeerHandlers,
+  servePeerCall,
+} from "./peer_calls.ts";
 
 Deno.test("servePeerCall() carries every kind of parameter and answer unchanged", async () => {
   const integers = [1, -1, 2 ** 40, 2 ** 53 - 1, 9_223_372_036_854_775_807n];
@@ -29,6 +36,19 @@ Deno.test("servePeerCall() refuses a method it lacks, also one every object has"
   for (const method of ["nonsense", "toString", "__proto__"]) {
     await rejects(servePeerCall({} as PeerHandlers, { id: 3 }, method, new Uint8Array(0)), {
       code: "not_found",
+      details: { field: "method" },
+      // Released nodes match this suffix.
+      message: /which this version lacks$/,
     });
   }
+});
+
+Deno.test("isUnknownCall() matches the field, or the message if a released node omits the field", () => {
+  const errors = [
+    new NodeError("not_found", "Reworded", { field: "method" }),
+    new NodeError("not_found", 'Member 1 called "branch", which this version lacks'),
+    new NodeError("not_found", "No such statement"),
+    new NodeError("bad_request", "Invalid method", { field: "method" }),
+  ];
+  deepStrictEqual(errors.map(isUnknownCall), [true, true, false, false]);
 });

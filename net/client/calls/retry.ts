@@ -1,5 +1,5 @@
 /** What may be repeated, how often and when. Pure: elapsed time and a random number come in. */
-import type { Retry } from "../../../core/base/errors.ts";
+import type { ErrorDetails, Retry } from "../../../core/base/errors.ts";
 
 /** The longest a pause may be, without its jitter. An election takes about a second. */
 const PAUSE_MS_MAX = 1_000;
@@ -57,12 +57,29 @@ export function isHealthy(code: string): boolean {
   return code === "not_leader" || code === "view_expired";
 }
 
-/** The client sends only routes and fields that exist. A node that refuses one is older, and during an upgrade the next may not be. */
-export function isOfOlderNode(
-  { code, message }: { readonly code: string; readonly message: string },
-): boolean {
-  return code === "method_not_allowed" || (code === "bad_request" && message.startsWith("Unknown field")) ||
+interface NodeFailure {
+  readonly code: string;
+  readonly message: string;
+  readonly details: Pick<ErrorDetails, "unrecognized">;
+}
+
+/**
+ * Whether the node lacks a route or field. The client sends only routes and fields that exist, so that node runs an older version.
+ * During an upgrade, another node may accept the request.
+ */
+export function isOfOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
+  if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";
+  if (code === "method_not_allowed") return true;
+  // Released nodes do not send `unrecognized`.
+  return (code === "bad_request" && message.startsWith("Unknown field")) ||
     (code === "not_found" && message.startsWith("There is no /v1/"));
+}
+
+/** Whether the node is too old to filter the database list by `prefix`, `after` and `limit`. */
+export function lacksListRange({ message, details: { unrecognized } }: NodeFailure): boolean {
+  if (unrecognized !== undefined) return unrecognized === "query_parameter";
+  // Released nodes do not send `unrecognized`.
+  return /"(?:prefix|after|limit)" is not known/.test(message);
 }
 
 /** Half of the pause is fixed, half is random, so that clients that failed together do not come back together. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ERROR_CODES, type ErrorCode } from "../../../core/base/errors.ts";
-import { planRetry, type RetryState } from "./retry.ts";
+import { isOfOlderNode, lacksListRange, planRetry, type RetryState } from "./retry.ts";
 
 const STATE: RetryState = {
   repeatable: false,
@@ -59,4 +59,20 @@ Deno.test("planRetry() pauses longer each time, up to a second, with jitter", ()
   );
   const latest = plan("queue_full", { attempts: 15, random: 0.999 });
   assert.ok(latest.again && latest.pauseMs <= 1_000);
+});
+
+Deno.test("an older node is detected by `unrecognized`, or by the message if a released node omits it", () => {
+  const cases = [
+    ["not_found", "There is no /v1/x", "route", [true, false]],
+    ["bad_request", 'Unknown field "x"', "field", [true, false]],
+    ["bad_request", 'The query parameter "limit" is not known', "query_parameter", [false, true]],
+  ] as const;
+  for (const [code, message, unrecognized, expected] of cases) {
+    const reworded = { code, message: "Reworded", details: { unrecognized } };
+    for (const error of [reworded, { code, message, details: {} }]) {
+      assert.deepEqual([isOfOlderNode(error), lacksListRange(error)], expected);
+    }
+    const other = { ...reworded, details: {} };
+    assert.deepEqual([isOfOlderNode(other), lacksListRange(other)], [false, false]);
+  }
 });

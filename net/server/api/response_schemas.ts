@@ -368,6 +368,9 @@ const DETAILS = {
     .optional(),
   statement_index: z.int().optional(),
   migration: z.int().describe("Which migration failed, from 1").optional(),
+  unrecognized: z.enum(["route", "field", "query_parameter"]).describe(
+    "The part of the request that this version does not recognize; a newer node may accept it",
+  ).optional(),
   created_index: z.int().describe(
     "Log index at which the database was created, if a diff asked for an earlier time",
   )

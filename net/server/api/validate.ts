@@ -46,7 +46,8 @@ function toBadRequest(issue: Issue | undefined, input: unknown, at: Path): NodeE
   const { path, inner } = descend(issue, []);
   if (inner.code === "unrecognized_keys") {
     const field = formatPath([...at, ...path, inner.keys[0] ?? ""]);
-    return new NodeError("bad_request", `Unknown field "${field}"`, { field });
+    // Released clients detect an older node by the prefix "Unknown field", so it must not change.
+    return new NodeError("bad_request", `Unknown field "${field}"`, { field, unrecognized: "field" });
   }
   const field = formatPath([...at, ...path]);
   const found = valueAt(input, path);

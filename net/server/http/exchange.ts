@@ -171,7 +171,7 @@ export class Exchange {
     const values: Record<string, unknown> = {};
     for (const [name, text] of new URLSearchParams(query)) {
       if (Object.hasOwn(values, name)) throw badQuery(name, "comes twice");
-      if (!Object.hasOwn(schema.shape, name)) throw badQuery(name, "is not known");
+      if (!Object.hasOwn(schema.shape, name)) throw unknownQuery(name);
       values[name] = /^[0-9]{1,15}$/.test(text) && !QUERY_TEXTS.has(name) ? Number(text) : text;
     }
     return validate(schema, values);
@@ -186,7 +186,7 @@ export class Exchange {
   requireNoQuery(): void {
     if (this.request.query === "") return;
     const [name] = new URLSearchParams(this.request.query).keys();
-    throw badQuery(name ?? this.request.query, "is not known here");
+    throw unknownQuery(name ?? this.request.query);
   }
 
   /** `Idempotency-Key`. Throws NodeError bad_request for what is not 1 to 255 printable ASCII characters. */
@@ -290,6 +290,12 @@ const CLUSTER_HEADER = "walraft-cluster";
 /** Every answer that has a log index shows it here too, so that proxies and scripts need not read the body. */
 export function indexHeader(index: LogIndex): string {
   return `walraft-index: ${index}`;
+}
+
+/** Released clients detect an older node by the phrase `"NAME" is not known`, so it must not change. */
+function unknownQuery(name: string): NodeError {
+  const { code, message, details } = badQuery(name, "is not known here");
+  return new NodeError(code, message, { ...details, unrecognized: "query_parameter" });
 }
 
 function badQuery(name: string, problem: string): NodeError {

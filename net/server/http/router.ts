@@ -28,7 +28,9 @@ export function matchRoute(method: string, given: string): RouteMatch {
   const path = withoutLastSlash(given, method);
   const { methods, variable, inner } = lookUp(path);
   if (methods === undefined) {
-    throw new NodeError("not_found", `There is no ${clip(path)}; see /v1/openapi.json for what there is`);
+    // Released clients detect an older node by the prefix "There is no /v1/", so it must not change.
+    const message = `There is no ${clip(path)}; see /v1/openapi.json for the list of routes`;
+    throw new NodeError("not_found", message, { unrecognized: "route" });
   }
   const route = methods.get(method === "HEAD" ? "GET" : method);
   if (route === undefined) {

@@ -33,10 +33,10 @@ export type Stage = typeof STAGES[number];
 
 /** By file; the first that fits decides. */
 const STAGE_OF_PATH: readonly (readonly [RegExp, Stage])[] = [
-  [/net\/http\/(response_writer|answer_encoding|connection_io)\.ts/, "answer"],
-  [/net\/(http|api)\/|net\/program\.ts/, "parse"],
+  [/net\/server\/http\/(response_writer|response_encoding|connection_io)\.ts/, "answer"],
+  [/net\/server\/(http|api)\//, "parse"],
   [/core\/(log|codec)\/|core\/host\/deno_disk\.ts/, "log"],
-  [/net\/(peer|wire)\//, "network"],
+  [/net\/peer\//, "network"],
   [
     /core\/(executor\/(pool|reader_pool|writer_pool|slots|messages)|host\/executor)/,
     "messages to and from SQL",

@@ -7,7 +7,7 @@ const frame = (functionName: string, url = "") => ({ functionName, url, lineNumb
 const PROFILE: CpuProfile = {
   nodes: [
     { id: 1, callFrame: frame("(root)"), children: [2, 4, 5, 6] },
-    { id: 2, callFrame: frame("send", "file:///x/net/http/response_writer.ts"), children: [3] },
+    { id: 2, callFrame: frame("send", "file:///x/net/server/http/response_writer.ts"), children: [3] },
     { id: 3, callFrame: frame("op_write", "ext:core/01_core.js") },
     { id: 4, callFrame: frame("op_write", "ext:core/01_core.js") },
     { id: 5, callFrame: frame("step", "file:///x/core/raft/raft.ts") },

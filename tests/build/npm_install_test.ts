@@ -103,7 +103,7 @@ async function failedBuilds(user: NewUser, walraft: string, copy: string): Promi
     assert.deepEqual([code, out], [70, ""]);
     assert.match(err, message);
   };
-  const script = `${copy}/core/host/build/build_package.ts`;
+  const script = `${copy}/net/cli/packaging/build_package.ts`;
   await Deno.remove(`${copy}/dist`, { recursive: true });
   await Deno.writeTextFile(script, `throw new Error("broken build");`);
   await fails(/Cannot build the program \(exit code 1\).*npm run prepare[^]*broken build/);

@@ -257,7 +257,7 @@ function toThrown(text: string): ThrownError {
 }
 
 /** The library that is bundled with a module, from wherever its author has it. */
-const LIBRARY = /\bnet\/client\//;
+const LIBRARY = /\bnet\/(?:client|common)\//;
 
 /** The author's line, for protocols whose errors are a number and a text; empty where it is not known. */
 function placeIn({ thrown }: Pick<ErrorDetails, "thrown">): string {

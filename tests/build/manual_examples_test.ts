@@ -1,0 +1,50 @@
+/** Runs the examples of the tutorial and the README as a new user would, with the installed package. */
+import { equal, ok } from "node:assert/strict";
+import { buildPackage } from "../../net/cli/packaging/build_package.ts";
+import { freePorts } from "../support/free_ports.ts";
+import { NewUser } from "./new_user.ts";
+
+/** The `sh` blocks of a page, in order. A `ts` block becomes a command that saves it under the name in its first line. */
+async function commandsOf(path: string): Promise<string[]> {
+  const page = await Deno.readTextFile(new URL(`../../${path}`, import.meta.url));
+  return [...page.matchAll(/^```(sh|ts)\n(.*?)^```/gms)].map(([, language, text = ""]) =>
+    language === "sh" ? text : `cat > ${/^\/\/ (\S+)/.exec(text)?.[1]} <<'END'\n${text}END\n`
+  );
+}
+
+Deno.test(
+  "the examples in getting-started.md and README.md work",
+  { ignore: Deno.build.os !== "linux" },
+  async () => {
+    await using user = await NewUser.create();
+    const [prefix, project] = [`${user.folder}/global`, `${user.folder}/project`];
+    const port = freePorts(6);
+    const env = {
+      PATH: `${prefix}/bin:${user.env.PATH}`,
+      npm_config_prefix: prefix,
+      WALRAFT_HTTP_PORT: String(port),
+      WALRAFT_RAFT_PORT: String(port + 3),
+      WALRAFT_URL: `http://127.0.0.1:${port}`,
+    };
+    await Deno.mkdir(project);
+    await user.run(
+      "npm",
+      ["install", "--global", "--ignore-scripts", await buildPackage(user.folder)],
+      project,
+      env,
+    );
+
+    // The README's examples need the tutorial's cluster, which its last block stops.
+    const tutorial = await commandsOf("docs/getting-started.md");
+    const readme = await commandsOf("README.md");
+    ok(readme.length > 0, "the README has no examples");
+    const script = [...tutorial.slice(0, -1), ...readme, ...tutorial.slice(-1), "wait"].join("\n")
+      .replace(/\b400([123])\b/g, (_, node) => String(port + Number(node) - 1));
+    const printed = await user.run("timeout", ["300", "bash", "-ec", script], project, env);
+
+    const notes = "1: Hello from the shell\n2: Hello from curl\n3: Hello from TypeScript\n";
+    ok(printed.includes(notes), printed);
+    equal(printed.match(/Oslo/g)?.length, 2, printed);
+    await user.untilAlone();
+  },
+);

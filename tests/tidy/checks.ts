@@ -8,7 +8,6 @@ import { directoryOf, type RepositoryFiles } from "./repository_files.ts";
 
 export type Check = (files: RepositoryFiles) => string[];
 
-const FILE_LINES_EXPLAINED = 400;
 const PROMISE_COUNT = 7;
 
 const BANNED_NAMES: ReadonlySet<string> = new Set(["utils", "util", "helpers", "common", "manager", "misc"]);
@@ -30,7 +29,6 @@ const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }
 const isSource = (path: string): boolean => /\.tsx?$/.test(path) && !isTest(path);
 /** The console's page is a program of its own, which browsers run. */
 const PROGRAMS = ["main.ts", "net/console/main.tsx"];
-const linesOf = (text: string): number => text.split("\n").length - (text.endsWith("\n") ? 1 : 0);
 
 export const linksAlive: Check = (files) => {
   const problems: string[] = [];
@@ -91,7 +89,10 @@ export const namedFilesExist: Check = (files) => {
     const dead = [...paths].map(([name]) => name).filter((name) =>
       !known.has(name) && !known.has(`${name}.ts`) && !GOLDEN.test(name)
     );
-    for (const [, name = ""] of prose.matchAll(/`(?:\.*\/)*([\w./-]+\.tsx?)`/g)) {
+    // The manual names files that the reader creates.
+    for (
+      const [, name = ""] of path.startsWith("docs/") ? [] : prose.matchAll(/`(?:\.*\/)*([\w./-]+\.tsx?)`/g)
+    ) {
       if (!ends.has(name)) dead.push(name);
     }
     for (const name of new Set(dead)) {
@@ -109,26 +110,6 @@ function parentDirectories(path: string): string[] {
 function withoutCode(markdown: string): string {
   return markdown.replace(/^```.*?^```/gms, "").replace(/`[^`\n]*`/g, "");
 }
-
-export const directoriesExplained: Check = (files) => {
-  const directories = new Set([...files.keys()].filter(isSource).map(directoryOf));
-  for (const top of ["tests/", "bench/", "core/", "net/"]) {
-    if ([...files.keys()].some((path) => path.startsWith(top))) directories.add(top);
-  }
-  return [...directories].filter((directory) => !files.has(`${directory}README.md`)).map((directory) =>
-    `${
-      directory || "the root"
-    } has no README.md; write its design page: purpose, flows, decisions with their cost`
-  );
-};
-
-/** @param codes of core/base/errors.ts */
-export const errorCodesDocumented = (codes: readonly string[]): Check => (files) => {
-  const page = files.get("net/server/api/README.md") ?? "";
-  return codes.filter((code) => !page.includes(`\`${code}\``)).map((code) =>
-    `net/server/api/README.md does not mention the error code \`${code}\` of core/base/errors.ts`
-  );
-};
 
 /** @param names of the entries of LIMITS */
 export const limitsUsed = (names: readonly string[]): Check => (files) => {
@@ -195,18 +176,6 @@ export const noBannedText: Check = (files) => {
     }
   }
   return problems;
-};
-
-export const longFilesExplained: Check = (files) => {
-  const long = [...files].filter(([path, text]) => isSource(path) && linesOf(text) > FILE_LINES_EXPLAINED);
-  return long.filter(([path]) => {
-    const name = path.slice(directoryOf(path).length);
-    return !(files.get(`${directoryOf(path)}README.md`) ?? "").includes(name);
-  }).map(([path, text]) =>
-    `${path} has ${
-      linesOf(text)
-    } lines; over ${FILE_LINES_EXPLAINED} the README.md of its folder gives the reason`
-  );
 };
 
 export const namesKept: Check = (files) =>

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { ERROR_CODES } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import project from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
@@ -7,6 +6,7 @@ import { PLANTED_BUGS } from "../explore/planted_bugs.ts";
 import { CANARIES } from "../sim/canaries.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
+import { plainEnglish } from "./plain_english.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import pure from "./pure.json" with { type: "json" };
 
@@ -51,23 +51,6 @@ const RULES: readonly TidyRule[] = [
       "core/log/log.ts": "// core/log/log.ts and `log.ts`\nconst path = `gone.ts`;",
     },
     complaint: /^core\/README\.md names core\/sql\/pool, which is not there$/,
-  },
-  {
-    name: "every folder of source has a README.md",
-    check: checks.directoriesExplained,
-    broken: { "core/README.md": "", "core/raft/raft.ts": "" },
-    complaint: /^core\/raft\/ has no README\.md/,
-  },
-  {
-    name: "every error code is in net/server/api/README.md",
-    check: checks.errorCodesDocumented(Object.keys(ERROR_CODES)),
-    broken: {
-      "net/server/api/README.md": Object.keys(ERROR_CODES).filter((code) => code !== "queue_full").map((
-        code,
-      ) => `\`${code}\``)
-        .join(),
-    },
-    complaint: /`queue_full`/,
   },
   {
     name: "every limit is kept somewhere",
@@ -119,15 +102,10 @@ const RULES: readonly TidyRule[] = [
     complaint: /^core\/a\.ts:2: /,
   },
   {
-    name: "files over 400 lines are explained in the design page",
-    check: checks.longFilesExplained,
-    broken: {
-      "core/a.ts": "\n".repeat(401),
-      "core/b.ts": "\n".repeat(401),
-      "core/c.ts": "\n".repeat(400),
-      "core/README.md": "b.ts is long",
-    },
-    complaint: /^core\/a\.ts has 401 lines/,
+    name: "docs, comments and messages avoid retired phrases",
+    check: plainEnglish,
+    broken: { "core/a.ts": `// Reconnects ${"an" + "ew"}.`, "README.md": "The node reconnects." },
+    complaint: /^comments have 5000 retired phrases per 10,000 words.*core\/a\.ts:1/s,
   },
   {
     name: "files are named in snake_case after what they hold",

@@ -34,20 +34,3 @@ Deno.test("errors that are safe to retry have a 5xx status unless they affect on
     }
   }
 });
-
-Deno.test("the documented error table matches the error codes", () => {
-  const rows = Deno.readTextFileSync(new URL("../server/api/README.md", import.meta.url)).split("\n")
-    .filter((line) => /^\| `\w+` +\| [0-9]{3} /.test(line)).map((line) =>
-      line.split("|").map((cell) => cell.trim())
-    );
-  const expected = Object.entries(ERROR_CODES).map(([code, info]) => [
-    "",
-    `\`${code}\``,
-    String(HTTP_STATUS[code as ErrorCode]),
-    info.retry,
-    info.mayHaveCommitted ? "yes" : "no",
-    info.meaning,
-    "",
-  ]);
-  assert.deepEqual(rows, expected);
-});

@@ -37,40 +37,46 @@ import { toNodeUrl, Topology } from "./calls/topology.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
 
 export interface ClientOptions {
-  /** For one call with all its attempts, in milliseconds. Default 30,000. */
+  /** The timeout for a call, including all retries, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number;
-  /** For one attempt. Default: what is left of the call; a node that went silent is noticed without it. */
+  /**
+   * The timeout for a single attempt, in milliseconds. Defaults to the call's remaining time. The client
+   * detects unresponsive nodes without this option.
+   */
   readonly attemptTimeoutMs?: number;
-  /** Attempts of one call. Default 16; the time limit usually ends it first. */
+  /** The maximum number of attempts per call. Default: 16. The timeout is usually reached first. */
   readonly attemptsMax?: number;
-  /** Make an idempotency key for every write, so that it can be repeated. Default true. */
+  /** Whether to generate an idempotency key for every write, which makes retries safe. Default: true. */
   readonly idempotencyKeys?: boolean;
-  /** Ask the cluster for its leader and members. Default true; false keeps to the addresses given, and leaders that answers name. */
+  /**
+   * Whether to discover the cluster's leader and nodes. Default: true. If false, the client uses only the
+   * given URLs and leaders named in responses.
+   */
   readonly discover?: boolean;
-  /** Level of queries that name none. Default: what the node does, `linearizable`. */
+  /** The default consistency level for queries. Default: `linearizable`. */
   readonly level?: Exclude<ReadLevel, "as_of">;
-  /** Largest answer that is read into memory, in bytes. Default: above what a node sends, 128 MiB. */
+  /** The maximum size of a buffered response, in bytes. Default: 128 MiB, which is more than a node sends. */
   readonly answerBytesMax?: number;
-  /** Sent as `Authorization: Bearer …` to every node. */
+  /** The access token, sent to every node as `Authorization: Bearer …`. */
   readonly token?: string;
-  /** Sends the requests instead of the global `fetch`. */
+  /** A replacement for the global `fetch`. */
   readonly fetch?: Fetch;
 }
 
-/** Options that do not depend on HTTP. */
+/** The client options that are not specific to HTTP. */
 export type SqlClientOptions = Omit<ClientOptions, "token" | "fetch">;
 
 const MIB = 1024 * 1024;
 const DEFAULTS = { timeoutMs: 30_000, attemptsMax: 16, answerBytesMax: 128 * MIB } as const;
 
-/** Objects and defaults that the calls of a client share. */
+/** The state and defaults shared by all of a client's calls. */
 export interface ClientDeps {
   readonly topology: Topology;
   readonly runner: CallRunner;
   readonly defaults: DatabaseDefaults;
 }
 
-/** Throws `invalid_argument`. */
+/** Creates a client's shared state. Throws `invalid_argument` for invalid URLs or options. */
 export function clientDeps(
   urls: string | readonly string[],
   options: ClientOptions,
@@ -95,7 +101,7 @@ export function clientDeps(
   return { topology, runner, defaults };
 }
 
-/** A connection to a cluster. It holds no socket of its own and needs no closing. */
+/** A client for one cluster. It holds no sockets and does not need to be closed. */
 export class Client {
   readonly #topology: Topology;
   readonly #runner: CallRunner;
@@ -113,35 +119,42 @@ export class Client {
   }
 
   /**
-   * The highest log index this client has seen. A query at level `index` uses it by default, so that a client always
-   * reads its own writes, on any node. Hand it to another client's `sawIndex` to extend the session.
+   * The highest log index that this client has seen. Queries at level `index` use it by default, so a client
+   * reads its own writes on any node. Pass it to another client's `sawIndex` to give that client the same
+   * guarantee.
    */
   get lastIndex(): number {
     return this.#runner.seenIndex;
   }
 
-  /** Queries at level `index` will see at least this log index from now on. */
+  /** Makes later queries at level `index` see at least this log index. */
   sawIndex(index: number): void {
     this.#runner.sawIndex(index);
   }
 
-  /** URLs in use and the leader as far as known. */
+  /** The known node URLs and the last known leader. */
   get nodes(): { readonly urls: readonly string[]; readonly leader: string | undefined } {
     return { urls: this.#topology.urls, leader: this.#topology.leader };
   }
 
-  /** A handle; nothing is sent. The database is created by the first write unless the cluster forbids it. */
+  /**
+   * Returns a handle to a database without sending a request. The first write creates the database, unless
+   * the cluster forbids that.
+   */
   database(name: string): Database {
     return new Database(name, this.#runner, this.#defaults);
   }
 
-  /** By name. At level `stale` those that the node that answers knows, also while nobody leads. */
+  /**
+   * Lists databases, sorted by name. At level `stale`, any node responds from its local state, even if there
+   * is no leader.
+   */
   async databases(options: ListOptions = {}): Promise<DatabaseInfo[]> {
     checkOptions("databases", options);
     const { prefix, after, limit, level, ...call } = options;
     const isStale = level === "stale";
     const list = async (range: NameRange): Promise<DatabaseInfo[]> => {
-      // Older nodes refuse parameters that they do not know, so none is sent in vain.
+      // Omit unused parameters, because older nodes reject unknown ones.
       const given = Object.entries({ level: isStale ? level : undefined, ...range })
         .flatMap(([name, value]) => value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]);
       const path = given.length === 0 ? "/v1/databases" : `/v1/databases?${given.join("&")}`;
@@ -155,8 +168,9 @@ export class Client {
   }
 
   /**
-   * Lists the databases that match names or patterns such as `customer-*`. Patterns skip databases that a rollback kept. Those contain
-   * copies of the jobs, so use this method to choose the databases of a worker.
+   * Lists the databases that match names or patterns such as `customer-*`. Patterns skip databases kept by a
+   * rollback. Those contain copies of the original's jobs, so use this method to select databases for a
+   * worker.
    */
   async databasesMatching(
     patterns: string | readonly string[],
@@ -165,14 +179,14 @@ export class Client {
     return [...matchDatabases(await this.databases(options), [patterns].flat()).selected];
   }
 
-  /** Pages, bytes and indexes of one database. */
+  /** Returns a database's size and log indexes. */
   async describeDatabase(name: string, options: CallOptions = {}): Promise<DatabaseInfo> {
     return toDatabaseInfo(await this.#read(`/v1/databases/${encodeURIComponent(name)}`, options));
   }
 
   /**
-   * Creates an empty database. One that exists is the error `database_exists`, or with `ifNotExists` the answer
-   * `created: false`.
+   * Creates an empty database. If it already exists, fails with `database_exists`, or returns `created:
+   * false` if `ifNotExists` is set.
    */
   async createDatabase(
     name: string,
@@ -198,11 +212,11 @@ export class Client {
   }
 
   /**
-   * Migrates many databases, some at a time, and goes on after a failure. Rejects with an AggregateError that names those that
-   * failed. Call it again to do what is left.
+   * Migrates many databases, several at a time, and continues after failures. Rejects with an AggregateError
+   * that lists the databases that failed. Call it again to finish the remaining work.
    *
-   * @param databases names, or patterns such as `customer-*`. A named database is created if it is missing. Patterns skip
-   * databases that a rollback kept.
+   * @param databases names, or patterns such as `customer-*`. A named database is created if it is missing.
+   * Patterns skip databases kept by a rollback.
    */
   async migrateAll(
     databases: string | readonly string[],
@@ -213,14 +227,17 @@ export class Client {
     return await migrateAll(this, databases, migrations, options);
   }
 
-  /** Members, roles and indexes as the answering node knows them; the leader knows most. */
+  /**
+   * Returns the cluster's nodes, roles and log indexes as seen by the responding node. The leader has the
+   * most complete view.
+   */
   async cluster(options: CallOptions = {}): Promise<ClusterInfo> {
     return toClusterInfo(await this.#read("/v1/cluster", options));
   }
 
   /**
-   * What is wrong with the cluster, and what to do: silent members, full disks, a lost majority. Asks every member at the address it
-   * has announced.
+   * Reports problems such as unreachable nodes, full disks and lost quorum, each with a suggested fix.
+   * Contacts every node at its advertised address.
    */
   async health(options: CallOptions = {}): Promise<Health> {
     const first = await this.cluster(options);
@@ -230,7 +247,7 @@ export class Client {
     const cluster = newestView(first, responses);
     const trouble = findTrouble(cluster, responses, this.#topology.urls.join());
     if (cluster.leaderId !== undefined) return { cluster, trouble };
-    // Who cannot list the databases for want of a leader says why there is none.
+    // Without a leader, listing databases fails with an error that explains why there is none.
     const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
     const asked = address === undefined ? this : this.#only(address);
     const text = await asked.databases({ ...own, limit: 1 }).then(
@@ -240,18 +257,18 @@ export class Client {
     return { cluster, trouble: [{ memberId: undefined, text }, ...trouble] };
   }
 
-  /** A client of one member, which asks once. */
+  /** Returns a client that contacts only this node and does not retry. */
   #only(address: string): Client {
     const options = { ...this.#options, attemptsMax: 1, discover: false };
     return new Client(toNodeUrl(address, this.#topology.urls[0]), options, this.#runtime);
   }
 
-  /** How busy members and databases are, and were in the last 15 minutes. Any member can answer. */
+  /** Returns the load on each node and database over the last 15 minutes. Any node can serve this call. */
   async traffic(options: CallOptions = {}): Promise<Traffic> {
     return toTraffic(await this.#runner.run(this.#readOf("/v1/cluster/traffic", options, "any")));
   }
 
-  /** Adds a member. Nodes started with `--join` add themselves. */
+  /** Adds a node to the cluster. Nodes started with `--join` add themselves. */
   async addMember(member: NewMember, options: CallOptions = {}): Promise<{ id: number }> {
     checkOptions("addMember", member);
     const addresses = { raft_address: member.raftAddress, http_address: member.httpAddress };
@@ -261,8 +278,8 @@ export class Client {
   }
 
   /**
-   * Gives a member another role, weight or failure domain. With role `voter` it resolves when the member has caught up and
-   * has its vote; after the error `commit_unknown` it gets it later by itself.
+   * Changes a node's role, weight or failure domain. A promotion to `voter` resolves once the node has caught
+   * up and can vote. If it fails with `commit_unknown`, the promotion still completes later.
    */
   async changeMember(id: number, change: MemberChange, options: CallOptions = {}): Promise<void> {
     checkOptions("changeMember", change);
@@ -274,7 +291,7 @@ export class Client {
     await this.#change("DELETE", `/v1/cluster/members/${id}`, undefined, options);
   }
 
-  /** Hands leadership over; without `to`, to a voter chosen by weight and failure domain. */
+  /** Transfers leadership to node `to`. By default, a voter is chosen by weight and failure domain. */
   async transfer(to?: number, options: CallOptions = {}): Promise<{ leaderId: number }> {
     const body = to === undefined ? {} : { to };
     const response = await this.#change("POST", "/v1/cluster/transfer", body, options);
@@ -282,9 +299,10 @@ export class Client {
   }
 
   /**
-   * The last step of `walraft restore --all`: the cluster continues its archive, if that has the fingerprint of the restored one.
-   * `archive` is the name of the cluster's own, if it has one. With `{ force: true }`, the cluster takes its archive back from a copy or
-   * a later owner, as `walraft take-archive` does.
+   * Makes the cluster continue its archive if that archive has the given fingerprint. This is the last step
+   * of `walraft restore --all`. With `{ force: true }`, the cluster reclaims its archive from a copy or a
+   * later owner, like `walraft take-archive`. In the result, `archive` is the name of the cluster's archive,
+   * if it has one.
    */
   async takeOverArchive(
     fingerprint: string | { readonly force: true },
@@ -296,12 +314,12 @@ export class Client {
     return { archive: typeof archive === "string" ? archive : undefined, continued: continued === true };
   }
 
-  /** What the token of this client may do. */
+  /** Returns the role and permissions of this client's token. */
   async me(options: CallOptions = {}): Promise<Me> {
     return toMe(await this.#runner.run(this.#readOf("/v1/me", options, "any")));
   }
 
-  /** Creates a token. The answer is the only place where it is ever shown. */
+  /** Creates a token. Store the returned secret, because it cannot be retrieved later. */
   async createToken(
     tokenRequest: NewToken,
     options: CallOptions = {},
@@ -311,7 +329,7 @@ export class Client {
     return { id: String(response.id), token: String(response.token) };
   }
 
-  /** All tokens, without what makes them secret. */
+  /** Lists all tokens, without their secrets. */
   async tokens(options: CallOptions = {}): Promise<TokenInfo[]> {
     return toTokenInfos(await this.#read("/v1/tokens", options));
   }
@@ -320,12 +338,16 @@ export class Client {
     await this.#change("DELETE", `/v1/tokens/${encodeURIComponent(id)}`, undefined, options);
   }
 
-  /** What each database may take, where that is set. */
+  /** Lists the configured quotas. */
   async quotas(options: CallOptions = {}): Promise<DatabaseQuota[]> {
     return toQuotas(await this.#read("/v1/quotas", options));
   }
 
-  /** @param database `*` for all that have no quota of their own */
+  /**
+   * Changes a database's quota.
+   *
+   * @param database a database name, or `*` for all databases that have no quota of their own
+   */
   async setQuota(
     database: string,
     change: QuotaChange,
@@ -380,13 +402,14 @@ export class Client {
 }
 
 /**
- * Connects to a cluster by the URLs of some of its nodes (a list, or one string with commas). Nothing is sent yet.
- * With `database` the answer is that database instead of the client.
+ * Creates a client from the URLs of one or more nodes, given as an array or a comma-separated string. No
+ * request is sent until the first call. With the `database` option, returns that database instead of the
+ * client.
  *
  * ```ts
  * const db = connect("http://127.0.0.1:4001", { database: "main" });
  * await db.execute(sql`INSERT INTO city (name, people) VALUES (${"Oslo"}, ${709_037})`);
- * const rows = await db.query<{ name: string }>("SELECT name FROM city");
+ * const { rows } = await db.query<{ name: string }>("SELECT name FROM city");
  * ```
  */
 export function connect(

@@ -1,4 +1,4 @@
-/** The client against the real HTTP layer: what one sends, the other must accept. Behind it stands a scripted node. */
+/** Tests the client against the real HTTP server, backed by a scripted node. */
 import assert from "node:assert/strict";
 import { NodeError } from "../../core/base/errors.ts";
 import { serverFixture } from "../../tests/support/http_fixture.ts";
@@ -10,7 +10,7 @@ async function withServer(
   run: (client: Client, node: ReturnType<typeof serverFixture>["node"]) => Promise<void>,
 ): Promise<void> {
   const fixture = serverFixture();
-  // The members of the scripted node are addresses of nowhere.
+  // Discovery is off because the scripted node reports addresses that do not exist.
   const client = connect(`http://127.0.0.1:${fixture.server.port}`, { discover: false, timeoutMs: 7_000 });
   try {
     await run(client, fixture.node);
@@ -36,7 +36,7 @@ Deno.test("the server understands every parameter as the client meant it", async
       1,
       2n ** 60n,
       -1.5,
-      // An integral REAL has to say so.
+      // A REAL with an integer value needs a tag.
       { real: 1e300 },
       Infinity,
       "a\0b",
@@ -153,7 +153,7 @@ Deno.test("a client refuses to mix two clusters, and the second one does nothing
   two.node.clusterId = "decaf";
   const urls = fixtures.map(({ server }) => `http://127.0.0.1:${server.port}`);
   const options = { discover: false, timeoutMs: 7_000 };
-  // Spread over all nodes.
+  // Stale reads are spread over all nodes.
   const stale = { level: "stale" } as const;
   try {
     const database = connect(urls, { ...options, database: "main" });

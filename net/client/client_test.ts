@@ -17,7 +17,7 @@ const queryResponse = (fields: object = {}) =>
 const writeResponse = (fields: object = {}) =>
   answer({ changes: 1, last_insert_rowid: 5, index: 9, time_ms: 2, ...fields });
 
-/** A node that answers every call of one client in the plainest way. */
+/** A script that returns a fixed successful response to each basic call. */
 const plainScript: Script = (request, node) => {
   if (request.path === "/v1/cluster") return clusterResponse([node], node);
   if (request.path.endsWith("/query")) return queryResponse();

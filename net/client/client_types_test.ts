@@ -1,4 +1,4 @@
-/** Assertions for the type checker: the file fails `deno check` when a type of the client changes. */
+/** Compile-time assertions. `deno check` fails on this file if the client's types change. */
 import type {
   SqlParameter as CoreParameter,
   SqlParameters as CoreParameters,
@@ -48,7 +48,7 @@ import {
 } from "./mod.ts";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends (<T>() => T extends B ? 1 : 2) ? true : false;
-/** Compiles only when the two types are the same. */
+/** Compiles only if the two types are identical. */
 function same<A, B>(
   ..._proof: Equal<A, B> extends true ? [] : [{ readonly expected: B; readonly found: A }]
 ): void {}
@@ -59,12 +59,15 @@ interface City {
   flag: Uint8Array | null;
 }
 
-/** `matchIndex` as JSON has it: `match_index`. */
+/** Converts a field name to snake case, such as `matchIndex` to `match_index`. */
 type InJson<Name> = Name extends `${infer First}${infer Rest}`
   ? `${First extends Lowercase<First> ? First : `_${Lowercase<First>}`}${InJson<Rest>}`
   : Name;
 
-/** The client needs no zod, so its types stand by themselves: they have the fields of the answers, and the same closed lists. */
+/**
+ * Checks that the client's types match the API schemas. They are written separately so that the client does
+ * not depend on zod.
+ */
 export function responsesOfNodes(): void {
   type Member = ResponseBody<"Cluster">["members"][number];
   type Busy = ResponseBody<"Activity">["activity"][number];
@@ -95,7 +98,7 @@ export function responsesOfNodes(): void {
   same<InJson<keyof DatabaseQuota>, keyof ResponseBody<"Quota">>();
 }
 
-/** Never called: its body is the test. */
+/** This function is only type-checked, never called. */
 export async function clientTypes(client: Client, db: Database): Promise<void> {
   same<SqlValue, CoreValue>();
   same<SqlParameter, CoreParameter>();

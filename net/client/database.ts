@@ -66,8 +66,8 @@ import { runTransaction, type Transaction } from "./transactions/transaction.ts"
 import { invalidArgument, isWalraftError, toWalraftError, type WalraftError } from "./walraft_error.ts";
 
 /**
- * Bytes of a `.db` file. A browser reads a `Blob`, such as a file that somebody has chosen, from the disk as it sends it. A
- * function gives a fresh stream for each attempt; a stream can be sent once only.
+ * The contents of a `.db` file. Browsers stream a `Blob`, such as a file that the user picked, from disk. A
+ * stream can be sent only once; to allow retries, pass a function that returns a new stream.
  */
 export type RestoreSource =
   | Uint8Array
@@ -75,17 +75,17 @@ export type RestoreSource =
   | ReadableStream<Uint8Array>
   | (() => ReadableStream<Uint8Array>);
 
-/** What the client's options say about the calls of its databases. */
+/** The client options that apply to calls on its databases. */
 export interface DatabaseDefaults {
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
   readonly level: ReadLevel | undefined;
 }
 
-/** Uploads and downloads may take this long by default. */
+/** The default timeout for uploads and downloads. */
 const TRANSFER_MS_DEFAULT = 600_000;
 
-/** `undefined` parameters are left out, so that a request without any stays short. */
+/** Encodes a statement, omitting `params` if there are none. */
 function toStatementJson(statement: SqlStatement, path: string): Json {
   const params = statement.params ?? [];
   const encoded = encodeParameters(params, path);
@@ -99,7 +99,7 @@ function toStatementList(statements: readonly (string | SqlStatement)[]): Json[]
   );
 }
 
-/** One database of a cluster, over HTTP. */
+/** A database in a cluster, accessed over HTTP. */
 export class Database {
   readonly name: string;
   readonly #runner: CallRunner;
@@ -118,25 +118,28 @@ export class Database {
     this.#path = `/v1/databases/${encodeURIComponent(name)}`;
   }
 
-  /** The highest log index this client has seen, in any of its databases. */
+  /** The highest log index that this client has seen in any database. */
   get lastIndex(): number {
     return this.#runner.seenIndex;
   }
 
-  /** Its queue: `db.jobs.add("mail.receipt", data)`, and `for await (const job of db.jobs("mail.*"))` in another program. */
+  /**
+   * The database's job queue. Add jobs with `db.jobs.add("mail.receipt", data)`, and process them with `for
+   * await (const job of db.jobs("mail.*"))`.
+   */
   get jobs(): Jobs {
     return this.#jobs ??= jobsOf(this, this.#runner, this.#path);
   }
 
-  /** Values that programs share for a while: `db.cache.set("user:7", user, { ttlMs: 60_000 })`. */
+  /** The database's shared key-value cache: `db.cache.set("user:7", user, { ttlMs: 60_000 })`. */
   get cache(): Cache {
     return this.#cache ??= cacheOf(this, this.#runner.runtime);
   }
 
-  /** Does nothing: requests hold no sockets that would have to be closed. */
+  /** Does nothing, since an HTTP client has no sockets to close. */
   close(): void {}
 
-  /** Runs one statement that reads. A statement that writes is refused with `read_only`. */
+  /** Runs one read-only statement. A statement that writes fails with `read_only`. */
   query(
     text: string | SqlQuery<object>,
     params: SqlParameters | undefined,
@@ -187,7 +190,7 @@ export class Database {
     };
   }
 
-  /** The first row of a query, or undefined. The whole result is fetched: say LIMIT 1. */
+  /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
   async first<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -196,7 +199,7 @@ export class Database {
     return (await this.query<Row>(text, params, options)).rows[0];
   }
 
-  /** Runs one statement that writes, in a transaction of its own. */
+  /** Runs one write statement in its own transaction. */
   async execute<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -213,10 +216,7 @@ export class Database {
     };
   }
 
-  /**
-   * Runs one statement of either kind: for programs that do not know what they were given. A read is sent as a query, and
-   * its `changes` are 0.
-   */
+  /** Runs one statement that may be a read or a write. A read is sent as a query and reports 0 `changes`. */
   async run<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -229,14 +229,14 @@ export class Database {
         const { rows, columns, types, index, timeMs } = await this.query<Row>(text, params, options);
         return { rows, columns, types, index, timeMs, changes: 0, lastInsertRowid: 0, replayed: false };
       } catch (error) {
-        // WITH may lead to an INSERT, a PRAGMA may set something, and only its module knows what a CALL does.
+        // A WITH, PRAGMA or CALL statement may turn out to write. In that case, send it again as a write.
         if (isPast || !isWalraftError(error, "read_only")) throw error;
       }
     }
     return await this.execute<Row>(text, params, options);
   }
 
-  /** Runs statements as one transaction: all of them or none. The error of a failure names the statement. */
+  /** Runs several statements atomically in one transaction. If one fails, the error identifies it. */
   async batch<Row extends object = SqlRow>(
     statements: readonly (string | SqlStatement)[],
     options: BatchOptions = {},
@@ -244,7 +244,7 @@ export class Database {
     const { foreignKeys = "on" } = options;
     const body = {
       statements: toStatementList(statements),
-      // Older nodes do not know the field.
+      // Omit the default, because older nodes reject this field.
       ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
     };
     const response = await this.#write("batch", body, options);
@@ -258,19 +258,21 @@ export class Database {
   }
 
   /**
-   * The procedures of a module that `walraft deploy` has stored, as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`.
-   * Each call is one transaction beside the data, and is repeated as a write is.
+   * Returns the procedures of a module deployed with `walraft deploy` as methods: `db.module<typeof
+   * orders>("orders").buy({ item: 7 })`. Each call runs on the server as one transaction and is retried like
+   * a write.
    */
   module<Deployed = UnknownModule>(name: string, options: ModuleCallOptions = {}): ModuleCalls<Deployed> {
     return databaseCalls({ runner: this.#runner, defaults: this.#defaults, path: this.#path }, name, options);
   }
 
   /**
-   * Runs `work` in one transaction: commits when it resolves, rolls back when it throws. While it writes, other writers of
-   * the database wait, so nothing slow belongs in it.
+   * Runs `work` in a transaction, which commits if `work` resolves and rolls back if it throws. Once the
+   * transaction writes, it blocks other writers to the database, so avoid slow operations in it.
    *
-   * When the cluster loses the transaction before COMMIT was sent, such as by a change of leader, `work` runs again from its
-   * beginning. When the outcome of COMMIT is not known, the error has `mayHaveCommitted`. `timeoutMs` is for all of that.
+   * If the transaction is lost before COMMIT is sent, for example in a leader change, `work` runs again from
+   * the start. If the outcome of COMMIT is unknown, the error has `mayHaveCommitted` set. `timeoutMs` covers
+   * all attempts.
    */
   async transaction<T>(work: (tx: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
@@ -280,11 +282,13 @@ export class Database {
   }
 
   /**
-   * Applies the migrations that this database has not seen, in order, each in a transaction of its own, and gives their
-   * number. Call it at every start: programs that start at the same time, or die halfway, apply each migration once.
-   * Append to the list and never change what was applied: another text is refused. `timeoutMs` is for each migration.
+   * Applies pending migrations in order, each in its own transaction, and returns how many it applied. It is
+   * safe to call at every startup: each migration is applied exactly once, even if programs start
+   * concurrently or crash partway. Only append to the list, because a migration whose text changed after it
+   * was applied is rejected. `timeoutMs` applies to each migration.
    *
-   * To rebuild a table that others refer to, begin with `PRAGMA foreign_keys = OFF`, as drizzle-kit and Prisma do.
+   * To rebuild a table that foreign keys refer to, start the migration with `PRAGMA foreign_keys = OFF`, as
+   * drizzle-kit and Prisma do.
    */
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {
     checkOptions("migrate", options);
@@ -294,10 +298,10 @@ export class Database {
   }
 
   /**
-   * Sends one statement, or several as one transaction, and does not wait until they have run: resolves when they are in the queue
-   * of the leader. `queue_full` says that they come faster than they are written.
+   * Queues one statement, or several as one transaction. Resolves once the leader has queued them, without
+   * waiting for them to run. Fails with `queue_full` if writes arrive faster than they can be applied.
    *
-   * @returns the key by which `outcome` tells what became of them
+   * @returns the idempotency key, which you can pass to `outcome`
    */
   async queue(
     statements: string | SqlStatement | readonly (string | SqlStatement)[],
@@ -311,7 +315,10 @@ export class Database {
     return idempotencyKey;
   }
 
-  /** What became of a write, by its idempotency key: of `queue`, or of any other. Also after the loss of the leader. */
+  /**
+   * Returns the outcome of any write, queued or not, given its idempotency key. This works even after a
+   * leader change.
+   */
   async outcome<Row extends object = SqlRow>(
     idempotencyKey: string,
     options: CallOptions & RowOptions = {},
@@ -349,10 +356,10 @@ export class Database {
     const makesKey = chosen === undefined && this.#defaults.idempotencyKeys && mayHaveKey;
     const key = makesKey ? this.#runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
-    // The same bytes at every attempt: a key stands for one request.
+    // Serialize once, because every attempt with the same idempotency key must have the same body.
     const text = JSON.stringify({
       ...fields,
-      // Older nodes do not know these, and refuse the request.
+      // Send these only when set, because older nodes reject them.
       ...(guard === true ? { guard } : {}),
       ...(dryRun ? { dry_run: true } : {}),
       rows: "arrays",
@@ -373,8 +380,8 @@ export class Database {
   }
 
   /**
-   * A consistent `.db` file as a stream. The request starts with the first read; cancelling the stream ends it.
-   * `timeoutMs` bounds the wait for the first byte and every pause between chunks.
+   * Streams a consistent copy of the database as a `.db` file. The request starts on the first read, and
+   * canceling the stream ends it. `timeoutMs` limits the wait for the first byte and between chunks.
    */
   backup(options: BackupOptions = {}): ReadableStream<Uint8Array> {
     const timeoutMs = options.timeoutMs ?? TRANSFER_MS_DEFAULT;
@@ -394,8 +401,8 @@ export class Database {
   }
 
   /**
-   * A link to a backup for a browser, which sends no token with a link. It works once, within a minute, on every node: `path` is
-   * what stands behind the address of a node.
+   * Creates a backup download link that needs no token, for use in a browser. The link works once and expires
+   * after a minute. Append `path` to any node's URL.
    */
   async backupLink(options: BackupOptions = {}): Promise<{ path: string; expires: Date }> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
@@ -413,16 +420,16 @@ export class Database {
   }
 
   #backupPath({ level, asOf }: BackupOptions, timeoutMs: number): string {
-    // Older nodes do not know the further parameters.
+    // Send these parameters only when set, because older nodes reject them.
     const isStale = level === "stale" ? "&level=stale" : "";
     const pointInTime = asOf === undefined ? "" : `&as_of=${encodeURIComponent(toPointInTime(asOf))}`;
     return `${this.#path}/backup?timeout_ms=${toNodeTimeoutMs(timeoutMs)}${isStale}${pointInTime}`;
   }
 
   /**
-   * Brings the `.db` file of one node up to date; each node has its own and does so by itself from time to time. It is
-   * the leader's, or, with `discover: false` and one URL, that of the node at the URL. A `full` one fails with `timeout`
-   * when older queries go on for longer.
+   * Brings one node's `.db` file up to date. Nodes also do this automatically. It runs on the leader, or on a
+   * specific node if the client has one URL and `discover: false`. A `full` checkpoint fails with `timeout`
+   * if older queries are still running when the timeout expires.
    */
   async checkpoint(options: CheckpointOptions = {}): Promise<CheckpointResult> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
@@ -442,21 +449,24 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
-  /** Statements and transactions that run or wait, on all members, with who waits for whom. Longest first. */
+  /**
+   * Lists the statements and transactions that are running or waiting on any node, oldest first, and shows
+   * what blocks them.
+   */
   async activity(options: CallOptions = {}): Promise<Activity> {
     return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
   }
 
   /**
-   * Stops one of these wherever it runs; a transaction is rolled back. Its client gets the error `cancelled`, and does not try
-   * again by itself.
+   * Cancels a statement or transaction listed by `activity()`, on whichever node it runs. A transaction is
+   * rolled back. Its client receives a `cancelled` error and does not retry.
    */
   async cancel(id: string, options: CallOptions = {}): Promise<CancelOutcome> {
     const response = await this.#ask("DELETE", `${this.#path}/activity/${encodeURIComponent(id)}`, options);
     return response.outcome as CancelOutcome;
   }
 
-  /** Any node can answer. */
+  /** Sends a request that any node can serve. */
   #ask(method: "GET" | "DELETE", path: string, options: CallOptions): Promise<Json> {
     return this.#runner.run({
       method,
@@ -470,13 +480,14 @@ export class Database {
   }
 
   /**
-   * Replaces or creates the database from the bytes of a SQLite file, atomically, after the node has checked it.
-   * Browsers send streams over HTTP/2 only; give them a Blob or a Uint8Array.
+   * Atomically creates or replaces the database from a SQLite file, after the node has validated it. In
+   * browsers, pass a Blob or Uint8Array, because they can upload streams only over HTTP/2.
    *
-   * With `ifUnchangedSince`, the `index` of an answer, it fails with `database_exists` when somebody has changed the
-   * database after that index. 0: when there is such a database.
+   * Set `ifUnchangedSince` to the `index` of an earlier result to fail with `database_exists` if the database
+   * has changed since then. With 0, the call fails if the database exists at all.
    *
-   * With `undone`, the database is marked as one that a rollback kept: its timers are paused, and patterns skip it.
+   * Set `undone` to mark the database as kept by a rollback, so that its timers are paused and patterns skip
+   * it.
    */
   async restore(
     source: RestoreSource,
@@ -492,7 +503,7 @@ export class Database {
       body: () => typeof source === "function" ? source() : source,
       contentType: "application/vnd.sqlite3",
       isWrite: true,
-      // A repeat could undo a write made in between.
+      // A retry after an unknown outcome could overwrite a write made in the meantime.
       repeat: source instanceof ReadableStream ? "never" : "if_refused",
       purpose: "leader",
       timeoutMs,
@@ -502,8 +513,9 @@ export class Database {
   }
 
   /**
-   * Makes the database what it was at a moment, or what another one was: `db.restoreAsOf("2026-12-20T10:00:00Z", { replace: true })`. The
-   * nodes have the past in their log, and beyond it in their archive. The database changes in one step, or not at all.
+   * Atomically restores the database to a point in time: `db.restoreAsOf("2026-12-20T10:00:00Z", { replace:
+   * true })`. Use `from` to restore from another database's history. Recent history comes from the Raft log,
+   * and older history from the archive.
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
     checkOptions("restoreAsOf", options);
@@ -514,8 +526,8 @@ export class Database {
   }
 
   /**
-   * Makes a writable copy under a name that is free: `const { database: test } = await db.branch("shop-test")`. With `asOf`, the copy
-   * shows the past.
+   * Creates a writable copy under a new name: `const { database: test } = await db.branch("shop-test")`. With
+   * `asOf`, it copies the database as it was at that point in time.
    */
   async branch(name: string, options: BranchOptions = {}): Promise<BranchResult> {
     checkOptions("branch", options);
@@ -528,8 +540,9 @@ export class Database {
   }
 
   /**
-   * Takes the database back to a moment: `const { keptAs } = await db.rollback({ asOf: "2026-12-20T10:00:00Z" })`. In the same step
-   * the database as it is gets the name `keptAs`, so no write is lost. `db.rollback({ to: keptAs })` undoes that.
+   * Rolls the database back to a point in time: `const { keptAs } = await db.rollback({ asOf:
+   * "2026-12-20T10:00:00Z" })`. The current state is atomically kept under the name `keptAs`, so no write is
+   * lost. Undo the rollback with `db.rollback({ to: keptAs })`.
    */
   async rollback(options: RollbackOptions): Promise<RollbackResult> {
     checkOptions("rollback", options);
@@ -547,7 +560,7 @@ export class Database {
       body: () => JSON.stringify(fields),
       isWrite: true,
       idempotencyKey: key,
-      // Without a key, a repeat could undo a write made in between.
+      // Without a key, a retry could overwrite a write made in the meantime.
       repeat: key === undefined ? "if_refused" : "always",
       purpose: "leader",
       timeoutMs,
@@ -555,21 +568,28 @@ export class Database {
     });
   }
 
-  /** What has changed from another database or moment to this one: `db.diff({ fromAsOf: yesterday })`, `test.diff({ from: "shop" })`. */
+  /**
+   * Compares this database with another database or an earlier point in time: `test.diff({ from: "shop" })`
+   * or `db.diff({ fromAsOf: yesterday })`.
+   */
   async diff(options: DiffOptions): Promise<Diff> {
     checkOptions("diff", options);
     return await diff(this.#runner, this.#path, options);
   }
 
-  /** As `diff`, with every row: `for await (const { table, row } of (await db.diffAll(options)).rows) …`. */
+  /**
+   * Like `diff`, but streams every changed row: `for await (const { table, row } of (await
+   * db.diffAll(options)).rows) …`.
+   */
   async diffAll(options: DiffAllOptions): Promise<WholeDiff> {
     checkOptions("diff", options);
     return await diffAll(this.#runner, this.#path, options);
   }
 
   /**
-   * When the database has changed, the oldest change first: recent ones one by one, older ones together, some 300 in all. Any of these
-   * moments can be read `asOf`, or restored.
+   * Lists the times at which the database changed, oldest first. Recent changes are listed individually and
+   * older ones are grouped, for about 300 entries in total. Any of these times can be read with `asOf` or
+   * restored.
    */
   async history(options: HistoryOptions = {}): Promise<PastChange[]> {
     checkOptions("history", options);
@@ -581,11 +601,11 @@ export class Database {
 }
 
 export interface BranchResult extends RestoreAsOfResult {
-  /** The copy. */
+  /** A handle to the new branch. */
   readonly database: Database;
 }
 
-/** What a program asks of one database, whatever carries it. */
+/** The database methods that are available over every transport. */
 export type SqlDatabase = Pick<
   Database,
   "name" | "lastIndex" | "query" | "first" | "execute" | "batch" | "module" | "close"

@@ -1,22 +1,25 @@
 import type { DatabaseInfo } from "./cluster/cluster_types.ts";
 
-/** Describes what the patterns with `*` did not select. */
+/** Describes what wildcard patterns did not select. */
 export interface PatternReport {
-  /** Databases that match a pattern, but were skipped because a rollback kept them. */
+  /** Databases that match a pattern but were skipped because they were kept by a rollback. */
   readonly undone: readonly string[];
   /** Patterns that selected no database. */
   readonly unmatched: readonly string[];
 }
 
 export interface PatternMatch extends PatternReport {
-  /** In the order of the list. */
+  /** The selected databases, in their original order. */
   readonly selected: readonly DatabaseInfo[];
 }
 
-/** The database with the cluster's tokens and quotas. */
+/** The database that stores the cluster's tokens and quotas. */
 const SETTINGS_DATABASE = "_walraft";
 
-/** Selects databases by name or by pattern. Only an exact name selects the settings or a database that a rollback kept. */
+/**
+ * Selects databases by name or pattern. The settings database and databases kept by a rollback match only
+ * their exact name.
+ */
 export function matchDatabases(
   databases: readonly DatabaseInfo[],
   patterns: readonly string[],

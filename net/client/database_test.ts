@@ -1,4 +1,4 @@
-/** What `Database` makes of several calls, against native SQLite behind the HTTP API. */
+/** Tests `Database` methods that make several calls, against native SQLite behind the HTTP API. */
 import assert from "node:assert/strict";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
 import { connect } from "./client.ts";

@@ -1,4 +1,4 @@
-/** `Database.diff` and `Database.diffAll`. */
+/** Implements `Database.diff` and `Database.diffAll`. */
 import type { Call, Json } from "./calls/attempt.ts";
 import { downloadStream } from "./calls/bounded_body.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
@@ -14,7 +14,7 @@ import {
 } from "./values/diff.ts";
 import { WalraftError } from "./walraft_error.ts";
 
-/** Both sides are read whole, and may have to come from the archive first. */
+/** The default timeout is long because both sides are read in full and may first be fetched from the archive. */
 const DIFF_MS_DEFAULT = 600_000;
 
 export async function diff(runner: CallRunner, path: string, options: DiffOptions): Promise<Diff> {
@@ -62,7 +62,7 @@ async function* rowsOf({ tables }: Diff, lines: AsyncIterable<Json>): WholeDiff[
       yield { table, row: toRowDiff(row) };
     }
   }
-  // A proxy may end in good order what the node has broken off.
+  // A proxy may end the response cleanly even though the node aborted it.
   if (missing > 0) throw endedEarly();
 }
 

@@ -4,16 +4,19 @@ import type { CallOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, type WalraftErrorCode } from "./walraft_error.ts";
 
 export interface EachDatabaseOptions extends CallOptions {
-  /** Databases that are worked on at the same time. Default 4: the others of the cluster still get their turn. */
+  /** How many databases to process concurrently. The default of 4 leaves capacity for the cluster's other work. */
   readonly concurrency?: number | undefined;
-  /** Called before the work starts, if there are patterns with `*`. */
+  /** Called before the work starts if any pattern contains `*`. */
   readonly onPatterns?: ((report: PatternReport) => void) | undefined;
 }
 
-/** What is done to a database. @param isNamed it was named, and not found by a pattern: then it may have to be made */
+/**
+ * The work to do for one database. `isNamed` is true if it was named explicitly, in which case it may not
+ * exist yet.
+ */
 export type DatabaseWork<Result> = (database: string, isNamed: boolean) => Promise<Result>;
 
-/** Exactly one of `result` and `error` is there. */
+/** The outcome for one database. Exactly one of `result` and `error` is set. */
 export interface DatabaseOutcome<Result> {
   readonly database: string;
   readonly result?: Result;
@@ -22,10 +25,13 @@ export interface DatabaseOutcome<Result> {
 
 const CONCURRENCY_DEFAULT = 4;
 const CONCURRENCY_MAX = 64;
-/** More would hide the message behind them; `errors` has all. */
+/** The maximum number of failures listed in the error message. The `errors` property has all of them. */
 const NAMED_MAX = 10;
 
-/** They concern all databases: the next ones would only fail as well, each after its time limit. */
+/**
+ * Cluster-wide errors. They stop the run, because each remaining database would fail too, after its own
+ * timeout.
+ */
 const OF_THE_CLUSTER: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>([
   "network_error",
   "tls_error",
@@ -38,12 +44,12 @@ const OF_THE_CLUSTER: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>(
 ]);
 
 /**
- * Does the same to many databases, some at a time. After a failure the others go on.
+ * Runs `work` on many databases, several at a time, and continues after failures.
  *
- * @param databases names, or patterns with `*` for existing databases; see `matchDatabases`
- * @param verb for errors, such as "migrate"
- * @param onOutcome called when a database is done or has failed, with the number of those that were not begun
- * @throws AggregateError when one has failed
+ * @param databases names, or wildcard patterns that match existing databases; see `matchDatabases`
+ * @param verb the action for error messages, such as "migrate"
+ * @param onOutcome called when a database succeeds or fails, with the number of databases not yet started
+ * @throws AggregateError if any database failed
  */
 export async function eachDatabase<Result>(
   client: Client,
@@ -75,7 +81,7 @@ export async function eachDatabase<Result>(
         const result = await work(database, named.has(database));
         onOutcome({ database, result }, names.length - next);
       } catch (thrown) {
-        // Somebody has dropped it meanwhile: nothing is left to do.
+        // The database was dropped after it was listed, so there is nothing to do.
         if (!named.has(database) && isWalraftError(thrown, "database_not_found")) continue;
         const error = thrown as Error;
         errors.push(new Error(`${database}: ${error.message}`, { cause: error }));

@@ -4,7 +4,7 @@ import { keywordOf } from "../common/sql_text.ts";
 const ROWID = String.raw`last_insert_rowid\s*\(\s*\)`;
 const CHANGES = String.raw`changes\s*\(\s*\)`;
 const HAS_CALL = new RegExp(String.raw`\b(?:${ROWID}|${CHANGES})`, "i");
-/** Texts, quoted names and comments are taken whole, so that a call is found outside of them only. */
+/** Also matches strings, quoted names and comments, so that calls inside them are skipped. */
 const TOKENS = new RegExp(
   String.raw`'[^']*'|"[^"]*"|\`[^\`]*\`|\[[^\]]*\]|--[^\n]*|/\*[^]*?\*/|\b(?:(${ROWID})|(${CHANGES}))`,
   "gi",
@@ -19,14 +19,14 @@ const WRITES: ReadonlySet<string> = new Set(["INSERT", "REPLACE", "UPDATE", "DEL
 type Result = Pick<StatementResult, "lastInsertRowid" | "changes" | "columns">;
 
 /**
- * A script asks for the id of the row that it has inserted before, or how many it has changed. Each request begins without such
- * a past, and `last_insert_rowid()` and `changes()` would be 0 there, so its statements are told what the request before did.
+ * Emulates `last_insert_rowid()` and `changes()` across the requests of a script. Both would be 0 at the
+ * start of each request, so this class rewrites statements to include the values from earlier requests.
  */
 export class LastWrite {
   #rowid: number | bigint = 0;
   #changes = 0;
 
-  /** What a request has done. */
+  /** Records the results of a request. */
   note(statements: readonly SqlStatement[], results: readonly Result[]): void {
     for (const [position, { lastInsertRowid, changes, columns }] of results.entries()) {
       if (BigInt(lastInsertRowid) !== 0n) this.#rowid = lastInsertRowid;
@@ -36,7 +36,10 @@ export class LastWrite {
     }
   }
 
-  /** The statements of a request. What one of them creates keeps its text: it runs later. */
+  /**
+   * Rewrites the statements of a request. CREATE statements are left unchanged, because their SQL is stored
+   * and runs later.
+   */
   tell(statements: readonly SqlStatement[]): SqlStatement[] {
     let hasWritten = false;
     return statements.map((statement) => {
@@ -45,7 +48,7 @@ export class LastWrite {
       hasWritten ||= WRITES.has(keyword);
       if (keyword === "CREATE" || !HAS_CALL.test(statement.sql)) return statement;
       const sql = statement.sql.replace(TOKENS, (token, rowid?: string, changes?: string) => {
-        // Whether a statement before has inserted a row, only SQLite knows.
+        // Prefer SQLite's value, since an earlier statement in this request may have inserted a row.
         if (rowid !== undefined) return `coalesce(nullif(${rowid}, 0), ${this.#rowid})`;
         return changes !== undefined && isFirst ? `coalesce(${this.#changes}, ${changes})` : token;
       });
@@ -53,7 +56,7 @@ export class LastWrite {
     });
   }
 
-  /** SQLite names a column after its expression. */
+  /** Undoes the rewrite in a column name, which SQLite derives from the expression. */
   static columnOf(name: string): string {
     return name.replace(INSTEAD, (_, rowid?: string, changes?: string) => rowid ?? changes ?? "");
   }

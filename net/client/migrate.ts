@@ -14,13 +14,16 @@ import { forwardStatements, MigrationScriptError, type MigrationStatement } from
 import type { MigrateOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, WalraftError } from "./walraft_error.ts";
 
-/** A statement, a script, or a list of both: all of it succeeds or fails together. */
+/** A statement, a script or an array of these. Each migration is applied atomically. */
 export type Migration = MigrationStatement | readonly MigrationStatement[];
 
 interface Step {
-  /** Parses the migration. A function, because a script that was already applied must not be rejected later. */
+  /**
+   * Parses the migration lazily, so that a script that was already applied is never rejected by a stricter
+   * parser.
+   */
   readonly statements: () => readonly MigrationStatement[];
-  /** The whole migration as written, which `applied_migration` stores. */
+  /** The migration's full text, as stored in `applied_migration`. */
   readonly text: string;
 }
 
@@ -41,10 +44,10 @@ function parse(parts: readonly MigrationStatement[], number: number): MigrationS
 }
 
 /**
- * Behind `Database.migrate`. Each migration and its row in the table are one transaction.
+ * Implements `Database.migrate`. Each migration is applied and recorded in one transaction.
  *
- * @param onApplied called after each one that was new
- * @param mustExist reject with `database_not_found` instead of creating the database
+ * @param onApplied called after each newly applied migration
+ * @param mustExist whether to reject with `database_not_found` instead of creating the database
  */
 export async function migrate(
   db: Database,
@@ -67,7 +70,7 @@ export async function migrate(
         const isLate = isWalraftError(error, "constraint_failed") &&
           error.details.statement_index === ADD_POSITION;
         if (!isLate) throw placed(i + 1, statements.length, error);
-        // Another program applied it in this moment.
+        // Another program applied this migration concurrently.
         applied = await readApplied(db, options, mustExist);
       }
     }
@@ -76,9 +79,10 @@ export async function migrate(
 }
 
 /**
- * Records migrations as applied without running them, in one transaction, for a database that another tool has migrated.
+ * Records migrations as applied without running them, in one transaction. Use this for a database that
+ * another tool migrated.
  *
- * @returns the number of migrations that were not recorded before
+ * @returns the number of newly recorded migrations
  */
 export async function markApplied(
   db: Database,

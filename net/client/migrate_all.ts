@@ -5,23 +5,23 @@ import { migrate, type Migration, toSteps } from "./migrate.ts";
 import type { MigrateOptions } from "./values/row_types.ts";
 
 export interface MigrateAllOptions extends MigrateOptions {
-  /** Databases that are migrated at the same time. Default 4: the others of the cluster still get their turn. */
+  /** How many databases to migrate concurrently. The default of 4 leaves capacity for the cluster's other work. */
   readonly concurrency?: number;
-  /** Called when a database is done or has failed, with the number of those that were not begun. */
+  /** Called when a database succeeds or fails. `left` is the number of databases not yet started. */
   readonly onProgress?: (result: DatabaseMigration, left: number) => void;
   /** Called before the first migration, with the databases that patterns skipped and the patterns that matched nothing. */
   readonly onPatterns?: (report: PatternReport) => void;
 }
 
-/** What became of one database. */
+/** The result of migrating one database. */
 export interface DatabaseMigration {
   readonly database: string;
-  /** Migrations that were applied now; 0 when the database had them all, or when the first one failed. */
+  /** The number of migrations that this call applied. It is 0 if none were pending or the first one failed. */
   readonly applied: number;
   readonly error?: Error;
 }
 
-/** Behind `Client.migrateAll`. */
+/** Implements `Client.migrateAll`. */
 export async function migrateAll(
   client: Client,
   databases: string | readonly string[],

@@ -12,7 +12,7 @@ Deno.test("migrateAll() goes on after a failure, names it, and does what is left
   for (const name of ["customer-1", "customer-2", "customer-3", "other"]) {
     await client.database(name).migrate([CREATE]);
   }
-  // In the way of FILL.
+  // This row conflicts with FILL.
   await client.database("customer-2").execute("INSERT INTO note VALUES (1, 'mine')");
   const seen: DatabaseMigration[] = [];
   const onProgress = (result: DatabaseMigration) => void seen.push(result);

@@ -12,10 +12,16 @@ export class MigrationScriptError extends Error {
   override readonly name = "MigrationScriptError";
 }
 
-/** `undo` is a comment that may start a down section but that forward migrations use too, such as `-- Rollback`. */
+/**
+ * `undo` is an ambiguous comment such as `-- Rollback`, which may start a down section or describe a forward
+ * step.
+ */
 type Marker = "up" | "down" | "undo";
 
-/** What has marked the sections of a script so far. A tool ignores headings, so they count for less in its scripts. */
+/**
+ * The kind of section marker seen so far. Migration tools ignore plain headings, so those carry less weight
+ * in a tool's script.
+ */
 type Style = "none" | "headings" | "tool";
 
 /** Markers that only a migration tool writes: goose, sql-migrate, micrate, dbmate, Play, MyBatis, dbdeploy and tern. */
@@ -25,7 +31,10 @@ const TOOL_MARKERS: readonly (readonly [RegExp, Marker])[] = [
   [/^-*\s*create above \/ drop below\b/i, "down"],
 ];
 
-/** Headings, reduced to their words: `-- Up`, `-- Down Migration`, `-- ==== ROLLBACK ====`. */
+/**
+ * Plain headings such as `-- Up`, `-- Down Migration` and `-- ==== ROLLBACK ====`, matched after punctuation
+ * is removed.
+ */
 const HEADINGS: readonly (readonly [RegExp, Marker])[] = [
   [/^(?:migrat(?:e|ion) )?(?:up|upgrade|forwards?)(?: migration| script| section)?$/, "up"],
   [/^(?:migrat(?:e|ion) )?down(?: migration| script| section)?$/, "down"],
@@ -40,11 +49,11 @@ const ANNOTATED_HEADING = /\s*(?:[:(]| - ).*$|(?<=^(?:up|down)\s+migration)\s.*$
 const COMMENT_LINE = /^(?:--|#)(.*)$|^\/\*(.*)\*\/$/;
 const GOOSE_VARIABLES = /^\+goose\s+envsub\s+on\b/i;
 
-/** Replaces BEGIN and COMMIT, so that errors number the statements as the script does. */
+/** Replaces BEGIN and COMMIT, so that statement numbers in errors still match the script. */
 const PLACEHOLDER = "SELECT NULL";
 
 /**
- * The statements to send as one transaction.
+ * Returns the statements to send as one transaction.
  *
  * @throws MigrationScriptError
  */
@@ -102,7 +111,7 @@ function splitTrailingMarker(line: string): readonly [string, string] {
   return isTrailing ? [line.slice(0, end), line.slice(end)] : ["", line];
 }
 
-/** @returns an empty string unless the whole line is a comment */
+/** Returns the text of a whole-line comment, or an empty string for any other line. */
 function commentOf(line: string, open: OpenPart): string {
   if (open === "string" || open === "comment") return "";
   const [, afterDashes, inBlock] = COMMENT_LINE.exec(line.trim()) ?? [];
@@ -139,7 +148,7 @@ function ambiguousHeading(line: number): MigrationScriptError {
   );
 }
 
-/** A migration is already one transaction. */
+/** Neutralizes BEGIN and COMMIT, since a migration already runs as one transaction. */
 function withoutTransactionControl(statements: readonly MigrationStatement[]): MigrationStatement[] {
   let isOpen = false;
   const result = statements.map((statement) => {

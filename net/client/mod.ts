@@ -1,6 +1,6 @@
 /**
- * Typed client of walraft, a distributed SQLite. It needs `fetch`, `AbortSignal` and `TextDecoder`, and nothing else:
- * it runs in Deno, Node 20 and later, and browsers.
+ * The typed client for walraft, a distributed SQLite. It needs only `fetch`, `AbortSignal` and `TextDecoder`,
+ * and runs in Deno, Node.js 20 or later, and browsers.
  *
  * @module
  */

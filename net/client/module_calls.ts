@@ -1,4 +1,4 @@
-/** Procedures of a module as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`. */
+/** Exposes a module's procedures as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`. */
 import type { CallRunner } from "./calls/call_runner.ts";
 import type { DatabaseDefaults } from "./database.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
@@ -8,19 +8,20 @@ import { pack, unpack } from "../common/packed_json.ts";
 import type { QueryOptions, WriteOptions } from "./values/row_types.ts";
 import { invalidArgument } from "./walraft_error.ts";
 
-/** What a module has when its type is not given. */
+/** The module type used when no type argument is given. */
 export type UnknownModule = Module<
   { readonly [name: string]: (db: ProcedureDatabase, input?: unknown) => unknown }
 >;
 
 export interface PrintOptions {
-  /** Takes what the procedure has written with `console.log`. Without it these lines are dropped. */
+  /** Receives the procedure's `console.log` output, which is otherwise discarded. */
   readonly onPrinted?: (lines: string) => void;
 }
 
 /**
- * Of each call. With a level, or `asOf`, only procedures run that were declared with `reads`: on any node, and without a key. An
- * `idempotencyKey` of your own is good for one call.
+ * Options for every call made through a module handle. With `level` or `asOf`, only procedures declared with
+ * `reads` can be called; they run on any node and use no idempotency key. An explicit `idempotencyKey` is
+ * valid for only one call.
  */
 export interface ModuleCallOptions
   extends
@@ -28,13 +29,13 @@ export interface ModuleCallOptions
     Pick<WriteOptions, "timeoutMs" | "signal" | "idempotencyKey">,
     Pick<QueryOptions, "level" | "index" | "maxAgeMs" | "asOf"> {}
 
-/** What a node answers to a call. */
+/** A node's response to a procedure call. */
 export interface CallAnswer {
   readonly result: unknown;
   readonly printed?: string | null;
 }
 
-/** @param call sends the input, a text of JSON */
+/** @param call sends the JSON-encoded input to a procedure */
 export function moduleCalls<Deployed>(
   call: (procedure: string, input: string) => Promise<CallAnswer>,
   { onPrinted }: PrintOptions,
@@ -47,7 +48,7 @@ export function moduleCalls<Deployed>(
   const methods = new Map<string, (input?: unknown) => Promise<unknown>>();
   return new Proxy({}, {
     get(_, name) {
-      // `await` asks every object whether it is a promise.
+      // `await` looks up `then` on every object, so it must not be treated as a procedure.
       if (typeof name === "symbol" || name === "then") return undefined;
       const method = methods.get(name) ?? ((input?: unknown) => run(name, input));
       methods.set(name, method);
@@ -56,7 +57,12 @@ export function moduleCalls<Deployed>(
   }) as ModuleCalls<Deployed>;
 }
 
-/** @param root names the input in errors @throws WalraftError invalid_argument */
+/**
+ * Encodes a procedure's input as tagged JSON.
+ *
+ * @param root the input's name in error messages
+ * @throws WalraftError invalid_argument
+ */
 export function toInputText(procedure: string, input: unknown, root: string): string {
   try {
     return JSON.stringify(pack(input, root)) ?? "null";
@@ -69,11 +75,11 @@ export function toInputText(procedure: string, input: unknown, root: string): st
 export interface DatabaseCallDeps {
   readonly runner: CallRunner;
   readonly defaults: DatabaseDefaults;
-  /** Of the database. */
+  /** The database's URL path. */
   readonly path: string;
 }
 
-/** Behind `Database.module`. */
+/** Implements `Database.module`. */
 export function databaseCalls<Deployed>(
   { runner, defaults, path }: DatabaseCallDeps,
   module: string,
@@ -102,7 +108,7 @@ export function databaseCalls<Deployed>(
   }, options);
 }
 
-/** The level for the query string; empty where none is named. */
+/** Returns the query string parameters for the read level, or "" if none is set. */
 function levelOf({ level, index, maxAgeMs, asOf }: ModuleCallOptions, { seenIndex }: CallRunner): string {
   const fields = {
     level,

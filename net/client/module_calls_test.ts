@@ -1,4 +1,4 @@
-/** Calls of modules by the typed client, on whole nodes in one thread whose clock the test moves. */
+/** Tests procedure calls from the client against in-process nodes with a manual clock. */
 import assert from "node:assert/strict";
 import { createApp } from "../server/http/app.ts";
 import type { HttpHandler } from "../server/http/http_message.ts";
@@ -30,9 +30,9 @@ const SHOP = `
 interface Fixture {
   readonly db: Database;
   readonly cluster: NodeCluster;
-  /** Paths that were asked, with the port of the node. */
+  /** The port and path of each request sent. */
   readonly asked: string[];
-  /** Stands between the client and a node. */
+  /** Intercepts responses on their way to the client. */
   between: (response: Response) => Response;
 }
 

@@ -1,4 +1,4 @@
-/** One request to one node: headers, deadline, reading the answer. */
+/** Sends one HTTP request to one node, enforces its deadline and parses the response. */
 import { readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
@@ -6,27 +6,32 @@ import { type ProbeOptions, type Probes, respondsBlindly } from "./probe.ts";
 import type { Runtime } from "./runtime.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
 
-/** One request of a caller, whichever node is asked and how often. */
+/** One logical request, which may take several attempts on different nodes. */
 export interface Call {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   readonly path: string;
-  /** The body of one attempt; `remainingMs` is the time the call has left, for bodies that tell the node. */
+  /**
+   * Builds the body for one attempt. `remainingMs` is the call's remaining time, for bodies that include a
+   * timeout.
+   */
   readonly body?: (remainingMs: number) => string | Uint8Array | Blob | ReadableStream<Uint8Array>;
   readonly contentType?: string;
-  /** Tell reals that look like integers apart, as `markReals` does. */
+  /** Whether to apply `markReals` to the response, to distinguish reals such as 3.0 from integers. */
   readonly marksReals?: boolean;
-  /** Something may have changed when no answer arrives. */
+  /** Whether the call may have changed data even if no response arrives. */
   readonly isWrite: boolean;
   readonly idempotencyKey?: string | undefined;
   /**
-   * - `always`: a read, a write with an idempotency key, or a call that does the same again.
-   * - `if_refused`: only when the node says that nothing happened.
+   * When the call may be retried.
+   *
+   * - `always`: it is a read, has an idempotency key or is naturally idempotent.
+   * - `if_refused`: only if the node reports that the request had no effect.
    * - `never`: the body can be sent only once.
    */
   readonly repeat: "always" | "if_refused" | "never";
-  /** `leader`: ask the leader first. `any`: spread over all nodes. */
+  /** `leader` tries the leader first. `any` spreads calls over all nodes. */
   readonly purpose: "leader" | "any";
-  /** Time limit for all attempts and pauses together. */
+  /** The timeout for the whole call, including retries and backoff. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
   /** See `ProbeOptions`. */
@@ -38,10 +43,10 @@ export type Json = { readonly [name: string]: unknown };
 export interface Attempt {
   readonly url: string;
   readonly call: Call;
-  /** Resolve with the head of a good answer; its body belongs to the caller. */
+  /** Whether to resolve as soon as the headers of a successful response arrive. The caller then reads the body. */
   readonly wantsStream: boolean;
   readonly timeoutMs: number;
-  /** Time that is left for the whole call. */
+  /** The time remaining for the whole call. */
   readonly remainingMs: number;
   readonly signal: AbortSignal;
   readonly token: string | undefined;
@@ -61,9 +66,9 @@ class AttemptEnded extends Error {
 }
 
 /**
- * The answer as parsed JSON, or the response itself when the attempt wants a stream.
+ * Resolves with the parsed JSON body, or with the `Response` if `wantsStream` is set.
  *
- * @throws WalraftError only
+ * @throws WalraftError for every failure
  */
 export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<Json | Response> {
   const controller = new AbortController();
@@ -101,12 +106,12 @@ function toInit({ call, token, cluster, remainingMs }: Attempt, signal: AbortSig
   const headers: { [name: string]: string } = { accept: "application/json", ...cluster.header };
   if (token !== undefined) headers.authorization = `Bearer ${token}`;
   if (call.idempotencyKey !== undefined) headers["idempotency-key"] = call.idempotencyKey;
-  // A redirect could carry the token elsewhere; nodes never send one.
+  // Nodes never redirect, and following a redirect could leak the token.
   const init: RequestInit = { method: call.method, headers, signal, redirect: "error" };
   const body = call.body?.(remainingMs);
   if (body === undefined) return init;
   headers["content-type"] = call.contentType ?? "application/json";
-  // Streams need `duplex`, which the types of some platforms do not know yet.
+  // A streaming body requires `duplex`, which some platforms' type definitions lack.
   const duplex = body instanceof ReadableStream ? { duplex: "half" } : {};
   return { ...init, body: body as BodyInit, ...duplex };
 }
@@ -127,7 +132,10 @@ function toResponse(attempt: Attempt, response: Response, text: string): Json {
     invalidResponse(attempt, response.status, "does not have the shape of walraft's answers", undefined);
 }
 
-/** A proxy in between, or another program: a status of 5xx says nothing about what happened behind it. */
+/**
+ * The error for a response from a proxy or another program. After a 5xx status, the node may still have run
+ * the request.
+ */
 function invalidResponse({ url, call }: Attempt, status: number, problem: string, cause: unknown) {
   const rejected = status >= 400 && status < 500;
   return new WalraftError({
@@ -143,7 +151,7 @@ function invalidResponse({ url, call }: Attempt, status: number, problem: string
 function toFailure({ url, call, signal: callSignal }: Attempt, signal: AbortSignal, error: unknown) {
   const fields = { retry: call.isWrite ? "with_key" : "safe", mayHaveCommitted: call.isWrite } as const;
   if (isWalraftError(error)) {
-    // The answer is of another cluster, or too large to be read.
+    // The response came from a different cluster or was too large to read.
     const { code, message, status, retry } = error;
     return new WalraftError({ code, message, status, retry, mayHaveCommitted: call.isWrite });
   }
@@ -160,7 +168,10 @@ function toFailure({ url, call, signal: callSignal }: Attempt, signal: AbortSign
   return new WalraftError({ code: "network_error", message, ...fields, cause: error });
 }
 
-/** A request that asks for no readable answer tells a node that refuses the page from one that cannot be reached. */
+/**
+ * Diagnoses a failed fetch in a browser. A no-cors request distinguishes a CORS rejection from an unreachable
+ * node.
+ */
 async function asBrowserFailure(
   runtime: Runtime,
   origin: string,
@@ -183,12 +194,16 @@ async function asBrowserFailure(
     });
 }
 
-/** Undefined for every error after which something may have been sent. Browsers tell nothing. */
+/**
+ * Returns why the TLS handshake failed, or undefined if the request may have been sent. Browsers never report
+ * the reason.
+ */
 function handshakeRejection(error: unknown): string | undefined {
   const { cause = error } = error as { readonly cause?: unknown };
   const { message = "", code = "" } = cause as { readonly message?: string; readonly code?: string };
   if (/CERT|UNABLE_TO_VERIFY|WRONG_VERSION_NUMBER/.test(code)) return message;
-  // Deno has no codes. The URL stands before this, and cannot contain it.
+  // Deno has no error codes, so match the message. It also contains the URL, but a URL cannot match this
+  // pattern.
   return /client error \(Connect\): ((invalid peer certificate|received corrupt message).*)/.exec(message)
     ?.[1];
 }
@@ -202,9 +217,10 @@ function tlsError(url: string, rejection: string, cause: unknown): WalraftError 
 
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  // Node says only "fetch failed" and keeps the reason in the cause.
+  // Node.js reports only "fetch failed" and puts the reason in `cause`.
   const { cause } = error;
   const { message } = cause instanceof Error && cause.message !== "" ? cause : error;
-  // Deno repeats the URL: "error sending request for url (…): client error (Connect): tcp connect error: …".
+  // Strip Deno's prefix, which repeats the URL: "error sending request for url (…): client error (Connect):
+  // ".
   return message.replace(/^error sending request for url \(.*?\): (client error \(\w+\): )?/, "");
 }

@@ -1,7 +1,10 @@
-/** Reads bodies without trusting their size or their sender to stay alive. */
+/** Reads response bodies with limits on their size and idle time. */
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
 
-/** The whole body as text. Throws `invalid_answer` beyond `bytesMax`, and whatever the connection throws. */
+/**
+ * Reads the whole body as text. Throws `invalid_answer` if it exceeds `bytesMax`. Connection errors pass
+ * through.
+ */
 export async function readBoundedText(response: Response, bytesMax: number): Promise<string> {
   if (response.body === null) return "";
   const decoder = new TextDecoder();
@@ -28,14 +31,14 @@ export async function readBoundedText(response: Response, bytesMax: number): Pro
 
 export interface DownloadOptions {
   readonly signal: AbortSignal | undefined;
-  /** The longest pause between two chunks. */
+  /** The maximum wait between two chunks. */
   readonly idleMs: number;
   readonly startTimer: (ms: number, callback: () => void) => () => void;
 }
 
 /**
- * The body of a response that is asked for at the first read. An abort signal, a cancel and too long a pause end the
- * request; every error the reader gets is a WalraftError.
+ * Streams a response body, sending the request on the first read. The request ends if the signal aborts, the
+ * stream is canceled or the idle timeout expires. The reader sees only WalraftErrors.
  */
 export function downloadStream(
   open: (signal: AbortSignal) => Promise<Response>,

@@ -1,4 +1,7 @@
-/** Makes one call succeed: chooses nodes, sends attempts, repeats what may be repeated, within a time and a count. */
+/**
+ * Runs a call: picks a node, sends the request and retries when that is safe, up to a timeout and an attempt
+ * limit.
+ */
 import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { KnownCluster } from "./known_cluster.ts";
@@ -11,17 +14,20 @@ import { isWalraftError, WalraftError } from "../walraft_error.ts";
 export interface CallRunnerOptions {
   readonly attemptsMax: number;
   readonly attemptTimeoutMs: number | undefined;
-  /** Ask the nodes who leads and who else there is. */
+  /** Whether to query the cluster for its leader and its other nodes. */
   readonly discover: boolean;
   readonly token: string | undefined;
   readonly answerBytesMax: number;
 }
 
-/** A cluster without a leader is not asked more often than this. */
+/** The minimum interval between discovery requests while no leader is known. */
 const DISCOVERY_PAUSE_MS = 1_000;
-/** A leader that handed over forwards what still comes to it: the detour ends after this time. */
+/**
+ * How often a known leader is rechecked. A former leader forwards requests, so the client would not otherwise
+ * notice a transfer.
+ */
 const DISCOVERY_REFRESH_MS = 30_000;
-/** One node has this long to say who leads; a healthy one takes milliseconds. */
+/** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */
 const DISCOVERY_MS_MAX = 2_000;
 
 const DISCOVERY: Call = {
@@ -33,16 +39,16 @@ const DISCOVERY: Call = {
   timeoutMs: DISCOVERY_MS_MAX,
 };
 
-/** What is known about a call while its attempts go on. */
+/** The state of a call across its attempts. */
 interface Progress {
   readonly call: Call;
-  /** The caller's, or one that never fires. */
+  /** The caller's signal, or one that never aborts. */
   readonly signal: AbortSignal;
   readonly startMs: number;
-  /** Nodes asked in this round. */
+  /** The nodes tried since the last backoff. */
   readonly tried: Set<string>;
   attempts: number;
-  /** An earlier attempt may have been executed. */
+  /** Whether an earlier attempt may have committed. */
   mayHaveCommitted: boolean;
 }
 
@@ -62,7 +68,7 @@ export class CallRunner {
     this.#probes = new Probes(runtime);
   }
 
-  /** The highest log index in any answer so far. */
+  /** The highest log index seen in any response. */
   get seenIndex(): number {
     return this.#seenIndex;
   }
@@ -71,14 +77,14 @@ export class CallRunner {
     if (index > this.#seenIndex) this.#seenIndex = index;
   }
 
-  /** @throws WalraftError only */
+  /** @throws WalraftError for every failure */
   async run(call: Call): Promise<Json> {
     const response = await this.#run(call, false) as Json;
     if (typeof response.index === "number") this.sawIndex(response.index);
     return response;
   }
 
-  /** Resolves with the head of the answer. @throws WalraftError only */
+  /** Resolves as soon as the response headers arrive. Throws only WalraftError. */
   async open(call: Call): Promise<Response> {
     return await this.#run(call, true) as Response;
   }
@@ -126,7 +132,7 @@ export class CallRunner {
     return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 
-  /** Whether another node names another leader than this one. */
+  /** Whether another node reports a leader other than `url`. */
   async #isReplaced(url: string, signal: AbortSignal): Promise<boolean> {
     for (const other of this.#topology.urls) {
       if (other === url || signal.aborted) continue;
@@ -137,7 +143,7 @@ export class CallRunner {
     return false;
   }
 
-  /** Takes note of the failure and waits for the next attempt, or throws the error the caller gets. */
+  /** Records a failure, then either waits until the next attempt is due or throws the final error. */
   async #afterFailure(url: string, error: WalraftError, progress: Progress): Promise<void> {
     const { call, signal } = progress;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
@@ -156,15 +162,15 @@ export class CallRunner {
     });
     if (!plan.again) throw finalError(error, progress, isOlder ? olderNode(url, error, call) : error.message);
     if (plan.pauseMs === 0) return;
-    // A new round: every node may be asked again.
+    // After the backoff, every node may be tried again.
     progress.tried.clear();
     await this.runtime.sleep(plan.pauseMs, signal);
   }
 
-  /** Returns whether the answer named a leader that was not known. */
+  /** Updates the topology from an error. Returns whether the error named a new leader. */
   #learnFrom(url: string, error: WalraftError): boolean {
     const { leader } = error.details;
-    // Status 0: the node did not answer at all.
+    // Status 0 means that the node did not respond.
     if (error.status === 0 || (isOfOneNode(error.code) && !isHealthy(error.code))) {
       this.#topology.onFailure(url, this.runtime.nowMs());
     } else {
@@ -179,7 +185,7 @@ export class CallRunner {
       .length;
   }
 
-  /** The best node not asked in this round; when all were, the best of all. */
+  /** Returns the best node not yet tried in this round, or the best node overall if all have been tried. */
   #nextNode({ call, tried }: Progress): string {
     const order = this.#topology.order(call.purpose, this.runtime.nowMs());
     return (order.find((url) => !tried.has(url)) ?? order[0]) as string;
@@ -189,7 +195,10 @@ export class CallRunner {
     return call.timeoutMs - (this.runtime.nowMs() - startMs);
   }
 
-  /** Asks the nodes who leads, when that is not known or not fresh. Only saves a detour: every node takes every call. */
+  /**
+   * Looks up the leader if it is unknown or due for a recheck. This only saves a hop, since any node accepts
+   * any call.
+   */
   async #maybeDiscover(progress: Progress): Promise<void> {
     const { signal } = progress;
     const nowMs = this.runtime.nowMs();
@@ -244,7 +253,7 @@ function olderNode(url: string, { details: { field } }: WalraftError, { method, 
   return `Cannot use ${what}: ${url} does not know it; upgrade that node, which has an older version of walraft`;
 }
 
-/** The last error, with what all attempts together mean: one of them may have been executed. */
+/** Returns the last error, adjusted if any earlier attempt may have committed. */
 function finalError(error: WalraftError, progress: Progress, message: string): WalraftError {
   const mayHaveCommitted = error.mayHaveCommitted || progress.mayHaveCommitted;
   const attempts = progress.attempts > 1 ? ` (after ${progress.attempts} attempts)` : "";

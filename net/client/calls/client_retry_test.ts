@@ -1,4 +1,4 @@
-/** How calls survive dead nodes, elections and answers of unknown fate: real requests, manual time. */
+/** Tests retries across dead nodes, elections and unknown outcomes, using real requests and a manual clock. */
 import assert from "node:assert/strict";
 import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
 import {
@@ -25,7 +25,7 @@ interface Scene extends AsyncDisposable {
   client(options?: ClientOptions, urls?: readonly string[]): Client;
 }
 
-/** Three nodes that all refuse until a test says otherwise. */
+/** Starts three nodes that reject every request until a test scripts them. */
 function scene(): Scene {
   const nodes = [new ScriptedNode(), new ScriptedNode(), new ScriptedNode()] as const;
   const runtime = new ManualRuntime();
@@ -298,7 +298,8 @@ Deno.test("a slow statement on a living node is waited for", async () => {
     const probed = a.next("/livez");
     s.runtime.advance(1_000);
     await probed;
-    // The probe waits another 1,000 ms when its answer has arrived; until then its own limit of 3,000 ms runs.
+    // Wait until the probe's response is processed, which replaces its 3,000 ms timeout with a 1,000 ms
+    // delay.
     while (!s.runtime.dueInMs.includes(1_000)) await new Promise((resolve) => setTimeout(resolve));
   }
   done.resolve(answer(READ));
@@ -319,7 +320,7 @@ Deno.test("calls share one probe, and a node that answers any of them is not lef
     calls.push(db.query("SELECT 1"));
     await arrived;
   }
-  // Too busy for the probe, and for more than one call in 3 s.
+  // The node is too busy to respond to the probe and completes only one call every 3 s.
   for (const [i, { resolve }] of ends.slice(0, 3).entries()) {
     const probed = a.next("/livez");
     s.runtime.advance(1_000);
@@ -376,7 +377,7 @@ Deno.test("a call without any answer ends with its time", async () => {
 Deno.test("an abort during a pause ends the retries", async () => {
   await using node = new ScriptedNode(() => failure("no_leader"));
   const controller = new AbortController();
-  // Real time here: the pause of a second must not be waited for.
+  // This test uses the real clock, to check that the abort interrupts the backoff.
   const client = new Client(node.url, { discover: false });
   let asked = 0;
   node.script = () => {
@@ -430,7 +431,7 @@ Deno.test("in a browser, a node that refuses the page is told from one that is n
   a.script = b.script = () => answer(READ);
   s.runtime.pageOrigin = "https://shop.example";
   const { fetch } = s.runtime;
-  // What browsers do: the page gets no answer that is not meant for it.
+  // Imitate a browser, which hides responses that fail the CORS check.
   s.runtime.fetch = async (url, init) => {
     const response = await fetch(url, init).catch(() => undefined);
     if (response !== undefined && (init.mode === "no-cors" || url.startsWith(b.url))) return response;

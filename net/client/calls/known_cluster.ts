@@ -2,7 +2,10 @@ import { WalraftError } from "../walraft_error.ts";
 
 const HEADER = "walraft-cluster";
 
-/** The cluster a client speaks to: that of its first answer. Without this, URLs of two clusters would mix their data. */
+/**
+ * Pins a client to the cluster that sent its first response, so that URLs from two clusters cannot mix their
+ * data.
+ */
 export class KnownCluster {
   #id: string | undefined;
 
@@ -10,12 +13,15 @@ export class KnownCluster {
     return this.#id !== undefined;
   }
 
-  /** Goes with every request: a node of another cluster refuses it. `?` asks for the id. */
+  /** The header sent with every request, which nodes of other clusters reject. `?` requests the cluster ID. */
   get header(): { readonly [HEADER]: string } {
     return { [HEADER]: this.#id ?? "?" };
   }
 
-  /** Of calls that were under way together before any was answered. Throws WalraftError. */
+  /**
+   * Throws a WalraftError if a response is from another cluster. This catches concurrent calls sent before
+   * the ID was known.
+   */
   check(url: string, response: Response): void {
     const id = response.headers.get(HEADER) ?? this.#id;
     this.#id ??= id;
@@ -25,7 +31,7 @@ export class KnownCluster {
   }
 }
 
-/** @param what the node belongs to */
+/** @param what a description of the cluster that the node belongs to */
 export function wrongCluster(url: string, what: string): WalraftError {
   return new WalraftError({
     code: "wrong_cluster",

@@ -1,36 +1,39 @@
-/** Notices that a node is dead which was asked something: its machine may be gone without a word. */
+/** Detects a node that died while a request was in flight, for example because its machine lost power. */
 import type { Runtime } from "./runtime.ts";
 
-/** Without an answer for this long, the node is asked whether it lives. SQL never blocks that answer. */
+/** A node is probed after this long without a response. Running SQL never delays the response to a probe. */
 const PROBE_AFTER_MS = 1_000;
-/** A healthy node answers in milliseconds; one whose machine is overloaded in a second or two. */
+/**
+ * The probe timeout. A healthy node responds within milliseconds, and an overloaded one within a second or
+ * two.
+ */
 const PROBE_MS_MAX = 3_000;
-/** Meanwhile other nodes are asked this often who leads. */
+/** How often other nodes are asked for the current leader during a probe. */
 const ASK_OTHERS_MS = 250;
 
 export interface ProbeOptions {
   readonly url: string;
-  /** Another node names another leader. Present when this one was asked because it led. */
+  /** Checks whether another node reports a different leader. Set only if the request was sent to the leader. */
   readonly isReplaced: ((signal: AbortSignal) => Promise<boolean>) | undefined;
   readonly onDead: () => void;
-  /** Of a call that is to wait: ask only after so long, and again. */
+  /** The delay before and between probes. Long polls set a longer one. */
   readonly patienceMs?: number | undefined;
 }
 
-/** One question whether a node lives, for all requests that wait for it. */
+/** One liveness check, shared by all requests that are waiting for the node. */
 interface Probe {
   readonly end: AbortController;
   readonly listeners: Set<(isAlive: boolean) => void>;
 }
 
 /**
- * While requests are out, asks `/livez` from time to time. A node counts as dead when it answers neither that nor anything else, and at
- * once when others have another leader by then. All requests of a client share a probe: a thousand probes would keep a busy node from
- * answering any.
+ * Polls `/livez` while requests are in flight. A node is considered dead if it responds to neither the probe
+ * nor any other request, or as soon as another node reports a new leader. A client's requests share one probe
+ * per node, because a thousand probes would keep a busy node from responding to any.
  */
 export class Probes {
   readonly #runtime: Runtime;
-  /** By URL, as both below. */
+  /** Both maps are keyed by node URL. */
   readonly #running = new Map<string, Probe>();
   readonly #respondedMs = new Map<string, number>();
 
@@ -38,13 +41,13 @@ export class Probes {
     this.#runtime = runtime;
   }
 
-  /** The node has answered some request. */
+  /** Records that the node responded to a request. */
   onResponse(url: string): void {
     this.#respondedMs.set(url, this.#runtime.nowMs());
     this.#end(url, true);
   }
 
-  /** Watches the node of one request. @returns ends it */
+  /** Watches the node that a request was sent to. Returns a function that stops watching. */
   watch({ url, isReplaced, onDead, patienceMs = PROBE_AFTER_MS }: ProbeOptions): () => void {
     const runtime = this.#runtime;
     const listener = (isAlive: boolean): void => {
@@ -102,7 +105,7 @@ export class Probes {
   }
 }
 
-/** Whether a node answers a request whose answer nobody wants to read: browsers let pages send those anywhere. */
+/** Whether a node responds to a no-cors request, which browsers allow to any origin. */
 export async function respondsBlindly(runtime: Runtime, url: string): Promise<boolean> {
   const end = new AbortController();
   const stopTimer = runtime.startTimer(PROBE_MS_MAX, () => end.abort());

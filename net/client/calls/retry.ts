@@ -1,30 +1,33 @@
-/** What may be repeated, how often and when. Pure: elapsed time and a random number come in. */
+/** The retry policy. It is pure: the caller supplies the elapsed time and a random number. */
 import type { ErrorDetails, Retry } from "../../../core/base/errors.ts";
 
-/** The longest a pause may be, without its jitter. An election takes about a second. */
+/** The maximum backoff before jitter. An election takes about a second. */
 const PAUSE_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 50;
 
 export interface FailedAttempt {
   readonly code: string;
   readonly retry: Retry;
-  /** The answer named another leader than the one known so far. */
+  /** Whether the response named a leader other than the known one. */
   readonly namedNewLeader: boolean;
   /** See `isOfOlderNode`. */
   readonly isOlder?: boolean;
 }
 
 export interface RetryState {
-  /** A read, a write with an idempotency key, or a call that may be made twice: safe when the fate is unknown. */
+  /**
+   * Whether a retry is safe after an unknown outcome, as for reads, writes with an idempotency key and
+   * idempotent calls.
+   */
   readonly repeatable: boolean;
-  /** Attempts made, the failed one among them. */
+  /** The number of attempts so far, including the failed one. */
   readonly attempts: number;
   readonly attemptsMax: number;
-  /** Nodes this call has not asked yet and that are not known to be down. */
+  /** The number of nodes that this call has not tried and that are not known to be down. */
   readonly freshNodes: number;
   readonly elapsedMs: number;
   readonly timeoutMs: number;
-  /** From 0 up to but not including 1. */
+  /** A random number in [0, 1). */
   readonly random: number;
 }
 
@@ -32,7 +35,7 @@ export type RetryPlan =
   | { readonly again: false; readonly reason: "not_safe" | "attempts" | "time" }
   | { readonly again: true; readonly pauseMs: number };
 
-/** Codes that speak of one node only: another one may serve the request at once. */
+/** Error codes that concern a single node, so another node can be tried immediately. */
 const OF_ONE_NODE: ReadonlySet<string> = new Set([
   "network_error",
   "tls_error",
@@ -47,12 +50,12 @@ const OF_ONE_NODE: ReadonlySet<string> = new Set([
   "data_damaged",
 ]);
 
-/** True when the code says that the node asked cannot serve, so that another one is to be asked first. */
+/** Whether the error concerns only the node that was tried. */
 export function isOfOneNode(code: string): boolean {
   return OF_ONE_NODE.has(code);
 }
 
-/** True for a node that only cannot serve this one request: others may go there at once. */
+/** Whether the node is healthy despite the error, so that other requests can still use it. */
 export function isHealthy(code: string): boolean {
   return code === "not_leader" || code === "view_expired";
 }
@@ -82,13 +85,16 @@ export function lacksListRange({ message, details: { unrecognized } }: NodeFailu
   return /"(?:prefix|after|limit)" is not known/.test(message);
 }
 
-/** Half of the pause is fixed, half is random, so that clients that failed together do not come back together. */
+/** Returns the backoff. Half of it is random, so that clients that failed together do not retry together. */
 function pauseMs(attempts: number, random: number): number {
   const whole = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(attempts - 1, 10));
   return Math.round(whole / 2 + whole / 2 * random);
 }
 
-/** What a node answers again: its history only gets shorter, and people change certificates and origins. */
+/**
+ * Errors that a retry on the same node cannot fix: history only shrinks, and certificates and origins need an
+ * operator.
+ */
 const IS_LASTING: ReadonlySet<string> = new Set(["view_expired", "tls_error", "origin_refused"]);
 
 export function planRetry(failed: FailedAttempt, state: RetryState): RetryPlan {

@@ -1,26 +1,32 @@
 /**
- * How every request of the client leaves and every answer comes in. It may be any function: one that serves a node in
- * the same process needs no socket.
+ * The function that sends the client's HTTP requests. It need not use the network; for example, it can call a
+ * node in the same process.
  */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** What the client needs from the platform: only web standards, found in Deno, Node and browsers alike. */
+/** The platform features that the client uses. All are web standards available in Deno, Node.js and browsers. */
 export interface Runtime {
   readonly fetch: Fetch;
-  /** In a browser: that of the page. Browsers hide why a request failed, and whether its answer was kept from the page. */
+  /**
+   * The page's origin when running in a browser. Browsers hide why a request failed, so the client then
+   * checks for CORS rejections.
+   */
   readonly pageOrigin?: string | undefined;
-  /** Monotonic milliseconds. */
+  /** Returns monotonic time in milliseconds. */
   nowMs(): number;
-  /** Calls back once; the answer stops it. Never keeps a program alive longer than the call that uses it. */
+  /**
+   * Starts a one-shot timer and returns a function that cancels it. Timers never outlive their call, so they
+   * do not block exit.
+   */
   startTimer(ms: number, callback: () => void): () => void;
-  /** Ends early, without an error, when the signal aborts. */
+  /** Waits for `ms`. Resolves early, without an error, if the signal aborts. */
   sleep(ms: number, signal: AbortSignal): Promise<void>;
   random(): number;
-  /** A key no other call of any client has. */
+  /** Returns a globally unique key. */
   newIdempotencyKey(): string;
 }
 
-/** `randomUUID` is missing in browsers on pages served over plain HTTP. */
+/** Returns a random key. Browsers lack `randomUUID` on pages served over plain HTTP. */
 function newKey(): string {
   if (typeof crypto.randomUUID === "function") return crypto.randomUUID();
   const bytes = crypto.getRandomValues(new Uint8Array(16));
@@ -33,7 +39,7 @@ export function webRuntime(fetch: Fetch = globalThis.fetch): Runtime {
     return () => clearTimeout(timer);
   };
   return {
-    // Browsers refuse a fetch whose `this` is not the window.
+    // Browsers throw if `fetch` is called as a method of another object.
     fetch: (url, init) => fetch(url, init),
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,
     nowMs: () => performance.now(),

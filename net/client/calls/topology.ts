@@ -1,23 +1,23 @@
-/** Which nodes there are, who leads, and which node to ask next. Pure: the time comes in as a number. */
+/** Tracks the known nodes and the leader, and decides which node to try next. The caller supplies the time. */
 import { invalidArgument } from "../walraft_error.ts";
 
-/** A cluster has 3 to 9 members; more addresses than this in one answer are not believed. */
+/** Addresses beyond this many are ignored. A typical cluster has 3 to 9 nodes. */
 const NODES_MAX = 64;
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
 
 interface Node {
   readonly url: string;
-  /** Given to `connect`: never forgotten, whatever a node says about the members. */
+  /** Whether the URL was passed to `connect`. Seed nodes are never forgotten. */
   readonly seed: boolean;
   failures: number;
-  /** Not asked before this time unless no other node is left. */
+  /** Until this time, the node is tried only as a last resort. */
   retryAtMs: number;
 }
 
 /**
- * `HOST:PORT` or a URL as an absolute URL without a slash at the end. `schemeOf` is the URL that named it: an address
- * without a scheme gets the same one.
+ * Normalizes `HOST:PORT` or a URL to an absolute URL without a trailing slash. An address without a scheme
+ * inherits that of `schemeOf`.
  */
 export function toNodeUrl(address: string, schemeOf = "http://"): string {
   const scheme = schemeOf.startsWith("https:") ? "https://" : "http://";
@@ -43,7 +43,10 @@ export function toNodeUrl(address: string, schemeOf = "http://"): string {
   return url.origin + url.pathname.replace(/\/+$/, "");
 }
 
-/** A hint of a node as URL; undefined when it is unusable or would send the token over plain HTTP. */
+/**
+ * Converts an address reported by a node to a URL. Returns undefined if it is invalid or would downgrade from
+ * HTTPS and expose the token.
+ */
 function toHintedUrl(address: string, from: string): string | undefined {
   try {
     const url = toNodeUrl(address, from);
@@ -58,12 +61,12 @@ export class Topology {
   #leader: string | undefined;
   #rotation = 0;
 
-  /** `urls` as `toNodeUrl` gives them, at least one. */
+  /** @param urls one or more URLs, normalized by `toNodeUrl` */
   constructor(urls: readonly string[]) {
     this.#nodes = [...new Set(urls)].slice(0, NODES_MAX).map((url) => newNode(url, true));
   }
 
-  /** Who leads as far as known. */
+  /** The URL of the last known leader. */
   get leader(): string | undefined {
     return this.#leader;
   }
@@ -73,8 +76,8 @@ export class Topology {
   }
 
   /**
-   * All nodes, the best first. `leader`: the leader, then the others in their order. `any`: each call starts at the
-   * next node, so that reads spread. Nodes that failed lately come last, the one whose pause ends first leading.
+   * Returns all nodes in order of preference. `leader` puts the leader first. `any` rotates the first node on
+   * each call to spread reads. Nodes that failed recently come last, ordered by when their backoff ends.
    */
   order(purpose: "leader" | "any", nowMs: number): string[] {
     const start = purpose === "any" ? this.#rotation++ % this.#nodes.length : 0;
@@ -88,12 +91,12 @@ export class Topology {
       .map(({ node }) => node.url);
   }
 
-  /** True when the node failed lately and its pause is not over. */
+  /** Whether the node is in backoff after a recent failure. */
   isPaused(url: string, nowMs: number): boolean {
     return this.#nodes.some((node) => node.url === url && node.retryAtMs > nowMs);
   }
 
-  /** The node answered, with whatever answer. */
+  /** Clears a node's backoff because it responded, even if with an error. */
   onResponse(url: string): void {
     for (const node of this.#nodes) {
       if (node.url !== url) continue;
@@ -102,7 +105,10 @@ export class Topology {
     }
   }
 
-  /** The node did not answer, or said that it is of no use now. It pauses, longer with each failure in a row. */
+  /**
+   * Backs off from a node that did not respond or is unavailable. The backoff grows with each consecutive
+   * failure.
+   */
   onFailure(url: string, nowMs: number): void {
     if (this.#leader === url) this.#leader = undefined;
     for (const node of this.#nodes) {
@@ -112,7 +118,7 @@ export class Topology {
     }
   }
 
-  /** The node `from` says that it does not lead, or that `address` does. Returns whether that is news. */
+  /** Records that `from` is not the leader, or that `address` is. Returns whether this names a new leader. */
   onLeaderHint(from: string, address: string | undefined): boolean {
     const url = address === undefined ? undefined : toHintedUrl(address, from);
     if (url === undefined || url === from) {
@@ -128,7 +134,7 @@ export class Topology {
     return isNews;
   }
 
-  /** The answer of `/v1/cluster` of the node `from`: members replace what was learned before, seeds stay. */
+  /** Replaces the discovered nodes with those in a `/v1/cluster` response from `from`. Seed nodes are kept. */
   onMembers(from: string, addresses: readonly string[], leaderAddress: string | undefined): void {
     const known = new Map(this.#nodes.map((node) => [node.url, node]));
     const next = this.#nodes.filter((node) => node.seed);

@@ -1,33 +1,39 @@
 import type { Json } from "../calls/attempt.ts";
 
-/** A statement or a transaction that runs or waits. */
+/** A statement or transaction that is running or waiting. */
 export interface ActivityEntry {
-  /** For `Database.cancel()`. */
+  /** The ID to pass to `Database.cancel()`. */
   readonly id: string;
   readonly kind: "query" | "write" | "transaction";
-  /** `idle`: a transaction that has the writer and waits for its client. */
+  /** `idle` means that a transaction holds the write lock and is waiting for its client. */
   readonly state: "running" | "idle" | "waits_for_executor" | "waits_for_writer" | "waits_for_majority";
-  /** The id of what has the writer that it waits for. */
+  /** The ID of the entry that holds the write lock that this one is waiting for. */
   readonly waitsFor: string | undefined;
-  /** Of the client's token; undefined for the first admin, and where nobody needs one. */
+  /** The ID of the client's token. Undefined for the initial admin token and when authentication is off. */
   readonly tokenId: string | undefined;
-  /** Since it came. */
+  /** Milliseconds since the request arrived. */
   readonly ms: number;
-  /** In its state. */
+  /** Milliseconds spent in the current state. */
   readonly stateMs: number;
-  /** Its beginning, with `?` for each value; of an idle transaction, the last statement. */
+  /**
+   * The start of the statement, with values replaced by `?`. For an idle transaction, this is its last
+   * statement.
+   */
   readonly sql: string;
 }
 
 export interface Activity {
   readonly entries: readonly ActivityEntry[];
-  /** Members that did not answer in time. */
+  /** The IDs of nodes that did not respond in time. */
   readonly silentMembers: readonly number[];
 }
 
 /**
- * - `stopping`: it ends within milliseconds, unless it is done before.
- * - `logged`: too late, it goes on.
+ * The result of `Database.cancel()`.
+ *
+ * - `cancelled`: the work was canceled.
+ * - `stopping`: the work will stop within milliseconds, unless it finishes first.
+ * - `logged`: the write is already in the Raft log and can no longer be canceled.
  */
 export type CancelOutcome = "cancelled" | "stopping" | "logged";
 

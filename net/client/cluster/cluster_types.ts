@@ -1,4 +1,4 @@
-/** Answers about databases and the cluster. */
+/** Types and parsers for responses about databases and the cluster. */
 
 export interface DatabaseInfo {
   readonly name: string;
@@ -6,52 +6,55 @@ export interface DatabaseInfo {
   readonly pageSize: number;
   readonly pages: number;
   readonly bytes: number;
-  /** Log index of the newest change that can be read. */
+  /** The log index of the latest readable change. */
   readonly index: number;
-  /** Last index appended for it, committed or not. */
+  /** The last log index appended for this database, whether committed or not. */
   readonly tip: number;
-  /** Everything up to here is in the `.db` file of the answering node. */
+  /** The log index up to which the responding node has checkpointed changes into its `.db` file. */
   readonly checkpointIndex: number;
-  /** Log index at which it came as a whole, by an upload or a restore. Missing when it began empty. */
+  /** The log index at which the database was uploaded or restored. Absent if it was created empty. */
   readonly uploadedIndex?: number | undefined;
-  /** True if a rollback kept this database: its timers are paused, and patterns skip it. */
+  /** True if the database was kept by a rollback. Its timers are paused, and patterns skip it. */
   readonly undone?: true | undefined;
-  /** The oldest moment that the answering node can show with `asOf` now, where it says so. */
+  /** The oldest log index that the responding node can read with `asOf`, if it reports one. */
   readonly historyIndex?: number | undefined;
   readonly historyTime?: Date | undefined;
 }
 
 export interface MemberInfo {
   readonly id: number;
-  /** A learner is on its way to a vote; stand-bys and spares stay what they are. */
+  /** A learner becomes a voter once it has caught up. Standbys and spares keep their role. */
   readonly role: "leader" | "voter" | "learner" | "stand_by" | "spare";
   readonly httpAddress: string;
   readonly raftAddress: string;
-  /** Last index known to be durable there; undefined when the answering node does not know. */
+  /** The last log index known to be durable on this node. Undefined if the responding node does not know. */
   readonly matchIndex: number | undefined;
-  /** Entries behind the tip of the leader. */
+  /** The number of log entries by which this node trails the leader. */
   readonly lag: number | undefined;
   readonly lastContactMs: number | undefined;
-  /** The lower, the sooner it leads. A bigint above 2^53 - 1. */
+  /** Nodes with a lower weight are preferred as leader. Values above 2^53 - 1 are bigints. */
   readonly weight: number | bigint;
   readonly failureDomain: number | bigint;
-  /** Why it takes no part, where that is known: its secret or certificate is refused, or a majority contradicts its log. */
+  /**
+   * Why the node is not participating, if known: its secret or certificate was rejected (`other_secret`), its
+   * log conflicts with the majority's (`other_log`), or its version is too old (`too_old`).
+   */
   readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
 
-/** A statement that no member runs for now, because it has ended processes that run SQL. */
+/** A statement that is quarantined on all nodes because it crashed executors. */
 export interface RefusedStatement {
   readonly database: string;
-  /** Its beginning, with `?` for each value. */
+  /** The start of the statement, with values replaced by `?`. */
   readonly sql: string;
   readonly endedExecutors: number;
-  /** Time until it may be tried again. */
+  /** Milliseconds until the statement may run again. */
   readonly againInMs: number;
 }
 
 export interface ClusterInfo {
   readonly clusterId: string;
-  /** The node that answered. */
+  /** The ID of the responding node. */
   readonly nodeId: number;
   readonly role: "leader" | "follower" | "candidate" | "learner" | "stand_by" | "spare";
   readonly term: number;
@@ -59,68 +62,74 @@ export interface ClusterInfo {
   readonly leaderHttpAddress: string | undefined;
   readonly tip: number;
   readonly commitIndex: number;
-  /** A change of members is under way. */
+  /** Whether a membership change is in progress. */
   readonly changing: boolean;
-  /** The answering node refuses writes, because its disk has no room. */
+  /** Whether the responding node is rejecting writes because its disk is full. */
   readonly diskFull: boolean;
-  /** How old the data of the answering node may be; undefined when it does not know. */
+  /** An upper bound on the staleness of the responding node's data. Undefined if unknown. */
   readonly ageMs: number | undefined;
-  /** So long the answering node keeps the past; 0: only what it happens to have. */
+  /**
+   * How long the responding node retains history. With 0, it has only the history that has not been compacted
+   * yet.
+   */
   readonly retainMs?: number | undefined;
-  /** Of the databases that the client may read. Missing where the node is older. */
+  /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
   readonly refusedStatements?: readonly RefusedStatement[];
-  /** Missing where the nodes have none, and for tokens of single databases. */
+  /** Absent if the cluster has no archive or the token is limited to specific databases. */
   readonly archive?: ArchiveInfo;
   readonly members: readonly MemberInfo[];
 }
 
 export interface ArchiveInfo {
   readonly url: string;
-  /** The archive has every change that is older. */
+  /** The archive's lag. Every change older than this has been archived. */
   readonly behindMs: number;
-  /** Databases that are being written, or wait for that. */
+  /** The number of databases that are being archived or waiting to be. */
   readonly waitingDatabases: number;
-  /** As in `--archive-every`. */
+  /** The interval configured with `--archive-every`. */
   readonly everyMs: number;
-  /** How often a busy database is written: longer where `--archive-requests`, or the store, allows no more. */
+  /**
+   * The actual interval for a busy database. It exceeds `everyMs` if `--archive-requests` or the store limits
+   * the request rate.
+   */
   readonly intervalMs: number;
-  /** When the last check began that restored all it was to restore. */
+  /** The start time of the last successful verification. */
   readonly provenAt: Date | undefined;
-  /** Why changes are not archived. */
+  /** Why changes are not being archived. */
   readonly problem: string | undefined;
-  /** What the last check found wrong. */
+  /** The failure found by the last verification. */
   readonly flaw: string | undefined;
 }
 
-/** What is left out stays as it is. */
+/** Changes to a node's settings. Omitted fields are unchanged. */
 export interface MemberChange {
-  /** A voter gets its vote when it has caught up. */
+  /** A new voter starts voting once it has caught up. */
   readonly role?: "voter" | "stand_by" | "spare";
   readonly weight?: number | bigint;
   readonly failureDomain?: number | bigint;
 }
 
 export interface NewMember extends MemberChange {
-  /** HOST:PORT peers reach it at. */
+  /** The HOST:PORT at which other nodes reach this node. */
   readonly raftAddress: string;
-  /** HOST:PORT clients reach it at. */
+  /** The HOST:PORT at which clients reach this node. */
   readonly httpAddress: string;
 }
 
-/** What a database may take. 0: no limit. Null: what is set for all databases. */
+/** A database's resource limits. 0 means unlimited, and null means that the default for all databases applies. */
 export interface Quota {
   readonly sizeBytes: number | null;
-  /** A statement, a batch and a transaction count as one write each. */
+  /** Each statement, batch or transaction counts as one write. */
   readonly writesPerSecond: number | null;
-  /** Queries at once, as a share of those that each node runs. */
+  /** The limit on concurrent queries, as a percentage of each node's capacity. */
   readonly executorPercent: number | null;
 }
 
-/** Limits that are left out stay as they are. */
+/** Changes to a quota. Omitted limits are unchanged. */
 export type QuotaChange = { readonly [Name in keyof Quota]?: Quota[Name] | undefined };
 
 export interface DatabaseQuota extends Quota {
-  /** `*`: all that have no quota of their own. */
+  /** The database name, or `*` for all databases that have no quota of their own. */
   readonly database: string;
 }
 
@@ -143,7 +152,7 @@ function asOneOf<T extends string | undefined>(value: unknown, allowed: readonly
   return allowed.find((name) => name === value) ?? otherwise;
 }
 
-/** Reads a description from JSON. Fields a newer node adds are ignored, missing ones are 0. */
+/** Parses a database description. Unknown fields are ignored, and missing numbers default to 0. */
 export function toDatabaseInfo(value: unknown): DatabaseInfo {
   const json = asObject(value);
   return {
@@ -240,7 +249,7 @@ export function toQuotas(value: unknown): DatabaseQuota[] {
   }));
 }
 
-/** The fields of a request; large numbers go as their digits. */
+/** Builds the request body. Bigints are sent as decimal strings. */
 export function toMemberChangeBody({ role, weight, failureDomain }: MemberChange): object {
   const digits = (value: number | bigint): number | string =>
     typeof value === "bigint" ? String(value) : value;

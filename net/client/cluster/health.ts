@@ -1,34 +1,40 @@
-/** What is wrong with a cluster, one line each, with what to do: for `walraft status`, the console and other programs. */
+/**
+ * Diagnoses cluster problems and suggests a fix for each. Used by `walraft status`, the console and
+ * `Client.health()`.
+ */
 import type { ClusterInfo, MemberInfo } from "./cluster_types.ts";
 
 export interface Trouble {
-  /** Undefined: it is about the whole cluster. */
+  /** The affected node, or undefined if the problem affects the whole cluster. */
   readonly memberId: number | undefined;
-  /** What is wrong, with whom, and the next step. */
+  /** One line that describes the problem and how to fix it. */
   readonly text: string;
 }
 
 export interface Health {
-  /** As the member sees it that knows most. */
+  /** The cluster state according to the most up-to-date node. */
   readonly cluster: ClusterInfo;
-  /** Empty: all is well. */
+  /** The problems found. Empty if the cluster is healthy. */
   readonly trouble: readonly Trouble[];
 }
 
-/** A member that is well answers in milliseconds. */
+/** The timeout for querying one node. A healthy node responds within milliseconds. */
 export const ASK_MS_MAX = 3_000;
 
-/** Heartbeats come many times a second, also from a leader that is busy. */
+/**
+ * A node counts as unreachable after this long without contact. Even a busy leader sends many heartbeats per
+ * second.
+ */
 const UNRESPONSIVE_MS = 3_000;
-/** Then a node calls itself not ready, too. */
+/** A node counts as lagging if its data is older than this. Its own readiness check uses the same threshold. */
 const AGE_MS_MAX = 5_000;
-/** What may be under way to a healthy member when much is written. */
+/** The number of entries that may be in flight to a healthy node under heavy write load. */
 const LAG_MAX = 1_000;
 
-/** What each member says of the cluster and itself, or why it could not be asked, by its id. */
+/** Maps each node's ID to its view of the cluster, or to the error message if the request failed. */
 export type MemberResponses = ReadonlyMap<number, ClusterInfo | string>;
 
-/** Asks every member, since each knows its own disk and data best. */
+/** Queries every node, since each has the best information about its own disk and data. */
 export async function askMembers(
   { members }: ClusterInfo,
   ask: (httpAddress: string) => Promise<ClusterInfo>,
@@ -43,7 +49,7 @@ export async function askMembers(
   );
 }
 
-/** The answer of whoever knows most: a member that is cut off knows no leader, or an earlier one. */
+/** Returns the most up-to-date view. A partitioned node reports no leader or an outdated one. */
 export function newestView(first: ClusterInfo, responses: MemberResponses): ClusterInfo {
   const views = [...responses.values()].filter((response) => typeof response !== "string");
   const own = views.find(({ nodeId }) => nodeId === first.nodeId) ?? first;
@@ -52,8 +58,8 @@ export function newestView(first: ClusterInfo, responses: MemberResponses): Clus
 }
 
 /**
- * @param cluster as `newestView` gives it
- * @param url for commands that people copy
+ * @param cluster the result of `newestView`
+ * @param url the URL to use in suggested commands
  */
 export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, url: string): Trouble[] {
   const ofMembers = cluster.members.flatMap((member) => {
@@ -72,7 +78,7 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
   return [...ofMembers, ...rejected, ...archiveTrouble(cluster, responses)];
 }
 
-/** A leader without an archive says nothing of one. */
+/** Searches all views, because a leader that has no archive configured does not report one. */
 function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Trouble[] {
   const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");
   const { problem, flaw } = views.find(({ archive }) => archive !== undefined)?.archive ?? {};
@@ -82,7 +88,10 @@ function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Troub
   ].map((text) => ({ memberId: undefined, text }));
 }
 
-/** The cause, not what follows from it: a member with another secret is silent as well. */
+/**
+ * Returns a node's root problem rather than its symptoms. For example, a node with the wrong secret is also
+ * unreachable.
+ */
 function troubleOf(
   { id, role, trouble, lag, lastContactMs }: MemberInfo,
   response: ClusterInfo | string | undefined,
@@ -113,7 +122,7 @@ function troubleOf(
   if (ageMs > AGE_MS_MAX || (lag ?? 0) > LAG_MAX) {
     return "lags behind: it catches up by itself, unless its disk or its network is too slow for what is written";
   }
-  // Without a leader its silence is part of a greater trouble, which the nodes explain.
+  // Without a leader, an unreachable node is part of a larger problem that is reported separately.
   if (typeof response === "string" && hasLeader) {
     return `cannot be asked from here: see whether it runs, and whether its HTTP address can be reached (${response})`;
   }

@@ -1,4 +1,7 @@
-/** A fork and a wrong secret are in `core/group/health/fork_judge_test.ts` and `tests/cluster/members_test.ts`. */
+/**
+ * Forked logs and wrong secrets are tested in `core/group/health/fork_judge_test.ts` and
+ * `tests/cluster/members_test.ts`.
+ */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { ArchivingCluster, failStore, TABLE } from "../../../tests/support/archiving_cluster.ts";
 import { fetchOf, statusOf, troubleOf } from "../../../tests/support/cluster_trouble.ts";
@@ -32,7 +35,7 @@ Deno.test("status names silent members, and the lost majority", async () => {
   deepStrictEqual(await troubleOf(cluster, 2), []);
   cluster.crash(3);
   await cluster.advance(500);
-  // It may be the way to it: its leader has heard it a moment ago.
+  // The leader had contact with the node recently, so the problem may be the client's network path.
   match(
     (await troubleOf(cluster, 2, [3])).join(),
     /member 3 .* cannot be asked from here: see whether it runs/,
@@ -86,7 +89,7 @@ Deno.test("status names a full disk", async () => {
 
 Deno.test("status names a member that lags behind, whoever is asked", async () => {
   const cluster = await NodeCluster.start(3);
-  // Heartbeats arrive, entries do not.
+  // Deliver heartbeats but drop log entries.
   cluster.network.link(1, 3).drop = ({ kind }) => kind === "append";
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   await cluster.advance(7_000);

@@ -1,35 +1,35 @@
 import type { Json } from "../calls/attempt.ts";
 
-/** What a token allows in a database. `write` includes `read` and `call`, and `schema` includes `write`. */
+/** A token's permission for a database. `write` includes `read` and `call`, and `schema` includes `write`. */
 export interface Grant {
-  /** A name, or a pattern in which `*` stands for any text. */
+  /** A database name, or a pattern in which `*` matches any text. */
   readonly database: string;
-  /** `schema` also creates, drops and replaces the database. `call` runs procedures, and does nothing else. */
+  /** `schema` also allows creating, dropping and replacing the database. `call` allows only running procedures. */
   readonly right: "call" | "read" | "write" | "schema";
-  /** With `call`: the modules whose procedures it may run. Left out: all of those that were deployed. */
+  /** The modules that a `call` grant covers. Defaults to all deployed modules. */
   readonly modules?: readonly string[] | undefined;
 }
 
 export interface NewToken {
-  /** Default `client`, which needs grants. `monitor` sees the state of the cluster and no data. */
+  /** The default role, `client`, requires grants. A `monitor` can see the cluster's status but no data. */
   readonly role?: "client" | "monitor" | "admin";
   readonly grants?: readonly Grant[];
-  /** Default: it stays valid until it is revoked. */
+  /** The token's lifetime in milliseconds. By default, it is valid until revoked. */
   readonly lifetimeMs?: number | undefined;
-  /** For people: who has it. */
+  /** A free-form note, such as the token's owner. */
   readonly note?: string;
 }
 
-/** The token of this client. */
+/** Describes this client's token. */
 export interface Me {
-  /** False: whoever reaches the nodes may do everything. */
+  /** False if authentication is off, in which case any client that can reach a node has full access. */
   readonly needsToken: boolean;
-  /** Undefined for the first admin, and for signed tokens, which no node keeps. */
+  /** Undefined for the initial admin token and for signed tokens, which nodes do not store. */
   readonly tokenId: string | undefined;
   readonly role: "client" | "monitor" | "admin";
-  /** Of a client: what it may do in which databases. The other roles have none. */
+  /** The token's database permissions. Empty unless the role is `client`. */
   readonly grants: readonly Grant[];
-  /** Undefined: it stays valid. */
+  /** Undefined if the token never expires. */
   readonly expires: Date | undefined;
 }
 
@@ -39,7 +39,7 @@ export interface TokenInfo {
   readonly grants: readonly Grant[];
   readonly note: string;
   readonly created: Date;
-  /** Undefined: it stays valid until it is revoked. */
+  /** Undefined if the token is valid until revoked. */
   readonly expires: Date | undefined;
 }
 

@@ -1,34 +1,37 @@
 import type { Json } from "../calls/attempt.ts";
 
-/** What clients asked of one member, in steps, the oldest first. Null: nothing came, or the member was not awake. */
+/**
+ * Time series of the calls that one node served, oldest first. An entry is null if there were no calls or the
+ * node was not running.
+ */
 export interface CallSeries {
-  /** Calls a second that succeeded. */
+  /** Successful calls per second. */
   readonly rates: readonly (number | null)[];
   readonly medianMs: readonly (number | null)[];
-  /** 1 call of 100 took longer. */
+  /** The 99th percentile latency. */
   readonly p99Ms: readonly (number | null)[];
 }
 
 export interface MemberTraffic {
   readonly id: number;
-  /** End of the newest step. */
+  /** The end of the most recent interval. */
   readonly until: Date;
   readonly reads: CallSeries;
-  /** A statement, a batch and the commit of a transaction count as one each. */
+  /** Each statement, batch or transaction commit counts as one write. */
   readonly writes: CallSeries;
-  /** Of its log and all databases. */
+  /** The total size of the node's Raft log and databases. */
   readonly dataBytes: number;
-  /** Room on its disk, where the system tells. */
+  /** Free disk space, if the operating system reports it. */
   readonly freeBytes: number | undefined;
-  /** Of its main process, without the processes that run SQL. */
+  /** The memory used by the main process, excluding executors. */
   readonly memoryBytes: number | undefined;
-  /** How old its data may be; undefined when it does not know. */
+  /** An upper bound on the staleness of the node's data. Undefined if unknown. */
   readonly ageMs: number | undefined;
 }
 
 export interface DatabaseTraffic {
   readonly name: string;
-  /** Calls a second over the last minute, on all members together. */
+  /** Reads per second over the last minute, summed over all nodes. */
   readonly reads: number;
   readonly writes: number;
 }
@@ -37,9 +40,9 @@ export interface Traffic {
   readonly stepMs: number;
   /** Empty for tokens with the role `client`. */
   readonly members: readonly MemberTraffic[];
-  /** The busiest first; unused ones are missing. */
+  /** Databases with recent traffic, busiest first. */
   readonly databases: readonly DatabaseTraffic[];
-  /** Members that did not answer in time, or have an older version. */
+  /** The IDs of nodes that did not respond in time or are too old to report traffic. */
   readonly silentMembers: readonly number[];
 }
 

@@ -1,10 +1,13 @@
 import { toInputText } from "../module_calls.ts";
 import { unpack } from "../../common/packed_json.ts";
 
-/** A statement with its only value: `execute` or `query` of a database, or `run` of a transaction. */
+/**
+ * Runs a statement that has one parameter. It wraps a database's `execute` or `query`, or a transaction's
+ * `run`.
+ */
 export type RunCall = (sql: string, values: [string]) => Promise<{ readonly rows: readonly object[] }>;
 
-/** Calls a procedure that every database has, such as `jobs.add`. @returns its result */
+/** Calls a built-in procedure, such as `jobs.add`, and returns its result. */
 export async function callBuiltIn<Result = unknown>(
   run: RunCall,
   procedure: string,
@@ -20,7 +23,7 @@ export function callStatement(procedure: string, input: object): { sql: string; 
   return { sql: `CALL ${procedure}(?)`, params: [toInputText(procedure, input, "")] };
 }
 
-/** @param result of the row that a CALL has */
+/** Decodes the `result` column of the row that a CALL returns. */
 export function readResult(result: string): unknown {
   return unpack(JSON.parse(result));
 }

@@ -3,20 +3,30 @@ import type { Database } from "../database.ts";
 import { callBuiltIn } from "./built_in_call.ts";
 import { toCacheInput } from "./call_inputs.ts";
 
-/** Values that programs share for a while. All databases of the cluster have one each. */
+/** A key-value cache shared by a database's clients. Each database has its own. */
 export interface Cache {
-  /** The value, or undefined when it is not there or no longer valid. Any node answers; what this client has set, it sees. */
+  /**
+   * Returns the value, or undefined if it is missing or expired. Any node may serve the read, but a client
+   * always sees its own writes.
+   */
   get<Value = unknown>(key: string): Promise<Value | undefined>;
   set(key: string, value: unknown, options?: { readonly ttlMs?: number }): Promise<void>;
-  /** @param keys a key, the beginning of keys as in `user:*`, or `*` @returns how many there were */
+  /**
+   * Deletes entries and returns how many were deleted.
+   *
+   * @param keys a key, a prefix pattern such as `user:*`, or `*`
+   */
   delete(keys: string): Promise<number>;
 }
 
-/** What was used is written down so seldom, with one call for all keys, because a write costs more than hundreds of reads. */
+/**
+ * The interval for reporting which keys were read. They are sent in one batch because a write costs more than
+ * hundreds of reads.
+ */
 const REPORTED_EVERY_MS = 60_000;
 const KEYS_MAX = 1_000;
 
-/** `db.cache` */
+/** Implements `db.cache`. */
 export function cacheOf(db: Pick<Database, "execute" | "query">, runtime: Runtime): Cache {
   const write = <Result>(procedure: string, input: object): Promise<Result> =>
     callBuiltIn<Result>((sql, values) => db.execute(sql, values), procedure, input);
@@ -28,7 +38,7 @@ export function cacheOf(db: Pick<Database, "execute" | "query">, runtime: Runtim
     reportedMs = runtime.nowMs();
     const keys = [...used];
     used = new Set();
-    // A client that may only read has no say in what stays.
+    // This fails for read-only clients, whose reads then do not affect eviction.
     write("cache.touch", { keys }).catch(() => {});
   };
   return {

@@ -1,9 +1,12 @@
-/** The inputs of `jobs.add` and `cache.set`, for the client and for procedures. */
+/** Builds the inputs of `jobs.add` and `cache.set`, for both the client and procedures. */
 import type { JobOptions } from "../procedures/procedure_types.ts";
 import { rejectUnknown } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
-/** Programs share these options among calls, and ignoring them does not change what is stored. */
+/**
+ * Options that are accepted but ignored. Programs often pass them to every call, and they do not affect what
+ * is stored.
+ */
 const SHARED = ["signal", "timeoutMs"];
 
 /** @throws WalraftError invalid_argument */

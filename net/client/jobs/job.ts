@@ -1,7 +1,7 @@
 import type { Transaction } from "../transactions/transaction.ts";
 import { rejectUnknown } from "../values/option_checks.ts";
 
-/** A job as `jobs.take` gives it. */
+/** A job as returned by `jobs.take`. */
 export interface TakenJob {
   readonly id: number;
   readonly lease: number;
@@ -10,34 +10,37 @@ export interface TakenJob {
   readonly attempt: number;
 }
 
-/** What workers ask of a database. A call that was answered, but not heard, may be repeated: it does the same once. */
+/** The database calls that workers make. They are idempotent, so they can be retried after a lost response. */
 export interface JobCalls {
   call(procedure: string, input: object, timeoutMs?: number): Promise<unknown>;
-  /** @param done is removed before, in the same transaction */
+  /** @param done a job to remove first, in the same transaction */
   take(input: object, timeoutMs: number, done?: HeldJob): Promise<TakenJob[]>;
-  /** Removes the job after `work`, in one transaction with it. */
+  /** Runs `work` and removes the job in one transaction. */
   doneWith(work: (tx: Transaction) => Promise<unknown>, job: HeldJob): Promise<void>;
 }
 
-/** How calls name a job. */
+/** Identifies a job and the lease held on it. */
 export interface HeldJob {
   readonly id: number;
   readonly lease: number;
 }
 
-/** A job that this program has taken. It has it until one of its calls has succeeded, or its lease is lost. */
+/**
+ * A job that this worker has taken. The worker holds it until `done`, `fail` or `retry` succeeds, or the
+ * lease is lost.
+ */
 export class Job<Data = unknown> {
   readonly id: number;
   readonly name: string;
   readonly data: Data;
-  /** 1 the first time. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
   readonly #lease: number;
   readonly #calls: JobCalls;
   readonly #lost = new AbortController();
   #isEnded = false;
 
-  /** Use `Database.jobs`. */
+  /** Do not call this directly. Get jobs from `Database.jobs`. */
   constructor({ id, name, data, attempt, lease }: TakenJob, calls: JobCalls) {
     this.id = id;
     this.name = name;
@@ -47,19 +50,19 @@ export class Job<Data = unknown> {
     this.#calls = calls;
   }
 
-  /** Fires when others may have the job: the cluster could not be asked for more time. */
+  /** Aborts when the lease could not be renewed, which means that another worker may have taken the job. */
   get signal(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** One of the calls below was made, and has not failed. */
+  /** Whether `done`, `fail` or `retry` has been called and has not failed. */
   get isEnded(): boolean {
     return this.#isEnded;
   }
 
   /**
-   * Removes the job. With a function, all that this writes and the removal are one transaction: what the job does to the database
-   * is done once, whatever happens to this program.
+   * Completes and removes the job. If `work` is given, its writes commit in the same transaction as the
+   * removal, so they take effect exactly once even if this program crashes.
    */
   done(work?: (tx: Transaction) => Promise<unknown>): Promise<void> {
     const { held } = this;
@@ -68,14 +71,17 @@ export class Job<Data = unknown> {
     );
   }
 
-  /** Removes the job and takes others with one request: one commit is enough for both. */
+  /** Removes this job and takes new ones in a single request and commit. */
   async doneAndTake(input: object, timeoutMs: number): Promise<TakenJob[]> {
     let taken: TakenJob[] = [];
     await this.#end(async () => void (taken = await this.#calls.take(input, timeoutMs, this.held)));
     return taken;
   }
 
-  /** Counts the attempt. The job is tried again after a pause, until it has had its retries or `final` says that it is in vain. */
+  /**
+   * Records a failed attempt. The job is retried after a delay, unless its retries are exhausted or `final`
+   * is set.
+   */
   async fail(
     error?: unknown,
     options: { readonly delayMs?: number; readonly final?: boolean } = {},
@@ -85,7 +91,7 @@ export class Job<Data = unknown> {
     await this.#end(() => this.#calls.call("jobs.fail", input));
   }
 
-  /** Hands the job back as if it had not been taken: it is not its time yet. */
+  /** Returns the job to the queue without counting this attempt. */
   async retry(options: { readonly delayMs?: number } = {}): Promise<void> {
     rejectUnknown("job.retry", options, ["delayMs"]);
     await this.#end(() => this.#calls.call("jobs.retry", { ...this.held, delay_ms: options.delayMs }));
@@ -105,13 +111,16 @@ export class Job<Data = unknown> {
     return { id: this.id, lease: this.#lease };
   }
 
-  /** Others may have it. */
+  /** Marks the lease as lost and aborts `signal`. */
   lose(): void {
     this.#lost.abort(new Error(`The lease of the job ${this.id} was lost`));
   }
 }
 
-/** Never throws: a handler may throw its job's data, such as `{ "toString": 1 }`, which `String` cannot convert. */
+/**
+ * Converts a thrown value to text without ever throwing. A handler may throw job data such as `{ "toString":
+ * 1 }`, on which `String` fails.
+ */
 function errorText(error: unknown): string | undefined {
   if (error === undefined) return undefined;
   try {

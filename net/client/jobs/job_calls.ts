@@ -8,13 +8,13 @@ import type { HeldJob, JobCalls, TakenJob } from "./job.ts";
 const TIMEOUT_MS = 30_000;
 
 /**
- * The calls of workers. They need no idempotency keys, which would double what the cluster writes for a job: a lease tells whether a
- * call has been done before.
+ * Implements the calls that workers make. The lease already identifies a retry, so they do not use
+ * idempotency keys, which would double the writes per job.
  *
- * @param path of the database
+ * @param path the database's URL path
  */
 export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, "transaction">): JobCalls {
-  /** @returns the result of the last call */
+  /** Runs the calls as one batch and returns the result of the last one. */
   const batch = async (statementsOf: () => object[], timeoutMs: number): Promise<unknown> => {
     const response = await runner.run({
       method: "POST",
@@ -49,7 +49,8 @@ export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, 
     doneWith: (work, job: HeldJob) =>
       db.transaction(async (tx) => {
         await work(tx);
-        // `jobs.done` accepts a job that is gone, because the call may be a retry. `jobs.extend` reports it, on nodes of any version.
+        // `jobs.done` accepts a missing job because the call may be a retry. `jobs.extend` detects the lost
+        // lease on nodes of every version.
         const calls = [callStatement("jobs.extend", job), callStatement("jobs.done", job)];
         const { results: [extended] } = await tx.batch<{ result: string }>(calls);
         const { lost } = readResult(extended!.rows[0]!.result) as { lost: number[] };

@@ -1,15 +1,15 @@
 import type { CallRunner } from "../calls/call_runner.ts";
 import { isWalraftError } from "../walraft_error.ts";
 
-/** Resolves when there may be a job, after some time at the latest, or when the signal fires. */
+/** Resolves when a job may be available, the long poll times out or the signal aborts. */
 export type WaitForJobs = (names: string | readonly string[], signal: AbortSignal) => Promise<void>;
 
 const WAIT_MS = 20_000;
-/** For the answer to come back. */
+/** Extra time for the response to arrive after the long poll ends. */
 const RESPONSE_MS = 5_000;
 const PATIENCE_MS = 5_000;
 
-/** Has some node look for jobs in its own copy. @param path of the database */
+/** Returns a function that long-polls any node's local replica for jobs. `path` is the database's URL path. */
 export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
   return async (names, signal) => {
     try {
@@ -26,7 +26,7 @@ export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
       });
     } catch (error) {
       if (isWalraftError(error, "cancelled")) return;
-      // The database is made with its first job.
+      // The database may not exist until its first job is added.
       if (!isWalraftError(error, "database_not_found")) throw error;
       await runner.runtime.sleep(1_000, signal);
     }

@@ -6,25 +6,31 @@ import type { WaitForJobs } from "./job_wait.ts";
 import { Leases } from "./leases.ts";
 
 export interface JobWorkerOptions {
-  /** Ends the loop when the present job has ended; its `signal` does not fire. */
+  /** Stops the worker after the current job ends. It does not abort the job's own `signal`. */
   readonly signal?: AbortSignal;
-  /** Others get the job so long after this program has died. While it is alive it asks for more time. Default 30 s. */
+  /**
+   * How long after this worker dies its jobs become available to others. Leases are renewed automatically.
+   * Default: 30,000 ms.
+   */
   readonly leaseMs?: number;
-  /** The default for `each`. A `for await` loop always takes one job at a time. */
+  /** The default concurrency for `each`. A `for await` loop always takes one job at a time. */
   readonly concurrency?: number;
 }
 
 const LEASE_MS = 30_000;
-/** A call that takes jobs. While nobody leads, the loop asks again and again. */
+/** The timeout for one call that takes jobs. The worker keeps retrying while there is no leader. */
 const TAKE_MS_MAX = 10_000;
-/** The work of a job is lost when this does not succeed. */
+/** The timeout for completing a job. It is long because the job runs again if this call fails. */
 const TIMEOUT_MS = 30_000;
 const TROUBLE_PAUSE_MS = 1_000;
-/** Others were faster: they may be so again. */
+/** The initial backoff after other workers took the available jobs first. */
 const LOST_PAUSE_MS = 10;
 const LOST_PAUSE_MS_MAX = 200;
 
-/** Takes jobs one after the other: `for await (const job of db.jobs("mail.*"))`. Or several at once, with `each`. */
+/**
+ * Takes jobs from a queue. Iterate to process them one at a time, as in `for await (const job of
+ * db.jobs("mail.*"))`, or call `each` to process several concurrently.
+ */
 export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   readonly #calls: JobCalls;
   readonly #runtime: Runtime;
@@ -34,7 +40,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   readonly #signal: AbortSignal;
   readonly #options: JobWorkerOptions;
 
-  /** Use `Database.jobs`. */
+  /** Do not call this directly. Use `Database.jobs`. */
   constructor(
     calls: JobCalls,
     runtime: Runtime,
@@ -53,7 +59,10 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     this.#signal = signal ?? new AbortController().signal;
   }
 
-  /** A job that the body leaves without `done()`, by an error above all, counts as failed. */
+  /**
+   * Yields jobs one at a time. A job counts as failed if the loop body throws or finishes without ending it,
+   * usually with `done()`.
+   */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Data>, void, undefined> {
     const leases = new Leases(this.#calls, this.#runtime, this.#leaseMs);
     for (;;) {
@@ -69,8 +78,9 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Runs `work` for each job, `concurrency` at once, until the signal fires. A job is done when its `work` has resolved, and has
-   * failed when that has thrown. After the signal, what throws is handed back instead.
+   * Runs `work` on up to `concurrency` jobs at a time until the signal aborts. A job is done if `work`
+   * resolves and fails if it throws. After the signal aborts, a job that throws returns to the queue instead
+   * of failing.
    */
   async each(
     work: (job: Job<Data>) => unknown,
@@ -99,7 +109,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     }
   }
 
-  /** The job, and each one that was taken when another was done. */
+  /** Runs a job, then keeps running the job that each completion takes. */
   async #runAll(first: Job<Data>, work: (job: Job<Data>) => unknown, leases: Leases): Promise<void> {
     for (let job: Job<Data> | undefined = first; job !== undefined;) {
       const next: Job<Data> | undefined = await this.#run(job, work, leases);
@@ -126,7 +136,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     }
   }
 
-  /** Waits for jobs. @returns none when the signal has fired */
+  /** Waits for jobs. Returns an empty array once the signal has aborted. */
   async #take(count: number, leases: Leases): Promise<Job<Data>[]> {
     let pauseMs = 0;
     while (!this.#signal.aborted) {
@@ -152,7 +162,10 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     return { names: this.#names, count, lease_ms: this.#leaseMs };
   }
 
-  /** Hands back what has come after the signal. @returns what is to be done */
+  /**
+   * Starts renewing the leases of newly taken jobs. If the signal has aborted, returns them to the queue
+   * instead.
+   */
   async #accept(taken: readonly TakenJob[], sinceMs: number, leases: Leases): Promise<Job<Data>[]> {
     const jobs = taken.map((job) => new Job<Data>(job, this.#calls));
     if (this.#signal.aborted) {
@@ -164,7 +177,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 }
 
-/** When the cluster does not answer, the end of the lease gives the job to others. */
+/** Ignores a failed call, since the job becomes available again when its lease expires. */
 async function orLease(call: Promise<void>): Promise<void> {
   await call.catch(() => {});
 }

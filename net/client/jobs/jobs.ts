@@ -9,14 +9,14 @@ import { jobCallsOf } from "./job_calls.ts";
 import { waitingAt } from "./job_wait.ts";
 import { JobWorker, type JobWorkerOptions } from "./job_worker.ts";
 
-/** A job among several that are added at once. */
+/** One job in a bulk `add` call. */
 export interface NewJob extends JobOptions {
   readonly name: string;
   readonly data?: unknown;
 }
 
 export interface JobFilter {
-  /** As for workers. Default: all. */
+  /** A job name or a pattern such as `mail.*`. Default: all jobs. */
   readonly names?: string;
   readonly state?: JobState;
 }
@@ -28,46 +28,50 @@ export interface JobInfo {
   readonly name: string;
   readonly state: JobState;
   readonly priority: number;
-  /** When it is its turn, or when the lease of its worker ends; undefined: it has failed for good. */
+  /** When the job is due or, if it is running, when its lease expires. Undefined if it has failed permanently. */
   readonly due: Date | undefined;
-  /** How often it was taken. */
+  /** The number of times that the job has been taken. */
   readonly attempt: number;
   readonly retries: number;
   readonly added: Date;
   readonly unique: string | undefined;
-  /** Of the last attempt that has failed. */
+  /** The error from the last failed attempt. */
   readonly error: string | undefined;
 }
 
-/** Adds jobs. In a transaction they are there if that commits. */
+/** Adds jobs to a queue. Jobs added in a transaction are enqueued only if it commits. */
 export interface JobAdder {
-  /** @returns its id */
+  /** Adds a job and returns its ID. */
   add(name: string, data?: unknown, options?: JobOptions): Promise<number>;
-  /** Up to 1,000 at once. @returns their ids */
+  /** Adds up to 1,000 jobs and returns their IDs. */
   add(jobs: readonly NewJob[]): Promise<number[]>;
 }
 
-/** The queue of a database. */
+/** A database's job queue. */
 export interface Jobs extends JobAdder {
   /**
-   * Takes jobs and waits for more.
+   * Returns a worker that takes matching jobs and waits for new ones.
    *
-   * @param names a whole name, the first word of names as in `mail.*`, `*`, or a list of these, whose first ones go first
+   * @param names a job name, a first-word pattern such as `mail.*`, `*`, or an array of these in order of
+   * priority
    */
   <Data = unknown>(names: string | readonly string[], options?: JobWorkerOptions): JobWorker<Data>;
-  /** Up to 1,000 jobs without their data, by their ids. */
+  /** Lists up to 1,000 jobs in ID order, without their data. */
   list(filter?: JobFilter & { readonly after?: number; readonly count?: number }): Promise<JobInfo[]>;
-  /** With its data. */
+  /** Returns a job with its data, or undefined if it does not exist. */
   show(id: number): Promise<JobInfo & { readonly data: unknown } | undefined>;
-  /** Gives a failed job, or all that fit a pattern, new attempts. Ends a pause between two attempts. @returns how many */
+  /**
+   * Requeues the selected failed jobs with new attempts, and ends any delay between attempts. Returns the
+   * number of jobs affected.
+   */
   retry(which: number | { readonly names: string } | { readonly id: number }): Promise<number>;
-  /** @returns how many */
+  /** Removes the selected jobs and returns how many were removed. */
   remove(which: number | JobFilter & ({ readonly names: string } | { readonly id: number })): Promise<number>;
 }
 
 const FILTER = ["id", "names", "state", "after"];
 
-/** `db.jobs` @param path of the database */
+/** Implements `db.jobs`. `path` is the database's URL path. */
 export function jobsOf(
   db: Pick<Database, "execute" | "query" | "transaction">,
   runner: CallRunner,
@@ -108,7 +112,7 @@ export function jobsOf(
   });
 }
 
-/** `tx.jobs` */
+/** Implements `tx.jobs`. */
 export function transactionJobs(run: RunCall): JobAdder {
   return { add: adder((procedure, input) => callBuiltIn(run, procedure, input)) };
 }
@@ -131,7 +135,7 @@ function adder(call: (procedure: string, input: object) => Promise<unknown>): Jo
   return add;
 }
 
-/** A job that `list`, `show` or a worker returned stands for its id. */
+/** Converts a selection to a filter. A job object from `list`, `show` or a worker selects that job by its ID. */
 function toSelection(which: number | object): object {
   if (typeof which !== "object") return { id: which };
   return "id" in which && "name" in which ? { id: which.id } : which;

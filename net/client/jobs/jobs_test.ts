@@ -111,7 +111,7 @@ Deno.test("done() with a transaction fails when another worker has completed the
       const isLost = (error: unknown) => isWalraftError(error, "not_found");
       await assert.rejects(job.done((tx) => tx.run("INSERT INTO mail VALUES (1)")), isLost);
       await assert.rejects(job.done((tx) => tx.run("SELECT 1")), isLost);
-      // Older clients send this, and rely on the node.
+      // Older clients send only `jobs.done` and rely on the node to detect the lost lease.
       const older = db.transaction(async (tx) => {
         await tx.run("INSERT INTO mail VALUES (2)");
         await tx.run("CALL jobs.done(?)", held);

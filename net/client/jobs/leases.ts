@@ -1,15 +1,15 @@
 import type { Runtime } from "../calls/runtime.ts";
 import type { Job, JobCalls } from "./job.ts";
 
-/** Of a lease, so that two attempts may fail. */
+/** The fraction of a lease after which it is renewed. This leaves time to retry a failed renewal. */
 const EXTENDED_AFTER = 1 / 3;
 
-/** Asks for more time for the jobs of one worker, all with one call. */
+/** Renews the leases on all of a worker's jobs with a single call. */
 export class Leases {
   readonly #calls: JobCalls;
   readonly #runtime: Runtime;
   readonly #leaseMs: number;
-  /** With the time until which nobody else gets them. */
+  /** Maps each job to the time until which its lease is known to hold. */
   readonly #jobs = new Map<Job, number>();
   #stopTimer: (() => void) | undefined;
   #isExtending = false;
@@ -20,7 +20,7 @@ export class Leases {
     this.#leaseMs = leaseMs;
   }
 
-  /** @param sinceMs when it was asked for */
+  /** @param sinceMs when the request that took the job was sent */
   add(job: Job, sinceMs: number): void {
     this.#jobs.set(job, sinceMs + this.#leaseMs);
     this.#schedule();
@@ -55,7 +55,7 @@ export class Leases {
     }
   }
 
-  /** @returns undefined when the cluster could not be asked */
+  /** Renews the leases and returns the IDs of lost jobs, or undefined if the call failed. */
   async #lostOf(jobs: readonly Job[]): Promise<ReadonlySet<number> | undefined> {
     if (jobs.length === 0) return new Set();
     try {

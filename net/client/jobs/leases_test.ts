@@ -5,7 +5,7 @@ import { Leases } from "./leases.ts";
 
 const LEASE_MS = 900;
 
-/** Leases whose calls a test answers. */
+/** Creates `Leases` whose renewal calls are resolved by the test. */
 function bench() {
   const runtime = new ManualRuntime();
   const calls: PromiseWithResolvers<unknown>[] = [];

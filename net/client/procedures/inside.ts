@@ -1,9 +1,12 @@
-/** `walraft/procedures` as the text of a module has it, and what speaks to the node for the module. `more_facts.ts` is apart. */
+/**
+ * The version of `walraft/procedures` that is bundled into a deployed module, plus its interface to the node.
+ * `more_facts.ts` is bundled separately.
+ */
 export { procedures, reads } from "./procedures.ts";
 export { sql } from "../values/sql_tag.ts";
 export { answering } from "./module_contract.ts";
 
-/** A file may hold a module and its tests. */
+/** A stub, so that one file can contain both a module and its tests. */
 export function local(): never {
   throw new Error("local() runs in a test, not in a database");
 }

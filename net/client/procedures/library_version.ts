@@ -1,5 +1,6 @@
 /**
- * Version of the code that `walraft deploy` bundles with each module. Raise it once in every release that fixes that code:
- * `walraft modules` advises redeploying modules with a lower one. Nodes store it but do not act on it. A module without it has version 1.
+ * The version of the code that `walraft deploy` bundles with each module. Increment it once in every release
+ * that fixes that code, so that `walraft modules` recommends redeploying older modules. Nodes store the
+ * version but do not act on it. A module without one has version 1.
  */
 export const LIBRARY_VERSION = 2;

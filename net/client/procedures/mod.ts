@@ -1,5 +1,6 @@
 /**
- * Code beside the data: the functions of a file that `walraft deploy` stores in a database, where they run next to SQLite.
+ * Stored procedures: TypeScript functions that `walraft deploy` stores in a database, where they run on the
+ * server next to SQLite.
  *
  * @module
  */

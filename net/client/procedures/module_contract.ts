@@ -1,6 +1,6 @@
 /**
- * What a stored module says to a node. It is bundled with the user's code, so nodes of later versions meet it as it is today:
- * what changes here needs another number.
+ * The version of the interface between a stored module and a node. This file is bundled with user code, so
+ * later node versions must keep supporting it. Any change to the interface needs a new number.
  */
 import { pack, unpack } from "../../common/packed_json.ts";
 import { describe } from "./globals/describe.ts";
@@ -11,10 +11,16 @@ import { type Ask, sessionDatabase } from "./session_database.ts";
 
 const CONTRACT = 1;
 
-/** Takes the name of a procedure and its input as JSON; answers `=` and the result, or `!` and the error, as JSON. */
+/**
+ * Takes a procedure name and its JSON input. Returns `=` followed by the JSON result, or `!` followed by the
+ * JSON error.
+ */
 export type ModuleCall = (name: string, input: string) => string;
 
-/** Facts that only some modules have, since telling them takes more code than most modules have. */
+/**
+ * Computes optional module metadata. It is bundled only when needed, because its code is larger than most
+ * modules.
+ */
 export type MoreFacts = (options: ModuleOptions) => object;
 
 export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCall {
@@ -29,7 +35,7 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCal
       const procedure = Object.hasOwn(procedures, name) ? procedures[name] : undefined;
       if (procedure === undefined) throw new Error("The module has no such procedure");
       const result = procedure.call(procedures, db, unpack(JSON.parse(input)) as never);
-      // The compiler tells authors who have types.
+      // TypeScript rejects this at compile time, but not all modules are type-checked.
       if (typeof (result as { then?: unknown } | undefined | null)?.then === "function") {
         throw new TypeError("A procedure has no async and no await");
       }
@@ -46,7 +52,8 @@ function factsOf({ procedures, options }: Module, more: MoreFacts = () => ({})):
     library: LIBRARY_VERSION,
     procedures: Object.keys(procedures),
     reads: Object.keys(procedures).filter((name) => onlyReads(procedures[name]!)),
-    // The node checks them: naming the valid options here would make `walraft deploy` add `more` to every module.
+    // The node validates these. Listing the valid names here would make `walraft deploy` bundle `more` with
+    // every module.
     option_names: Object.entries(options).filter(([, value]) => value !== undefined).map(([name]) => name),
     ...more(options),
   };

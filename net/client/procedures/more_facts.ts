@@ -11,7 +11,10 @@ const UNITS: { readonly [unit: string]: number } = {
   d: 86_400_000,
 };
 
-/** Migrations and timers, as a node takes them. `walraft deploy` adds this to modules that speak of such. */
+/**
+ * Encodes a module's migrations and timers for the node. `walraft deploy` bundles this only with modules that
+ * mention them.
+ */
 export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): object {
   const every = Object.entries(timers).map(([name, timer]) => {
     if (typeof timer === "object" && timer !== null) {
@@ -29,7 +32,7 @@ export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): obje
   return { migrations: steps, timers: Object.fromEntries(every) };
 }
 
-/** Of a text such as "30s"; undefined for others. */
+/** Parses a duration such as "30s". Returns undefined if it is invalid. */
 export function durationMs(text: unknown): number | undefined {
   const [, count, unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(String(text)) ?? [];
   return count === undefined ? undefined : Number(count) * UNITS[unit]!;

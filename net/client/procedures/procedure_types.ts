@@ -1,13 +1,13 @@
-/** What a module is made of, as TypeScript sees it. */
+/** The types for writing modules and procedures. */
 import type { Migration } from "../migrate.ts";
 import type { SqlParameters, SqlQuery, SqlRow } from "../values/row_types.ts";
 
-/** What a procedure asks: text with its values beside it, or the `sql` tag. */
+/** A SQL string, with parameters passed separately, or a `sql` template. */
 export type ProcedureSql<Row extends object> = string | SqlQuery<Row>;
 
-/** What reads in a procedure. Nothing here waits: the database is beside the code. */
+/** Read access for a procedure. All methods are synchronous, because procedures run next to the database. */
 export interface ProcedureReader {
-  /** The first row, or undefined. */
+  /** Returns the first row of a query, or undefined. */
   first<Row extends object = SqlRow>(
     text: ProcedureSql<Row>,
     params?: SqlParameters,
@@ -16,7 +16,10 @@ export interface ProcedureReader {
   readonly cache: CacheReader;
 }
 
-/** The database of a procedure. All of its calls are one transaction, taken back when the procedure throws. */
+/**
+ * The database handle passed to a procedure. All its calls form one transaction, which rolls back if the
+ * procedure throws.
+ */
 export interface ProcedureDatabase extends ProcedureReader {
   run(text: ProcedureSql<object>, params?: SqlParameters): ProcedureChanges;
   readonly jobs: ProcedureJobs;
@@ -24,61 +27,67 @@ export interface ProcedureDatabase extends ProcedureReader {
 }
 
 export interface ProcedureChanges {
-  /** Rows inserted, updated or deleted. */
+  /** The number of rows inserted, updated or deleted. */
   readonly changes: number;
   readonly lastInsertRowid: number | bigint;
 }
 
 export interface CacheReader {
-  /** The value, or undefined when it is not there or no longer valid. */
+  /** Returns the value, or undefined if it is missing or expired. */
   get<Value = unknown>(key: string): Value | undefined;
 }
 
 export interface ProcedureCache extends CacheReader {
   set(key: string, value: unknown, options?: { readonly ttlMs?: number }): void;
-  /** Keys, or a pattern such as `user:*`. */
+  /** Deletes a key, or all keys that match a pattern such as `user:*`. */
   delete(keys: string): void;
 }
 
 export interface ProcedureJobs {
-  /** The job is there if the transaction is. */
+  /** Adds a job, which is enqueued only if the transaction commits. */
   add(name: string, data?: unknown, options?: JobOptions): void;
 }
 
 export interface JobOptions {
-  /** Higher ones are taken first. Default 0. */
+  /** Jobs with a higher priority are taken first. Default: 0. */
   readonly priority?: number;
   readonly delayMs?: number;
   readonly runAt?: Date;
   readonly retries?: number;
-  /** Replaces the job with the same name and key, including its data, time and options. A running job runs again at the new time. */
+  /**
+   * A deduplication key. The new job replaces the data, due time and options of a job with the same name and
+   * key. If that job is running, it runs again at the new time.
+   */
   readonly unique?: string;
 }
 
-/** Functions by the names that they are called by. */
+/** A module's procedures, keyed by name. */
 export interface Procedures {
   readonly [name: string]: (db: ProcedureDatabase, input: never) => unknown;
 }
 
 export interface ModuleOptions<Name extends string = string> {
-  /** Run once each, in the transaction that stores the module, as those of `db.migrate()`. */
+  /** Migrations, as for `db.migrate()`. Each runs once, in the transaction that deploys the module. */
   readonly migrations?: readonly Migration[];
-  /** Procedures that run by themselves, such as `{ cleanup: { every: "1m" } }`. */
+  /** Procedures that run on a schedule, such as `{ cleanup: { every: "1m" } }`. */
   readonly timers?: { readonly [Procedure in Name]?: { readonly every: string } };
 }
 
-/** What a file exports that `walraft deploy` takes. */
+/** The default export of a file passed to `walraft deploy`. */
 export interface Module<Own extends Procedures = Procedures> {
   readonly procedures: Own;
   readonly options: ModuleOptions;
 }
 
-/** A module as Node gives it to a program of ES modules when its file belongs to a package of the older kind. */
+/**
+ * A module wrapped in `default`, which is how Node.js presents it when an ES module imports it from a
+ * CommonJS package.
+ */
 export interface ModuleInDefault<Deployed = Module> {
   readonly default: Deployed;
 }
 
-/** A module as a program calls it: `db.module<typeof orders>("orders")` has a method for each procedure. */
+/** The client-side type of a module. `db.module<typeof orders>("orders")` has one method per procedure. */
 export type ModuleCalls<Deployed> = Deployed extends Module<infer Own> ? {
     readonly [Name in keyof Own]: Own[Name] extends (db: never, ...input: infer Input) => infer Result
       ? (...input: Input) => Promise<Received<Result>>
@@ -87,5 +96,5 @@ export type ModuleCalls<Deployed> = Deployed extends Module<infer Own> ? {
   : Deployed extends ModuleInDefault<infer Inner> ? ModuleCalls<Inner>
   : never;
 
-/** JSON has no undefined for a whole result. */
+/** An undefined result arrives as null, because JSON has no undefined. */
 type Received<Result> = Result extends undefined | void ? null : Result;

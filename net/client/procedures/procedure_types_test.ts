@@ -1,9 +1,9 @@
-/** Assertions for the type checker: the file fails `deno check` when a type of a module changes. */
+/** Compile-time assertions. `deno check` fails on this file if the module types change. */
 import assert from "node:assert/strict";
 import { type ModuleCalls, procedures, reads, sql } from "./mod.ts";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends (<T>() => T extends B ? 1 : 2) ? true : false;
-/** Compiles only when the two types are the same. */
+/** Compiles only if the two types are identical. */
 function same<A, B>(
   ..._proof: Equal<A, B> extends true ? [] : [{ readonly expected: B; readonly found: A }]
 ): void {}
@@ -37,7 +37,7 @@ const orders = procedures({
 
 type Calls = ModuleCalls<typeof orders>;
 
-/** Compiled, never run. */
+/** This function is only type-checked, never called. */
 export function usesOfModules(calls: Calls): void {
   same<ModuleCalls<{ default: typeof orders }>, Calls>();
   same<Calls["buy"], (input: { item: number }) => Promise<{ left: number }>>();

@@ -1,10 +1,13 @@
 import type { Module, ModuleOptions, ProcedureReader, Procedures } from "./procedure_types.ts";
 import type { Checked } from "./rejected_types.ts";
 
-/** On functions that only read. Survives several copies of the package. */
+/** Marks read-only procedures. A registered symbol works across multiple copies of the package. */
 const READS = Symbol.for("walraft.reads.v1");
 
-/** A module: functions that run beside the data. It is what a file for `walraft deploy` exports. */
+/**
+ * Defines a module of stored procedures. Make the result the default export of the file that you pass to
+ * `walraft deploy`.
+ */
 export function procedures<const Own extends Procedures>(
   own: Own & Checked<Own>,
   options: ModuleOptions<NoInfer<Extract<keyof Own, string>>> = {},
@@ -12,7 +15,10 @@ export function procedures<const Own extends Procedures>(
   return { procedures: own, options };
 }
 
-/** Procedures that only read: any node runs them. Write `...reads({ … })` among the others. */
+/**
+ * Marks procedures as read-only, so that any node can run them. Spread the result into `procedures`, as in
+ * `...reads({ … })`.
+ */
 export function reads<
   const Own extends { readonly [name: string]: (db: ProcedureReader, input: never) => unknown },
 >(own: Own): Own {

@@ -1,17 +1,24 @@
-/** What the compiler says of procedures that cannot work. Each refusal is a text, which stands in its error. */
+/**
+ * Rejects unsupported procedure signatures at compile time. Each reason is a string literal type that appears
+ * in the compiler's error.
+ */
 import type { Procedures } from "./procedure_types.ts";
 
-/** A text for each procedure that is refused, and nothing to keep to for the others. */
+/**
+ * Maps each unsupported procedure to an error message, and the others to `unknown`, which imposes no
+ * constraint.
+ */
 export type Checked<Own extends Procedures> = {
   readonly [
-    // "unknown" and not the procedure itself: else the compiler no longer knows the type of its db.
+    // Mapping to the procedure's own type instead of `unknown` would break type inference for its `db`
+    // parameter.
     Name in keyof Own
   ]: Own[Name] extends (db: never, ...input: infer Input) => infer Result
     ? [Rejection<Result | Input[0]>] extends [never] ? unknown : Rejection<Result | Input[0]>
     : unknown;
 };
 
-/** Never where JSON, with bigints and bytes, can say it all. */
+/** An error message for `Value`, or `never` if JSON extended with bigints and bytes can represent it. */
 type Rejection<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends true ? never
   : Depth["length"] extends 8 ? never
   : Value extends Plain ? never

@@ -3,7 +3,7 @@ import { pack, unpack } from "../../common/packed_json.ts";
 import type { SqlParameter, SqlParameters } from "../values/row_types.ts";
 import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 
-/** Runs a statement with its values, an array or an object as JSON; answers in JSON. */
+/** Runs a statement on the node. `values` is a JSON array or object, and the response is JSON. */
 export type Ask = (sql: string, values: string) => string;
 
 interface Response {
@@ -13,7 +13,7 @@ interface Response {
   readonly rows?: readonly { [column: string]: unknown }[];
 }
 
-/** The `db` of a procedure over what the node gives to a module. */
+/** Builds a procedure's `db` object on the query function that the node provides. */
 export function sessionDatabase(ask: Ask): ProcedureDatabase {
   const run = (text: ProcedureSql<object>, params?: SqlParameters): Response => {
     const { sql, params: values = [] } = typeof text === "string" ? { sql: text, params } : text;
@@ -63,7 +63,7 @@ function toParameters(values: SqlParameters): object {
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, toParameter(value, name)]));
 }
 
-/** A value as the API has it in JSON. */
+/** Encodes a parameter in the API's JSON format. */
 function toParameter(value: SqlParameter, place: number | string): unknown {
   if (value === null || /^(?:string|boolean|bigint)$/.test(typeof value) || value instanceof Uint8Array) {
     return pack(value);

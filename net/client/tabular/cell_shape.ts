@@ -1,41 +1,44 @@
-/** What a cell looks like, as bits: several may be set, and a column gathers those of all its cells. Pure. */
+/**
+ * Bit flags for what a cell looks like. A cell can have several, and a column accumulates the flags of all
+ * its cells.
+ */
 
 export const SHAPE = {
-  /** `12`, `-7`: exact as a number of JavaScript, and without leading zeros. */
+  /** An integer without leading zeros that a JavaScript number holds exactly, such as `12` or `-7`. */
   integer: 1,
-  /** More digits than a REAL holds, but 64 bits. */
+  /** An integer that fits in 64 bits but that a REAL cannot hold exactly. */
   long: 1 << 1,
-  /** The point is the decimal one: `1.5`, `0.123`, `1,234.5`. */
+  /** A number with a decimal point: `1.5`, `0.123`, `1,234.5`. */
   point: 1 << 2,
-  /** The comma is the decimal one: `1,5`, `1.234,5`. */
+  /** A number with a decimal comma: `1,5`, `1.234,5`. */
   comma: 1 << 3,
-  /** `1.234`: a decimal point, or one between thousands. */
+  /** A number such as `1.234`, where the point may be a decimal or thousands separator. */
   pointOrGroup: 1 << 4,
-  /** `1,234`. */
+  /** A number such as `1,234`, where the comma may be a decimal or thousands separator. */
   commaOrGroup: 1 << 5,
-  /** `1,234,567`: so the decimal sign is the point. */
+  /** A number grouped with commas, such as `1,234,567`, which implies a decimal point. */
   commaGroups: 1 << 6,
-  /** `1.234.567`. */
+  /** A number grouped with points, such as `1.234.567`, which implies a decimal comma. */
   pointGroups: 1 << 7,
-  /** `1 234` with a common space, as telephone numbers have it too. */
+  /** Digits grouped with ordinary spaces, such as `1 234`, which may also be a phone number. */
   spaced: 1 << 8,
-  /** `1e5`: a number, or a code. */
+  /** A value such as `1e5`, which may be a number or a code. */
   code: 1 << 9,
-  /** 2024-01-31, 31.01.2024, 31 Jan 2024, with or without a time. */
+  /** An unambiguous date such as 2024-01-31, 31.01.2024 or 31 Jan 2024, with an optional time. */
   date: 1 << 10,
-  /** 31/01/2024. */
+  /** A date whose day must come first, such as 31/01/2024. */
   dayFirst: 1 << 11,
-  /** 01/31/2024. */
+  /** A date whose month must come first, such as 01/31/2024. */
   monthFirst: 1 << 12,
-  /** 01/02/2024. */
+  /** A date that is valid in either order, such as 01/02/2024. */
   dayOrMonth: 1 << 13,
-  /** 31/12/99. */
+  /** A date with a two-digit year, such as 31/12/99. */
   shortYear: 1 << 14,
-  /** `192.168.100.200`: an IP address, or a number with grouped digits. */
+  /** A value such as `192.168.100.200`, which may be an IP address or a number with grouped digits. */
   address: 1 << 15,
-  /** `2024.1.3`, `6.1.7601`: valid as a date, but more likely a version or a part number. */
+  /** A value such as `2024.1.3` or `6.1.7601`, which is a valid date but more likely a version or part number. */
   version: 1 << 16,
-  /** `Inf`, `-Infinity`. */
+  /** An infinity, such as `Inf` or `-Infinity`. */
   infinity: 1 << 17,
   /** Everything else. */
   text: 1 << 18,
@@ -51,21 +54,24 @@ export const DATES = SHAPE.date | SHAPE.dayFirst | SHAPE.monthFirst | SHAPE.dayO
 
 const INT64_MAX = "9223372036854775807";
 const INT64_MIN = "-9223372036854775808";
-/** All integers with so many digits are exact in a REAL. */
+/** A REAL represents every integer with up to this many digits exactly. */
 const EXACT_DIGITS = 15;
-/** A REAL tells apart so many digits; more of them would be lost. */
+/** The maximum number of significant digits that a REAL can preserve. */
 const REAL_DIGITS_MAX = 17;
 
 const EXPONENT = /^-?(\d+)([.,]\d+)?[eE]([+-]?)\d{1,3}$/;
 const INFINITY = /^-?(?:Inf|inf|Infinity)$/;
 const DECIMAL = /^-?(\d*)([.,])(\d+)$/;
-/** Thousands in groups, with a decimal part or without. `\u00a0`, `\u202f` and `\u2009` are spaces of typesetters. */
+/**
+ * Matches a number with thousands separators and an optional fraction. `\u00a0`, `\u202f` and `\u2009` are
+ * typographic spaces.
+ */
 const GROUPED = /^-?([1-9]\d{0,2})(?:([.,' \u00a0\u202f\u2009\u2019])\d{3})(?:\2\d{3})*(?:([.,])(\d+))?$/;
 
-/** No number and no date is longer; some expressions below would take long to find that out. */
+/** Longer cells are always text. The limit also keeps the regular expressions below from being slow. */
 const LENGTH_MAX = 100;
 
-/** @param text without spaces around it, not empty */
+/** @param text a trimmed, nonempty cell */
 export function shapeOf(text: string): number {
   if (text.length > LENGTH_MAX) return SHAPE.text;
   const code = text.charCodeAt(0);
@@ -83,7 +89,7 @@ export function shapeOf(text: string): number {
 function numberShape(text: string): number {
   if (/^-?\d+$/.test(text)) {
     const digits = text.replace("-", "");
-    // Zeros in front belong to a code.
+    // Leading zeros indicate a code rather than a number.
     if (digits.startsWith("0")) return SHAPE.text;
     if (text === INT64_MIN) return SHAPE.long;
     if (digits.length < INT64_MAX.length || (digits.length === INT64_MAX.length && digits <= INT64_MAX)) {
@@ -110,13 +116,13 @@ export function fitsReal(literal: string): boolean {
   const value = Number(literal);
   if (!Number.isFinite(value) || value === 0) return false;
   if (!/[1-9]/.test(digits.slice(REAL_DIGITS_MAX))) return true;
-  // NumPy and C print more digits than a REAL needs. They are all correct.
+  // NumPy and C can print more digits than a REAL needs. Accept them if they match the REAL's exact value.
   return digits.length <= LENGTH_MAX &&
     value.toExponential(digits.length - 1).replace(/e.*|\D/g, "") === digits;
 }
 
 function decimalShape([, whole = "", sign, fraction = ""]: RegExpExecArray): number {
-  // 007.5 is no number.
+  // A value with leading zeros, such as 007.5, is not a number.
   if (whole.length > 1 && whole.startsWith("0")) return SHAPE.text;
   const digits = (whole + fraction).replace(/^0+/, "").replace(/0+$/, "");
   if (digits.length > REAL_DIGITS_MAX) return SHAPE.text;
@@ -147,10 +153,13 @@ const YEAR_LAST = new RegExp(`^(\\d{1,2})([-/.])(\\d{1,2})\\2(\\d{4}|\\d\\d)${TI
 const NAMED_MIDDLE = new RegExp(`^(\\d{1,2})[-. ]{1,2}${MONTH}[- ,]{1,2}(\\d{4})${TIME}`, "i");
 const NAMED_FIRST = new RegExp(`^${MONTH} (\\d{1,2}),? (\\d{4})${TIME}`, "i");
 
-/** Most dates: every month has these days. */
+/** A fast path for ISO dates up to the 28th, which are valid in every month. */
 const SURE_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
 
-/** What SQLite's date functions read: without `PM`, `UTC` or a zone such as `+0100`. */
+/**
+ * Matches the formats that SQLite's date functions accept, which exclude `PM`, `UTC` and offsets such as
+ * `+0100`.
+ */
 export const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|[+-]\d\d:\d\d))?)?$/;
 
 const isMonthFirstName = (text: string): boolean => text.length <= 50 && NAMED_FIRST.test(text);
@@ -162,7 +171,10 @@ interface DateParts {
   readonly time: string;
 }
 
-/** `14:30`, with a zone where there is one; undefined for a time that does not exist. */
+/**
+ * Formats the matched time, such as `14:30`, with its zone if there is one. Returns undefined if the time is
+ * invalid.
+ */
 function timeOf(match: RegExpExecArray, from: number): string | undefined {
   const [hour, minute, second, fraction = "", half, zone = ""] = match.slice(from);
   if (hour === undefined) return "";
@@ -181,7 +193,7 @@ function toParts(year: number, month: number, day: number, time: string | undefi
   return exists && time !== undefined ? { year, month, day, time } : undefined;
 }
 
-/** Two digits are those of 1970 to 2069, as POSIX nearly has it. */
+/** Maps two-digit years to 1970–2069, which is close to the POSIX rule. */
 const fullYear = (text: string): number =>
   text.length === 4 ? Number(text) : Number(text) + (Number(text) < 70 ? 2000 : 1900);
 
@@ -239,10 +251,13 @@ function calendarShape(text: string): number {
   return (isDayFirst ? SHAPE.dayFirst : SHAPE.monthFirst) | short;
 }
 
-/** In ISO 8601, as SQLite's date functions read it; undefined for what is no date. */
+/**
+ * Converts a date to the ISO 8601 form that SQLite's date functions accept. Returns undefined if the text is
+ * not a date.
+ */
 export function toIsoDate(text: string, order: "dmy" | "mdy"): string | undefined {
   const trimmed = text.trim();
-  // What is in this form already stays as it is.
+  // Dates that are already in this form are returned unchanged.
   if (SURE_DATE.test(trimmed)) return trimmed;
   if (ISO_DATE.test(trimmed)) {
     return readDate(trimmed, order) === undefined ? undefined : trimmed;
@@ -254,7 +269,7 @@ export function toIsoDate(text: string, order: "dmy" | "mdy"): string | undefine
   return `${String(year).padStart(4, "0")}-${two(month)}-${two(day)}${time}`;
 }
 
-/** With one kind of sign between groups of three digits, or none. */
+/** Number patterns for each decimal separator. Thousands separators are optional but must be consistent. */
 const NUMBER = {
   ".":
     /^[+-]?(?:\d+|\d{1,3}([,' \u00a0\u202f\u2009\u2019])\d{3}(?:\1\d{3})*|(?=\.))(?:\.(\d+))?(?:[eE][+-]?\d{1,3})?$/,
@@ -263,7 +278,10 @@ const NUMBER = {
 } as const;
 const GROUP_SIGNS = { ".": /[,' \u00a0\u202f\u2009\u2019]/g, ",": /[.' \u00a0\u202f\u2009\u2019]/g } as const;
 
-/** A number as JSON writes it, which SQLite reads as exactly that; undefined for what is no number. */
+/**
+ * Converts a number to a JSON literal that SQLite reads exactly. Returns undefined if the text is not a
+ * number.
+ */
 export function toNumberLiteral(text: string, decimal: "." | ","): string | undefined {
   const trimmed = text.trim();
   const isPlain = decimal === "." ? /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/ : /^-?(?:0|[1-9]\d*)$/;

@@ -1,4 +1,4 @@
-/** Decides how each column of a file is stored, in a new table or in an existing one. Pure. */
+/** Decides how each column of a file is stored in a new or existing table. */
 import { DATES, SHAPE, SQLITE_NUMBER } from "./cell_shape.ts";
 import { ColumnProfile, decideTypes, type Decision, place, quoted, typeOption } from "./column_types.ts";
 import { type CsvLayout, nameColumns, renamingNotes } from "./csv_layout.ts";
@@ -30,7 +30,7 @@ export interface ColumnSurvey {
   conclude(names: readonly string[], rowCount: number): ColumnsResult;
 }
 
-/** The column that receives the values, if the table exists. */
+/** Returns the column that receives the values, if the table exists. */
 function targetOf(name: string, { target, renamed }: ReadOptions): TargetColumn | undefined {
   return target === undefined ? undefined : findColumn(target, renamed?.get(name) ?? name);
 }
@@ -59,7 +59,7 @@ class Findings {
       `file, or use ${typeOption(fileName, type)} to store the values anyway`;
   }
 
-  /** Reports values that SQLite stores in another way than the file has them. */
+  /** Adds notes about values that SQLite will store differently from how they appear in the file. */
   checkStorage(
     { name, type, kind, fallback }: TargetColumn,
     found: { text: Place | undefined; coerced: Place | undefined; long: Place | undefined; nulls: number },
@@ -85,7 +85,11 @@ class Findings {
     }
   }
 
-  /** Checks the names, and removes generated columns. @param aliases other names that a chosen type may use */
+  /**
+   * Validates the column names and removes generated columns.
+   *
+   * @param aliases alternative column names that the `types` option may use
+   */
   finish(plans: readonly ColumnPlan[], aliases: readonly string[]): ColumnPlan[] {
     const { types = {}, target } = this.#options;
     const known = plans.map(({ name }) => name);
@@ -164,7 +168,7 @@ export class CsvColumns implements ColumnSurvey {
     const findings = new Findings(this.#options);
     const plans = all.flatMap((column, position): ColumnPlan[] => {
       const { name, profile, target } = column;
-      // A separator at the end of each row makes a column without a name and without values.
+      // Drop the unnamed, empty column that a trailing delimiter on each row produces.
       if (name === `column_${position + 1}` && profile.count === 0 && target === undefined) return [];
       const decision = decisions.columns[position] as Decision;
       const plan = { ...decision, name, position, examples: profile.examples };
@@ -182,7 +186,7 @@ export class CsvColumns implements ColumnSurvey {
     };
   }
 
-  /** Undefined if the values decide. */
+  /** Returns the type required by the user or the table, or undefined if it should be inferred from the values. */
   #requiredType({ chosen, target, profile, cells }: CsvColumn): ColumnType | undefined {
     if (target?.isGenerated) return "text";
     if (target?.kind === "text") {

@@ -1,4 +1,4 @@
-/** From the shapes of all cells of a file to the types of its columns, and to what has to be asked. Pure. */
+/** Infers column types from the shapes of a file's cells, and raises questions about ambiguous values. */
 import {
   COMMAS,
   DATES,
@@ -24,10 +24,10 @@ const IDENTIFIER_NAME =
 
 const FRACTIONS = SHAPE.point | SHAPE.comma | SHAPE.pointOrGroup | SHAPE.commaOrGroup;
 
-/** What all cells of one column look like. */
+/** A summary of the cell shapes in one column. */
 export class ColumnProfile {
   shapes = 0;
-  /** Cells with a value. */
+  /** The number of cells that have a value. */
   count = 0;
   readonly examples: string[] = [];
   /** The first cell of each shape. */
@@ -46,7 +46,7 @@ export class ColumnProfile {
     if (this.examples.length < EXAMPLES_MAX && !this.examples.includes(cut(cell))) {
       this.examples.push(cut(cell));
     }
-    // One text decides: nothing is left to find out.
+    // A single text cell makes the whole column text, so there is no need to examine more.
     if (this.shapes & SHAPE.text) return;
     const text = cell.trim();
     if (text === "") return;
@@ -63,7 +63,8 @@ export class ColumnProfile {
   }
 
   /**
-   * Zeros at the end tell a version from a number, unless all fractions have the same length, or thousands are grouped.
+   * Tracks trailing zeros, which suggest a version number unless all fractions have the same length or
+   * thousands are grouped.
    */
   #noteFraction(text: string, line: number): void {
     if (text.replace(/^-|\d/g, "").length > 1) this.#hasGroups = true;
@@ -73,7 +74,10 @@ export class ColumnProfile {
     if (digits > 1 && this.#zero === undefined && text.endsWith("0")) this.#zero = { line, value: text };
   }
 
-  /** A cell such as 1.10 beside 1.9, of which a REAL keeps 1.1. */
+  /**
+   * A cell whose trailing zero may be significant, such as 1.10 in a column with 1.9. A REAL would store it
+   * as 1.1.
+   */
   get lostZero(): Place | undefined {
     return this.#isUneven && !this.#hasGroups ? this.#zero : undefined;
   }
@@ -87,7 +91,7 @@ export class ColumnProfile {
     return this.#localized ?? (decimal === "," ? this.firstOf(SHAPE.pointOrGroup) : undefined);
   }
 
-  /** The first cell that has one of these shapes. */
+  /** Returns the first cell that has any of these shapes. */
   firstOf(shapes: number): Place | undefined {
     return [...this.#first].filter(([bit]) => bit & shapes).map(([, place]) => place)
       .sort((a, b) => a.line - b.line)[0];
@@ -122,13 +126,19 @@ export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
   readonly delimiter: string;
   /** For each column, the type that the user or the table requires. */
   readonly given: readonly (ColumnType | undefined)[];
-  /** The columns exist already, so their names are no hint, and integers can be stored next to fractions. */
+  /**
+   * Whether the table already exists. If so, column names are not used as hints, and integers can be mixed
+   * with fractions.
+   */
   readonly isExisting: boolean;
   /** Whether `1.234` in this column is a fraction when the file has no other evidence. */
   readonly assumesPoint?: (position: number) => boolean;
 }
 
-/** A column says it by its own values, else the user, else the other columns of the file. */
+/**
+ * Resolves a formatting convention, such as the decimal separator. A column's own values take precedence,
+ * then the user's option, then the file's other columns.
+ */
 class Habit<T> {
   readonly #one: number;
   readonly #other: number;
@@ -159,7 +169,7 @@ class Habit<T> {
   }
 }
 
-/** @param names for messages */
+/** @param names the column names, used in messages and to recognize identifiers */
 export function decideTypes(
   profiles: readonly ColumnProfile[],
   names: readonly string[],
@@ -187,7 +197,8 @@ export function decideTypes(
   );
   const questions: Question[] = [];
   const mayGroup = SHAPE.pointOrGroup | SHAPE.commaOrGroup;
-  // Among 3 and 12, 1,000 is rather a thousand, also where other columns have 3,99.
+  // In a column with 3 and 12, 1,000 is probably one thousand, even if other columns contain values like
+  // 3,99.
   const isWhole = (each: ColumnProfile) => each.has(SHAPE.integer) && each.has(SHAPE.commaOrGroup);
   const isAssumed = (each: ColumnProfile) =>
     each.has(SHAPE.pointOrGroup) && decimals.of(each) === undefined &&
@@ -224,7 +235,7 @@ export function decideTypes(
   return { columns, questions, notes };
 }
 
-/** `--type name=text`, quoted for a shell if necessary. */
+/** Formats an option such as `--type name=text`, quoted for a shell if necessary. */
 export const typeOption = (name: string, type: ColumnType): string =>
   /^\w+$/.test(name) ? `--type ${name}=${type}` : `--type '${name.replaceAll("'", "'\\''")}=${type}'`;
 
@@ -256,9 +267,9 @@ function kindOf(profile: ColumnProfile, options: TypeOptions): ColumnType | "num
   if (!(shapes & ~NUMBERS)) {
     const isMixed = profile.has(POINTS) && profile.has(COMMAS);
     const hasFraction = profile.has(SHAPE.point | SHAPE.comma);
-    // 1e5 among numbers with a fraction is one; among 77 and 12e3 it is a code.
+    // 1e5 is a number in a column with fractions, but a code in a column with 77 and 12e3.
     const isCode = profile.has(SHAPE.code) && !hasFraction;
-    // Common spaces group the digits of telephone numbers too.
+    // Phone numbers are also grouped with ordinary spaces.
     const isSpaced = profile.has(SHAPE.spaced) && !hasFraction;
     const isTooLong = !options.isExisting && profile.has(SHAPE.long) && profile.has(NUMBERS & ~INTEGERS);
     const isAddress = profile.has(SHAPE.address) && !profile.has(COMMAS);

@@ -1,4 +1,4 @@
-/** How a CSV file is cut, found out from its beginning. Pure. */
+/** Detects a CSV file's delimiter, header and title rows from a sample of its beginning. */
 import { NUMBERS, SHAPE, shapeOf } from "./cell_shape.ts";
 import { type Cell, type CsvDialect, CsvScanner, type Row } from "./csv_scanner.ts";
 import {
@@ -10,37 +10,43 @@ import {
 } from "./tabular_types.ts";
 import { convertsNothing, findColumn, namesByPosition, plainName } from "./target_table.ts";
 
-/** Commas stand in numbers and sentences too: the others decide first when they fit as well. */
+/**
+ * Candidate delimiters in tie-breaking order. The comma is last because it also appears in numbers and
+ * sentences.
+ */
 const DELIMITERS = ["\t", ";", "|", ","] as const;
 const DELIMITER_NAMES: Readonly<Record<string, string>> = { none: "", tab: "\t" };
-/** A comment, a label, or a phrase that is too long for a column name. */
+/** Matches a comment, a label or a phrase that is too long for a column name. */
 const TITLE_TEXT = /^\s*(?:#|\/\/)|:|\S\s+\S+\s+\S|\S\s+\d/;
-/** Titles, dates and empty rows above a table; more of them are data. */
+/** The maximum number of title or blank rows above a table. Further rows are treated as data. */
 const TITLE_ROWS_MAX = 20;
 
 export interface CsvLayout extends CsvDialect {
   readonly skip: number;
   readonly header: boolean;
   readonly names: readonly string[];
-  /** A space stands behind each separator. */
+  /** Whether a space follows each delimiter. */
   readonly spaced: boolean;
   readonly tracksQuotes: boolean;
   readonly blank: FileLayout["blank"];
-  /** The file begins as `export` would write the target table: all of its column names, then a line feed. */
+  /**
+   * Whether the file starts like an `export` of the target table, with all of its column names and then a
+   * line feed.
+   */
   readonly looksExported: boolean;
   readonly questions: readonly Question[];
   readonly notes: readonly string[];
 }
 
-/** A text in quotes is a value, even when it is empty. */
+/** Whether a row has no values. A quoted empty string counts as a value. */
 export const isBlank = (row: readonly Cell[]): boolean =>
   row.every((cell) => cell === null || (cell !== "" && cell.trim() === ""));
 const valuesOf = (row: readonly Cell[]): number =>
   row.filter((cell) => cell !== null && cell.trim() !== "").length;
 
 /**
- * @param sample the beginning of the text
- * @param isWhole nothing follows
+ * @param sample the beginning of the file's text
+ * @param isWhole whether the sample is the entire file
  */
 export function findLayout(sample: string, isWhole: boolean, options: ReadOptions): CsvLayout {
   const named = /^\ufeff?"?sep=(.)"?\r?\n/i.exec(sample)?.[1];
@@ -57,7 +63,7 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
     ? []
     : tried.filter(({ rows }) => namesColumns(rows[above], target));
   let best = (matching.length > 0 ? matching : tried).reduce((a, b) => b.score > a.score ? b : a);
-  // Under the name of a single column, separators belong to the values.
+  // If the header names a single column, any delimiter characters are part of the values.
   const isOneColumn = matching.length > 0 && best.rows[above]?.length === 1 && usualWidth(best.rows) > 1;
   if (given === undefined && (isOneColumn || (best.score === 0 && best.rows[above]?.length === 1))) {
     const whole = attempt("");
@@ -81,14 +87,17 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
   return { ...header, delimiter, quote, escape, spaced: isSpaced(rows), tracksQuotes, blank, looksExported };
 }
 
-/** Whether the row consists of column names of the table, and of empty cells at its end. */
+/** Whether the row contains only the table's column names, ignoring trailing empty cells. */
 function namesColumns(row: readonly Cell[] | undefined, target: TargetTable | undefined): boolean {
   if (row === undefined || target === undefined) return false;
   const names = row.slice(0, row.findLastIndex((cell) => cell !== null) + 1);
   return names.length > 0 && names.every((cell) => findColumn(target, cell ?? "") !== undefined);
 }
 
-/** Spreadsheets pad files with empty rows. But in a single column or an export, an empty row is the only way to write NULL. */
+/**
+ * Decides whether blank rows are loaded. Spreadsheets add them as padding, but in a single-column file or an
+ * export they represent NULLs.
+ */
 function blankRule(
   names: readonly string[],
   target: TargetTable | undefined,
@@ -100,7 +109,10 @@ function blankRule(
   return looksExported ? "keep" : names.length === 1 ? "inner" : "skip";
 }
 
-/** Spaces that stand before every cell belong to the separators. Cells in quotes have lost theirs. */
+/**
+ * Whether cells are consistently preceded by a space, which is then part of the delimiter. The scanner has
+ * already removed it from quoted cells.
+ */
 function isSpaced(rows: readonly (readonly Cell[])[]): boolean {
   const cells = rows.flatMap((row) => row.slice(1)).filter((cell) => cell !== null && cell !== "");
   const spaced = cells.filter((cell) => cell?.startsWith(" ")).length;
@@ -117,7 +129,10 @@ interface Trial {
   readonly failure: unknown;
 }
 
-/** The share of rows that have as many cells as most have; none for a delimiter that divides nothing. */
+/**
+ * Scores a delimiter by the fraction of rows that have the most common width. A delimiter that splits nothing
+ * scores 0.
+ */
 function tryDelimiter(sample: string, isWhole: boolean, dialect: CsvDialect): Trial {
   const scanner = new CsvScanner(dialect);
   let rows: Row[] = [];
@@ -135,11 +150,11 @@ function tryDelimiter(sample: string, isWhole: boolean, dialect: CsvDialect): Tr
   const score = width < 2
     ? 0
     : filled.filter((row) => row.length === width).length / Math.max(1, filled.length);
-  // Where it divides wrongly, quotes stand in the middle of cells.
+  // A wrong delimiter leaves quotes in the middle of cells, so penalize parse errors.
   return { dialect, rows, score: failure === undefined ? score : score / 10, failure };
 }
 
-/** The length that most rows have; of two, the larger. */
+/** Returns the most common row length, preferring the larger one in a tie. */
 function usualWidth(rows: readonly (readonly Cell[])[]): number {
   const counts = new Map<number, number>();
   for (const row of rows) if (!isBlank(row)) counts.set(row.length, (counts.get(row.length) ?? 0) + 1);
@@ -168,7 +183,7 @@ function findHeader(
   const first = all[skip] ?? [];
   const below = all.slice(skip + 1).filter((row) => !isBlank(row));
   const found = options.header ?? (namesColumns(first, options.target) || judgeHeader(first, below));
-  // R leaves out the name of the first column, others that of the last one.
+  // R omits the first column's name, and some other programs omit the last one's.
   const lacksName = found === true && options.header === undefined &&
     below.some((row) => row.slice(first.length, width).some((cell) => cell !== null));
   const isUnclear = found === undefined || lacksName;
@@ -223,13 +238,13 @@ function findStart(
   return { skip };
 }
 
-/** One `NA` among numbers does not make the column text. */
+/** Whether most of a column's values are numbers or dates. A stray `NA` does not make it text. */
 function isTypedColumn(rows: readonly (readonly Cell[])[], position: number): boolean {
   const column = rows.map((row) => row[position] ?? null).filter((cell) => shapeOfCell(cell) !== 0);
   return column.filter(isTyped).length > column.length / 2;
 }
 
-/** @param rowNumber of `single`, counted from 1 */
+/** @param rowNumber the 1-based row number of `single` */
 function askDelimiter(
   single: readonly Cell[],
   next: readonly Cell[],
@@ -264,7 +279,10 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
   };
 }
 
-/** A title has few values. A row that groups columns has fewer than the names in the next row, which stand above values. */
+/**
+ * Whether a row precedes the table. It is either a title with few values, or a column group row that is
+ * sparser than the header below it.
+ */
 function isAboveTable(row: readonly Cell[], below: readonly (readonly Cell[])[], width: number): boolean {
   if (valuesOf(row) <= width / 2) return below.some((each) => valuesOf(each) > width / 2);
   const [next = [], ...others] = below;
@@ -283,7 +301,7 @@ const shapeOfCell = (cell: Cell | undefined): number => {
   return shape === SHAPE.infinity ? SHAPE.text : shape;
 };
 
-/** Whether the first row holds names; undefined when both may be. */
+/** Whether the first row is a header. Returns undefined if that is ambiguous. */
 function judgeHeader(first: readonly Cell[], below: readonly (readonly Cell[])[]): boolean | undefined {
   const own = first.map(shapeOfCell);
   if (below.length === 0) return !first.some(isTyped);
@@ -294,7 +312,7 @@ function judgeHeader(first: readonly Cell[], below: readonly (readonly Cell[])[]
     else if (areTyped && shape !== 0) hasValues = true;
     else if (shape & SHAPE.text && below.some((row) => row[i] === first[i])) isRepeated = true;
   }
-  // A table of years has them as names, and numbers below.
+  // Years can be column names even though they look like the numbers below them.
   const numbers = first.filter((_, i) => (own[i] ?? 0) & NUMBERS);
   const areYears = numbers.every((cell) => /^\s*(?:19|20)\d\d\s*$/.test(cell ?? ""));
   if (hasValues && areYears) return hasNames || (numbers.length > 1 ? undefined : false);
@@ -320,7 +338,7 @@ function askHeader(first: readonly Cell[], skip: number, lacksName: boolean): Qu
   };
 }
 
-/** Names that SQLite tells apart: it ignores case. */
+/** Returns column names that are unique in SQLite, which ignores case. */
 export function nameColumns(cells: readonly Cell[], width: number): string[] {
   const taken = new Set<string>();
   return Array.from({ length: width }, (_, i) => {

@@ -1,7 +1,7 @@
-/** CSV as RFC 4180 and spreadsheets have it, from text that comes in pieces. Pure. */
+/** A streaming parser for RFC 4180 CSV and the variants that spreadsheets write. */
 import { TabularError } from "./tabular_types.ts";
 
-/** Undefined cells of a row do not exist: null is an empty cell without quotes, `""` one with quotes. */
+/** An unquoted empty cell is null, and a quoted one is `""`. */
 export type Cell = string | null;
 
 /** `quoted` has the positions of quoted cells, if the dialect tracks them and the row has any. */
@@ -9,31 +9,31 @@ export type Row = Cell[] & { quoted?: Set<number> };
 
 export interface Rows {
   readonly cells: Row[];
-  /** In which line each row begins, counted from 1. */
+  /** The 1-based line on which each row starts. */
   readonly lines: number[];
 }
 
 export interface CsvDialect {
-  /** Empty: each line is one cell. */
+  /** If empty, each line is one cell. */
   readonly delimiter: string;
-  /** Empty: quotes are ordinary characters. */
+  /** If empty, quotes are ordinary characters. */
   readonly quote: string;
-  /** What stands before quotes within quotes; empty: they are doubled. */
+  /** The character that escapes a quote in a quoted cell. If empty, quotes are escaped by doubling. */
   readonly escape: string;
-  /** A space stands behind each separator, and belongs to it. Those within quotes belong to the cell. */
+  /** Whether spaces after a delimiter are ignored. Spaces inside quotes are kept. */
   readonly spaced?: boolean;
   readonly tracksQuotes?: boolean;
 }
 
-/** A cell with line breaks may be long; a quote that nobody closes must not take all memory. */
+/** The maximum cell length. It keeps an unclosed quote from consuming all memory. */
 const CELL_CHARACTERS_MAX = 16 * 1024 * 1024;
 
 const LF = 10;
 const CR = 13;
 
 /**
- * `start`: before the first character of a cell. `closed`: behind the quote that closed a cell, or the first of two. `escaped`: behind the
- * sign that escapes a quote.
+ * `start` is before a cell's first character. `closed` is after a closing quote or the first of a doubled
+ * pair. `escaped` is after the escape character.
  */
 type State = "start" | "plain" | "quoted" | "closed" | "escaped";
 
@@ -41,18 +41,18 @@ export class CsvScanner {
   readonly #delimiter: number;
   readonly #quote: string;
   readonly #quoteCode: number;
-  /** -1: quotes are doubled. */
+  /** The escape character's code, or -1 if quotes are escaped by doubling. */
   readonly #escapeCode: number;
   readonly #isSpaced: boolean;
   readonly #tracksQuotes: boolean;
   #state: State = "start";
-  /** What earlier pieces had of the present cell. */
+  /** The part of the current cell that has been scanned so far. */
   #before = "";
   #row: Row = [];
   #line = 1;
   #rowLine = 1;
   #quoteLine = 1;
-  /** The last piece ended in CR: a LF that follows belongs to it. */
+  /** Whether the previous character was a CR, so that a following LF is part of the same line break. */
   #skipsLf = false;
   #rows: Rows = { cells: [], lines: [] };
 
@@ -65,7 +65,7 @@ export class CsvScanner {
     this.#tracksQuotes = tracksQuotes;
   }
 
-  /** The rows that end in this piece. Throws TabularError. */
+  /** Returns the rows that this chunk completes. Throws TabularError on malformed input. */
   push(text: string): Rows {
     let at = 0;
     while (at < text.length) {
@@ -90,14 +90,14 @@ export class CsvScanner {
     return this.take();
   }
 
-  /** The last row, which may lack its line break. */
+  /** Returns the last row if it has no trailing line break. */
   finish(): Rows {
     if (this.#isInQuotes) throw this.#notClosed();
     if (this.#row.length > 0 || this.#state !== "start" || this.#before !== "") this.#endRow();
     return this.take();
   }
 
-  /** The rows that were whole before `push` has thrown. */
+  /** Returns and clears the completed rows. After `push` throws, these are the rows before the error. */
   take(): Rows {
     const rows = this.#rows;
     this.#rows = { cells: [], lines: [] };
@@ -115,11 +115,11 @@ export class CsvScanner {
     );
   }
 
-  /** From `from` to the end of a cell without quotes, or of the text. */
+  /** Scans from `from` to the end of an unquoted cell or of the chunk. */
   #plain(text: string, from: number): number {
     const delimiter = this.#delimiter;
     if (this.#state === "start") {
-      // A quote may stand behind spaces.
+      // Spaces may precede an opening quote.
       let at = from;
       while (text.charCodeAt(at) === 32 && delimiter !== 32) at++;
       if (text.charCodeAt(at) === this.#quoteCode && this.#before.trim() === "") {
@@ -146,7 +146,7 @@ export class CsvScanner {
     return text.length;
   }
 
-  /** @param rest what this piece has of the cell */
+  /** @param rest the part of the cell that is in the current chunk */
   #endPlain(rest: string): void {
     const cell = this.#before + rest;
     this.#before = "";
@@ -155,7 +155,7 @@ export class CsvScanner {
 
   #quoted(text: string, from: number): number {
     const end = this.#endOfStretch(text, from);
-    // Not in `text`: the next line break may be far behind the quote, and another quote comes soon.
+    // Search `part` rather than `text`, which would take quadratic time on a long line with many quotes.
     const part = text.slice(from, end);
     for (let at = part.indexOf("\n"); at >= 0; at = part.indexOf("\n", at + 1)) this.#line++;
     this.#before += part;
@@ -164,7 +164,7 @@ export class CsvScanner {
     return end + 1;
   }
 
-  /** Where the next character stands that is more than itself, or the end of the text. */
+  /** Returns the position of the next quote or escape character, or the end of the chunk. */
   #endOfStretch(text: string, from: number): number {
     if (this.#escapeCode < 0) {
       const found = text.indexOf(this.#quote, from);
@@ -177,7 +177,7 @@ export class CsvScanner {
     return text.length;
   }
 
-  /** `\"` and `\\` are one character. A backslash before another one is a character itself, as in `C:\dir`. */
+  /** `\"` and `\\` each stand for one character. A backslash before anything else is literal, as in `C:\dir`. */
   #escaped(text: string, at: number): number {
     this.#state = "quoted";
     const code = text.charCodeAt(at);
@@ -207,7 +207,7 @@ export class CsvScanner {
     return at + 1;
   }
 
-  /** @param code what ended the cell */
+  /** @param code the character that ended the cell */
   #afterCell(code: number): void {
     this.#state = "start";
     if (code === this.#delimiter) return;

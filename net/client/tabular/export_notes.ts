@@ -1,4 +1,4 @@
-/** Finds values that `load` would not read back unchanged from an exported file. Pure. */
+/** Finds exported values that `load` would not read back unchanged. */
 import type { SqlRowArray, SqlValue } from "../mod.ts";
 import { DATES, ISO_DATE, SHAPE, shapeOf } from "./cell_shape.ts";
 import { cut, quoted, typeOption } from "./column_types.ts";
@@ -14,7 +14,7 @@ export class ExportNotes {
   readonly #format: ExportFormat;
   readonly #names: readonly string[];
   readonly #options: WriterOptions;
-  /** Undefined for the columns of a query, whose destination is unknown. */
+  /** The table's columns. They are undefined when exporting a query, whose destination is unknown. */
   readonly #columns: readonly (TargetColumn | undefined)[];
   /** The first note of each kind. */
   readonly #notes = new Map<string, string>();

@@ -1,4 +1,4 @@
-/** A table or the answer of a query as text, at one moment. */
+/** Exports a consistent snapshot of a table or a query result as text. */
 import {
   type AsOf,
   type Database,
@@ -15,12 +15,12 @@ import { TabularError } from "./tabular_types.ts";
 
 export type ExportSubject =
   | { readonly table: string }
-  /** Its answer may have 64 MiB. */
+  /** A query's result is limited to 64 MiB. */
   | { readonly sql: string; readonly params?: readonly SqlParameter[] };
 
 export interface ExportOptions extends WriterOptions {
   readonly signal?: AbortSignal;
-  /** For each request; the answer of a query comes with one. Default: that of the client. */
+  /** The timeout for each request. A query is a single request. Defaults to the client's timeout. */
   readonly timeoutMs?: number;
   readonly asOf?: AsOf;
   readonly onRows?: (rows: number) => void;
@@ -28,13 +28,13 @@ export interface ExportOptions extends WriterOptions {
 
 export interface ExportResult {
   readonly rows: number;
-  /** Values that the format does not preserve. */
+  /** Notes about values that the format does not preserve. */
   readonly notes: readonly string[];
 }
 
-/** Rows of one request: some MiB, where a row has a KiB. */
+/** The number of rows per request, which amounts to a few MiB for 1 KiB rows. */
 const PAGE_ROWS = 5_000;
-/** As long as the nodes let a transaction read. */
+/** The longest that nodes allow a read-only transaction to run. */
 const TRANSACTION_MS_MAX = 600_000;
 
 type Run = (
@@ -43,11 +43,11 @@ type Run = (
 ) => Promise<{ columns: string[]; rows: SqlRowArray[] }>;
 
 /**
- * Text in pieces. A table may have any size: a transaction that only reads shows one moment for ten minutes, and `take` must ask for
- * the next piece within ten seconds.
+ * Exports rows as chunks of text. A table of any size is read in one read-only transaction, so the export
+ * must finish within ten minutes, and each `take` call within ten seconds.
  *
- * @param take is called with one piece after the other
- * @throws WalraftError also when the moment was lost: what has been written is not whole then
+ * @param take receives each chunk in order
+ * @throws WalraftError on failure, including the loss of the snapshot, in which case the output is incomplete
  */
 export async function exportRows(
   database: Pick<Database, "query" | "transaction">,
@@ -69,7 +69,7 @@ export async function exportRows(
   if (asOf !== undefined) return await writeTable(query, subject.table, format, take, options);
   let attempts = 0;
   return await database.transaction((tx) => {
-    // Half of it has been written already.
+    // The transaction cannot be retried, because part of the output has already been written.
     if (++attempts > 1) {
       throw new TabularError(`Cannot go on with ${subject.table}: the moment was lost; begin again`);
     }
@@ -110,7 +110,7 @@ async function writeTable(
   if (first === undefined) throw new TabularError(`Cannot export ${table}: there is no such table`);
   const names = [first, ...others];
   const from = `FROM ${quoteName(table)}`;
-  // A view has no key: its answer must fit into one.
+  // A view has no key to paginate by, so its rows must fit in one response.
   if (keys.length === 0) {
     return await writeResponse(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
   }
@@ -127,7 +127,7 @@ async function writeTable(
     options.signal?.throwIfAborted();
     const sql = `${select} ${last === undefined ? "" : after} ORDER BY ${keyList} LIMIT ${size}`;
     const rows = await run(sql, last ?? []).then((response) => response.rows, (error) => {
-      // Long rows: fewer of them.
+      // If the rows are too large, retry with a smaller page.
       if (size === 1 || !isWalraftError(error, "result_too_large")) throw error;
       return undefined;
     });
@@ -146,7 +146,10 @@ async function writeTable(
   return { rows: count, notes: notes.list() };
 }
 
-/** What tells the rows of a table apart, in their order: the rowid, else the primary key; nothing for a view. */
+/**
+ * Returns a table's columns and its pagination key: the rowid if available, otherwise the primary key. A view
+ * has no key.
+ */
 async function readKeys(run: Run, table: string): Promise<{ columns: string[]; keys: string[] }> {
   const { rows } = await run(
     `SELECT x.name, x.pk, l.wr, l.type FROM pragma_table_list AS l JOIN pragma_table_xinfo(l.name) AS x

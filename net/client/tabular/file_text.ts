@@ -1,17 +1,17 @@
-/** The text of a file, whatever its encoding. */
+/** Detects a file's encoding and compression, and decodes its text. */
 import { type FileSource, TabularError } from "./tabular_types.ts";
 import { toHex } from "../../common/value_text.ts";
 
-/** Enough to tell an encoding, a separator and a header. */
+/** The sample size used to detect the encoding, delimiter and header. */
 export const SAMPLE_BYTES = 256 * 1024;
 
 export interface FileEncoding {
-  /** As `TextDecoder` knows it. */
+  /** A `TextDecoder` label. */
   readonly encoding: string;
   readonly isCompressed: boolean;
 }
 
-/** The first bytes of the content, unpacked where the file is compressed with gzip. */
+/** Reads the first bytes of a file, decompressing them if it is gzipped. */
 export async function readSample(source: FileSource): Promise<{ bytes: Uint8Array; isCompressed: boolean }> {
   const raw = await takeBytes(source.open(), SAMPLE_BYTES);
   const isCompressed = raw[0] === 0x1f && raw[1] === 0x8b;
@@ -38,7 +38,7 @@ async function takeBytes(stream: ReadableStream<Uint8Array>, count: number): Pro
   return all;
 }
 
-/** Not all browsers can iterate streams. */
+/** Iterates over a stream, since not all browsers support that natively. */
 async function* each<T>(stream: ReadableStream<T>): AsyncGenerator<T> {
   const reader = stream.getReader();
   try {
@@ -64,7 +64,7 @@ function openContent(source: FileSource, isCompressed: boolean, onBytes?: (bytes
   return isCompressed ? counted.pipeThrough(new DecompressionStream("gzip")) : counted;
 }
 
-/** First bytes in hex, and what a file is that has no text. */
+/** Magic numbers of binary formats in hex, each with a description and advice. */
 const NO_TEXT: readonly (readonly [start: string, name: string])[] = [
   ["504b0304", "an Excel workbook, or another archive: save the sheet as CSV"],
   ["d0cf11e0", "an old Excel workbook: save the sheet as CSV"],
@@ -73,36 +73,39 @@ const NO_TEXT: readonly (readonly [start: string, name: string])[] = [
   ["50415231", "a Parquet file: write it as CSV or JSON first"],
 ];
 
-/** Throws TabularError for what is no text at all. */
+/** Throws TabularError if the file is in a known binary format, HTML or XML. */
 export function mustBeText(bytes: Uint8Array): void {
   const start = toHex(bytes.subarray(0, 16));
   const [, name] = NO_TEXT.find(([first]) => start.startsWith(first)) ?? [];
   if (name !== undefined) throw new TabularError(`it is ${name}`);
-  // Some programs call a web page a workbook.
+  // Some programs export HTML and call it a workbook.
   const text = new TextDecoder("latin1").decode(bytes.subarray(0, 200));
   if (/^\s*(?:\xef\xbb\xbf)?\s*<(?:!doctype|html|\?xml|table)\b/i.test(text)) {
     throw new TabularError("it is a web page or XML: open it in a spreadsheet and save it as CSV");
   }
 }
 
-/** What the first bytes say; undefined where they do not tell: UTF-8, if nothing is wrong with it. */
+/**
+ * Detects the encoding from the first bytes. Returns undefined if they are inconclusive, in which case UTF-8
+ * is tried first.
+ */
 export function encodingOf(bytes: Uint8Array): string | undefined {
   const [a, b, c, d] = bytes;
   if (a === 0xff && b === 0xfe) return "utf-16le";
   if (a === 0xfe && b === 0xff) return "utf-16be";
   if (a === 0xef && b === 0xbb && c === 0xbf) return "utf-8";
-  // Text begins with ASCII.
+  // Recognize UTF-16 without a byte order mark by assuming that the text starts with ASCII.
   if (a !== 0 && b === 0 && c !== 0 && d === 0) return "utf-16le";
   return a === 0 && b !== 0 && c === 0 && d !== 0 ? "utf-16be" : undefined;
 }
 
-/** Bytes that are no text in the encoding. */
+/** The file contains bytes that are invalid in the chosen encoding. */
 export class WrongEncoding extends TabularError {}
 
 /**
- * The text in pieces, without a byte order mark. No character is ever replaced.
+ * Yields the decoded text in chunks, without a byte order mark. Invalid bytes are never replaced.
  *
- * @param onBytes hears how many bytes of the file have been read
+ * @param onBytes receives the number of file bytes read so far
  * @throws WrongEncoding
  */
 export async function* fileText(
@@ -129,14 +132,18 @@ export async function* fileText(
 }
 
 /**
- * A symbol of Windows-1252 between two letters, one that begins no word, or four accented letters in a row: it is text
- * in another encoding. `\u00b4` is what many type for an apostrophe, and `£m` stands over columns of millions.
+ * Matches signs that text decoded as Windows-1252 really has another encoding: a symbol between two letters,
+ * a symbol that never starts a word, or four accented letters in a row. It allows `\u00b4`, often typed as an
+ * apostrophe, and `£m`, a common heading for millions.
  */
 const FOREIGN =
   /\p{L}[^\p{L}\p{M}\s\u0020-\u007e\u2019\u2018\u2013\u2014\u00ad\u00b4\u00b7]\p{L}|[¤¥¦¨¬¯¸ˆ˜‰]\p{L}|£[\u00c0-\u00ff]|[\u00c0-\u00ff]{4}|[\u0080-\u009f]/u;
 const ACCENTED = /[^\s,;]*[\u0080-\uffff][^\s,;]*/u;
 
-/** What text that was read as Windows-1252 shows of its encoding: a word as an example, and whether it makes sense. */
+/**
+ * Checks text decoded as Windows-1252. Returns a sample non-ASCII word and whether it suggests a different
+ * encoding.
+ */
 export function judgeWestern(
   text: string,
 ): { readonly word: string; readonly isForeign: boolean } | undefined {

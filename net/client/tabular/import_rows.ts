@@ -1,4 +1,4 @@
-/** Writes the rows of a file into a table: all of them or none, whatever their number. */
+/** Imports a file's rows into a table atomically. */
 import { type CallOptions, type Database, isWalraftError, type SqlStatement } from "../mod.ts";
 import { columnDefinition, columnValue, RowEncoder } from "./row_encoder.ts";
 import { quoteName } from "../../common/value_text.ts";
@@ -17,44 +17,50 @@ import {
   type TargetTable,
 } from "./tabular_types.ts";
 
-/** Characters of rows in one statement, and statements in one request, which may have 16 MiB. Measured: more is slower. */
+/**
+ * The row data per statement, in characters, and the statements per request. A request may hold 16 MiB, but
+ * larger batches measured slower.
+ */
 const STATEMENT_CHARACTERS = 1024 * 1024;
 const STATEMENTS_PER_REQUEST = 5;
 
-/** Copied by one statement: some MiB, so that it ends long before nodes stop it. */
+/**
+ * One copy statement moves the rows of this many insert statements, so that it finishes well within the
+ * statement timeout.
+ */
 const SLICE_STATEMENTS = 16;
-/** As long as nodes let a transaction go on. */
+/** The longest that nodes allow a transaction to run. */
 const COPY_MS_MAX = 600_000;
 
 export interface ImportProgress {
   readonly rows: number;
-  /** Of the file. */
+  /** The number of file bytes read so far. */
   readonly bytes: number;
 }
 
 export interface ImportOptions {
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: ImportProgress) => void;
-  /** For each request; the last one may copy all rows. */
+  /** The timeout for each request. The last request may have to copy all rows. */
   readonly timeoutMs?: number;
-  /** Of a table that exists, the rows go that it has. */
+  /** Whether to delete an existing table's rows first. */
   readonly replace?: boolean;
-  /** Called when all rows are gathered: nothing is imported when it throws. */
+  /** Called after all rows are staged. If it throws, nothing is imported. */
   readonly beforeEnd?: () => Promise<void>;
 }
 
 export interface ImportResult {
   readonly rows: number;
   readonly index: number;
-  /** The table was there before. */
+  /** Whether the table already existed. */
   readonly isAppended: boolean;
   readonly notes: readonly string[];
 }
 
-/** What is needed of a database. */
+/** The database methods that an import needs. */
 export type ImportDatabase = Pick<Database, "query" | "batch" | "transaction" | "lastIndex">;
 
-/** What is needed where nothing can be in the way. */
+/** The only method needed to import into a database that has no tables. */
 export interface BatchTarget {
   batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<BatchOutcome>;
 }
@@ -67,20 +73,21 @@ interface BatchOutcome {
 interface Written {
   readonly rows: number;
   readonly index: number;
-  /** Rows that the table's conflict clauses or triggers ignored. */
+  /** The number of rows that the table's conflict clauses or triggers ignored. */
   readonly ignored: number;
 }
 
-/** A table that exists, and its database. */
+/** An existing table and its database. */
 interface Destination extends TargetTable {
   readonly database: ImportDatabase;
 }
 
 /**
- * Puts all rows into a table that is new, or has columns of the same names. Nobody sees a part of them: they are gathered in a
- * table of another name, which is renamed or copied at the end.
+ * Imports all rows into a new table, or into an existing one with matching column names. Readers never see a
+ * partial import, because the rows go into a staging table that is renamed or copied at the end.
  *
- * @throws TabularError when the file or a value does not fit; WalraftError when the database refuses. Nothing has changed then.
+ * @throws TabularError if the file or a value is invalid, or WalraftError if the database rejects the rows.
+ * Nothing is imported in either case.
  */
 export async function importRows(
   database: ImportDatabase,
@@ -94,7 +101,8 @@ export async function importRows(
   const isPlanned = JSON.stringify(target) === JSON.stringify(inspection.options.target);
   const plan = isPlanned ? inspection : await inspectAgain(source, inspection, target, options);
   const { rows, index, ignored } = await writeRows(database, table, destination, source, plan, options);
-  // The rows are there: whoever heard of a failure now would import them again.
+  // The rows are committed, so ignore cleanup errors. Reporting a failure now would make the user import them
+  // twice.
   const leftovers = await clearLeftovers(database).catch(() => []);
   const notes = plan.notes.filter((note) => !inspection.notes.includes(note)).concat(leftovers);
   if (ignored > 0) {
@@ -103,7 +111,10 @@ export async function importRows(
   return { rows: rows - ignored, index, isAppended: target !== undefined, notes };
 }
 
-/** Reads the file again for a table that the first inspection did not know. Keeps the names and types that the caller chose. */
+/**
+ * Inspects the file again for a table that the first inspection did not know about. Keeps the names and types
+ * that the caller chose.
+ */
 function inspectAgain(
   source: FileSource,
   { layout, columns, options }: Inspection,
@@ -121,7 +132,7 @@ function inspectAgain(
   }, signal === undefined ? {} : { signal });
 }
 
-/** The same for a database that has no tables, such as a new file. */
+/** Like `importRows`, for a database that has no tables, such as a new file. */
 export function importIntoNew(
   database: BatchTarget,
   table: string,
@@ -183,14 +194,14 @@ class ImportJob {
   readonly #inspection: Inspection;
   readonly #options: ImportOptions;
   readonly #columns: readonly ColumnPlan[];
-  /** Nobody else has this name. */
+  /** The quoted, unique name of the staging table. */
   readonly #staging: string;
   readonly #firstName: string;
   readonly #insert: string;
   #statements: SqlStatement[] = [];
   #sent: Promise<{ readonly index: number } | undefined> = Promise.resolve(undefined);
   #hasSent = false;
-  /** Numbers of the last rows of each `SLICE_STATEMENTS` statements. */
+  /** The number of the last row in each group of `SLICE_STATEMENTS` statements. */
   readonly #sliceEnds: number[] = [];
   #insertCount = 0;
   #rowCount = 0;
@@ -213,7 +224,7 @@ class ImportJob {
     const staging = newStagingName(this.#table);
     this.#staging = quoteName(staging);
     this.#firstName = quoteName(`${staging}_`);
-    // Rows for an existing table end with their line number, for errors.
+    // Rows for an existing table end with their line number, for error messages.
     const line = target === undefined ? [] : [`value->>${this.#columns.length}`];
     const values = [...this.#columns.map(columnValue), ...line].join(", ");
     this.#insert = `INSERT INTO ${this.#staging} SELECT ${values} FROM jsonb_each(?1)`;
@@ -221,11 +232,13 @@ class ImportJob {
 
   async run(source: FileSource): Promise<Written> {
     const { signal, onProgress } = this.#options;
-    // For an existing table, the columns have no type, so that only that table converts values. Their names cannot hide rowid.
+    // When importing into an existing table, staging columns are untyped so that values are converted only
+    // once. Their generic names cannot shadow rowid.
     const definitions = this.#target === undefined
       ? this.#columns.map(({ name, type }) => columnDefinition(name, type))
       : [...this.#columns.map((_, i) => `c${i}`), "line"];
-    // SQLite renames no table beside a view that does not work: better to hear of it now than after all rows.
+    // SQLite cannot rename a table while any view is broken. Test a rename now instead of failing after the
+    // upload.
     this.#statements.push(
       { sql: `CREATE TABLE ${this.#firstName} (${definitions.join(", ")})` },
       { sql: `ALTER TABLE ${this.#firstName} RENAME TO ${this.#staging}` },
@@ -256,14 +269,14 @@ class ImportJob {
     return { rows, ...await this.#finish(rows) };
   }
 
-  /** While a request is under way, the rows of the next one are prepared. */
+  /** Adds rows to the next request, which is built while the previous one is in flight. */
   async #add(rows: readonly string[], rowCount: number): Promise<void> {
     if (++this.#insertCount % SLICE_STATEMENTS === 0) this.#sliceEnds.push(rowCount);
     if (rows.length > 0) this.#statements.push({ sql: this.#insert, params: [`[${rows.join(",")}]`] });
     if (this.#statements.length <= STATEMENTS_PER_REQUEST) return;
     await this.#sent;
     this.#sent = this.#send();
-    // Whoever waits for it hears of its failure.
+    // Avoid an unhandled rejection. The error surfaces when `#sent` is awaited.
     this.#sent.catch(() => {});
   }
 
@@ -288,7 +301,7 @@ class ImportJob {
     }
     try {
       if (this.#hasSent) return await this.#copy(this.#target.database, rowCount);
-      // All of it in one request.
+      // The import is small enough for a single request.
       this.#rolledBack = this.#statements;
       this.#statements = [
         ...this.#statements,
@@ -305,7 +318,7 @@ class ImportJob {
 
   #preparing(defersForeignKeys = true): SqlStatement[] {
     return [
-      // A row may refer to a later one.
+      // Defer foreign key checks, since a row may refer to a later one.
       ...(defersForeignKeys ? [{ sql: "PRAGMA defer_foreign_keys = ON" }] : []),
       ...(this.#options.replace === true ? [{ sql: `DELETE FROM ${quoteName(this.#table)}` }] : []),
     ];
@@ -327,7 +340,10 @@ class ImportJob {
     return { sql: `DROP TABLE ${this.#staging}` };
   }
 
-  /** One transaction of several requests: each may take as long as nodes let a statement run. */
+  /**
+   * Copies the staged rows in one transaction, split into several requests to stay within the statement
+   * timeout.
+   */
   async #copy(database: ImportDatabase, rowCount: number): Promise<Omit<Written, "rows">> {
     if (this.#statements.length > 0) await this.#send();
     const ends = [...this.#sliceEnds, rowCount];
@@ -349,7 +365,7 @@ class ImportJob {
     return { timeoutMs, ...(signal === undefined ? {} : { signal }) };
   }
 
-  /** The line of the row that caused `error`; undefined if it cannot be determined. */
+  /** Returns the line of the row that caused `error`, or undefined if it cannot be determined. */
   async findLine(error: Error): Promise<number | undefined> {
     if (this.#target === undefined) return undefined;
     return await findRejectedLine(this.#target.database, error, {
@@ -369,7 +385,10 @@ class ImportJob {
     );
   }
 
-  /** Best effort: what stays is named by the next import, and removed a day later. */
+  /**
+   * Tries to drop the staging table. If that fails, later imports report the table and drop it once it is a
+   * day old.
+   */
   async cleanUp(): Promise<void> {
     if (!this.#hasSent) return;
     await this.#sent.catch(() => {});

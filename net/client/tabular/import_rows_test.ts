@@ -22,7 +22,7 @@ async function bring(
   return await importRows(database, "people", file, await inspectFile(file, read), options);
 }
 
-/** More than one request holds. */
+/** Too much data for a single request. */
 const MANY = `id,text\n${Array.from({ length: 6_000 }, (_, i) => `${i},${"x".repeat(1_000)}`).join("\n")}\n`;
 
 const rowsOf = async (database: Database, sql = "SELECT * FROM people"): Promise<(readonly SqlValue[])[]> =>

@@ -1,4 +1,4 @@
-/** Reads a whole file once and says what is in it, before anything is written. */
+/** Reads a whole file to determine its layout and column types before anything is written. */
 import { type ColumnSurvey, CsvColumns, JsonColumns } from "./column_plans.ts";
 import { quoted } from "./column_types.ts";
 import { findLayout } from "./csv_layout.ts";
@@ -23,10 +23,10 @@ import {
   TabularError,
 } from "./tabular_types.ts";
 
-/** What a file is that cannot be told from its text: Windows saves it so in Western Europe and America. */
+/** The fallback for files that are not UTF-8. It is the Windows default in Western Europe and the Americas. */
 const WESTERN = "windows-1252";
 
-/** What else such a file may be. */
+/** The encodings offered when a file's encoding is unclear. */
 export const ENCODINGS: Question["choices"] = [
   { value: WESTERN, meaning: "Western European" },
   { value: "windows-1250", meaning: "Central European" },
@@ -36,20 +36,20 @@ export const ENCODINGS: Question["choices"] = [
   { value: "gb18030", meaning: "Chinese" },
 ];
 
-/** What programs and people write before a sum. */
+/** Matches common labels for a totals row. */
 const TOTAL = /^\s*(?:(?:grand |sub)?total|sum|summe|gesamt|somme|suma|totale|итого)\b[\s:]*$/iu;
 
 export interface InspectCall {
   readonly signal?: AbortSignal;
-  /** Bytes read so far. */
+  /** Receives the number of bytes read so far. */
   readonly onBytes?: (bytes: number) => void;
 }
 
 /**
- * Finds encoding, separator, header and types, the types from all rows. Where the file has two readings, the answer has questions:
- * call it again with their options set.
+ * Detects a file's encoding, delimiter, header and column types, using all rows for the types. If the file is
+ * ambiguous, the result has questions; call this again with the corresponding options set.
  *
- * @throws TabularError when it cannot be read, with the line
+ * @throws TabularError if the file cannot be read, naming the line
  */
 export async function inspectFile(
   source: FileSource,
@@ -121,7 +121,7 @@ function formatOf(text: string, name: string): FileFormat {
   return /^\s*(?:\[\s*[{\]]|\{\s*["}])/.test(text) ? "json" : "csv";
 }
 
-/** Gathers what all rows tell. */
+/** Accumulates information from all rows. */
 class Survey {
   readonly leftOut: LeftOut = { blank: 0, headers: [] };
   readonly #layout: FileLayout;
@@ -132,7 +132,7 @@ class Survey {
   #last: { readonly line: number; readonly row: readonly Cell[] } | undefined;
   #uneven: { readonly line: number; readonly row: readonly Cell[] } | undefined;
   #unevenCount = 0;
-  /** A word with letters beyond ASCII, where the encoding is assumed. */
+  /** A sample non-ASCII word, recorded when the encoding was guessed. */
   #word: { readonly word: string; readonly isForeign: boolean; readonly line: number } | undefined;
 
   constructor(
@@ -186,9 +186,9 @@ class Survey {
       ...this.#askUneven(names.length, options),
     ];
     const { columns, questions, notes, problem } = this.#columns.conclude(names, this.#rows);
-    // The answers may change the columns, and with them the problem.
+    // Ask layout questions first, since the answers may change the columns and resolve the problem.
     if (problem !== undefined && layoutQuestions.length === 0) throw new TabularError(problem);
-    // Questions about rows and values make sense only when it is clear where the table begins.
+    // Questions about rows and values make sense only once the start of the table is known.
     const first = found.questions.filter(({ option }) => option === "delimiter" || option === "skip");
     return {
       layout: { ...this.#layout, names },

@@ -6,9 +6,9 @@ import { RowEncoder } from "./row_encoder.ts";
 import type { FileSource, ReadOptions } from "./tabular_types.ts";
 
 interface Seen {
-  /** `name:type` of each column. */
+  /** Each column as `name:type`. */
   readonly columns: string;
-  /** As SQLite is given them. */
+  /** The rows as SQLite receives them. */
   readonly rows: unknown[][];
   readonly questions: string[];
   readonly notes: readonly string[];
@@ -102,7 +102,7 @@ Deno.test("inspectFile() guesses types from all rows and keeps what is not surel
   assert.deepEqual(await column(["123 456 789"]), ["text", "123 456 789"]);
   assert.deepEqual(await column(["1.5", "1,5"]), ["text", "1.5", "1,5"]);
   assert.deepEqual(await column(["31.12.2024", "2024-01-02"]), ["date", "2024-12-31", "2024-01-02"]);
-  // SQLite's date functions know neither PM nor UTC, nor a zone without a colon.
+  // SQLite's date functions do not accept PM, UTC or an offset without a colon.
   assert.deepEqual(
     await column(["2024-12-31 04:05 PM", "2024-12-31T16:05 UTC", "2024-12-31T16:05:00.5+0100"]),
     [
@@ -273,7 +273,7 @@ Deno.test("inspectFile() reads cells of some MB, whatever is in them", async () 
   const long = `${"x".repeat(12_000_000)}1234567890123456`;
   const json = await see(memoryFile(`[{"a":"${long}"}]`, "a.json", 4_000_000));
   assert.equal(String(json.rows[0]?.[0]).length, 12_000_016);
-  // Many quotes in one line: to look for its end behind each of them would take minutes.
+  // Searching for the end of the line after each of these quotes would take minutes.
   const list = '{"k":"v"},'.repeat(100_000);
   const quoted = await see(memoryFile(`a,b\n"${list.replaceAll('"', '""')}",1\n`, "a.csv", 262_144));
   assert.equal(quoted.rows[0]?.[0], list);

@@ -1,8 +1,11 @@
-/** The members of a JSON object as source text. `JSON.parse` alone would round numbers and drop duplicate keys. Pure. */
+/**
+ * Extracts a JSON object's members as source text, because `JSON.parse` would round numbers and drop
+ * duplicate keys.
+ */
 import { isTooLong } from "./row_encoder.ts";
 import { TabularError } from "./tabular_types.ts";
 
-/** The position of the next unescaped quote, or -1. */
+/** Returns the position of the next unescaped quote, or -1. */
 export function endOfString(text: string, from: number): number {
   for (let end = text.indexOf('"', from); end >= 0; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
@@ -20,7 +23,7 @@ const NON_FINITE: ReadonlyMap<string, string> = new Map([
   ["-Infinity", "-1e999"],
 ]);
 
-/** Splits JSON into tokens, without validating it. Strings get the escapes that `JSON.stringify` writes. */
+/** Splits JSON into tokens without validating it. String escapes are normalized to those of `JSON.stringify`. */
 function tokenize(text: string): string[] {
   const tokens: string[] = [];
   TOKEN.lastIndex = 0;
@@ -84,7 +87,10 @@ export function readMembers(text: string, line: number): { members: Map<string, 
 
 const TAGGED = /^\{"(int64|real|base64)":"([^"]*)"\}$/;
 
-/** A value as the JSON that SQLite receives. Nested values become strings, a blob becomes `x00ff`, and NULL becomes null. */
+/**
+ * Converts a value to the JSON that SQLite receives. Nested values become strings, a blob becomes `x00ff`,
+ * and NULL becomes null.
+ */
 export function toLiteral(source: string): string | null {
   if (source === "null") return null;
   // SQLite would round an integer of more than 64 bits.
@@ -95,7 +101,7 @@ export function toLiteral(source: string): string | null {
   return (tag === "base64" ? toBlobLiteral(content) : undefined) ?? JSON.stringify(source);
 }
 
-/** Undefined if the text is not base64. */
+/** Converts base64 to the `x00ff` form. Returns undefined if the text is not base64. */
 function toBlobLiteral(base64: string): string | undefined {
   if (!/^[A-Za-z0-9+/]*={0,2}$/.test(base64)) return undefined;
   try {

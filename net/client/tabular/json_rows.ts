@@ -1,16 +1,16 @@
-/** Rows of JSON files: an array of objects, an object around one, or an object a line. Pure. */
+/** Reads rows from JSON: an array of objects, an object that contains such an array, or one object per line. */
 import type { Rows } from "./csv_scanner.ts";
 import { endOfString, readMembers, toLiteral } from "./json_members.ts";
 import { type Place, TabularError } from "./tabular_types.ts";
 
-/** One row; what is longer is no table. */
+/** The maximum length of one row. */
 const ROW_CHARACTERS_MAX = 64 * 1024 * 1024;
 
-/** The most names or characters that a note lists. */
+/** The maximum number of keys and characters shown in a note. */
 const SHOWN_KEYS_MAX = 10;
 const SHOWN_CHARACTERS_MAX = 60;
 
-/** By hand: a regular expression has too small a stack for texts of some MB. */
+/** Empties all strings in JSON text. A regular expression would overflow the stack on multi-megabyte strings. */
 function withoutTexts(json: string): string {
   let rest = "";
   for (let at = 0;;) {
@@ -23,12 +23,12 @@ function withoutTexts(json: string): string {
   }
 }
 
-/** 0: objects one after the other; 1: in an array; 2: in an array within an object. */
+/** The nesting depth of rows: 0 for top-level objects, 1 inside an array, and 2 inside an array in an object. */
 export type RowDepth = 0 | 1 | 2;
 
-/** @param sample the beginning of the text */
+/** @param text the beginning of the file */
 export function rowDepthOf(text: string): RowDepth {
-  // Comments, and the fences of a chat.
+  // Skip leading comments and Markdown code fences.
   const sample = withoutTexts(text.replace(/^(?:\s*(?:\/\/|```|#).*\n)+/, ""));
   if (/^\s*\[/.test(sample)) return 1;
   let depth = 0;
@@ -37,7 +37,7 @@ export function rowDepthOf(text: string): RowDepth {
     if (depth === 0 && sign === "{" && index > 0 && hasRows) return 0;
     if (sign === "}" || sign === "]") depth--;
     else if (depth++ === 2 && sign === "{") hasRows = true;
-    // Something follows the first object.
+    // A second top-level object means that the objects themselves are the rows.
     if (depth === 0 && /^\s*\{/.test(sample.slice(index + 1))) return 0;
   }
   return hasRows ? 2 : 0;
@@ -49,18 +49,18 @@ const ROW_SIGNS = /["{}[\]\n]/g;
 
 /** Finds the objects that are rows, and returns their values in the order of `names`. Reports everything else in the file. */
 export class JsonScanner {
-  /** Grows with each key that is new. */
+  /** The column names. Each new key is appended. */
   readonly names: string[];
-  /** Keys of the outermost object that lead to rows. */
+  /** The keys of the outermost object that contain rows. */
   readonly keys = new Set<string>();
   readonly #positions = new Map<string, number>();
   readonly #rowDepth: RowDepth;
   readonly #wantedKey: string | undefined;
-  /** The open row or string, and the text that has not been scanned. */
+  /** The unfinished row or string, plus any text that has not been scanned. */
   #rest = "";
   #at = 0;
   #depth = 0;
-  /** Where the open row and the open string begin in `#rest`; -1 if there is none. */
+  /** The offsets in `#rest` of the unfinished row and string, or -1 if there is none. */
   #start = -1;
   #stringStart = -1;
   #line = 1;
@@ -71,17 +71,17 @@ export class JsonScanner {
   readonly #members = new Set<string>();
   /** Whether the scanner is inside an array that may hold rows. */
   #inArray = false;
-  /** The first element of that array that is not an object, and whether the array has rows. */
+  /** The line of the array's first element that is not an object, and whether the array has rows. */
   #stray: number | undefined;
   #hasRows = false;
-  /** Text outside of any JSON value. */
+  /** The first text found outside any JSON value. */
   #skipped: { readonly line: number; value: string } | undefined;
   #skippedLines = 0;
   #lastSkippedLine = 0;
   #inComment = false;
   #nan: Place | undefined;
 
-  /** @param key of the array with the rows, where an object is around several */
+  /** @param key selects the array of rows if the outer object has several */
   constructor(rowDepth: RowDepth, names: readonly string[] = [], key?: string) {
     this.#rowDepth = rowDepth;
     this.#wantedKey = key;
@@ -89,7 +89,7 @@ export class JsonScanner {
     names.forEach((name, i) => this.#positions.set(name, i));
   }
 
-  /** The rows that end in this piece. Throws TabularError. */
+  /** Returns the rows that this chunk completes. Throws TabularError on malformed input. */
   push(text: string): Rows {
     const rows: Rows = { cells: [], lines: [] };
     const rest = this.#rest + text;

@@ -1,4 +1,4 @@
-/** What the values of one key are in all objects of a JSON file. Pure. */
+/** Infers a column's type from the values of one key across a JSON file. */
 import { fitsReal, SQLITE_NUMBER } from "./cell_shape.ts";
 import type { ColumnType, Place } from "./tabular_types.ts";
 
@@ -7,7 +7,7 @@ const EXAMPLE_LENGTH_MAX = 40;
 
 type Kind = "integer" | "long" | "real" | "blob" | "text";
 
-/** @param literal as `json_rows.ts` writes it */
+/** @param literal a value as produced by `json_rows.ts` */
 function kindOf(literal: string): Kind {
   const code = literal.charCodeAt(0);
   if (code === 34) return "text";

@@ -1,4 +1,7 @@
-/** Files that invite a wrong guess. Each is read correctly, or gets a note, a question or an error. */
+/**
+ * Tests files that are easy to misinterpret. Each must be read correctly or produce a note, a question or an
+ * error.
+ */
 import assert from "node:assert/strict";
 import { memoryFile } from "../../../tests/support/memory_file.ts";
 import { inspectFile } from "./inspect_file.ts";

@@ -1,4 +1,4 @@
-/** The rows of a file, once its layout is known. */
+/** Reads the rows of a file whose layout is known. */
 import { isBlank } from "./csv_layout.ts";
 import { type Cell, CsvScanner, type Row, type Rows } from "./csv_scanner.ts";
 import { fileText } from "./file_text.ts";
@@ -6,26 +6,26 @@ import { JsonScanner } from "./json_rows.ts";
 import type { FileLayout, FileSource } from "./tabular_types.ts";
 
 export interface RowChunk extends Rows {
-  /** Bytes of the file that have been read. */
+  /** The number of file bytes read so far. */
   readonly bytes: number;
 }
 
 export interface LeftOut {
-  /** Rows without a value. */
+  /** The number of blank rows that were skipped. */
   blank: number;
-  /** Rows without a value that are loaded as NULLs. */
+  /** The number of blank rows that are loaded as NULLs, and the line of the first one. */
   keptBlank?: { count: number; readonly line: number };
-  /** Lines in which the header comes again, as in files that were joined. */
+  /** The lines on which the header is repeated, as in concatenated files. */
   readonly headers: number[];
-  /** Of a JSON file with several tables. */
+  /** The keys of a JSON file that contain arrays of rows. */
   keys?: ReadonlySet<string>;
-  /** What the JSON scanner skipped or converted. */
+  /** Notes about input that the JSON scanner skipped or converted. */
   notes?: readonly string[];
 }
 
 /**
- * @param names grows with the keys of a JSON file
- * @param leftOut counts what is no row
+ * @param names the column names; new keys from a JSON file are appended
+ * @param leftOut records the input that was skipped
  */
 export async function* readRows(
   source: FileSource,
@@ -58,13 +58,13 @@ export async function* readRows(
 const mayBeBlank = (first: Cell | undefined): boolean =>
   first === null || first === undefined || first.charCodeAt(0) <= 32;
 
-/** Passes over what stands above the table, empty rows, and the header. */
+/** Removes title rows, blank rows and the header. */
 class RowFilter {
   readonly #layout: FileLayout;
   readonly #leftOut: LeftOut;
   #above: number;
   #header: readonly Cell[] | undefined;
-  /** Blank rows that count only if a row with values follows. They are on consecutive lines. */
+  /** The number of consecutive blank rows that will be kept only if a row with values follows. */
   #pending = 0;
 
   constructor(layout: FileLayout, leftOut: LeftOut) {
@@ -104,7 +104,7 @@ class RowFilter {
     kept.lines.push(line);
   }
 
-  /** One cell that equals its header may well be a value. */
+  /** Whether a row repeats the header. In a single-column file, such a row could be data, so it is kept. */
   #isHeader(row: readonly Cell[]): boolean {
     const header = this.#header;
     return header !== undefined && header.length > 1 && row[0] === header[0] &&

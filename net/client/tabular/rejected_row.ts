@@ -1,4 +1,4 @@
-/** Finds the line of the file whose row the table rejected. SQLite's error names only the constraint. */
+/** Finds the line of the row that the table rejected, since SQLite's error names only the constraint. */
 import { type CallOptions, type Database, isWalraftError, type SqlStatement, WalraftError } from "../mod.ts";
 
 /** The steps that copy staged rows into the table. */
@@ -20,13 +20,13 @@ const problemOf = (error: Error): string => error.message.replace(PREFIX, "");
 export const isRejectedRow = (error: unknown): error is WalraftError =>
   isWalraftError(error) && (error.code === "constraint_failed" || /datatype mismatch/.test(error.message));
 
-/** The same error with a different message. */
+/** Returns a copy of the error with a different message. */
 export function withMessage(error: WalraftError, message: string): WalraftError {
   const { code, retry, mayHaveCommitted, status, details } = error;
   return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });
 }
 
-/** Replaces the position of the statement with the line of the file. */
+/** Rewrites an error to give the file's line instead of the statement's position. */
 export function rejectedRowError(error: WalraftError, file: string, line: number | undefined): WalraftError {
   const place = line === undefined ? "" : `line ${line}: `;
   return withMessage(error, `Cannot import ${file}: ${place}${problemOf(error)}; nothing was imported`);
@@ -48,7 +48,8 @@ export async function findRejectedLine(
   let line: number | undefined;
   await database.transaction(async (tx) => {
     if (isForeignKey) {
-      // Without deferral, a reference to a later row of the same file would be blamed.
+      // Give up if the table references itself. Without deferred checks, a valid reference to a later row
+      // would be blamed.
       const selfReference = `SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE`;
       if ((await tx.query(selfReference, [steps.table])).rows.length > 0) throw error;
     }

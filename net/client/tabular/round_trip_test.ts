@@ -9,7 +9,7 @@ import { rowWriter } from "./row_writer.ts";
 
 const SEED = 20_261_224;
 
-/** Texts that only a text column can hold, with everything that CSV has to quote. */
+/** Strings that can only be text, including every character that CSV must quote. */
 const text = fc.oneof(
   fc.string({ unit: "grapheme", maxLength: 12 }),
   fc.constantFrom(
@@ -39,7 +39,7 @@ const table = fc.array(fc.constantFrom(...Object.keys(cells) as (keyof typeof ce
   .chain((types) =>
     fc.record({
       types: fc.constant(types),
-      // A first column that is always there: an empty row is none.
+      // The test prepends an ID column, because an all-NULL row would be skipped as blank.
       rows: fc.array(fc.tuple(...types.map((type) => cells[type])), { minLength: 1, maxLength: 20 }),
     })
   );
@@ -56,7 +56,7 @@ function encode(content: string, encoding: string): Uint8Array {
   return new TextEncoder().encode(encoding === "mark" ? `\ufeff${content}` : content);
 }
 
-/** What SQLite reads: digits without a point are an INTEGER. */
+/** Parses a row as SQLite would, reading numbers without a decimal point as INTEGER. */
 const parse = (row: string): unknown[] =>
   (JSON.parse as (
     text: string,
@@ -76,7 +76,7 @@ Deno.test("a table written as CSV in any dialect and encoding is read as the sam
         const names = ["id", ...types.map((type, i) => `${type} ${i}`)];
         const all = rows.map((row, i) => [BigInt(i + 1), ...row]);
         const writer = rowWriter("csv", names, { delimiter });
-        // Line ends within texts stay what they are.
+        // Change only the line endings between rows, not those inside strings.
         const lines = [writer.begin(), ...all.map((row) => writer.rows([row]))].map((line) =>
           line.slice(0, -1) + lineEnd
         );
@@ -91,7 +91,7 @@ Deno.test("a table written as CSV in any dialect and encoding is read as the sam
         const expected = all.map((row) =>
           plan.columns.map(({ position, type }) => {
             const value = row[position] as SqlValue;
-            // An empty text in a column that has no other texts.
+            // An empty string is read as NULL in a column that has no other text.
             if (value === "" && type !== "text") return null;
             return value;
           })

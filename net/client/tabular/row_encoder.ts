@@ -1,4 +1,4 @@
-/** Rows of a file as JSON arrays, which SQLite takes apart. Pure. */
+/** Encodes a file's rows as JSON arrays for SQLite to unpack. */
 import { NUMBERS, shapeOf, toIsoDate, toNumberLiteral } from "./cell_shape.ts";
 import type { Cell, Row } from "./csv_scanner.ts";
 import { blobDigits, booleanOf, classifyCell } from "./target_cells.ts";
@@ -15,11 +15,14 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
   any: "",
 };
 
-/** `"name" TEXT`. */
+/** Returns a column definition such as `"name" TEXT`. */
 export const columnDefinition = (name: string, type: ColumnType): string =>
   `${quoteName(name)} ${SQL_TYPES[type]}`.trimEnd();
 
-/** The SQL that extracts one column from `value`, the array of a row. In a column of mixed types, a blob is `["00ff"]`. */
+/**
+ * Returns the SQL that extracts one column from the row array `value`. In a mixed-type column, a blob is
+ * encoded as `["00ff"]`.
+ */
 export function columnValue({ type }: ColumnPlan, position: number): string {
   const plain = `value->>${position}`;
   if (type === "any") return `coalesce(unhex(value->>'$[${position}][0]'), ${plain})`;
@@ -28,7 +31,7 @@ export function columnValue({ type }: ColumnPlan, position: number): string {
 
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n } as const;
 
-/** An integer that SQLite could only keep as a REAL. */
+/** Whether an integer exceeds 64 bits, so that SQLite could store it only as a REAL. */
 export const isTooLong = (literal: string): boolean =>
   literal.length > 18 && /^-?\d+$/.test(literal) &&
   (BigInt(literal) > INT64.max || BigInt(literal) < INT64.min);
@@ -46,7 +49,7 @@ export class RowEncoder {
     this.#nullText = nullText;
   }
 
-  /** Throws TabularError, which names line and value, when a value does not fit its column. */
+  /** Throws a TabularError with the line and value if a value does not fit its column. */
   encode(row: Readonly<Row>, line: number): string {
     let text = "[";
     for (let i = 0; i < this.#columns.length; i++) {
@@ -83,7 +86,7 @@ export class RowEncoder {
   }
 }
 
-/** For an existing column in which each cell has its own storage class. */
+/** Encodes a cell for an existing column in which each cell has its own storage class. */
 function toMixedLiteral(cell: string, column: ColumnPlan, line: number, isQuoted: boolean): string {
   const kind = column.target?.kind ?? "untyped";
   const found = classifyCell(cell, kind, isQuoted);
@@ -124,7 +127,7 @@ function toLiteral(cell: string, column: ColumnPlan, line: number): string {
   return literal;
 }
 
-/** An example as the table will have it, for people: `2024-02-01` for 01/02/2024. */
+/** Shows how an example value will be stored, such as `2024-02-01` for 01/02/2024. */
 export function storedForm(column: ColumnPlan, example: string): string {
   const { type, decimal, dates } = column;
   if (type === "date") return toIsoDate(example, dates) ?? example;

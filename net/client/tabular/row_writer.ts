@@ -1,4 +1,4 @@
-/** Rows as CSV, JSON, NDJSON or SQL, piece by piece. Pure. */
+/** Formats rows incrementally as CSV, JSON, NDJSON or SQL. */
 import type { SqlRowArray, SqlValue } from "../mod.ts";
 import type { TargetTable } from "./tabular_types.ts";
 import { looksTyped } from "./target_cells.ts";
@@ -8,14 +8,17 @@ import { csvField, formatValue, jsonLiteral, quoteName, sqlLiteral } from "../..
 export type ExportFormat = "csv" | "json" | "ndjson" | "sql";
 
 export interface WriterOptions {
-  /** Names of the columns in the first line of CSV. Default: true. */
+  /** Whether CSV output starts with a row of column names. Default: true. */
   readonly header?: boolean;
   readonly delimiter?: string;
-  /** What NULL is in CSV. Default: an empty cell; an empty text is `""`. */
+  /** The CSV text for NULL. Defaults to an empty cell; an empty string is written as `""`. */
   readonly nullText?: string;
-  /** CSV for spreadsheets: a `'` before text that they would run as a formula, and a mark that says it is UTF-8. */
+  /**
+   * Makes CSV safe for spreadsheets by prefixing formula-like text with `'` and adding a UTF-8 byte order
+   * mark.
+   */
   readonly guardsFormulas?: boolean;
-  /** Of SQL. */
+  /** The table name for SQL output. */
   readonly table?: string;
   /** The table that the rows come from; undefined for a query or a view. */
   readonly definition?: TargetTable | undefined;
@@ -27,9 +30,9 @@ export interface RowWriter {
   end(): string;
 }
 
-/** Excel takes text without it for Windows-1252. */
+/** Without this mark, Excel assumes Windows-1252. */
 const BYTE_ORDER_MARK = "\ufeff";
-/** What spreadsheets take for a formula, which could send away what stands in other cells. */
+/** Matches text that spreadsheets would run as a formula, which could leak the contents of other cells. */
 export const FORMULA = /^[=+\-@\t\r]/;
 
 export function rowWriter(
@@ -63,13 +66,16 @@ export function rowWriter(
   }
 }
 
-/** RFC 4180 with line feeds. */
+/** Writes RFC 4180 CSV, but with LF line endings. */
 function csvWriter(
   names: readonly string[],
   { header = true, delimiter = ",", nullText = "", guardsFormulas = false, definition }: WriterOptions,
 ): RowWriter {
   const kinds = names.map((name) => definition && findColumn(definition, name)?.kind);
-  /** Quotes mark text in a column without a type. In a single column, they keep a value from being split. */
+  /**
+   * Quotes mark a value as text in an untyped column. In a single-column file, they keep the value from being
+   * split.
+   */
   const needsQuotes = (text: string, kind: typeof kinds[number]): boolean =>
     (kind !== undefined && convertsNothing(kind) && looksTyped(text, kind)) ||
     (definition !== undefined && names.length === 1 && /[\t;|,]/.test(text));
@@ -86,7 +92,7 @@ function csvWriter(
   return { begin, rows, end: () => "" };
 }
 
-/** An array of objects, one a line. */
+/** Writes an array with one object per line. */
 function jsonWriter(names: readonly string[]): RowWriter {
   const toObject = objectWriter(names);
   let isFirst = true;
@@ -102,7 +108,7 @@ function jsonWriter(names: readonly string[]): RowWriter {
   };
 }
 
-/** An object knows a name once: further columns of that name get a number. */
+/** Formats rows as objects. Duplicate column names get a numeric suffix, since keys must be unique. */
 function objectWriter(names: readonly string[]): (row: SqlRowArray) => string {
   const taken = new Set<string>();
   const keys = names.map((name) => {

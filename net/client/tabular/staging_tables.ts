@@ -1,22 +1,25 @@
-/** Tables in which imports gather their rows, and those that killed imports have left. */
+/** Names the staging tables for imports, and cleans up those left by killed imports. */
 import type { ImportDatabase } from "./import_rows.ts";
 import { quoteName } from "../../common/value_text.ts";
 
-/** No import goes on for so long. Shorter times would end those whose network is slow. */
+/**
+ * A staging table older than this is considered abandoned. A shorter limit could break imports over slow
+ * networks.
+ */
 const LEFT_AFTER_MS = 24 * 3_600_000;
 
 const HEX = "[0-9a-f]";
-/** The time in seconds, then chance. */
+/** The 16 hex digits are the start time in seconds followed by a random part. */
 const STAGING_PATTERN = `importing_${HEX.repeat(16)}_*`;
 const START = /^importing_([0-9a-f]{8})/;
 
-/** A name that nobody else gives, and that tells people what the table is, and the next imports since when. */
+/** Returns a unique name that shows the table's purpose and records when the import started. */
 export function newStagingName(table: string, nowMs = Date.now()): string {
   const seconds = Math.floor(nowMs / 1_000).toString(16).padStart(8, "0");
   return `importing_${seconds}${crypto.randomUUID().slice(0, 8)}_${table}`;
 }
 
-/** Removes what killed imports have left, and names what may belong to one that goes on. Gives a sentence for each. */
+/** Drops abandoned staging tables and reports those that may still be in use. Returns a note for each table. */
 export async function clearLeftovers(database: ImportDatabase): Promise<string[]> {
   const { rows } = await database.query<{ name: string }>(
     "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB ?1 ORDER BY name",

@@ -1,10 +1,10 @@
-/** What callers of this folder give and get. */
+/** The public types for importing and exporting tabular files. */
 
 /** A file that can be read from its beginning more than once. */
 export interface FileSource {
-  /** For messages. */
+  /** The name to show in messages. */
   readonly name: string;
-  /** Undefined where nobody knows before the end. */
+  /** The file size, or undefined if it is not known in advance. */
   readonly bytes: number | undefined;
   open(): ReadableStream<Uint8Array<ArrayBuffer>>;
 }
@@ -12,50 +12,53 @@ export interface FileSource {
 export type FileFormat = "csv" | "json" | "ndjson";
 
 /**
- * What a column holds. `date` is text in ISO 8601, which SQLite's date functions understand; `any` keeps what each value of
- * a JSON file is.
+ * A column's type. `date` is ISO 8601 text, which SQLite's date functions accept. `any` keeps the type of
+ * each JSON value.
  */
 export type ColumnType = "text" | "integer" | "real" | "date" | "blob" | "any";
 
-/** How to read a file; each field decides what is otherwise found out, or asked. */
+/** Options for reading a file. Each one overrides something that would otherwise be detected or asked. */
 export interface ReadOptions {
   readonly format?: FileFormat;
-  /** A label that `TextDecoder` knows, such as `windows-1252`. */
+  /** A `TextDecoder` label, such as `windows-1252`. */
   readonly encoding?: string;
   /** One character, `tab`, or `none` for a file with one column. */
   readonly delimiter?: string;
-  /** `""`: quotes are ordinary characters. */
+  /** The quote character. With `""`, quotes are ordinary characters. */
   readonly quote?: string;
-  /** What stands before quotes within quotes, and before itself: `\`. Default: quotes are doubled. */
+  /** The character that escapes quotes and itself in quoted cells, such as `\`. By default, quotes are doubled. */
   readonly escape?: string;
-  /** Whether the first row holds the names of the columns. */
+  /** Whether the first row contains the column names. */
   readonly header?: boolean;
-  /** Rows to leave out at the beginning. */
+  /** The number of leading rows to skip. */
   readonly skip?: number;
   readonly decimal?: "." | ",";
-  /** Day or month first, as in 01/02/2024. */
+  /** Whether the day or the month comes first in dates such as 01/02/2024. */
   readonly dates?: "dmy" | "mdy";
-  /** Rows with fewer or more cells than there are columns: `fit` fills them with NULL or cuts them, `skip` leaves them out. */
+  /**
+   * How to handle rows with too few or too many cells. `fit` pads them with NULL or truncates them, and
+   * `skip` omits them.
+   */
   readonly uneven?: "fit" | "skip";
-  /** What empty cells without quotes are. Default: `null`. */
+  /** How unquoted empty cells are stored. Default: `null`. */
   readonly empty?: "null" | "text";
   /** Whether CSV rows without any value are loaded as rows of NULLs. */
   readonly blank?: "keep" | "skip";
-  /** A text that stands for NULL, such as `NA`. */
+  /** A string that represents NULL, such as `NA`. */
   readonly nullText?: string;
-  /** Of a JSON file that has several tables: the key of the one that is meant. */
+  /** The key of the array to load from a JSON file that has several. */
   readonly key?: string;
-  /** By the name of the column: instead of what its values look like. */
+  /** Types that override the inferred ones, keyed by column name. */
   readonly types?: Readonly<Record<string, ColumnType>>;
   /** The existing table that receives the rows. Its columns determine how values are read. */
   readonly target?: TargetTable | undefined;
-  /** The column of `target` for each column of the file that has a different name. */
+  /** Maps file column names to `target` column names where they differ. */
   readonly renamed?: ReadonlyMap<string, string>;
 }
 
 /**
- * What a declared type is meant to hold. `boolean`, `decimal`, `date` and `numeric` (any other name) have NUMERIC
- * affinity. `blob` and `untyped` columns convert nothing.
+ * The kind of data that a declared type implies. `boolean`, `decimal`, `date` and `numeric` (any other type
+ * name) have NUMERIC affinity. `blob` and `untyped` columns do not convert values.
  */
 export type TargetKind =
   | "text"
@@ -76,25 +79,25 @@ export interface TargetColumn {
   readonly isGenerated: boolean;
   /** False for NOT NULL columns and for the rowid. */
   readonly isNullable: boolean;
-  /** The SQL expression that replaces NULL: the default of a NOT NULL column. */
+  /** The default expression of a NOT NULL column, which replaces missing values. */
   readonly fallback: string | undefined;
 }
 
 export interface TargetTable {
-  /** As the schema spells it. */
+  /** The table name, capitalized as in the schema. */
   readonly name: string;
   readonly columns: readonly TargetColumn[];
 }
 
-/** One column of a file, and what becomes of it. Callers may change `name` and `type`. */
+/** How one column of a file will be stored. Callers may change `name` and `type`. */
 export interface ColumnPlan {
   readonly name: string;
   readonly type: ColumnType;
-  /** Position in a row of the file. */
+  /** The column's position in the file's rows. */
   readonly position: number;
-  /** Up to three values, as the file has them. */
+  /** Up to three sample values, as written in the file. */
   readonly examples: readonly string[];
-  /** Why it has its type, in words. */
+  /** A human-readable reason for the type. */
   readonly why: string;
   readonly decimal: "." | ",";
   readonly dates: "dmy" | "mdy";
@@ -113,48 +116,51 @@ export interface Place {
 /** The `why` of a column whose type the user chose. */
 export const CHOSEN = "as you said";
 
-/** What the file does not tell. Ask again with the option set to one of the choices. */
+/** An ambiguity in the file. To resolve it, inspect the file again with `option` set to one of the choices. */
 export interface Question {
   readonly option: "decimal" | "dates" | "header" | "uneven" | "encoding" | "key" | "delimiter" | "skip";
-  /** A sentence with the line and the value. */
+  /** A description of the ambiguity, including the line and value. */
   readonly text: string;
   readonly choices: readonly { readonly value: string; readonly meaning: string }[];
 }
 
-/** How the rows of a file are cut; it is the same at every reading. */
+/** How a file is split into rows and cells. Every pass over the file uses the same layout. */
 export interface FileLayout {
   readonly format: FileFormat;
-  /** A label of `TextDecoder`. */
+  /** A `TextDecoder` label. */
   readonly encoding: string;
   readonly isCompressed: boolean;
-  /** Of CSV. */
+  /** The CSV delimiter. */
   readonly delimiter: string;
   readonly quote: string;
   readonly escape: string;
-  /** A space stands behind each separator, and belongs to it. */
+  /** Whether spaces after a delimiter are ignored. */
   readonly spaced: boolean;
-  /** Rows above the header, such as a title or `sep=;`. */
+  /** The number of rows above the header, such as a title or `sep=;`. */
   readonly skip: number;
   readonly header: boolean;
-  /** Which rows without a value are loaded. `inner` omits those at the end of the file. */
+  /** Which blank rows are loaded. `inner` omits those at the end of the file. */
   readonly blank: "keep" | "inner" | "skip";
-  /** Whether rows record their quoted cells, which are text in a column without a type. */
+  /** Whether rows record which cells were quoted. Those are stored as text in an untyped column. */
   readonly tracksQuotes: boolean;
-  /** Keys of JSON, or names of the columns. */
+  /** The CSV column names or JSON keys. */
   readonly names: readonly string[];
-  /** Of JSON: 0 for objects one after the other, 1 in an array, 2 in an array within an object. */
+  /**
+   * The nesting depth of JSON rows: 0 for top-level objects, 1 inside an array, and 2 inside an array in an
+   * object.
+   */
   readonly rowDepth: 0 | 1 | 2;
   readonly key: string | undefined;
 }
 
-/** What is known of a file before anything is written. */
+/** The result of inspecting a file before it is imported. */
 export interface Inspection {
   readonly layout: FileLayout;
   readonly columns: readonly ColumnPlan[];
   readonly rows: number;
-  /** While there are any, the file cannot be imported. */
+  /** Ambiguities that must be resolved before the file can be imported. */
   readonly questions: readonly Question[];
-  /** What was left out or assumed, in sentences. */
+  /** Human-readable notes about skipped input and assumptions. */
   readonly notes: readonly string[];
   readonly uneven: "fit" | "skip";
   readonly empty: "null" | "text";
@@ -163,12 +169,12 @@ export interface Inspection {
   readonly options: ReadOptions;
 }
 
-/** The option that a choice sets. */
+/** Converts the answer to a question into the option that it sets. */
 export function toResponse(option: Question["option"], value: string): ReadOptions {
   return { [option]: option === "header" ? value === "true" : option === "skip" ? Number(value) : value };
 }
 
-/** A file that cannot be read as it is, or a value that does not fit. The message names the line. */
+/** A file cannot be parsed, or a value does not fit its column. The message gives the line. */
 export class TabularError extends Error {
   override name = "TabularError";
 }

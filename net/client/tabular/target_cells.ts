@@ -1,4 +1,4 @@
-/** How a column of an existing table reads a CSV cell. Pure. */
+/** Interprets CSV cells for a column of an existing table. */
 import { DATES, INTEGERS, NUMBERS, SHAPE, shapeOf, SQLITE_NUMBER } from "./cell_shape.ts";
 import { type ColumnProfile, cut } from "./column_types.ts";
 import type { Place, TargetKind } from "./tabular_types.ts";
@@ -13,14 +13,14 @@ const BOOLEANS: ReadonlyMap<string, 0 | 1> = new Map([
 
 export const booleanOf = (cell: string): 0 | 1 | undefined => BOOLEANS.get(cell.trim().toLowerCase());
 
-/** The hex digits of `x'00ff'`, or of PostgreSQL's `\x00ff`; undefined for other text. */
+/** Returns the hex digits of `x'00ff'` or PostgreSQL's `\x00ff`, or undefined for other text. */
 export function blobDigits(cell: string): string | undefined {
   const [, sqlite, postgres] = /^(?:x'([0-9a-f]*)'|\\x([0-9a-f]*))$/i.exec(cell) ?? [];
   const digits = sqlite ?? postgres;
   return digits !== undefined && digits.length % 2 === 0 ? digits : undefined;
 }
 
-/** The class of a cell, or `other` if it depends on the rest of the column. */
+/** Classifies a cell. Returns `other` if its class depends on the rest of the column. */
 export function classifyCell(
   cell: string,
   kind: TargetKind,
@@ -42,7 +42,10 @@ export function looksTyped(text: string, kind: TargetKind): boolean {
 const isPlainReal = (text: string): boolean =>
   text === formatReal(Number(text)) || text === String(Number(text));
 
-/** Sorts the cells for one existing column. Only possible numbers and dates reach the column's profile. */
+/**
+ * Classifies the cells for one existing column. Only possible numbers and dates are added to the column's
+ * profile.
+ */
 export class TargetCells {
   /**
    * The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number. `respelled`

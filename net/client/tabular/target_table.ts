@@ -1,4 +1,4 @@
-/** The table that rows are added to, and which of its columns are meant. */
+/** Describes the table that receives an import, and matches file columns to it. */
 import { type Database, isWalraftError, type SqlRowArray } from "../mod.ts";
 import { TabularError, type TargetColumn, type TargetKind, type TargetTable } from "./tabular_types.ts";
 import { sqlLiteral } from "../../common/value_text.ts";
@@ -9,7 +9,7 @@ export type RunQuery = (
   params: readonly string[],
 ) => Promise<{ readonly rows: readonly SqlRowArray[] }>;
 
-/** The definition of a table or view; undefined if there is neither. */
+/** Returns the definition of a table or view, or undefined if it does not exist. */
 export async function describeTable(
   run: RunQuery,
   table: string,
@@ -39,7 +39,7 @@ export async function describeTable(
   return { name: String(first[0]), columns, isView: first[1] === "view" };
 }
 
-/** Undefined when there is no such table. Throws TabularError for a view. */
+/** Returns a table's definition, or undefined if it does not exist. Throws TabularError for a view. */
 export async function readTable(
   database: Pick<Database, "query">,
   table: string,
@@ -80,14 +80,14 @@ function toExpression(source: string): string {
   return text === undefined ? `(${source})` : sqlLiteral(text);
 }
 
-/** Whether a column stores every value with the storage class that it arrives in. */
+/** Whether a column stores values without converting their storage class. */
 export const convertsNothing = (kind: TargetKind): boolean => kind === "untyped" || kind === "blob";
 
 /** Whether `load` rejects text for such a column. */
 export const requiresNumbers = (kind: TargetKind): boolean =>
   kind === "integer" || kind === "real" || kind === "boolean";
 
-/** A header cell as a column name, with whitespace normalized. */
+/** Converts a header cell to a column name by normalizing its whitespace. */
 export const plainName = (text: string): string => text.replace(/[\s\0]+/g, " ").trim();
 
 export function findColumn({ columns }: TargetTable, name: string): TargetColumn | undefined {
@@ -97,7 +97,8 @@ export function findColumn({ columns }: TargetTable, name: string): TargetColumn
 }
 
 /**
- * Column names for a file without a header; undefined if its columns cannot be matched by position.
+ * Returns column names for a file without a header, or undefined if its columns cannot be matched by
+ * position.
  *
  * @param allowsFewer whether the file may have a different number of columns than the table
  */

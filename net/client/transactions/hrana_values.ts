@@ -1,4 +1,4 @@
-/** Statements and results as libSQL's protocol writes them. */
+/** Converts statements and results to and from Hrana, libSQL's protocol. */
 import { encodeParameters, fromBase64, toRowObjects } from "../values/json_values.ts";
 import type { SqlStatement, SqlValue, StatementResult, WriteOptions } from "../values/row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";

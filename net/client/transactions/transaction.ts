@@ -18,25 +18,25 @@ import type {
 import { TransactionStream } from "./transaction_stream.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
-/** The time limit usually ends it first. */
+/** The maximum number of attempts per transaction. The timeout is usually reached first. */
 const ATTEMPTS_MAX = 8;
 
 export type TransactionCallOptions = Pick<WriteOptions, "rows" | "integers">;
 
-/** The calls of a `Database` inside a transaction. They see its changes, and run one after the other. */
+/** An open transaction. Its calls run in order and see its uncommitted changes. */
 export class Transaction {
   readonly #stream: TransactionStream;
   #last: Promise<unknown> = Promise.resolve();
   #isOver = false;
-  /** `tx.jobs.add(…)`: the job is there if the transaction commits. */
+  /** Adds jobs with `tx.jobs.add(…)`. They are enqueued only if the transaction commits. */
   readonly jobs: JobAdder = transactionJobs((sql, values) => this.run(sql, values));
 
-  /** Use `Database.transaction`. */
+  /** Do not call this directly. Use `Database.transaction`. */
   constructor(stream: TransactionStream) {
     this.#stream = stream;
   }
 
-  /** Runs one statement of either kind. After an error the transaction goes on without that statement. */
+  /** Runs one read or write statement. If it fails, it has no effect and the transaction can continue. */
   async run<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -47,7 +47,7 @@ export class Transaction {
     return result as StatementResult<Row>;
   }
 
-  /** The same as `run`, so that code can move between a database and a transaction. */
+  /** An alias for `run`, so that the same code works with a database or a transaction. */
   query<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -56,7 +56,7 @@ export class Transaction {
     return this.run(text, params, options);
   }
 
-  /** The same as `run`. */
+  /** An alias for `run`. */
   execute<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -65,7 +65,7 @@ export class Transaction {
     return this.run(text, params, options);
   }
 
-  /** The first row, or undefined. The whole result is fetched: say LIMIT 1. */
+  /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
   async first<Row extends object = SqlRow>(
     text: SqlText<Row>,
     params?: SqlParameters,
@@ -73,7 +73,10 @@ export class Transaction {
     return (await this.run<Row>(text, params)).rows[0];
   }
 
-  /** The procedures of a module, in this transaction: what one has done is undone when it throws, and with the transaction. */
+  /**
+   * Returns a module's procedures as methods that run in this transaction. A call's changes are undone if it
+   * throws or the transaction rolls back.
+   */
   module<Deployed = UnknownModule>(name: string, options: PrintOptions = {}): ModuleCalls<Deployed> {
     checkOptions("tx.module", options);
     return moduleCalls(async (procedure, input) => {
@@ -85,7 +88,7 @@ export class Transaction {
     }, options);
   }
 
-  /** Runs statements with one request: all of them or none. The error of a failure names the statement. */
+  /** Runs several statements atomically in one request. If one fails, the error identifies it. */
   async batch<Row extends object = SqlRow>(
     statements: readonly (string | SqlStatement)[],
     options: TransactionCallOptions = {},
@@ -103,7 +106,7 @@ export class Transaction {
       throw invalidArgument("Cannot use the transaction: its function has ended; await its calls there");
     }
     const encoded = statements.map((statement, i) => {
-      // Inside a transaction SQLite ignores it.
+      // SQLite silently ignores this PRAGMA inside a transaction.
       if (foreignKeysSwitch(statement.sql) === "off") {
         throw invalidArgument(
           "Cannot switch foreign keys off in a transaction: to rebuild a table that others refer to, send this PRAGMA and the " +
@@ -123,7 +126,7 @@ export class Transaction {
     return (await results).map((result) => toStatementResult<Row>(result, options));
   }
 
-  /** Takes no further calls. Resolves when those under way are answered. */
+  /** Rejects further calls and resolves when those in flight have finished. */
   async end(): Promise<void> {
     this.#isOver = true;
     await this.#last;
@@ -132,14 +135,14 @@ export class Transaction {
 
 export interface TransactionOptions {
   readonly runner: CallRunner;
-  /** Path of the database. */
+  /** The database's URL path. */
   readonly path: string;
-  /** Time limit for all attempts together. */
+  /** The timeout for all attempts together. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
-/** Behind `Database.transaction`. */
+/** Implements `Database.transaction`. */
 export async function runTransaction<T>(
   options: TransactionOptions,
   work: (tx: Transaction) => Promise<T>,
@@ -149,7 +152,7 @@ export async function runTransaction<T>(
   const startMs = runtime.nowMs();
   const deadlineMs = startMs + options.timeoutMs;
   for (let attempts = 1;; attempts++) {
-    // One that lost against other writers waits for its turn the next time.
+    // Retries take the write lock up front, so that they cannot conflict with other writers again.
     const begin = attempts === 1 ? "BEGIN" : "BEGIN IMMEDIATE";
     const stream = new TransactionStream({ ...options, begin, deadlineMs });
     const tx = new Transaction(stream);
@@ -161,7 +164,7 @@ export async function runTransaction<T>(
     } catch (error) {
       await tx.end();
       const rolledBack = stream.rollback();
-      // The member that had it may be gone: nobody waits for that one.
+      // Do not wait for the rollback of a lost transaction, since its node may be down.
       if (!stream.isLost) await rolledBack;
       if (!stream.isLost || signal.aborted) throw error;
       const plan = planRetry({ code: "no_leader", retry: "safe", namedNewLeader: false }, {

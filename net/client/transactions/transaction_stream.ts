@@ -1,4 +1,4 @@
-/** A transaction over several requests: a stream of libSQL's pipeline protocol (`net/protocols/hrana`). */
+/** Runs a multi-request transaction as a stream in libSQL's pipeline protocol (`net/protocols/hrana`). */
 import type { Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
@@ -6,10 +6,10 @@ import { toWalraftError, WalraftError } from "../walraft_error.ts";
 
 export interface StreamOptions {
   readonly runner: CallRunner;
-  /** Path of the database. */
+  /** The database's URL path. */
   readonly path: string;
   readonly begin: "BEGIN" | "BEGIN IMMEDIATE";
-  /** On the clock of the runtime. */
+  /** The deadline, on the runtime's monotonic clock. */
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -23,10 +23,13 @@ const ROLLBACK_MS_MAX = 5_000;
 
 const ok = (step: number) => ({ type: "ok", step });
 
-/** Requests go out one after the other: each needs the baton of the answer before it, which says who holds the transaction. */
+/**
+ * Sends a transaction's requests one at a time. Each needs the baton from the previous response, which
+ * identifies the transaction and its node.
+ */
 export class TransactionStream {
   readonly #options: StreamOptions;
-  /** After a request that failed it is that of the request, for the case that nobody has used it. */
+  /** The baton for the next request. It is kept after a failure, in case the node never consumed it. */
   #baton: string | undefined;
   #failure: WalraftError | undefined;
   #isLost = false;
@@ -35,18 +38,24 @@ export class TransactionStream {
     this.#options = options;
   }
 
-  /** The cluster has undone it, for a reason that does not lie in its statements: the same may succeed anew. */
+  /**
+   * Whether the cluster rolled the transaction back for a reason unrelated to its statements, so that a retry
+   * may succeed.
+   */
   get isLost(): boolean {
     return this.#isLost;
   }
 
-  /** Runs statements until one fails; what those before it did is undone then. @throws WalraftError */
+  /**
+   * Runs the statements atomically. If one fails, the earlier ones in the list are undone and a WalraftError
+   * is thrown.
+   */
   async run(statements: readonly HranaStatement[]): Promise<HranaResult[]> {
     const isList = statements.length > 1;
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
     const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
     const all = isList ? [...before, ...statements, { sql: "RELEASE batch" }] : [...before, ...statements];
-    // After a BEGIN that failed, a statement without this condition would be committed by itself.
+    // Each step depends on the previous one. Otherwise a statement after a failed BEGIN would autocommit.
     const steps: Json[] = all.map((stmt, i) => i === 0 ? { stmt } : { stmt, condition: ok(i - 1) });
     if (isList) {
       const conds = [ok(before.length - 1), { type: "not", cond: ok(all.length - 1) }];
@@ -62,7 +71,7 @@ export class TransactionStream {
     throw error;
   }
 
-  /** @throws WalraftError with `mayHaveCommitted` when the outcome is not known */
+  /** @throws WalraftError with `mayHaveCommitted` set if the outcome is unknown */
   async commit(): Promise<void> {
     if (this.#failure === undefined && this.#baton === undefined) return;
     const { step_errors: [failed] } = await this.#send([{ stmt: { sql: "COMMIT" } }], true);
@@ -72,13 +81,13 @@ export class TransactionStream {
     throw error;
   }
 
-  /** Never rejects: a transaction whose client is gone ends by itself. */
+  /** Rolls back the transaction. Never rejects, because an abandoned transaction times out anyway. */
   async rollback(): Promise<void> {
     if (this.#baton === undefined) return;
     await this.#request([], true, ROLLBACK_MS_MAX, undefined).catch(() => {});
   }
 
-  /** @param isLast commits, and closes the stream */
+  /** @param isLast whether this request commits and closes the stream */
   async #send(steps: readonly Json[], isLast: boolean): Promise<BatchResult> {
     const { runner, deadlineMs, signal } = this.#options;
     if (this.#failure !== undefined) throw this.#failure;
@@ -94,7 +103,8 @@ export class TransactionStream {
       if (result?.response === undefined) throw toError(result?.error?.error);
       return result.response.result;
     } catch (thrown) {
-      // Its member was started again; or the platform has sent the request twice, as browsers do when a connection breaks.
+      // A baton is rejected if its node restarted or the request was sent twice, as browsers do when a
+      // connection breaks.
       const isBatonRejected = (thrown as WalraftError).details.field === "baton";
       const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
       const isUndone = !isLast || !error.mayHaveCommitted;
@@ -118,7 +128,8 @@ export class TransactionStream {
       path: `${this.#options.path}/v3/pipeline`,
       body: () => text,
       isWrite: isLast,
-      // A baton is good for one request. Before there is one, nothing can have happened.
+      // A baton is valid for only one request. The first request has none and is safe to retry, since it
+      // commits nothing.
       repeat: baton === undefined ? "always" : "never",
       purpose: "leader",
       timeoutMs,

@@ -1,4 +1,4 @@
-/** Transactions over several requests, on whole nodes in one thread whose clock the test moves. */
+/** Tests multi-request transactions against in-process nodes with a manual clock. */
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
@@ -203,7 +203,7 @@ Deno.test("transaction() runs its function again when what it has read was chang
       void (body.includes("BEGIN") && begun.push(/BEGIN( \w+)?/.exec(body)?.[0] ?? ""));
     await db.transaction(async (tx) => {
       const { n } = await tx.first<{ n: number }>("SELECT count(*) AS n FROM t") ?? { n: -1 };
-      // Nobody waits for a transaction that only reads.
+      // A transaction that has only read does not block writers.
       if (begun.length === 1) await db.execute("INSERT INTO t (v) VALUES ('other')");
       await tx.run("INSERT INTO t (v) VALUES (?)", [n]);
     });

@@ -1,14 +1,14 @@
-/** What callers pass to the calls of a database, checked. */
+/** Validates and converts the arguments of database methods. */
 import type { AsOf, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
-/** What a call accepts where SQL stands: text with parameters beside it, or the `sql` tag. */
+/** A SQL string, with parameters passed separately, or a `sql` template. */
 export type SqlText<Row extends object> = string | SqlQuery<Row>;
 
-/** Longest time a node accepts in a request. */
+/** The longest timeout that a node accepts. */
 const NODE_TIMEOUT_MS_MAX = 600_000;
 
-/** The time a node may take, as it wants to be told: whole milliseconds within its limits. */
+/** Converts a timeout to whole milliseconds within the range that nodes accept. */
 export function toNodeTimeoutMs(ms: number): number {
   return Math.min(NODE_TIMEOUT_MS_MAX, Math.max(1, Math.floor(ms)));
 }
@@ -19,7 +19,7 @@ export function positive(name: string, value: number): number {
   throw invalidArgument(`Cannot use ${value} as ${name}: it must be a finite number above 0`);
 }
 
-/** @throws WalraftError invalid_argument for parameters beside the tag */
+/** @throws WalraftError invalid_argument if parameters are passed along with a `sql` template */
 export function toStatement(text: SqlText<object>, params: SqlParameters | undefined): SqlStatement {
   if (typeof text === "string") return { sql: text, params: params ?? [] };
   if (params !== undefined && params !== null) {
@@ -28,7 +28,7 @@ export function toStatement(text: SqlText<object>, params: SqlParameters | undef
   return text;
 }
 
-/** A log index, or a time in ISO 8601. @throws WalraftError invalid_argument */
+/** Converts `asOf` to a log index or an ISO 8601 time. Throws `invalid_argument` if it is invalid. */
 export function toPointInTime(asOf: AsOf): number | string {
   const isUsable = typeof asOf === "number"
     ? Number.isSafeInteger(asOf) && asOf >= 0
@@ -44,20 +44,23 @@ export function toPointInTime(asOf: AsOf): number | string {
 const BLANK = /\s+|--[^\n]*|\/\*[^]*?\*\//y;
 const READS = /(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)\b/iy;
 
-/** `ROLLBACK TO` is none: a savepoint lies inside. */
+/** Excludes `ROLLBACK TO`, which does not end the transaction. */
 const CONTROLS = /(?:BEGIN|COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b/iy;
 
-/** It cannot have an idempotency key, which would be stored in the same transaction. To run it again does no harm. */
+/**
+ * VACUUM cannot have an idempotency key, which would have to be stored in the same transaction. Running it
+ * twice is harmless.
+ */
 const VACUUMS = /VACUUM\b/iy;
 
-/** Takes one blank or comment at a time: a single pattern could overflow. */
+/** Skips leading whitespace and comments one at a time, because a single pattern could overflow the stack. */
 function beginsWith(pattern: RegExp, sql: string): boolean {
   pattern.lastIndex = BLANK.lastIndex = 0;
   while (BLANK.test(sql)) pattern.lastIndex = BLANK.lastIndex;
   return pattern.test(sql);
 }
 
-/** False for a statement that surely writes. */
+/** Whether a statement could be read-only. False means that it certainly writes. */
 export function mayRead(sql: string): boolean {
   return beginsWith(READS, sql);
 }

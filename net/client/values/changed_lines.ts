@@ -1,7 +1,10 @@
-/** `-`: only the text before has the line. `+`: only the one after. */
+/** A line of a diff. `-` marks a removed line and `+` an added one. */
 export type MarkedLine = readonly [sign: " " | "-" | "+", line: string];
 
-/** Both statements of a `SchemaDiff` as one list. Lines that both begin or end with stand there once. */
+/**
+ * Returns a line diff of the two statements in a `SchemaDiff`. Their common leading and trailing lines appear
+ * once.
+ */
 export function changedLines(before: string | null, after: string | null): MarkedLine[] {
   const [old = [], now = []] = [before, after].map((sql) => sql?.split(/\r?\n/));
   const shorter = Math.min(old.length, now.length);

@@ -1,21 +1,21 @@
-/** What has changed between two databases, or two moments of one. */
+/** Types for comparing two databases, or one database at two points in time. */
 import { decodeValue } from "./json_values.ts";
 import { type PastMoment, type PointInTimeResponse, toPastPointInTime } from "./past.ts";
 import type { AsOf, CallOptions, SqlValue } from "./row_types.ts";
 
 export interface DiffAllOptions extends CallOptions {
-  /** The database on the side before. Default: this one. */
+  /** The database to compare against. Defaults to this one. */
   readonly from?: string | undefined;
-  /** The moment of the side before. Default: the present. */
+  /** The point in time for the "before" side. Default: now. */
   readonly fromAsOf?: AsOf | undefined;
-  /** The moment of this database, which is the side after. Default: the present. */
+  /** The point in time for this database, which is the "after" side. Default: now. */
   readonly asOf?: AsOf | undefined;
-  /** Only this table, with its indexes and triggers. */
+  /** Compares only this table and its indexes and triggers. */
   readonly table?: string | undefined;
 }
 
 export interface DiffOptions extends DiffAllOptions {
-  /** Rows that are listed of each table; all are counted. Default: 20. */
+  /** The maximum number of rows listed per table. All rows are still counted. Default: 20. */
   readonly limit?: number | undefined;
 }
 
@@ -23,53 +23,65 @@ export interface Diff {
   readonly from: DiffSide;
   readonly to: DiffSide;
   readonly schema: readonly SchemaDiff[];
-  /** Those with rows that differ. */
+  /** The tables whose rows differ. */
   readonly tables: readonly TableDiff[];
 }
 
 export interface WholeDiff extends Diff {
-  /** Every row that differs, table after table; `tables` lists none. The node holds both moments until the iteration ends. */
+  /**
+   * Every differing row, grouped by table. The entries in `tables` list no rows. The node retains both states
+   * until iteration ends.
+   */
   readonly rows: AsyncIterableIterator<{ readonly table: TableDiff; readonly row: RowDiff }>;
 }
 
-/** The last change that a side has. */
+/** Identifies one side of a diff by its last change. */
 export interface DiffSide extends PastMoment {
-  /** Files of the archive that were damaged or gone: with them, later changes might be there. */
+  /** Archive files that were corrupt or missing. They may have contained later changes. */
   readonly damagedFiles: readonly string[];
 }
 
 export interface SchemaDiff {
-  /** `pragma`: `user_version` or `application_id`. */
+  /** `pragma` refers to `user_version` or `application_id`. */
   readonly type: "table" | "index" | "view" | "trigger" | "pragma";
   readonly name: string;
-  /** The statement that makes it; null where it is missing. */
+  /** The SQL that defines the object, or null if it does not exist on that side. */
   readonly before: string | null;
   readonly after: string | null;
 }
 
 export interface TableDiff {
   readonly table: string;
-  /** Those of both sides; `rowid` is the first where no key is declared. On a side that lacks one, it is NULL. */
+  /**
+   * The columns of both sides, starting with `rowid` if the table has no declared key. A column that one side
+   * lacks is NULL there.
+   */
   readonly columns: readonly string[];
-  /** Positions of the columns by which rows are matched. Empty: the sides have no key in common, so rows are matched by all values. */
+  /**
+   * The positions of the columns used to match rows. If empty, the sides share no key and rows are matched on
+   * all values.
+   */
   readonly key: readonly number[];
   readonly added: number;
   readonly changed: number;
   readonly removed: number;
-  /** The first ones, in the order of the key. */
+  /** The first differing rows, in key order. */
   readonly rows: readonly RowDiff[];
 }
 
 export interface RowDiff {
   readonly change: "added" | "changed" | "removed";
-  /** A value for each column; null where the row is missing. */
+  /** One value per column, or null if the row does not exist on that side. */
   readonly before: readonly DiffValue[] | null;
   readonly after: readonly DiffValue[] | null;
-  /** Of a changed row: positions of the columns that differ. */
+  /** For a changed row, the positions of the columns that differ. */
   readonly differs: readonly number[];
 }
 
-/** `{ real: 1 }` is 1.0, which is not the INTEGER 1. Of a text or blob of more than 4 KiB, only the beginning is there. */
+/**
+ * A value in a diff. `{ real: 1 }` is the REAL 1.0, as opposed to the INTEGER 1. Text and blobs over 4 KiB
+ * are truncated to `begins`.
+ */
 export type DiffValue = SqlValue | { readonly real: number } | {
   readonly begins: string | Uint8Array;
   readonly bytes: number;
@@ -90,7 +102,7 @@ export function toDiff(response: Response): Diff {
   };
 }
 
-/** @param row as JSON has it */
+/** @param row the row as parsed from JSON, with tagged values */
 export function toRowDiff(row: RowDiff): RowDiff {
   return { ...row, before: row.before?.map(toDiffValue) ?? null, after: row.after?.map(toDiffValue) ?? null };
 }

@@ -1,6 +1,6 @@
 /**
- * Values in JSON. Integers outside ±(2^53 - 1) travel as `{"int64":"…"}`, blobs as `{"base64":"…"}`, reals JSON has no
- * number for as `{"real":"Infinity"}`, reals that look like integers as `{"real":3}`.
+ * Encodes SQL values in JSON. Integers outside ±(2^53 - 1) become `{"int64":"…"}`, blobs `{"base64":"…"}`,
+ * infinities `{"real":"Infinity"}`, and reals with an integer value `{"real":3}`.
  */
 import type { SqlParameter, SqlParameters, SqlValue } from "./row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
@@ -9,7 +9,7 @@ type JsonValue = null | boolean | number | string | { readonly [tag: string]: nu
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
-/** Arguments of one `String.fromCharCode` call: well below the stack of every engine. */
+/** The number of arguments per `String.fromCharCode` call, well below every engine's stack limit. */
 const BASE64_SLICE_BYTES = 8_192;
 
 interface NativeBase64 {
@@ -58,7 +58,7 @@ function encodeBigint(value: bigint, path: string): JsonValue {
   return Number.isSafeInteger(asNumber) ? asNumber : { int64: value.toString() };
 }
 
-/** One parameter as JSON. `path` names it in errors. Throws `invalid_argument`. */
+/** Encodes one parameter. Throws an `invalid_argument` error that names `path` if the value is unsupported. */
 export function encodeParameter(value: SqlParameter, path: string): JsonValue {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (typeof value === "number") return encodeNumber(value, path);
@@ -74,7 +74,7 @@ export function encodeParameter(value: SqlParameter, path: string): JsonValue {
   );
 }
 
-/** Parameters by position or by name as JSON. */
+/** Encodes positional or named parameters. */
 export function encodeParameters(
   params: SqlParameters,
   path = "params",
@@ -107,16 +107,19 @@ function decodeTagged(cell: object): SqlValue {
   });
 }
 
-/** One cell of an answer. */
+/** Decodes one value from a response. */
 export function decodeValue(cell: unknown): SqlValue {
   if (cell === null || typeof cell === "number" || typeof cell === "string") return cell;
   if (typeof cell === "boolean") return cell ? 1 : 0;
   return decodeTagged(cell as object);
 }
 
-/** The JSON text of an answer with `{"real":3.0}` for `3.0`, which JSON.parse would make an integer. */
+/**
+ * Rewrites `3.0` as `{"real":3.0}` in a JSON response, because `JSON.parse` would make it indistinguishable
+ * from an integer.
+ */
 export function markReals(text: string): string {
-  // Most answers have none, and the rest goes through every string.
+  // Most responses contain no such reals, so skip the slower scan below.
   if (!/\d\.0[,\]]/.test(text)) return text;
   let marked = "";
   let doneTo = 0;
@@ -133,7 +136,10 @@ export function markReals(text: string): string {
   return marked + text.slice(doneTo);
 }
 
-/** Behind the quote that ends it. A pattern for whole strings would overflow on long ones. */
+/**
+ * Returns the position after a string's closing quote. A regular expression would overflow the stack on long
+ * strings.
+ */
 function endOfString(text: string, begin: number): number {
   for (let quote = text.indexOf('"', begin + 1); quote >= 0; quote = text.indexOf('"', quote + 1)) {
     let slashes = 0;
@@ -144,9 +150,10 @@ function endOfString(text: string, begin: number): number {
 }
 
 /**
- * Rows that came as arrays, in place: an answer may hold a million of them.
+ * Decodes array rows in place, since a response may contain a million of them.
  *
- * @param asBigint every integer as a bigint; the text of the answer went through `markReals`
+ * @param asBigint whether to return every integer as a bigint; requires that `markReals` was applied to the
+ * response
  */
 export function decodeRowArrays(rows: readonly unknown[], asBigint = false): SqlValue[][] {
   for (const row of rows) {
@@ -160,7 +167,7 @@ export function decodeRowArrays(rows: readonly unknown[], asBigint = false): Sql
   return rows as SqlValue[][];
 }
 
-/** Rows as objects with the names of the columns. */
+/** Converts array rows to objects keyed by column name. */
 export function toRowObjects(
   rows: readonly SqlValue[][],
   columns: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Finds arrays of the `sql` tag that stand where SQL expects a single value. An array becomes `(?, …)`, and SQLite reads `(?)` as that
- * one value, so `SET labels = ${["bug"]}` would store `bug`.
+ * Finds arrays in a `sql` template that appear where SQL expects a single value. An array becomes `(?, …)`,
+ * and SQLite reads `(?)` as a scalar, so `SET labels = ${["bug"]}` would silently store `bug`.
  */
 
 const TOKEN = /--[^\n]*|\/\*[^]*?\*\/|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|[\w$\u0080-\uffff]+|[<>=!]+|\S/g;
@@ -8,12 +8,15 @@ const COMMENT = /^(?:--|\/\*)/;
 const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
-/** Other keywords that an expression follows. Any other name before a parenthesis takes a list: a function, or VALUES. */
+/**
+ * Other keywords that precede an expression. Any other name before a parenthesis, such as a function or
+ * VALUES, takes a list.
+ */
 const BEFORE_VALUE =
   /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
 const CLAUSE = /^(?:VALUES|SELECT|SET|BY|RETURNING|LIMIT)$/;
 
-/** An array in the text of a statement. */
+/** The position of an array in a statement's text. */
 export interface ListPosition {
   /** The offset of its opening parenthesis. */
   readonly offset: number;
@@ -29,8 +32,8 @@ interface Group {
 }
 
 /**
- * The first array that is certainly misplaced. The text may be a fragment; an array whose meaning depends on what precedes the fragment
- * is decided when the fragment is embedded.
+ * Returns the first array that is certainly misplaced. If the text is a fragment, an array whose meaning
+ * depends on the preceding SQL is checked when the fragment is embedded.
  */
 export function misplacedList(text: string, lists: readonly ListPosition[]): ListPosition | undefined {
   const byOffset = new Map(lists.map((list) => [list.offset, list]));

@@ -1,6 +1,6 @@
 /**
- * The options of `Client`, `Database` and `Transaction` that change a call's result. The others, such as `timeoutMs`, are not checked:
- * a program that misspells one still gets correct results.
+ * The options of `Client`, `Database` and `Transaction` that change a call's result. Others, such as
+ * `timeoutMs`, are not checked, because a program that misspells one still gets correct results.
  */
 import { rejectMisspelled } from "./option_checks.ts";
 
@@ -8,10 +8,10 @@ const ROWS = ["rows", "integers"];
 const READ = ["maxAgeMs", "asOf"];
 const WRITE = ["idempotencyKey", "guard", "dryRun"];
 const MEMBER = ["role", "weight", "failureDomain"];
-/** Ignoring it would make a real change. */
+/** Ignoring `dryRun` would make a real change. */
 const DRY_RUN = ["dryRun"];
 
-/** For each method: its options, and the options of other methods that it must not ignore. */
+/** Maps each method to its own options and to the unsupported options that it must reject. */
 const METHODS = {
   connect: [["idempotencyKeys", "discover"]],
   query: [[...ROWS, ...READ]],

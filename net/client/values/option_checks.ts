@@ -1,4 +1,4 @@
-/** Rejects options that would otherwise be ignored. The compiler does not catch them in JavaScript, or in an object that is not a literal. */
+/** Rejects options that would otherwise be silently ignored. TypeScript catches them only in object literals. */
 import { closestName, FIELD_LENGTH_MAX, suggestName } from "../../../core/base/unknown_fields.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
@@ -30,7 +30,8 @@ export function rejectUnknown(
 }
 
 /**
- * Rejects misspelled options, and allows unrelated properties: programs share one options object among several calls.
+ * Rejects misspelled options but allows unrelated properties, because programs share one options object among
+ * several calls.
  *
  * @param unsupported options of other methods that this one must not ignore, such as `dryRun`
  * @throws WalraftError invalid_argument
@@ -55,7 +56,10 @@ export function rejectMisspelled(
   }
 }
 
-/** Short names are one letter away from unrelated words, such as `rows` and `row`. */
+/**
+ * Returns the number of typos to tolerate. Short names get none, since they are one letter away from
+ * unrelated words (`rows`, `row`).
+ */
 function typosMax(length: number): number {
   return length < 5 ? 0 : length < 12 ? 1 : 2;
 }

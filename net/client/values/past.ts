@@ -1,69 +1,72 @@
-/** What nodes tell of databases as they were. */
+/** Types for history, point-in-time recovery, branches and rollbacks. */
 import type { AsOf, CallOptions } from "./row_types.ts";
 
-/** Where a state of the past comes from. */
+/** Whether a historical state comes from the Raft log or the archive. */
 export type PastSource = "log" | "archive";
 
-/** A state that a database was in. */
+/** A point in a database's history. */
 export interface PastMoment {
-  /** Undefined where the node that answers does not know it. */
+  /** Undefined if the responding node does not know the time. */
   readonly time: Date | undefined;
-  /** Undefined where another program has archived it. */
+  /** The log index. Undefined if another program archived this state. */
   readonly index: number | undefined;
   readonly source: PastSource;
 }
 
 export interface RestoreAsOfOptions extends CallOptions {
-  /** The database whose past is meant, which may have been dropped. Left out: that of the same name. */
+  /** The database whose history to restore from, even if it has been dropped. Defaults to this database. */
   readonly from?: string;
-  /** Without it, a database that exists is left alone: `database_exists`. */
+  /** Whether to replace an existing database. Otherwise the call fails with `database_exists`. */
   readonly replace?: boolean;
 }
 
 export interface BranchOptions extends CallOptions {
-  /** The moment that the copy shows. Default: the present. */
+  /** The point in time to copy. Default: now. */
   readonly asOf?: AsOf;
 }
 
 export interface RestoreAsOfResult {
-  /** Log index from which on the database is there. */
+  /** The log index at which the resulting database became available. */
   readonly index: number;
   readonly pages: number;
-  /** The last change that it has: at or before the moment asked for. */
+  /** The last change included, which is at or before the requested point in time. */
   readonly shows: PastMoment;
-  /** Files of the archive that were damaged or gone: with them, later changes might be there. */
+  /** Archive files that were corrupt or missing. They may have contained later changes. */
   readonly damagedFiles: readonly string[];
 }
 
-/** Where a rollback goes: to a moment, or to another database, which gives up its own name. */
+/** The target of a rollback: a point in time, or another database, which is renamed to take this one's place. */
 export type RollbackTarget = { readonly asOf: AsOf; readonly to?: never } | {
   readonly to: string;
   readonly asOf?: never;
 };
 
 export type RollbackOptions = RollbackTarget & CallOptions & {
-  /** Name for the database as it is now. Default: `NAME-undone-20261220-101500`, with the time in UTC. */
+  /**
+   * The name under which to keep the current state. Defaults to a name like `NAME-undone-20261220-101500`,
+   * with the time in UTC.
+   */
   readonly keepAs?: string;
 };
 
 export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damagedFiles"> {
-  /** The name of what was undone: `rollback({ to: keptAs })` brings it back. */
+  /** The name of the database that holds the previous state. `rollback({ to: keptAs })` restores it. */
   readonly keptAs: string;
-  /** The last change that the database has now; undefined after a rollback `to` another one. */
+  /** The last change that the database now includes. Undefined after a rollback `to` another database. */
   readonly shows: RestoreAsOfResult["shows"] | undefined;
 }
 
 export interface HistoryOptions extends CallOptions {
-  /** Changes before that time; the ones shortly before it are told apart. Default: now. */
+  /** Lists changes before this time, with the most detail just before it. Default: now. */
   readonly until?: Date | string;
 }
 
-/** A change, and what came shortly before it. */
+/** A change, grouped with the changes shortly before it. */
 export interface PastChange {
   readonly time: Date;
-  /** For `asOf`: exactly this state. Undefined where only the time tells it. */
+  /** The log index to pass as `asOf` for exactly this state. Undefined if only the time identifies it. */
   readonly index: number | undefined;
-  /** What was written: whole pages in the log, packed ones in the archive. */
+  /** The bytes written, as full pages in the Raft log or compressed pages in the archive. */
   readonly bytes: number;
   readonly source: PastSource;
 }

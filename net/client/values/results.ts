@@ -1,9 +1,9 @@
-/** Converts the JSON of responses to the results that `Database` returns. */
+/** Converts JSON responses to the results that `Database` returns. */
 import type { Json } from "../calls/attempt.ts";
 import { decodeRowArrays, decodeValue, toRowObjects } from "./json_values.ts";
 import type { QueryOptions, SqlValue, StatementResult, TableChanges, WriteFacts } from "./row_types.ts";
 
-/** How callers want their rows. */
+/** The options that control the format of rows. */
 export type RowOptions = Pick<QueryOptions, "rows" | "integers">;
 
 export function toRows<Row extends object>(response: Json, { rows, integers }: RowOptions): Row[] {

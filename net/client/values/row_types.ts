@@ -1,45 +1,49 @@
 import type { WalraftError } from "../walraft_error.ts";
 
-/** What goes into and comes out of the client, as TypeScript sees it. */
+/** The client's value, option and result types. */
 
 /**
- * A value of one of SQLite's five storage classes. INTEGER is a number, or a bigint when it lies outside
- * ±(2^53 - 1); REAL is a number; TEXT a string; BLOB a Uint8Array; NULL is null.
+ * A SQLite value. An INTEGER is a number, or a bigint if it is outside ±(2^53 - 1). A REAL is a number, TEXT
+ * is a string, a BLOB is a Uint8Array, and NULL is null.
  */
 export type SqlValue = null | number | bigint | string | Uint8Array;
 
 /**
- * A value to bind. A number that is a safe integer becomes INTEGER, every other number REAL; `{ real: 3 }` forces
- * REAL; booleans become 1 and 0; a bigint must fit into 64 bits.
+ * A value to bind. Safe integers are bound as INTEGER and other numbers as REAL; use `{ real: 3 }` to force
+ * REAL. Booleans become 1 and 0. A bigint must fit in 64 bits.
  */
 export type SqlParameter = SqlValue | boolean | { readonly real: number };
 
-/** By position, or by name with or without the prefix `:`, `@`, `$`. */
+/** Positional or named parameters. Names may omit the `:`, `@` or `$` prefix. */
 export type SqlParameters = readonly SqlParameter[] | { readonly [name: string]: SqlParameter };
 
-/** A row as an object; of columns with the same name the last one wins (ask for `rows: "arrays"` then). */
+/** A row as an object. If columns share a name, the last one wins; use `rows: "arrays"` to get them all. */
 export type SqlRow = { readonly [column: string]: SqlValue };
 
-/** A row as an array in the order of the columns. */
+/** A row as an array, in column order. */
 export type SqlRowArray = readonly SqlValue[];
 
 /**
- * `linearizable` sees every write acknowledged before; `index` sees at least one log index; `stale` what is there;
- * `as_of` the state of a moment of the past.
+ * The consistency level of a read.
+ *
+ * - `linearizable` sees every write that was acknowledged before the read started.
+ * - `index` sees at least a given log index.
+ * - `stale` sees the node's local data, which may be out of date.
+ * - `as_of` sees the database at an earlier point in time.
  */
 export type ReadLevel = "linearizable" | "index" | "stale" | "as_of";
 
 /**
- * A moment of the past. A number is a log index, never a time; a Date, or a text in ISO 8601 with its zone
- * (`2026-11-21T10:00:00Z`), means the last change made until then.
+ * A point in time. A number is always a log index, never a timestamp. A Date or an ISO 8601 string with a
+ * time zone (`2026-11-21T10:00:00Z`) selects the last change made at or before that time.
  */
 export type AsOf = number | Date | string;
 
-/** SQL with its parameters, as made by the `sql` tag. `Row` exists for the type checker only. */
+/** SQL with its parameters, as created by the `sql` tag. `Row` is used only for type checking. */
 export interface SqlQuery<Row extends object = SqlRow> {
   readonly sql: string;
   readonly params: readonly SqlParameter[];
-  /** Never set. It carries the type of the rows. */
+  /** Carries the row type for the type checker. It is never set at run time. */
   readonly rowType?: Row;
 }
 
@@ -50,96 +54,113 @@ export interface SqlStatement {
 }
 
 export interface CallOptions {
-  /** For the whole call, all attempts and pauses together, in milliseconds. */
+  /** The timeout for the whole call, including retries, in milliseconds. */
   readonly timeoutMs?: number;
-  /** Ends the call at once, whether it waits for a node or for the next attempt. */
+  /** Aborts the call immediately, including during the delay between retries. */
   readonly signal?: AbortSignal;
 }
 
 export interface QueryOptions extends CallOptions {
   readonly level?: ReadLevel;
-  /** Level `index`: serve at this log index or later. Without it the highest index this client has seen. */
+  /**
+   * At level `index`, the minimum log index to read at. Defaults to the highest index that this client has
+   * seen.
+   */
   readonly index?: number;
-  /** Level `stale`: refuse data older than this, in milliseconds. */
+  /** At level `stale`, the maximum acceptable age of the data, in milliseconds. */
   readonly maxAgeMs?: number;
   /**
-   * Show the database as it was then; says level `as_of` by itself. Any node serves it whose history reaches back that
-   * far, else the error is `view_expired`. The `index` of the answer names the moment exactly: give it to further queries
-   * that are to show the same state.
+   * Reads the database as it was at this point in time, which implies level `as_of`. Any node whose history
+   * goes back far enough can serve it; otherwise the query fails with `view_expired`. To read the same state
+   * again, pass the result's `index` as `asOf`.
    */
   readonly asOf?: AsOf;
-  /** Rows as objects (default) or as arrays. */
+  /** Whether to return rows as objects (the default) or arrays. */
   readonly rows?: "objects" | "arrays";
-  /** `bigint`: every INTEGER is a bigint, so that every number is a REAL. Default: by their size. */
+  /**
+   * With `bigint`, every INTEGER is a bigint, so every number is a REAL. By default, only integers outside
+   * ±(2^53 - 1) are bigints.
+   */
   readonly integers?: "number" | "bigint";
 }
 
 export interface BackupOptions extends CallOptions {
-  /** `stale`: what the node that answers has, also while nobody leads. Default: everything that was committed before. */
+  /**
+   * `linearizable`, the default, includes all committed changes. `stale` uses the responding node's data and
+   * works without a leader.
+   */
   readonly level?: "linearizable" | "stale";
-  /** The database as it was then: a log index, a `Date`, or a time in ISO 8601 with its zone. */
+  /** The point in time to back up: a log index, a `Date` or an ISO 8601 time with a time zone. */
   readonly asOf?: AsOf;
 }
 
 export interface ListOptions extends Omit<BackupOptions, "asOf"> {
-  /** Only names that begin so. */
+  /** Lists only names that start with this prefix. */
   readonly prefix?: string | undefined;
-  /** Only names behind this one: the last one of the page before. */
+  /** Lists only names that sort after this one. To paginate, pass the last name on the previous page. */
   readonly after?: string | undefined;
-  /** The first so many. A shorter page is the last. */
+  /** The maximum number of results. A shorter page is the last one. */
   readonly limit?: number | undefined;
 }
 
 export interface CheckpointOptions extends CallOptions {
   /**
-   * `passive` (default) copies what no open query and no retention window needs in the log. `full` copies everything
-   * published, waits for older queries to end, and gives up the history before it.
+   * `passive`, the default, copies only changes that no open query or retention window needs to keep in the
+   * Raft log. `full` waits for older queries to finish, copies all committed changes and discards the earlier
+   * history.
    */
   readonly mode?: "passive" | "full";
 }
 
 export interface CheckpointResult {
-  /** Everything up to here is in the `.db` file of the node that answered. */
+  /** The log index up to which the responding node's `.db` file is current. */
   readonly checkpointIndex: number;
-  /** Nothing that was published when the call came is left out. */
+  /** Whether the checkpoint includes every change that the node had applied when the call arrived. */
   readonly complete: boolean;
 }
 
 export interface WriteOptions extends CallOptions {
   /**
-   * The key that makes a repeat of this write harmless. By default each call gets a random one; give your own to
-   * repeat a write after a restart; `false` sends none, and then nothing is repeated whose fate is unknown.
+   * The key that makes retrying this write safe. By default, each call gets a random one. Pass your own to
+   * retry a write after your program restarts. With `false`, no key is sent, and a write with an unknown
+   * outcome is not retried.
    */
   readonly idempotencyKey?: string | false;
-  /** Refuses an UPDATE or DELETE without a WHERE of its own (`statement_refused`): `WHERE true` says that every row is meant. */
+  /**
+   * Rejects an UPDATE or DELETE that has no WHERE clause with `statement_refused`. Write `WHERE true` to
+   * change every row.
+   */
   readonly guard?: boolean;
-  /** Changes nothing: the result is the same, and its `wouldChange` says how many rows of which tables would change. */
+  /**
+   * Runs the write without committing it. The result's `wouldChange` gives the number of affected rows per
+   * table.
+   */
   readonly dryRun?: boolean;
-  /** Rows of RETURNING as objects (default) or as arrays. */
+  /** Whether to return RETURNING rows as objects (the default) or arrays. */
   readonly rows?: "objects" | "arrays";
-  /** As in `QueryOptions`. */
+  /** With `bigint`, every INTEGER is a bigint. By default, only integers outside ±(2^53 - 1) are. */
   readonly integers?: "number" | "bigint";
 }
 
-/** `timeoutMs` is also how long the write may wait for its turn. */
+/** Options for `Database.queue`. `timeoutMs` also limits how long the write may wait in the queue. */
 export interface QueueOptions extends CallOptions, Pick<WriteOptions, "guard"> {
-  /** Left out: a random one. */
+  /** Defaults to a random key. */
   readonly idempotencyKey?: string;
 }
 
-/** What became of a write. */
+/** The outcome of a write, as returned by `Database.outcome`. */
 export type WriteOutcome<Row extends object = SqlRow> =
-  /** With a result for each statement, as at the first time. */
+  /** The write committed. `results` has the original result of each statement. */
   | { readonly state: "committed"; readonly results: StatementResult<Row>[]; readonly index: number }
-  /** With its error, as long as the leader is the same. */
+  /** The write failed. The error is available only until the leader changes. */
   | { readonly state: "failed"; readonly error: WalraftError }
-  /** `not_done`: it has changed nothing, and never will unless it is sent again. */
+  /** `not_done` means that the write changed nothing and never will unless it is sent again. */
   | { readonly state: "waiting" | "not_done" };
 
 export interface ForeignKeyOptions {
   /**
-   * Default `on`. `off`: nothing cascades, so that a table can be rebuilt that others refer to; the batch is refused when it leaves
-   * rows without those they refer to. `unchecked`: off, and nothing is refused.
+   * Foreign key enforcement. Default: `on`. `off` disables cascades so that a referenced table can be
+   * rebuilt, but rejects the batch if it leaves dangling references. `unchecked` also skips that check.
    */
   readonly foreignKeys?: "on" | "off" | "unchecked";
 }
@@ -148,51 +169,60 @@ export interface BatchOptions extends WriteOptions, ForeignKeyOptions {}
 
 export interface MigrateOptions extends CallOptions, ForeignKeyOptions {}
 
-/** For a statement of either kind: what concerns the other kind is ignored. */
+/** Options for `Database.run`. Those that do not apply to the kind of statement are ignored. */
 export interface RunOptions extends QueryOptions, WriteOptions {}
 
 export interface QueryResult<Row extends object = SqlRow> {
   readonly rows: Row[];
   readonly columns: string[];
-  /** Declared types of the columns as SQLite reports them; null for an expression. */
+  /** The declared type of each column, or null for an expression. */
   readonly types: (string | null)[];
-  /** Log index the rows were read at; at level `as_of` the moment shown. */
+  /** The log index at which the rows were read. At level `as_of`, it identifies the historical state. */
   readonly index: number;
   readonly level: ReadLevel;
-  /** Nothing is missing that was committed so many milliseconds before the query ran; undefined when that is not known. */
+  /**
+   * An upper bound on staleness: the result includes everything committed at least this many milliseconds
+   * before the query. Undefined if unknown.
+   */
   readonly ageMs: number | undefined;
   readonly timeMs: number;
 }
 
 export interface StatementResult<Row extends object = SqlRow> {
-  /** Rows inserted, updated or deleted. */
+  /** The number of rows inserted, updated or deleted. */
   readonly changes: number;
   readonly lastInsertRowid: number | bigint;
-  /** Rows of RETURNING; empty without it. */
+  /** The rows from a RETURNING clause, or an empty array. */
   readonly rows: Row[];
   readonly columns: string[];
   readonly types: (string | null)[];
 }
 
-/** Rows that a dry run has changed, with those of triggers and foreign keys. */
+/** The number of rows that a dry run would change in one table, including changes by triggers and foreign keys. */
 export interface TableChanges {
-  /** `sqlite_schema` has tables, indexes, views and triggers. */
+  /** The table name. Changes to tables, indexes, views and triggers are counted under `sqlite_schema`. */
   readonly table: string;
   readonly added: number;
   readonly changed: number;
   readonly removed: number;
 }
 
-/** Part of the result of each write. */
+/** Fields common to all write results. */
 export interface WriteFacts {
-  /** With the option `dryRun`. Left out for databases in UTF-16 and on nodes with `--engine wa-sqlite`, which cannot count them. */
+  /**
+   * Set by `dryRun`. Absent for UTF-16 databases and on nodes with `--engine wa-sqlite`, where changes cannot
+   * be counted.
+   */
   readonly wouldChange?: readonly TableChanges[];
 }
 
 export interface ExecuteResult<Row extends object = SqlRow> extends StatementResult<Row>, WriteFacts {
-  /** Log index of the write: a read at level `index` with it sees the write on every node. */
+  /** The write's log index. A read at level `index` with this value sees the write on any node. */
   readonly index: number;
-  /** The idempotency key was known: this is the first answer, and nothing was written now. */
+  /**
+   * True if the idempotency key had already been used. This is then the original result, and nothing was
+   * written again.
+   */
   readonly replayed: boolean;
   readonly timeMs: number;
 }

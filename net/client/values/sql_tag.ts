@@ -1,6 +1,6 @@
 /**
- * The `sql` template tag. Values become parameters, never text, so a value cannot change what a statement means.
- * Text enters only as template literal, through `sql.identifier` (quoted) or through `sql.raw`.
+ * The `sql` template tag. Interpolated values become parameters, which prevents SQL injection. SQL text comes
+ * only from the template itself, `sql.identifier` (which quotes it) and `sql.raw`.
  */
 import { toPlainText } from "../../../core/base/json_tags.ts";
 import { type ListPosition, misplacedList } from "./list_positions.ts";
@@ -8,12 +8,12 @@ import { pack } from "../../common/packed_json.ts";
 import type { SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
-/** Survives several copies of the package, like the mark of WalraftError. */
+/** Identifies `Sql` objects across multiple copies of the package. */
 const MARK = Symbol.for("walraft.sql.v1");
-/** Enough of a statement to recognize a position in it. */
+/** The number of characters of SQL to quote in an error message. */
 const CONTEXT_LENGTH = 40;
 
-/** SQL with its parameters. It may be placed inside another template. */
+/** SQL with its parameters. It can be embedded in another `sql` template. */
 export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
   readonly sql: string;
   readonly params: readonly SqlParameter[];
@@ -29,12 +29,12 @@ export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
 /** The arrays in a fragment that could be misplaced. They are checked again in each template that embeds it. */
 const LISTS = new WeakMap<object, readonly ListPosition[]>();
 
-/** The arrays of `part`, for a text in which it begins at `offset`. */
+/** Returns the positions of the arrays in `part`, shifted by `offset`. */
 function listsOf(part: object, offset: number): ListPosition[] {
   return LISTS.get(part)?.map((list) => ({ ...list, offset: list.offset + offset })) ?? [];
 }
 
-/** @throws WalraftError invalid_argument if an array stands where SQL expects one value */
+/** @throws WalraftError invalid_argument if an array appears where SQL expects one value */
 function checked<Row extends object>(
   text: string,
   params: readonly SqlParameter[],
@@ -57,19 +57,22 @@ function isSql(value: unknown): value is Sql<object> {
   return value !== null && typeof value === "object" && (value as { [MARK]?: unknown })[MARK] === true;
 }
 
-/** `Array.isArray` does not tell the type checker about readonly arrays. */
+/** Needed because `Array.isArray` does not narrow readonly arrays. */
 function isList(value: SqlTagValue): value is readonly SqlParameter[] {
   return Array.isArray(value);
 }
 
-/** What may stand between `${` and `}`. An array becomes a list in parentheses: `WHERE id IN ${[1, 2]}`. To store one, use `sql.json`. */
+/**
+ * A value that can be interpolated in a `sql` template. An array becomes a parenthesized list, as in `WHERE
+ * id IN ${[1, 2]}`. To store an array, use `sql.json`.
+ */
 export type SqlTagValue = SqlParameter | Sql<object> | readonly SqlParameter[];
 
 function tag<Row extends object = SqlRow>(
   strings: TemplateStringsArray,
   ...values: readonly SqlTagValue[]
 ): Sql<Row> {
-  // A call with a plain string would put its text into the SQL.
+  // Calling the tag as a function with a plain string would allow SQL injection.
   if (!Array.isArray(strings) || !Array.isArray(strings.raw)) {
     throw invalidArgument("Cannot make SQL from a call: use sql`…` as a template tag, or sql.raw(text)");
   }
@@ -81,7 +84,7 @@ function tag<Row extends object = SqlRow>(
     if (isList(value) && (value.length === 1 || strings[i]!.trimEnd().endsWith("="))) {
       lists.push({ offset: text.length, length: value.length });
     }
-    // SQLite takes `IN ()`.
+    // An empty array is fine, because SQLite accepts `IN ()`.
     const part = isList(value) ? tag`(${join(value)})` : value;
     if (isSql(part)) {
       for (const list of listsOf(part, text.length)) lists.push(list);
@@ -98,7 +101,7 @@ function tag<Row extends object = SqlRow>(
   return checked<Row>(text, params, lists);
 }
 
-/** A name of a table or column, quoted; several parts are joined by dots. Throws on an empty name or a NUL. */
+/** Quotes a table or column name, joining several parts with dots. Throws if a part is empty or contains NUL. */
 function identifier(...parts: readonly string[]): Sql {
   const quoted = parts.map((part) => {
     if (typeof part !== "string" || part === "" || part.includes("\0")) {
@@ -112,7 +115,10 @@ function identifier(...parts: readonly string[]): Sql {
   return new Sql(quoted.join("."), []);
 }
 
-/** Fragments, values or lists with `separator` (default `, `) between them: `VALUES ${sql.join([[1, "a"], [2, "b"]])}`. */
+/**
+ * Joins fragments, values or arrays with `separator`, which defaults to a comma: `VALUES ${sql.join([[1,
+ * "a"], [2, "b"]])}`.
+ */
 function join(values: readonly SqlTagValue[], separator: Sql<object> = raw(", ")): Sql {
   let text = "";
   const params: SqlParameter[] = [];
@@ -131,7 +137,8 @@ function join(values: readonly SqlTagValue[], separator: Sql<object> = raw(", ")
 }
 
 /**
- * A value as JSON text: `SET labels = ${sql.json(["bug"])}`. SQLite's JSON functions treat it as JSON, not as a string.
+ * Binds a value as JSON: `SET labels = ${sql.json(["bug"])}`. SQLite's JSON functions treat it as JSON, not
+ * as a string.
  *
  * @throws WalraftError invalid_argument for a value that JSON cannot represent
  */
@@ -149,12 +156,12 @@ function json(value: unknown): Sql {
   }
 }
 
-/** Text as it is. Never pass anything a user typed. */
+/** Inserts SQL text without escaping it. Never pass untrusted input. */
 function raw(text: string): Sql {
   return new Sql(text, []);
 }
 
-/** Nothing, for optional fragments. */
+/** An empty fragment, for optional parts of a statement. */
 const empty: Sql = raw("");
 
 export interface SqlTag {

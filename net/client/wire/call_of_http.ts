@@ -1,4 +1,4 @@
-/** Requests of the HTTP client as calls of `call.ts`, and the answers to them as those of HTTP: `wire_database.ts`. */
+/** Translates the HTTP client's requests to the calls in `call.ts`, and their results back to HTTP responses. */
 import { callText } from "../../../core/base/call_statement.ts";
 import { isCalendarDay } from "../../../core/base/time_text.ts";
 import { decodeValue, encodeParameter } from "../values/json_values.ts";
@@ -17,7 +17,7 @@ import { FailureCode, isRetriedByClients } from "../../protocols/dqlite/failure_
 import { type Parameter, tupleOf } from "../../protocols/dqlite/parameters.ts";
 import type { Response as Message } from "../../protocols/dqlite/response.ts";
 
-/** What the HTTP client sends; see `net/server/api/schemas.ts`. */
+/** A request body from the HTTP client. See `net/server/api/schemas.ts`. */
 interface Body {
   readonly sql: string;
   readonly params?: readonly unknown[] | { readonly [name: string]: unknown };
@@ -29,7 +29,7 @@ interface Body {
   readonly as_of?: number | string;
 }
 
-/** @throws WalraftError for what can go over HTTP only */
+/** @throws WalraftError if the request is supported only over HTTP */
 export function toCallRequest(url: URL, { body, headers }: RequestInit): CallRequest {
   const { pathname: path } = url;
   if (PROCEDURE.test(path)) {
@@ -58,7 +58,7 @@ export function toCallRequest(url: URL, { body, headers }: RequestInit): CallReq
 
 const PROCEDURE = /^(\/v1\/databases\/[^/]+)\/call\/([^/]+)\/([^/]+)$/;
 
-/** The call of a procedure as the statement that does the same. */
+/** Converts a procedure call to the equivalent CALL statement. */
 function asStatement({ href, pathname, searchParams }: URL, init: RequestInit): [URL, RequestInit] {
   const [, database, module = "", procedure = ""] = PROCEDURE.exec(pathname) ?? [];
   const options = Object.fromEntries(
@@ -69,7 +69,7 @@ function asStatement({ href, pathname, searchParams }: URL, init: RequestInit): 
   return [new URL(`${database}/${level === undefined ? "execute" : "query"}`, href), { ...init, body }];
 }
 
-/** The answer to that statement as the one to the call. */
+/** Converts the response to a CALL statement into the response to a procedure call. */
 export async function asResponseToCall({ pathname }: URL, response: Response): Promise<Response> {
   if (!response.ok || !PROCEDURE.test(pathname)) return response;
   const { rows: [[result, printed]], columns: _, types: __, ...facts } = await response.json();
@@ -82,7 +82,10 @@ const FIELDS = {
   write: [...SHARED, "statements"],
 };
 
-/** A call without its option could do what nobody wants: a dry run would write. @throws WalraftError */
+/**
+ * Throws a WalraftError for options that this protocol lacks. Dropping one is unsafe: a dry run, for example,
+ * would write.
+ */
 function mustFit(fields: Body, isQuery: boolean): void {
   const known = FIELDS[isQuery ? "read" : "write"];
   const unknown = Object.keys(fields).find((name) => !known.includes(name));
@@ -132,13 +135,13 @@ function parseTime(text: string): number {
   );
 }
 
-/** Takes the messages of one answer. */
+/** Assembles one response from its messages. */
 export class CallAnswer {
   readonly #level: CallLevel | undefined;
   readonly #isBatch: boolean;
   #head: HeadResponse | undefined;
   readonly #results: { [field: string]: unknown }[] = [];
-  /** The rows of the last result are still arriving. */
+  /** The rows of the last result, while they are still arriving. */
   #rows: unknown[] | undefined;
 
   constructor(request: CallRequest) {
@@ -146,7 +149,7 @@ export class CallAnswer {
     this.#isBatch = request.kind === "write" && request.isBatch;
   }
 
-  /** @returns the whole answer as that of HTTP; undefined: more messages follow */
+  /** @returns the complete HTTP response, or undefined if more messages follow */
   add(message: Message): Response | undefined {
     switch (message.kind) {
       case "head":
@@ -189,14 +192,14 @@ export class CallAnswer {
   }
 }
 
-/** Integers come as integers, reals as reals: JSON has the same numbers for both. */
+/** Encodes a value with tags where needed, since JSON numbers do not distinguish integers from reals. */
 const toJson = (value: SqlValue | boolean): unknown => encodeParameter(value, "a value");
 
 function errorOf({ error: { code, message, details }, retry, mayHaveCommitted }: ErrorResponse): Response {
   return errorResponse({ code, message, details: { ...details }, retry, mayHaveCommitted });
 }
 
-/** An error as the answer of a node: the client then takes it as it is. */
+/** Wraps an error in an HTTP response, so that the client reports it unchanged. */
 export function errorResponse(
   { code, message, details, retry, mayHaveCommitted }: WalraftErrorFields,
 ): Response {
@@ -204,7 +207,7 @@ export function errorResponse(
   return Response.json({ error }, { status: 400 });
 }
 
-/** A Failure as the error that the HTTP client would give, as far as its code tells: of a node too busy for a call, say. */
+/** Converts a dqlite Failure, such as one from a busy node, to the closest HTTP error for its code. */
 function rejectionOf({ code, message }: Failure): Response {
   return errorResponse({ message, ...meaningOf(code), details: { sqlite_code: code } });
 }

@@ -1,6 +1,7 @@
 /**
- * `walraft/wire`: the client of version 0.1 that speaks dqlite's protocol with walraft's own calls. It is the client of HTTP
- * (`net/client`) with another way to send: what is repeated, and what errors mean, is the same. New programs use `walraft`.
+ * `walraft/wire`, the client from version 0.1, which uses walraft's extensions to the dqlite protocol. It is
+ * the HTTP client with a different transport, so retries and errors work the same way. New programs should
+ * use `walraft`.
  *
  * @module
  */
@@ -15,7 +16,7 @@ export type { SqlDatabase, WireDial, WireSocket };
 
 export interface WireOptions extends SqlClientOptions {
   readonly database: string;
-  /** Calls at once; further ones wait. Default 32. */
+  /** The maximum number of concurrent calls. Additional calls wait. Default: 32. */
   readonly connectionsMax?: number;
   /** Opens a socket. Default: `Deno.connect`. */
   readonly dial?: WireDial;
@@ -23,15 +24,18 @@ export interface WireOptions extends SqlClientOptions {
 
 const MIB = 1024 * 1024;
 const CONNECTIONS_MAX = 32;
-/** Above what a node sends: eight bytes a value. */
+/** Larger than any response from a node, even though this protocol uses at least eight bytes per value. */
 const RESPONSE_BYTES_MAX = 640 * MIB;
 
-/** One database of a cluster, through the addresses where its nodes speak dqlite's protocol. */
+/** A database in a cluster, accessed over the dqlite protocol. */
 export class WireDatabase extends Database {
   readonly #sockets: WireSockets;
   readonly #sawIndex: (index: number) => void;
 
-  /** @param addresses `HOST:PORT` of some nodes: a list, or one string with commas. Nothing is sent yet */
+  /**
+   * @param addresses the `HOST:PORT` of one or more nodes, as an array or a comma-separated string.
+   * Connections are opened on first use.
+   */
   constructor(addresses: string | readonly string[], options: WireOptions) {
     const { database, dial = dialDeno, connectionsMax = CONNECTIONS_MAX, ...others } = options;
     const sockets = new WireSockets(dial, connectionsMax);
@@ -46,18 +50,18 @@ export class WireDatabase extends Database {
     this.#sawIndex = (index) => runner.sawIndex(index);
   }
 
-  /** Queries at level `index` will see at least this log index from now on. */
+  /** Makes later queries at level `index` see at least this log index. */
   sawIndex(index: number): void {
     this.#sawIndex(index);
   }
 
-  /** Closes the sockets. Calls under way fail. */
+  /** Closes the sockets. Calls in flight fail. */
   override close(): void {
     this.#sockets.close();
   }
 }
 
-/** Answers the requests of the HTTP client by messages. */
+/** Returns a `fetch` function that serves the HTTP client's requests over the dqlite protocol. */
 function fetchOver(sockets: WireSockets): Fetch {
   return async (url, init) => {
     const whole = new URL(url);
@@ -72,14 +76,14 @@ function fetchOver(sockets: WireSockets): Fetch {
         await sockets.call(host, request, (message) => response.add(message), signal),
       );
     } catch (error) {
-      // Those of a socket are the client's to explain.
+      // Socket errors are rethrown for the client to classify.
       if (isWalraftError(error)) return errorResponse(error);
       throw error;
     }
   };
 }
 
-/** Who leads, and who else there is, by the addresses where they speak this protocol. */
+/** Returns the leader and the other nodes, identified by their dqlite addresses. */
 async function members(sockets: WireSockets, host: string, signal: AbortSignal): Promise<Response> {
   const leader = await sockets.call(
     host,

@@ -7,7 +7,7 @@ import type { Response as Result } from "../../protocols/dqlite/response.ts";
 import { decodeResponse } from "../../protocols/dqlite/response_codec.ts";
 import { TupleWriter } from "../../protocols/dqlite/tuple/tuple_writer.ts";
 
-/** What a connection needs of a socket: `Deno.Conn` has it. */
+/** The socket operations that a connection needs. `Deno.Conn` implements it. */
 export interface WireSocket {
   read(into: Uint8Array): Promise<number | null>;
   write(bytes: Uint8Array): Promise<number>;
@@ -24,28 +24,28 @@ interface Connection {
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Connections to the nodes, used one call at a time and kept for the next one. */
+/** A pool of connections to the nodes. Each connection serves one call at a time. */
 export class WireSockets {
   readonly #dial: WireDial;
   readonly #countMax: number;
   readonly #idle = new Map<string, Connection[]>();
   readonly #open = new Set<Connection>();
-  /** Calls that wait for one under way to end; each call has a time limit. */
+  /** Calls waiting for a free slot. They cannot wait forever, because every running call has a timeout. */
   readonly #waiting: (() => void)[] = [];
   #busyCount = 0;
   #isClosed = false;
 
-  /** @param countMax calls at once */
+  /** @param countMax the maximum number of concurrent calls */
   constructor(dial: WireDial, countMax: number) {
     this.#dial = dial;
     this.#countMax = countMax;
   }
 
   /**
-   * Sends a request and gives the answer that `complete` makes of its messages.
+   * Sends a request and returns the response that `complete` assembles from its messages.
    *
-   * @param complete undefined: more messages follow
-   * @param signal closes the connection, which tells the node that nobody waits any more
+   * @param complete returns undefined while more messages are expected
+   * @param signal closes the connection when aborted, which cancels the request on the node
    */
   async call<T>(
     address: string,
@@ -83,7 +83,7 @@ export class WireSockets {
     }
   }
 
-  /** Calls under way fail. */
+  /** Closes all connections. Calls in flight fail. */
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#open) this.#close(connection);

@@ -1,7 +1,4 @@
-/**
- * What code expects of every JavaScript and QuickJS lacks, by the names that it has elsewhere. `walraft deploy` puts what a
- * module uses into its text.
- */
+/** Standard JavaScript globals that QuickJS lacks. `walraft deploy` bundles the ones that a module uses. */
 export { atob, btoa } from "./base64.ts";
 export { console } from "./console.ts";
 export { crypto } from "./crypto.ts";

@@ -1,6 +1,6 @@
 import { decodeBytes, encodeBytes } from "../../../common/packed_json.ts";
 
-/** Base64 of a text whose characters are bytes. */
+/** Encodes a binary string (one byte per character) as base64. */
 export function btoa(text: string): string {
   const bytes = Uint8Array.from(String(text), (character) => {
     if (character > "\xff") {

@@ -2,7 +2,7 @@ import { describe } from "./describe.ts";
 
 declare const walraftPrint: (line: string) => void;
 
-/** Prints to the caller of the procedure. */
+/** Sends a line of output to the procedure's caller. */
 const print = (...values: readonly unknown[]): void =>
   walraftPrint(values.map((value) => typeof value === "string" ? value : describe(value)).join(" "));
 const ignore = (): void => {};

@@ -2,7 +2,10 @@ import { describe } from "./describe.ts";
 
 declare const walraftAsk: (sql: string, values: string) => string;
 
-/** Random bytes of SQLite, which has them from the system: QuickJS has none that are good enough for keys. */
+/**
+ * Gets random bytes from SQLite, which uses the operating system's source. QuickJS has no cryptographically
+ * secure generator.
+ */
 function randomHex(count: number): string {
   const response = JSON.parse(walraftAsk("SELECT hex(randomblob(?)) AS hex", `[${count}]`));
   if (response.error !== undefined) {

@@ -1,7 +1,7 @@
-/** Deeper parts of a value are left out. */
+/** Values nested deeper than this are elided. */
 const DEPTH_MAX = 4;
 
-/** A value as `console.log` shows it, on one line. */
+/** Formats a value on one line for `console.log`. */
 export function describe(value: unknown, depth = 0): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (typeof value === "bigint") return `${value}n`;

@@ -1,2 +1,2 @@
-/** The wall clock: QuickJS has no finer one. */
+/** Uses the wall clock, since QuickJS has no high-resolution timer. */
 export const performance = { timeOrigin: 0, now: (): number => Date.now() };

@@ -1,4 +1,4 @@
-/** Packages refer to these while they load, so they exist. Calling one throws. */
+/** The scheduling functions exist because packages refer to them while loading, but calling one throws. */
 
 function unavailable(name: string): never {
   throw new Error(

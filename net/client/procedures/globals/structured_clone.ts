@@ -1,4 +1,4 @@
-/** A deep copy of data, also where it refers to itself. */
+/** Returns a deep copy of a value, preserving circular references. */
 export function structuredClone<T>(value: T): T {
   const copies = new Map<unknown, unknown>();
   const copy = (each: unknown): unknown => {
@@ -48,7 +48,7 @@ function emptyCopy(value: object): object {
   return error;
 }
 
-/** Its content came with it. */
+/** Whether `emptyCopy` has already copied the object's contents. */
 function isWhole(made: object): boolean {
   return ArrayBuffer.isView(made) || made instanceof ArrayBuffer || made instanceof Date ||
     made instanceof RegExp;

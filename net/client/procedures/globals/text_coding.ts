@@ -1,4 +1,4 @@
-/** UTF-8, the only form of text that walraft has. */
+/** TextEncoder and TextDecoder for UTF-8, the only encoding that walraft supports. */
 
 const REPLACEMENT = 0xfffd;
 
@@ -47,7 +47,10 @@ export class TextDecoder {
   }
 }
 
-/** @returns no code for bytes that are none, which take the place of one character */
+/**
+ * Decodes one character. For an invalid sequence, `code` is undefined and `length` is the number of bytes to
+ * replace.
+ */
 function readCharacter(bytes: Uint8Array, at: number): [code: number | undefined, length: number] {
   const first = bytes[at]!;
   if (first < 0x80) return [first, 1];
@@ -62,7 +65,7 @@ function readCharacter(bytes: Uint8Array, at: number): [code: number | undefined
   let code = first & (0x3f >> more);
   for (let i = 1; i <= more; i++) {
     const next = bytes[at + i] ?? 0;
-    // Neither longer than needed, nor half of a pair, nor beyond the last character.
+    // These bounds exclude overlong encodings, surrogates and code points above U+10FFFF.
     const least = i > 1 ? 0x80 : first === 0xe0 ? 0xa0 : first === 0xf0 ? 0x90 : 0x80;
     const most = i > 1 ? 0xbf : first === 0xed ? 0x9f : first === 0xf4 ? 0x8f : 0xbf;
     if (next < least || next > most) return [undefined, i];

@@ -10,7 +10,10 @@ const DEFAULT_PORTS: { readonly [protocol: string]: string } = {
   "file:": "",
 };
 
-/** What a URL escapes in a part, beside what is no ASCII. */
+/**
+ * The ASCII characters that are percent-encoded in each part of a URL. Non-ASCII characters are always
+ * encoded.
+ */
 const [IN_PATH, IN_QUERY, IN_HASH, IN_USER] = [
   /[\s"<>`#?{}^]/g,
   /[\s"<>#']/g,
@@ -18,7 +21,7 @@ const [IN_PATH, IN_QUERY, IN_HASH, IN_USER] = [
   /[\s"<>`#?{}/:;=@[\\\]^|]/g,
 ];
 
-/** Addresses as the standard has them, without names of hosts beyond ASCII. */
+/** Implements the WHATWG URL Standard, except that host names must be ASCII. */
 export class URL {
   protocol = "";
   username = "";

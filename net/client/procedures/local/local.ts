@@ -5,11 +5,11 @@ import { durationMs } from "../more_facts.ts";
 import type { Module, ModuleInDefault } from "../procedure_types.ts";
 import { LocalNode } from "./local_node.ts";
 
-/** A database in this process, with the calls of one in a cluster. */
+/** An in-process database with the same API as a database in a cluster. */
 export class LocalDatabase extends Database {
   readonly #node: LocalNode;
 
-  /** Use `local`. */
+  /** Do not call this directly. Use `local`. */
   constructor(node: LocalNode) {
     const { runner, defaults } = clientDeps("http://local.invalid", {
       discover: false,
@@ -21,10 +21,10 @@ export class LocalDatabase extends Database {
   }
 
   /**
-   * Lets time pass at once, such as `"90s"` or a number of milliseconds: timers run for each of their moments on the way, delayed jobs
-   * become due, and cached values expire.
+   * Advances the database's clock instantly, by milliseconds or a duration such as `"90s"`. Timers run at
+   * every scheduled time in that interval, delayed jobs become due, and cached values expire.
    *
-   * @throws WalraftError of the first timer that fails; the time stays at its moment
+   * @throws WalraftError from the first timer that fails; the clock stops at that timer's scheduled time
    */
   async advance(time: number | string): Promise<void> {
     const ms = typeof time === "number" ? time : durationMs(time);
@@ -44,11 +44,11 @@ export class LocalDatabase extends Database {
 }
 
 /**
- * Runs modules without a node, for tests: `const db = local({ orders })`, then `db.module<typeof orders>("orders")`, `db.jobs` and all
- * other calls that `connect(…).database(…)` gives.
+ * Runs modules in this process, for tests that need no node. After `const db = local({ orders })`, use
+ * `db.module<typeof orders>("orders")`, `db.jobs` and the other methods as on a connected database.
  *
- * @param path of a file that SQLite has or makes. Default: in memory
- * @throws Error when a migration of a module fails
+ * @param path the SQLite file to open or create. By default, the database is in memory.
+ * @throws Error if a module's migration fails
  */
 export function local(
   modules: { readonly [name: string]: Module | ModuleInDefault } = {},

@@ -14,9 +14,9 @@ interface V8 {
   };
 }
 
-/** Follows the promises that one call of a procedure creates, so that it ends as it does on a node. */
+/** Tracks the promises that one procedure call creates, so that the call ends the same way as on a node. */
 export class LocalAsyncWork {
-  /** Each promise of the call, with the promise that it was derived from by `then` or `await`. */
+  /** Maps each of the call's promises to the promise that it was derived from by `then` or `await`. */
   readonly #parents = new Map<AnyPromise, AnyPromise | undefined>();
   readonly #settled = new Set<AnyPromise | undefined>();
   readonly #handled = new Set<AnyPromise | undefined>();
@@ -28,7 +28,10 @@ export class LocalAsyncWork {
     return this.#isRunning;
   }
 
-  /** Like `Script.run` on a node: returns the text of the call, or `!` and the error of its asynchronous work. */
+  /**
+   * Like `Script.run` on a node, returns the call's encoded result, or `!` followed by the error from its
+   * asynchronous work.
+   */
   async run(call: () => string): Promise<string> {
     const stopWatching = this.#watch();
     let text: string;
@@ -39,7 +42,7 @@ export class LocalAsyncWork {
       } finally {
         this.#isRunning = false;
       }
-      // Jobs run in order, so a turn without any job of this call means that none is queued.
+      // Microtasks run in order, so if a turn runs none for this call, none is queued.
       for (let count = -1; count !== this.#jobCount; await undefined) count = this.#jobCount;
     } finally {
       stopWatching?.();
@@ -58,7 +61,8 @@ export class LocalAsyncWork {
         this.#isRunning = this.#parents.has(promise);
         if (!this.#isRunning) return;
         this.#jobCount++;
-        // V8 also makes an async function's promise the parent of values that it awaits. Their jobs run before it settles.
+        // V8 also makes an async function's promise the parent of the values it awaits. Those run before it
+        // settles and do not handle it.
         const parent = this.#parents.get(promise);
         if (this.#settled.has(parent)) this.#handled.add(parent);
       },
@@ -67,7 +71,10 @@ export class LocalAsyncWork {
     });
   }
 
-  /** Also handles every promise, so that no rejection reaches the test runner. */
+  /**
+   * Returns the first unhandled rejection or unfinished work. Also handles every promise, so that no
+   * rejection reaches the test runner.
+   */
   async #findFailure(): Promise<object | undefined> {
     let failure: object | undefined;
     for (const promise of this.#parents.keys()) {

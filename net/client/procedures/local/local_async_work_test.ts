@@ -3,7 +3,7 @@ import { local, type ProcedureDatabase, procedures } from "../mod.ts";
 
 type Add = (value: number) => unknown;
 
-/** A database whose procedure `m.run`, which is also a timer, calls `body`. */
+/** Creates a database whose procedure `m.run` calls `body`. The procedure is also a timer. */
 function withProcedure(body: (add: Add) => unknown) {
   const run = (db: ProcedureDatabase) =>
     void body((value) => db.run("INSERT INTO t VALUES (:value)", { value }));

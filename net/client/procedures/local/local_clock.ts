@@ -3,7 +3,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import type { LocalModules } from "./local_modules.ts";
 import type { LocalSqlite } from "./sqlite.ts";
 
-/** As `timers.list` gives it. */
+/** A timer as returned by `timers.list`. */
 interface Timer {
   readonly module: string;
   readonly procedure: string;
@@ -11,20 +11,23 @@ interface Timer {
   readonly due_ms: number;
 }
 
-/** Of timers, in one step of time: more would take minutes. */
+/** The maximum number of timer runs in one `advance` call. More would take minutes. */
 const RUNS_MAX = 100_000;
 
-/** The time of a local database: that of the machine, and what a test has let pass. */
+/** A local database's clock: the system time plus the amount by which tests have advanced it. */
 export class LocalClock {
   #aheadMs = 0;
-  /** While time is let pass, that of the machine does not count: how often a timer runs must not depend on its speed. */
+  /** The frozen time during `advance`, so that the number of timer runs does not depend on the machine's speed. */
   #heldMs: number | undefined;
 
   get nowMs(): number {
     return this.#heldMs ?? Date.now() + this.#aheadMs;
   }
 
-  /** Goes from one moment of a timer to the next, and runs each as a leader does. @throws NodeError of the first that fails */
+  /**
+   * Steps through the scheduled times and runs each timer as a leader would. Throws the NodeError of the
+   * first timer that fails.
+   */
   async advance(ms: number, sqlite: LocalSqlite, modules: LocalModules): Promise<void> {
     const call = (module: string, procedure: string, input: object | null = null) =>
       JSON.parse(

@@ -17,21 +17,24 @@ interface LocalModule {
 
 interface Thrown extends NonNullable<ErrorDetails["thrown"]> {
   readonly message: string;
-  /** Place among the errors of the statements of this call. */
+  /** An index into the statement errors recorded during this call. */
   readonly statement?: number;
 }
 
-/** Runs the procedures of a local database: those of modules in this very JavaScript, and those that every database has. */
+/**
+ * Runs a local database's procedures, both built-in ones and those of modules, directly in the host
+ * JavaScript engine.
+ */
 export class LocalModules {
   readonly #sqlite: LocalSqlite;
   readonly #clock: { readonly nowMs: number };
   readonly #modules = new Map<string, LocalModule>();
   #errors: NodeError[] = [];
-  /** The call of a module's procedure that is in progress. */
+  /** The module procedure call in progress. */
   #running: { readonly work: LocalAsyncWork; readonly mayWrite: boolean } | undefined;
   #lastWork: Promise<unknown> = Promise.resolve();
 
-  /** Applies the migrations of the modules. @throws NodeError */
+  /** Applies the modules' migrations. Throws NodeError if one fails. */
   constructor(
     sqlite: LocalSqlite,
     clock: { readonly nowMs: number },
@@ -43,20 +46,28 @@ export class LocalModules {
       const call = answering(module, (sql, values) => this.#ask(sql, values), moreFacts);
       const facts = this.#resultOf(`Module ${name}`, call("", ""));
       this.#modules.set(name, { call, reads: (JSON.parse(facts) as { reads: string[] }).reads });
-      // The facts stand for the code, which is here.
+      // Store the module's metadata in place of its code, which is already loaded in this process.
       const input = JSON.stringify({ name, hash: "local", code: facts });
       this.run({ sql: "CALL modules.deploy(?)", params: [input] }, true);
     }
   }
 
-  /** Runs `work` after all earlier work has ended: a procedure keeps its transaction open across microtasks. */
+  /**
+   * Runs `work` after all earlier work has finished, because a procedure keeps its transaction open across
+   * microtasks.
+   */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = this.#lastWork.then(work);
     this.#lastWork = result.catch(() => {});
     return result;
   }
 
-  /** Runs any statement. Call it inside `exclusively`. @param mayWrite false: a query @throws NodeError */
+  /**
+   * Runs any statement. It must be called inside `exclusively`.
+   *
+   * @param mayWrite false for a read-only query
+   * @throws NodeError
+   */
   async execute(statement: LocalStatement, mayWrite: boolean): Promise<LocalResult> {
     const call = parseCall(statement.sql);
     const module = call && this.#modules.get(call.module);
@@ -78,7 +89,12 @@ export class LocalModules {
     return toCallResult(call, result);
   }
 
-  /** Runs a statement or a CALL of a built-in procedure. @param mayWrite false: a query @throws NodeError */
+  /**
+   * Runs a plain statement or a CALL of a built-in procedure.
+   *
+   * @param mayWrite false for a read-only query
+   * @throws NodeError
+   */
   run(statement: LocalStatement, mayWrite: boolean): LocalResult {
     const call = parseCall(statement.sql);
     if (call === undefined) return this.#runPlain(statement, mayWrite);
@@ -119,7 +135,7 @@ export class LocalModules {
     return JSON.stringify(procedure.run(tables, readCallInput(call, input, false).value, this.#host) ?? null);
   }
 
-  /** @param text from the module: `=` and a result, or `!` and an error */
+  /** @param text the module's output: `=` followed by a result, or `!` followed by an error */
   #resultOf(title: string, text: string): string {
     if (text.startsWith("=")) return text.slice(1);
     const { statement, message, ...thrown } = JSON.parse(text.slice(1)) as Thrown;

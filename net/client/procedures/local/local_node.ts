@@ -16,18 +16,18 @@ interface Body extends LocalStatement {
   readonly foreign_keys?: string;
 }
 
-/** The longest wait for a job whose time nobody knows. */
+/** The maximum wait for jobs when none is scheduled. */
 const WAIT_MS = 1_000;
 
-/** Answers the requests of a client as a node does, over SQLite in this process. */
+/** Serves a client's requests like a node, using in-process SQLite. */
 export class LocalNode {
   readonly #sqlite: LocalSqlite;
   readonly #clock = new LocalClock();
   readonly #modules: LocalModules;
   readonly #pipeline: LocalPipeline;
-  /** Counts what may have written, as the log of a node does. */
+  /** Counts the requests that may have written, standing in for the Raft log index. */
   #index = 0;
-  /** Called after each of them. */
+  /** Callbacks that wake waiting workers after each write. */
   readonly #waiting = new Set<() => void>();
 
   constructor(path: string, modules: { readonly [name: string]: Module }) {
@@ -128,7 +128,7 @@ export class LocalNode {
     for (const wake of this.#waiting) wake();
   }
 
-  /** Until there are jobs, or somebody has written, or the time is over. */
+  /** Waits until a job is ready, a write occurs or the timeout expires. */
   async #wait(input: string, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { rows } = this.#modules.run({ sql: "CALL jobs.next(?)", params: [input] }, false);
     const { ready, next_ms: nextMs } = JSON.parse(rows[0]![0] as string) as {
@@ -149,7 +149,7 @@ export class LocalNode {
   }
 }
 
-/** Rows as the request wants them. */
+/** Converts the rows to the format that the request specifies. */
 function shaped(result: LocalResult, { rows = "arrays" }: Body): object {
   return rows === "arrays" ? result : { ...result, rows: rowObjects(result) };
 }

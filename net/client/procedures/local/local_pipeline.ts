@@ -22,11 +22,11 @@ export interface PipelineRequest {
   }[];
 }
 
-/** The transactions of a client: one at a time, since there is one connection. */
+/** Serves a client's interactive transactions. They run one at a time because there is only one connection. */
 export class LocalPipeline {
   readonly #sqlite: LocalSqlite;
   readonly #modules: LocalModules;
-  /** Of the transaction that is open. */
+  /** The open transaction, if any. */
   #open: { readonly baton: string; readonly ended: Promise<void>; readonly end: () => void } | undefined;
 
   constructor(sqlite: LocalSqlite, modules: LocalModules) {

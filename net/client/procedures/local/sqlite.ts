@@ -2,7 +2,7 @@ import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
 
-/** What is used of `node:sqlite`, so that programs without it still have the types of this package. */
+/** The part of `node:sqlite` used here, declared so that the package's types do not depend on that module. */
 interface Sqlite {
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;
@@ -23,13 +23,13 @@ interface SqliteStatement {
   setReturnArrays(on: boolean): void;
 }
 
-/** A statement with values as the API has them in JSON. */
+/** A statement whose parameters use the API's JSON encoding. */
 export interface LocalStatement {
   readonly sql: string;
   readonly params?: unknown;
 }
 
-/** What a node answers to a statement. */
+/** A statement's result, in the format that a node returns. */
 export interface LocalResult {
   readonly columns: readonly string[];
   readonly types: readonly (string | null)[];
@@ -38,16 +38,16 @@ export interface LocalResult {
   readonly last_insert_rowid: unknown;
 }
 
-/** The rows with the names of their columns. */
+/** Converts the rows to objects keyed by column name. */
 export function rowObjects({ rows, columns }: LocalResult): { [column: string]: unknown }[] {
   return rows.map((row) => Object.fromEntries(row.map((value, i) => [columns[i], value])));
 }
 
-/** A SQLite database of this process, with the values and the errors of a node. */
+/** An in-process SQLite database that uses the same value encoding and errors as a node. */
 export class LocalSqlite {
   readonly #db: Sqlite;
 
-  /** @param path of a file, or `:memory:` */
+  /** @param path a file path or `:memory:` */
   constructor(path: string) {
     const { process } = globalThis as {
       process?: {
@@ -60,7 +60,7 @@ export class LocalSqlite {
         "Cannot open a local database: it needs node:sqlite, which Deno and Node 24 have",
       );
     }
-    // Walraft's own tables have names that SQLite gives nobody.
+    // System tables use the reserved `sqlite_` prefix, which defensive mode does not allow.
     this.#db = new module.DatabaseSync(path, { defensive: false });
   }
 
@@ -72,7 +72,7 @@ export class LocalSqlite {
     this.#db.close();
   }
 
-  /** For statements without values and rows. */
+  /** Runs SQL that has no parameters and returns no rows. */
   exec(sql: string): void {
     this.#db.exec(sql);
   }
@@ -104,7 +104,7 @@ export class LocalSqlite {
     }
   }
 
-  /** All that `work` writes, or nothing; also within a transaction. */
+  /** Runs `work` atomically, using a savepoint if a transaction is already open. */
   atomically<Result>(work: () => Result): Result {
     const [commit, undo] = this.#begin();
     try {
@@ -135,7 +135,7 @@ export class LocalSqlite {
   }
 
   #undo(undo: string, error: unknown): NodeError {
-    // Some errors have ended the transaction.
+    // Some errors roll back the transaction automatically.
     if (this.isInTransaction) this.#db.exec(undo);
     return error instanceof NodeError ? error : toNodeError(error);
   }
@@ -156,7 +156,7 @@ export class LocalSqlite {
   }
 }
 
-/** A value of the API: whole numbers are integers. */
+/** Decodes a JSON parameter. Whole numbers are bound as integers. */
 function toSqlite(value: unknown): SqliteValue {
   if (typeof value === "boolean") return value ? 1n : 0n;
   if (Number.isSafeInteger(value)) return BigInt(value as number);

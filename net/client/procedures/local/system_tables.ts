@@ -10,7 +10,7 @@ const RENAME =
 const isTableMissing = (error: unknown): boolean =>
   /no such table: sqlite_walraft_/.test((error as Error).message);
 
-/** Walraft's own tables in a local database. */
+/** The system tables of a local database. */
 export class LocalTables implements SystemTables {
   readonly #sqlite: LocalSqlite;
   readonly nowMs: number;
@@ -41,7 +41,8 @@ export class LocalTables implements SystemTables {
 
   open({ name, definition }: SystemTable): void {
     if (this.#has(name)) return;
-    // SQLite gives nobody a name with its prefix, but takes one that is there.
+    // SQLite refuses to create a table with the `sqlite_` prefix but accepts an existing one, so create it
+    // and then rename it.
     const plain = name.slice("sqlite_".length);
     this.#sqlite.exec(`CREATE TABLE ${plain}${definition}`);
     this.#rename(plain, name);
@@ -49,19 +50,19 @@ export class LocalTables implements SystemTables {
 
   close({ name }: SystemTable): void {
     if (!this.#has(name) || this.all(`SELECT 1 FROM ${name} LIMIT 1`).length > 0) return;
-    // SQLite drops none with its prefix.
+    // SQLite refuses to drop a table with the `sqlite_` prefix, so rename it first.
     const plain = name.slice("sqlite_".length);
     this.#rename(name, plain);
     this.#sqlite.exec(`DROP TABLE ${plain}`);
   }
 
-  /** There is none: `advance` runs the timers. */
+  /** Does nothing. There is no leader, and `advance` runs the timers. */
   notifyLeader(): void {}
 
-  /** `job.done()` checks the lease itself, which is enough for a local database. */
+  /** Does nothing. `job.done()` checks the lease itself, which is enough for a local database. */
   forbidOtherWrites(): void {}
 
-  /** There are no metrics. */
+  /** Does nothing, since a local database has no metrics. */
   count(): void {}
 
   #has(name: string): boolean {

@@ -20,7 +20,7 @@ async function withServer(
   }
 }
 
-Deno.test("the server understands every parameter as the client meant it", async () => {
+Deno.test("the server decodes every parameter type that the client sends", async () => {
   await withServer(async (client, node) => {
     const values = [null, 1, 2n ** 60n, -1.5, 1e300, Infinity, "a\0b", true, new Uint8Array([0, 255]), {
       real: 3,
@@ -52,7 +52,7 @@ Deno.test("the server understands every parameter as the client meant it", async
   });
 });
 
-Deno.test("the client understands every value of an answer", async () => {
+Deno.test("the client decodes every value type in a response", async () => {
   await withServer(async (client, node) => {
     node.queryFields = `"columns":["a","b","c","d","e"],"types":["INTEGER",null,"BLOB",null,null],` +
       `"rows":[[{"int64":"9223372036854775807"},3.0,{"base64":"AP8="},{"real":"-Infinity"},null]]`;
@@ -131,7 +131,7 @@ Deno.test("the client and the server agree on databases, files and members", asy
   });
 });
 
-Deno.test("the client reads the errors the server writes", async () => {
+Deno.test("the client decodes the server's errors", async () => {
   await withServer(async (client, node) => {
     node.failure = new NodeError("constraint_failed", "No", { sqlite_code: 2067, statement_index: 3 });
     await assert.rejects(client.database("main").batch(["A"]), (error) => {
@@ -147,7 +147,7 @@ Deno.test("the client reads the errors the server writes", async () => {
   });
 });
 
-Deno.test("a client refuses to mix two clusters, and the second one does nothing for it", async () => {
+Deno.test("a client rejects URLs from two clusters, and the second cluster runs nothing", async () => {
   const fixtures = [serverFixture(), serverFixture()] as const;
   const [one, two] = fixtures;
   two.node.clusterId = "decaf";
@@ -175,7 +175,7 @@ Deno.test("a client refuses to mix two clusters, and the second one does nothing
   }
 });
 
-Deno.test("Client.traffic() gives curves of members, and rates of databases", async () => {
+Deno.test("Client.traffic() returns time series for nodes and rates for databases", async () => {
   await withServer(async (client) => {
     const { members: [member], ...rest } = await client.traffic();
     const calls = { rates: [null, 12.5], medianMs: [null, 0.21], p99Ms: [null, 3] };
@@ -194,7 +194,7 @@ Deno.test("Client.traffic() gives curves of members, and rates of databases", as
   });
 });
 
-Deno.test("Client.me() asks the next node where one is too old to say", async () => {
+Deno.test("Client.me() fails over from a node that is too old to support it", async () => {
   const fixture = serverFixture();
   const present = `http://127.0.0.1:${fixture.server.port}`;
   const older = serverFixture(() =>

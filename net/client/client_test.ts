@@ -34,7 +34,7 @@ async function withNode(
   await run(node, connect(node.url, options));
 }
 
-Deno.test("query() gives rows as objects or arrays, with columns, types and index", async () => {
+Deno.test("query() returns rows as objects or arrays, with columns, types and index", async () => {
   await withNode(plainScript, async (node, client) => {
     const db = client.database("main");
     const result = await db.query<{ id: number }>("SELECT ?", [1, "x"]);
@@ -58,7 +58,7 @@ Deno.test("query() gives rows as objects or arrays, with columns, types and inde
   });
 });
 
-Deno.test("connect() with a database gives the database, and names with odd characters are escaped", async () => {
+Deno.test("connect() with a database option returns the database and escapes its name", async () => {
   await withNode(plainScript, async (node) => {
     const db = connect(`${node.url}/, ${node.url}`, { database: "a b/ä", token: "secret" });
     await db.query("SELECT 1");
@@ -67,7 +67,7 @@ Deno.test("connect() with a database gives the database, and names with odd char
   });
 });
 
-Deno.test("values make the round trip: bigint, blobs, infinities, text with NUL", async () => {
+Deno.test("bigints, blobs, infinities and strings containing NUL round-trip", async () => {
   const echo: Script = (request, node) => {
     if (request.path === "/v1/cluster") return clusterResponse([node], node);
     const params = request.json?.params as unknown[];
@@ -80,7 +80,7 @@ Deno.test("values make the round trip: bigint, blobs, infinities, text with NUL"
   });
 });
 
-Deno.test("execute() sends a key of its own and reads the result", async () => {
+Deno.test("execute() generates an idempotency key and returns the result", async () => {
   await withNode(plainScript, async (node, client) => {
     const db = client.database("main");
     const result = await db.execute(sql`INSERT INTO t VALUES (${1n})`);
@@ -109,7 +109,7 @@ Deno.test("execute() sends a key of its own and reads the result", async () => {
   });
 });
 
-Deno.test("options that older nodes do not know are sent only when they are used", async () => {
+Deno.test("options that older nodes do not support are sent only when used", async () => {
   await withNode(plainScript, async (node, client) => {
     const db = client.database("main");
     await db.execute("DELETE FROM t", [], { guard: true });
@@ -124,7 +124,7 @@ Deno.test("options that older nodes do not know are sent only when they are used
   });
 });
 
-Deno.test("execute() with RETURNING and a large rowid", async () => {
+Deno.test("execute() returns RETURNING rows and a 64-bit rowid", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster"
       ? clusterResponse([node], node)
@@ -137,7 +137,7 @@ Deno.test("execute() with RETURNING and a large rowid", async () => {
   });
 });
 
-Deno.test("batch() sends all statements and gives one result each", async () => {
+Deno.test("batch() sends all statements and returns a result for each", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster" ? clusterResponse([node], node) : answer({
       results: [{ changes: 1, last_insert_rowid: 1 }, { changes: 0, last_insert_rowid: 1, ...ROWS }],
@@ -166,7 +166,7 @@ Deno.test("batch() sends all statements and gives one result each", async () => 
   });
 });
 
-Deno.test("asOf asks for a moment of the past: an index, a time, or a Date", async () => {
+Deno.test("asOf accepts a log index, a timestamp string or a Date", async () => {
   await withNode(plainScript, async (node, client) => {
     const db = client.database("main");
     const date = new Date(Date.UTC(2026, 10, 21, 10));
@@ -195,7 +195,7 @@ Deno.test("asOf asks for a moment of the past: an index, a time, or a Date", asy
   }, { level: "stale" });
 });
 
-Deno.test("checkpoint() is passive unless told otherwise and goes to the leader", async () => {
+Deno.test("checkpoint() goes to the leader and is passive by default", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster"
       ? clusterResponse([node], node)
@@ -237,7 +237,7 @@ Deno.test("level index reads at the highest index the client has seen", async ()
   });
 });
 
-Deno.test("errors keep code, status, details and retry of the node", async () => {
+Deno.test("errors preserve the node's code, status, details and retry advice", async () => {
   const script: Script = (request, node) =>
     request.path === "/v1/cluster"
       ? clusterResponse([node], node)
@@ -255,7 +255,7 @@ Deno.test("errors keep code, status, details and retry of the node", async () =>
   });
 });
 
-Deno.test("databases and members are listed and changed", async () => {
+Deno.test("the client lists and changes databases and members", async () => {
   const description = {
     name: "main",
     id: 3,
@@ -313,7 +313,7 @@ Deno.test("databases and members are listed and changed", async () => {
   });
 });
 
-Deno.test("backup() streams the file, and asks for it with the first read only", async () => {
+Deno.test("backup() streams the file and sends its request on the first read", async () => {
   const bytes = crypto.getRandomValues(new Uint8Array(40_000));
   const script: Script = () => new Response(bytes);
   await withNode(script, async (node, client) => {
@@ -325,7 +325,7 @@ Deno.test("backup() streams the file, and asks for it with the first read only",
   });
 });
 
-Deno.test("backup() gives errors to the reader and ends when cancelled or aborted", async () => {
+Deno.test("backup() passes errors to the reader and stops when canceled or aborted", async () => {
   const endless: Script = (request) =>
     new Response(
       new ReadableStream({
@@ -351,7 +351,7 @@ Deno.test("backup() gives errors to the reader and ends when cancelled or aborte
   });
 });
 
-Deno.test("restore() sends bytes, streams and repeatable streams", async () => {
+Deno.test("restore() accepts bytes, a stream or a function that returns a stream", async () => {
   const file = crypto.getRandomValues(new Uint8Array(20_000));
   let rejections = 0;
   const script: Script = (request, node) => {
@@ -377,7 +377,7 @@ Deno.test("restore() sends bytes, streams and repeatable streams", async () => {
   });
 });
 
-Deno.test("an abort signal ends a waiting call at once and reaches the node", async () => {
+Deno.test("an abort signal ends a call immediately and cancels the request on the node", async () => {
   await withNode(silence, async (node, client) => {
     const controller = new AbortController();
     const arrived = node.next("/v1/databases/main/query");
@@ -396,7 +396,7 @@ Deno.test("an abort signal ends a waiting call at once and reaches the node", as
   });
 });
 
-Deno.test("an aborted write says that it may have happened, one never sent that it did not", async () => {
+Deno.test("an aborted write reports mayHaveCommitted only if it was sent", async () => {
   await withNode(silence, async (node, client) => {
     const db = client.database("main");
     const arrived = node.next("/v1/databases/main/execute");
@@ -413,7 +413,7 @@ Deno.test("an aborted write says that it may have happened, one never sent that 
   }, { discover: false });
 });
 
-Deno.test("an answer larger than allowed, or from another program, is an error and not a crash", async () => {
+Deno.test("an oversized or foreign response fails with invalid_answer", async () => {
   await withNode(() => answer({ rows: [["x".repeat(10_000)]] }), async (_node, client) => {
     await assert.rejects(
       client.database("main").query("SELECT 1"),
@@ -428,7 +428,7 @@ Deno.test("an answer larger than allowed, or from another program, is an error a
   });
 });
 
-Deno.test("isWalraftError() knows errors of another copy of the package", async () => {
+Deno.test("isWalraftError() recognizes errors from another copy of the package", async () => {
   const copy = await import(`./walraft_error.ts?copy`) as typeof import("./walraft_error.ts");
   const error = copy.invalidArgument("x");
   assert.equal(isWalraftError(error, "invalid_argument"), true);
@@ -436,7 +436,7 @@ Deno.test("isWalraftError() knows errors of another copy of the package", async 
   assert.equal(isWalraftError(undefined), false);
 });
 
-Deno.test("connect() refuses options and URLs that cannot work", () => {
+Deno.test("connect() rejects invalid options and URLs", () => {
   const rejected = (run: () => unknown) =>
     assert.throws(run, (error) => isWalraftError(error, "invalid_argument"));
   rejected(() => connect([]));

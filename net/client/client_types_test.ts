@@ -181,6 +181,6 @@ export async function clientTypes(client: Client, db: Database): Promise<void> {
   await db.batch([1]);
 }
 
-Deno.test("the types of the client are what the documentation says", () => {
+Deno.test("the client's types match the documentation", () => {
   same<Awaited<ReturnType<Database["query"]>>["index"], number>();
 });

@@ -19,7 +19,7 @@ Deno.test("run() sends reads as queries and writes as writes", async () => {
   assert.deepEqual(calls(node), ["query"]);
 });
 
-Deno.test("run() asks the node about statements that may be either, and never writes in the past", async () => {
+Deno.test("run() tries an ambiguous statement as a query first and never writes with asOf", async () => {
   await using node = new SqliteNode();
   const db = connect(node.url, { database: "main" });
   await db.execute("CREATE TABLE t (a)");
@@ -39,7 +39,7 @@ const MIGRATIONS = [
   "CREATE INDEX note_city ON note (city)",
 ];
 
-Deno.test("migrate() applies each migration once, in order, and only new ones later", async () => {
+Deno.test("migrate() applies each migration once, in order", async () => {
   await using node = new SqliteNode();
   const db = connect(node.url, { database: "main", level: "stale" });
   assert.equal(await db.migrate(MIGRATIONS.slice(0, 2)), 2);
@@ -51,7 +51,7 @@ Deno.test("migrate() applies each migration once, in order, and only new ones la
   assert.deepEqual(node.rows("main", "SELECT text, city FROM note"), [{ text: "first", city: "Oslo" }]);
 });
 
-Deno.test("migrate() refuses a migration that was applied with another text, before it applies more", async () => {
+Deno.test("migrate() rejects an edited migration before applying later ones", async () => {
   await using node = new SqliteNode();
   const db = connect(node.url, { database: "main" });
   await db.migrate(MIGRATIONS.slice(0, 2));
@@ -67,7 +67,7 @@ Deno.test("migrate() refuses a migration that was applied with another text, bef
   assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema WHERE type = 'index'"), []);
 });
 
-Deno.test("migrate() takes statements of the sql tag, and knows them by their values too", async () => {
+Deno.test("migrate() accepts sql templates and detects changes to their values", async () => {
   await using node = new SqliteNode();
   const db = connect(node.url, { database: "main" });
   const migrations = (
@@ -80,7 +80,7 @@ Deno.test("migrate() takes statements of the sql tag, and knows them by their va
   assert.deepEqual(node.rows("main", "SELECT name FROM city"), [{ name: "Oslo" }]);
 });
 
-Deno.test("migrate() of two programs at the same moment applies each migration once", async () => {
+Deno.test("concurrent migrate() calls apply each migration once", async () => {
   await using node = new SqliteNode();
   const serve = node.script;
   const bothAsk = Promise.withResolvers<void>();
@@ -96,7 +96,7 @@ Deno.test("migrate() of two programs at the same moment applies each migration o
   assert.deepEqual(node.rows("main", "SELECT text FROM note"), [{ text: "first" }]);
 });
 
-Deno.test("migrate() goes on where a program died, also when nobody heard the answer", async () => {
+Deno.test("migrate() resumes after a crash, even if the last response was lost", async () => {
   await using node = new SqliteNode();
   const serve = node.script;
   node.script = async (request, self) => {

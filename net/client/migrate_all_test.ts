@@ -6,7 +6,7 @@ import type { DatabaseMigration } from "./migrate_all.ts";
 const CREATE = "CREATE TABLE note (id INTEGER PRIMARY KEY, text TEXT)";
 const FILL = "INSERT INTO note (id, text) VALUES (1, 'first')";
 
-Deno.test("migrateAll() goes on after a failure, names it, and does what is left when it is called again", async () => {
+Deno.test("migrateAll() continues after a failure, reports it and finishes on the next call", async () => {
   await using node = new SqliteNode();
   const client = connect(node.url);
   for (const name of ["customer-1", "customer-2", "customer-3", "other"]) {
@@ -39,7 +39,7 @@ Deno.test("migrateAll() goes on after a failure, names it, and does what is left
   assert.deepEqual(node.rows("other", "SELECT count(*) AS n FROM note"), [{ n: 0 }], "it fits no pattern");
 });
 
-Deno.test("migrateAll() creates databases that are named, and none that a pattern has found", async () => {
+Deno.test("migrateAll() creates named databases but does not recreate matched ones", async () => {
   await using node = new SqliteNode();
   const client = connect(node.url);
   assert.deepEqual(await client.migrateAll(["new"], [CREATE]), [{ database: "new", applied: 1 }]);
@@ -56,7 +56,7 @@ Deno.test("migrateAll() creates databases that are named, and none that a patter
   assert.ok(!node.databases.has("a.c"));
 });
 
-Deno.test("migrateAll() does not try every database when the cluster cannot be reached", async () => {
+Deno.test("migrateAll() stops early if the cluster is unreachable", async () => {
   await using node = new SqliteNode();
   const client = connect(node.url, { timeoutMs: 200, attemptsMax: 1 });
   const names = Array.from({ length: 500 }, (_, i) => `customer-${i}`);

@@ -69,7 +69,7 @@ async function open(size: number): Promise<Fixture> {
   return Object.assign(fixture, { db });
 }
 
-Deno.test("the procedures of a module are methods", async () => {
+Deno.test("a module's procedures can be called as methods", async () => {
   const { db, cluster } = await open(2);
   const printed: string[] = [];
   const shop = db.module<typeof orders>("orders", { onPrinted: (lines) => printed.push(lines) });
@@ -85,7 +85,7 @@ Deno.test("the procedures of a module are methods", async () => {
   await cluster.close();
 });
 
-Deno.test("inputs and results of a call survive as they are, also in a transaction", async () => {
+Deno.test("procedure inputs and results round-trip, including in a transaction", async () => {
   const { db, cluster } = await open(1);
   const values = [
     {
@@ -110,7 +110,7 @@ Deno.test("inputs and results of a call survive as they are, also in a transacti
   await cluster.close();
 });
 
-Deno.test("a call whose answer is lost is repeated and happens once", async () => {
+Deno.test("a call whose response is lost is retried and runs only once", async () => {
   const fixture = await open(1);
   const { db, cluster } = fixture;
   let isLost = false;
@@ -131,7 +131,7 @@ Deno.test("a call whose answer is lost is repeated and happens once", async () =
   await cluster.close();
 });
 
-Deno.test("an error of a procedure tells what it has thrown, also in a transaction", async () => {
+Deno.test("a procedure's error includes the thrown value, including in a transaction", async () => {
   const { db, cluster } = await open(2);
   const isSoldOut = (error: unknown) => {
     assert(isWalraftError(error, "procedure_failed"));

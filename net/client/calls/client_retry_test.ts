@@ -45,7 +45,7 @@ const keys = (requests: readonly SeenRequest[]) =>
 const bodies = (requests: readonly SeenRequest[]) =>
   requests.map((request) => new TextDecoder().decode(request.bytes));
 
-Deno.test("the first write asks who leads and goes there, also to a node it was not told about", async () => {
+Deno.test("the first write discovers the leader, even if it is not among the given URLs", async () => {
   await using s = scene();
   const [a, b, c] = s.nodes;
   a.script = () => clusterResponse(s.nodes, c);
@@ -57,7 +57,7 @@ Deno.test("the first write asks who leads and goes there, also to a node it was 
   assert.deepEqual(client.nodes, { urls: s.nodes.map((node) => node.url), leader: c.url });
 });
 
-Deno.test("a leader that moved is followed by the hint of the error, without a pause and with the same key", async () => {
+Deno.test("a write follows a leader hint immediately and keeps its idempotency key", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   a.script = () => failure("not_leader", { leader: b.address });
@@ -70,7 +70,7 @@ Deno.test("a leader that moved is followed by the hint of the error, without a p
   assert.equal(a.seen(EXECUTE).length, 1, "the next write goes to the leader at once");
 });
 
-Deno.test("a leader that handed over without an error is asked for from time to time", async () => {
+Deno.test("periodic discovery notices a leadership transfer that caused no error", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   let leader = a;
@@ -87,7 +87,7 @@ Deno.test("a leader that handed over without an error is asked for from time to 
   assert.deepEqual([a.seen(EXECUTE).length, b.seen(EXECUTE).length], [2, 1]);
 });
 
-Deno.test("no leader: the call waits for the election with growing pauses", async () => {
+Deno.test("a call waits for an election with exponential backoff", async () => {
   await using s = scene();
   let rejections = 5;
   for (const node of s.nodes) node.script = () => rejections-- > 0 ? failure("no_leader") : answer(WRITTEN);
@@ -97,7 +97,7 @@ Deno.test("no leader: the call waits for the election with growing pauses", asyn
   assert.deepEqual(s.runtime.pauses, [38, 75, 150, 300, 600]);
 });
 
-Deno.test("history that one node has lost is looked for on the others, each once and at once", async () => {
+Deno.test("view_expired makes the client try each other node once, without backoff", async () => {
   await using s = scene();
   const [a, b, c] = s.nodes;
   for (const node of s.nodes) node.script = () => failure("view_expired", {}, 410);
@@ -114,7 +114,7 @@ Deno.test("history that one node has lost is looked for on the others, each once
   assert.ok(asked > 4, "nodes without the history are not taken for broken");
 });
 
-Deno.test("commit_unknown is repeated with the same key and the same bytes", async () => {
+Deno.test("commit_unknown is retried with the same key and body", async () => {
   await using s = scene();
   const [a] = s.nodes;
   let seen = 0;
@@ -128,7 +128,7 @@ Deno.test("commit_unknown is repeated with the same key and the same bytes", asy
   assert.equal(new Set(bodies(a.seen(EXECUTE))).size, 1);
 });
 
-Deno.test("commit_unknown without a key goes to the caller", async () => {
+Deno.test("commit_unknown is not retried without an idempotency key", async () => {
   await using s = scene();
   const [a] = s.nodes;
   a.script = () => failure("commit_unknown", {}, 504);
@@ -159,7 +159,7 @@ Deno.test("a dead first URL costs reads and writes one attempt", async () => {
   assert.deepEqual(s.runtime.pauses, []);
 });
 
-Deno.test("a write without a key is not repeated after a broken connection, and the error says why", async () => {
+Deno.test("a write without a key is not retried after a network error and reports mayHaveCommitted", async () => {
   await using s = scene();
   const [a] = s.nodes;
   a.script = () => answer(WRITTEN);
@@ -171,7 +171,7 @@ Deno.test("a write without a key is not repeated after a broken connection, and 
   assert.equal(a.requests.length, 0);
 });
 
-Deno.test("a node that does not speak TLS has got nothing: another one is asked, and it is not asked again", async () => {
+Deno.test("a failed TLS handshake is retried on another node but not on the same one", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   b.script = () => answer(WRITTEN);
@@ -186,7 +186,7 @@ Deno.test("a node that does not speak TLS has got nothing: another one is asked,
   });
 });
 
-Deno.test("a write that may have happened at the first attempt says so although the last one was refused", async () => {
+Deno.test("mayHaveCommitted reflects the first attempt even if the last one was rejected", async () => {
   await using s = scene();
   const [a] = s.nodes;
   let seen = 0;
@@ -204,7 +204,7 @@ Deno.test("a write that may have happened at the first attempt says so although 
   });
 });
 
-Deno.test("reads go to another node when one is stopping, too old or behind", async () => {
+Deno.test("a read fails over when a node is stopping, stale, lagging or out of connections", async () => {
   for (const code of ["stopping", "too_stale", "index_not_reached", "too_many_connections"] as const) {
     await using s = scene();
     const [a, b] = s.nodes;
@@ -215,7 +215,7 @@ Deno.test("reads go to another node when one is stopping, too old or behind", as
   }
 });
 
-Deno.test("stale reads spread over the nodes, linearizable ones go to the leader", async () => {
+Deno.test("stale reads are spread over all nodes and linearizable reads go to the leader", async () => {
   await using s = scene();
   for (const node of s.nodes) {
     node.script = (request) => request.path === QUERY ? answer(READ) : clusterResponse(s.nodes, s.nodes[1]);
@@ -227,7 +227,7 @@ Deno.test("stale reads spread over the nodes, linearizable ones go to the leader
   assert.deepEqual(s.nodes.map((node) => node.seen(QUERY).length), [2, 5, 2]);
 });
 
-Deno.test("retries end: by count, and before the time of the call is over", async () => {
+Deno.test("retries stop at the attempt limit and before the timeout", async () => {
   await using s = scene();
   for (const node of s.nodes) node.script = () => failure("no_leader");
   const rejected = (error: unknown) => isWalraftError(error, "no_leader") && !error.mayHaveCommitted;
@@ -243,7 +243,7 @@ Deno.test("retries end: by count, and before the time of the call is over", asyn
   assert.ok(s.runtime.pauses.slice(3).reduce((sum, ms) => sum + ms, 0) < 1_000);
 });
 
-Deno.test("a node that went silent is left for another one, with the same key", async () => {
+Deno.test("a write fails over from an unresponsive node with the same key", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   a.script = silence;
@@ -259,7 +259,7 @@ Deno.test("a node that went silent is left for another one, with the same key", 
   assert.deepEqual(keys(b.seen(EXECUTE)), ["key-1"]);
 });
 
-Deno.test("a leader that went silent is left as soon as another node names a new one", async () => {
+Deno.test("a call abandons an unresponsive leader as soon as another node reports a new one", async () => {
   await using s = scene();
   const [a, b, c] = s.nodes;
   let leader: ScriptedNode = a;
@@ -286,7 +286,7 @@ Deno.test("a leader that went silent is left as soon as another node names a new
   assert.deepEqual(keys(c.seen(EXECUTE)), ["key-2"]);
 });
 
-Deno.test("a slow statement on a living node is waited for", async () => {
+Deno.test("a call keeps waiting for a slow statement on a live node", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   const done = Promise.withResolvers<Response>();
@@ -307,7 +307,7 @@ Deno.test("a slow statement on a living node is waited for", async () => {
   assert.equal(b.requests.length, 0);
 });
 
-Deno.test("calls share one probe, and a node that answers any of them is not left", async () => {
+Deno.test("calls share one probe, and any response shows that the node is alive", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   const ends = Array.from({ length: 20 }, () => Promise.withResolvers<void>());
@@ -334,7 +334,7 @@ Deno.test("calls share one probe, and a node that answers any of them is not lef
   assert.deepEqual([a.seen("/livez").length, b.requests.length], [3, 0]);
 });
 
-Deno.test("what an older node does not know goes to the next one, or the error names that node", async () => {
+Deno.test("a request that an older node does not support fails over or reports that node", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   a.script = ({ path }) =>
@@ -358,7 +358,7 @@ Deno.test("what an older node does not know goes to the next one, or the error n
   });
 });
 
-Deno.test("a call without any answer ends with its time", async () => {
+Deno.test("a call that gets no response times out", async () => {
   await using s = scene();
   const [a] = s.nodes;
   a.script = silence;
@@ -374,7 +374,7 @@ Deno.test("a call without any answer ends with its time", async () => {
   );
 });
 
-Deno.test("an abort during a pause ends the retries", async () => {
+Deno.test("aborting during backoff stops the retries", async () => {
   await using node = new ScriptedNode(() => failure("no_leader"));
   const controller = new AbortController();
   // This test uses the real clock, to check that the abort interrupts the backoff.
@@ -391,7 +391,7 @@ Deno.test("an abort during a pause ends the retries", async () => {
   assert.equal(asked, 2);
 });
 
-Deno.test("a gateway's error is of unknown fate for writes and repeated only with a key", async () => {
+Deno.test("a gateway error leaves a write's outcome unknown and is retried only with a key", async () => {
   await using s = scene();
   const [a] = s.nodes;
   let seen = 0;
@@ -405,7 +405,7 @@ Deno.test("a gateway's error is of unknown fate for writes and repeated only wit
   );
 });
 
-Deno.test("a wrong token is reported once, by the call and not by the search for the leader", async () => {
+Deno.test("an invalid token is reported by the call, not by leader discovery", async () => {
   await using s = scene();
   const [a] = s.nodes;
   a.script = () => failure("unauthorized", {}, 401);
@@ -416,7 +416,7 @@ Deno.test("a wrong token is reported once, by the call and not by the search for
   assert.deepEqual(a.requests.map((request) => request.path), ["/v1/cluster", EXECUTE]);
 });
 
-Deno.test("VACUUM goes without an idempotency key, which it cannot have", async () => {
+Deno.test("VACUUM is sent without an idempotency key", async () => {
   await using s = scene();
   const [a] = s.nodes;
   a.script = () => answer(WRITTEN);
@@ -425,7 +425,7 @@ Deno.test("VACUUM goes without an idempotency key, which it cannot have", async 
   assert.deepEqual(keys(a.seen(EXECUTE)).map((key) => key === null), [true, true, false]);
 });
 
-Deno.test("in a browser, a node that refuses the page is told from one that is not there, after one attempt", async () => {
+Deno.test("in a browser, a CORS rejection is distinguished from an unreachable node after one attempt", async () => {
   await using s = scene();
   const [a, b] = s.nodes;
   a.script = b.script = () => answer(READ);

@@ -17,7 +17,7 @@ function plan(code: ErrorCode | "network_error", state: Partial<RetryState> = {}
   return planRetry({ code, retry, namedNewLeader }, { ...STATE, ...state });
 }
 
-Deno.test("planRetry() repeats exactly what the error list calls safe", () => {
+Deno.test("planRetry() follows each error code's retry advice", () => {
   for (const [code, { retry }] of Object.entries(ERROR_CODES)) {
     assert.equal(plan(code as ErrorCode, { freshNodes: 1 }).again, retry === "safe", code);
     assert.equal(
@@ -28,30 +28,30 @@ Deno.test("planRetry() repeats exactly what the error list calls safe", () => {
   }
 });
 
-Deno.test("planRetry() repeats an unknown fate only when the call is repeatable", () => {
+Deno.test("planRetry() retries an unknown outcome only if the call is repeatable", () => {
   assert.deepEqual(plan("commit_unknown"), { again: false, reason: "not_safe" });
   assert.deepEqual(plan("network_error"), { again: false, reason: "not_safe" });
   assert.equal(plan("commit_unknown", { repeatable: true }).again, true);
 });
 
-Deno.test("planRetry() ends by attempts and by time", () => {
+Deno.test("planRetry() stops at the attempt limit and the timeout", () => {
   assert.deepEqual(plan("no_leader", { attempts: 16 }), { again: false, reason: "attempts" });
   assert.deepEqual(plan("no_leader", { elapsedMs: 29_990 }), { again: false, reason: "time" });
 });
 
-Deno.test("planRetry() goes to a fresh node at once when the failed one is the problem", () => {
+Deno.test("planRetry() tries another node immediately after a node-specific error", () => {
   assert.deepEqual(plan("stopping", { freshNodes: 1 }), { again: true, pauseMs: 0 });
   assert.deepEqual(plan("no_leader", { freshNodes: 1 }), { again: true, pauseMs: 38 });
   assert.deepEqual(plan("no_leader", { freshNodes: 1 }, true), { again: true, pauseMs: 0 });
   assert.deepEqual(plan("not_leader", { freshNodes: 0 }, true), { again: true, pauseMs: 38 });
 });
 
-Deno.test("planRetry() looks for history on every node, and not again where there is none", () => {
+Deno.test("planRetry() tries each node only once after view_expired", () => {
   assert.deepEqual(plan("view_expired", { freshNodes: 1 }), { again: true, pauseMs: 0 });
   assert.deepEqual(plan("view_expired", { repeatable: true }), { again: false, reason: "not_safe" });
 });
 
-Deno.test("planRetry() pauses longer each time, up to a second, with jitter", () => {
+Deno.test("planRetry() backs off exponentially with jitter, up to one second", () => {
   const pauses = [1, 2, 3, 4, 5, 6, 7, 15].map((attempts) => plan("queue_full", { attempts, random: 0 }));
   assert.deepEqual(
     pauses.map((pause) => pause.again && pause.pauseMs),

@@ -6,14 +6,14 @@ const A = "http://a:1";
 const B = "http://b:1";
 const C = "http://c:1";
 
-Deno.test("toNodeUrl() adds the scheme of the node that named the address", () => {
+Deno.test("toNodeUrl() inherits the scheme of the node that reported the address", () => {
   assert.equal(toNodeUrl("127.0.0.1:4001"), "http://127.0.0.1:4001");
   assert.equal(toNodeUrl("b:443", "https://a"), "https://b");
   assert.equal(toNodeUrl("[::1]:4001"), "http://[::1]:4001");
   assert.equal(toNodeUrl("https://proxy/walraft/"), "https://proxy/walraft");
 });
 
-Deno.test("toNodeUrl() refuses what is no address of a node", () => {
+Deno.test("toNodeUrl() rejects invalid node addresses", () => {
   for (const address of ["", "ftp://a", "http://user:secret@a", "http://a?x=1", "http://a#b", "a b"]) {
     assert.throws(() => toNodeUrl(address), (error) => {
       assert.ok(isWalraftError(error, "invalid_argument"), address);
@@ -23,7 +23,7 @@ Deno.test("toNodeUrl() refuses what is no address of a node", () => {
   }
 });
 
-Deno.test("Topology asks the leader first for writes and rotates reads", () => {
+Deno.test("Topology prefers the leader for writes and rotates reads", () => {
   const topology = new Topology([A, B, C]);
   assert.deepEqual(topology.order("leader", 0), [A, B, C]);
   assert.equal(topology.onLeaderHint(A, "c:1"), true);
@@ -33,7 +33,7 @@ Deno.test("Topology asks the leader first for writes and rotates reads", () => {
   assert.deepEqual(starts, [A, B, C, A, B, C]);
 });
 
-Deno.test("Topology puts failed nodes last, for longer after each failure in a row", () => {
+Deno.test("Topology backs off from a failed node for longer after each consecutive failure", () => {
   const topology = new Topology([A, B]);
   topology.onFailure(A, 0);
   assert.deepEqual(topology.order("leader", 0), [B, A]);
@@ -47,7 +47,7 @@ Deno.test("Topology puts failed nodes last, for longer after each failure in a r
   assert.equal(topology.isPaused(A, 0), false);
 });
 
-Deno.test("Topology forgets a leader that failed or that denies it", () => {
+Deno.test("Topology forgets a leader that fails or steps down", () => {
   const topology = new Topology([A, B]);
   topology.onLeaderHint(A, B);
   topology.onFailure(B, 0);
@@ -57,7 +57,7 @@ Deno.test("Topology forgets a leader that failed or that denies it", () => {
   assert.equal(topology.leader, undefined);
 });
 
-Deno.test("Topology replaces learned members and keeps the URLs it was given", () => {
+Deno.test("Topology replaces discovered nodes and keeps seed URLs", () => {
   const topology = new Topology([A]);
   topology.onMembers(A, ["a:1", "b:1"], "b:1");
   assert.deepEqual(topology.urls, [A, B]);
@@ -67,7 +67,7 @@ Deno.test("Topology replaces learned members and keeps the URLs it was given", (
   assert.equal(topology.leader, undefined);
 });
 
-Deno.test("Topology does not send tokens from https to http, nor believe endless members", () => {
+Deno.test("Topology never downgrades to HTTP and limits the number of nodes", () => {
   const topology = new Topology(["https://a"]);
   assert.equal(topology.onLeaderHint("https://a", "http://b:1"), false);
   topology.onMembers("https://a", ["http://b:1", "c:1", "no address", "ftp://d"], "http://b:1");

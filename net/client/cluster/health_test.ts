@@ -8,7 +8,7 @@ import { fetchOf, statusOf, troubleOf } from "../../../tests/support/cluster_tro
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { connect } from "../client.ts";
 
-Deno.test("Client.health() says what status says, with the members it is about", async () => {
+Deno.test("Client.health() reports the same problems as status, with the affected nodes", async () => {
   const cluster = await NodeCluster.start(3);
   const health = (down: readonly number[] = []) => {
     const client = connect("http://127.0.0.1:8001", { fetch: fetchOf(cluster, down), timeoutMs: 2_000 });
@@ -29,7 +29,7 @@ Deno.test("Client.health() says what status says, with the members it is about",
   cluster.member(1).kill();
 });
 
-Deno.test("status names silent members, and the lost majority", async () => {
+Deno.test("status reports unreachable nodes and lost quorum", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   deepStrictEqual(await troubleOf(cluster, 2), []);
@@ -56,7 +56,7 @@ Deno.test("status names silent members, and the lost majority", async () => {
   cluster.member(2).kill();
 });
 
-Deno.test("status names a member that is cut off, also when that one is asked", async () => {
+Deno.test("status reports a partitioned node, even when run against that node", async () => {
   const cluster = await NodeCluster.start(3);
   cluster.network.partition([3], [1, 2]);
   await cluster.advance(4_000);
@@ -69,7 +69,7 @@ Deno.test("status names a member that is cut off, also when that one is asked", 
   await cluster.close();
 });
 
-Deno.test("status names a full disk", async () => {
+Deno.test("status reports a full disk", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: 4 * 1024 * 1024 });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (bytes BLOB)"));
   const { disk } = cluster.member(3);
@@ -87,7 +87,7 @@ Deno.test("status names a full disk", async () => {
   await cluster.close();
 });
 
-Deno.test("status names a member that lags behind, whoever is asked", async () => {
+Deno.test("status reports a lagging node when run against any node", async () => {
   const cluster = await NodeCluster.start(3);
   // Deliver heartbeats but drop log entries.
   cluster.network.link(1, 3).drop = ({ kind }) => kind === "append";
@@ -105,7 +105,7 @@ Deno.test("status names a member that lags behind, whoever is asked", async () =
   await cluster.close();
 });
 
-Deno.test("status says how far the archive is, and names what is wrong with it", async () => {
+Deno.test("status reports the archive's lag and problems", async () => {
   await using archiving = await ArchivingCluster.start(3, { requestsPerSecond: 8 });
   const { cluster, store } = archiving;
   const lines = async () => (await statusOf(cluster, 2)).split("\n").slice(2, 4);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 
-Deno.test("a value that one program has set is there for others, until it is deleted", () =>
+Deno.test("a cached value is readable until it expires or is deleted", () =>
   ClientCluster.with(3, "CREATE TABLE t (v)", async ({ db, cluster }) => {
     assert.equal(await db.cache.get("user:7"), undefined);
     const user = { id: 7n, photo: new Uint8Array([1, 2]) };
@@ -14,7 +14,7 @@ Deno.test("a value that one program has set is there for others, until it is del
     assert.equal(await db.cache.get("user:7"), undefined);
   }));
 
-Deno.test("reading a value writes its use down once in a while", () =>
+Deno.test("reading a value periodically updates its last-used time", () =>
   ClientCluster.with(1, "CREATE TABLE t (v)", async ({ db, cluster }) => {
     const usedMs = async () =>
       (await db.first<{ used_ms: number }>("SELECT used_ms FROM sqlite_walraft_cache WHERE key = 'a'"))!

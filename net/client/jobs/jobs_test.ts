@@ -6,7 +6,7 @@ import { isWalraftError } from "../walraft_error.ts";
 const withCluster = (test: (fixture: ClientCluster) => Promise<void>) =>
   ClientCluster.with(1, "CREATE TABLE mail (item PRIMARY KEY)", test);
 
-Deno.test("a loop gets the jobs with their data, and waits for more", () =>
+Deno.test("a worker loop receives jobs with their data and waits for more", () =>
   withCluster(async ({ db, cluster }) => {
     const data = { item: 7n, at: new Uint8Array([1, 2]) };
     const id = await db.jobs.add("mail.receipt", data);
@@ -21,7 +21,7 @@ Deno.test("a loop gets the jobs with their data, and waits for more", () =>
     assert.deepEqual(await db.jobs.list(), []);
   }));
 
-Deno.test("an error in the body of a loop counts as a failure", () =>
+Deno.test("an error in the loop body counts as a failed attempt", () =>
   withCluster(async ({ db }) => {
     await db.jobs.add("mail", 1, { retries: 1 });
     for (const attempt of [1, 2]) {
@@ -37,7 +37,7 @@ Deno.test("an error in the body of a loop counts as a failure", () =>
     assert.equal(await db.jobs.remove(job!.id), 1);
   }));
 
-Deno.test("a worker keeps a job as long as it works on it", () =>
+Deno.test("a worker renews a job's lease while it is running", () =>
   withCluster(async ({ db, cluster }) => {
     await db.jobs.add("slow");
     for await (const job of db.jobs("slow", { leaseMs: 900 })) {
@@ -51,7 +51,7 @@ Deno.test("a worker keeps a job as long as it works on it", () =>
     }
   }));
 
-Deno.test("each() works on several jobs at once, and hands back what the signal has ended", () =>
+Deno.test("each() runs jobs concurrently and requeues those that throw after an abort", () =>
   withCluster(async ({ db, cluster }) => {
     const ids = await db.jobs.add([1, 2, 3, 4, 5].map((data) => ({ name: "mail", data })));
     const end = new AbortController();
@@ -75,7 +75,7 @@ Deno.test("each() works on several jobs at once, and hands back what the signal 
     assert.deepEqual(left, [[ids[1], 1, "Error: No. 2"], [ids[4], 0, undefined]]);
   }));
 
-Deno.test("a transaction adds jobs, and ends one, only if it commits", () =>
+Deno.test("a transaction adds and completes jobs only if it commits", () =>
   withCluster(async ({ db }) => {
     const add = (fails: boolean) =>
       db.transaction(async (tx) => {
@@ -94,7 +94,7 @@ Deno.test("a transaction adds jobs, and ends one, only if it commits", () =>
     assert.deepEqual(await db.jobs.list(), []);
   }));
 
-Deno.test("a loop ends with an error that will not pass by itself", () =>
+Deno.test("a worker loop throws on a permanent error", () =>
   withCluster(async ({ db }) => {
     const loop = async () => {
       for await (const _ of db.jobs("mail.receipt.*")) assert.fail("There is no such job");
@@ -123,7 +123,7 @@ Deno.test("done() with a transaction fails when another worker has completed the
     assert.deepEqual((await db.query("SELECT item FROM mail")).rows, []);
   }));
 
-Deno.test("no job's data ends a worker", () =>
+Deno.test("unusual job data does not crash a worker", () =>
   withCluster(async ({ db }) => {
     const texts = ['{"object":"invoice"}', '{"int64":"x"}', '{"toString":1}', "1234567890123456789"];
     for (const text of texts) await db.execute("CALL jobs.add(?)", [`{"name":"a","data":${text}}`]);

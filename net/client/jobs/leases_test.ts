@@ -28,7 +28,7 @@ function bench() {
   return { runtime, calls, leases, job, answer };
 }
 
-Deno.test("one call asks for more time, also when jobs come and go while it is under way", async () => {
+Deno.test("only one renewal runs at a time, even if jobs change while it is in flight", async () => {
   const { runtime, calls, leases, job, answer } = bench();
   const first = job(1);
   leases.add(first, runtime.nowMs());
@@ -41,7 +41,7 @@ Deno.test("one call asks for more time, also when jobs come and go while it is u
   assert.equal(calls.length, 1);
 });
 
-Deno.test("a job is lost when the node says so, or when nobody has answered for the length of its lease", async () => {
+Deno.test("a job is lost when the node reports it or when renewals fail for a whole lease", async () => {
   const { runtime, leases, job, answer } = bench();
   const [first, second] = [job(1), job(2)];
   for (const each of [first, second]) leases.add(each, runtime.nowMs());

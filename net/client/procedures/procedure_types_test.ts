@@ -64,7 +64,7 @@ const REJECTED: readonly (readonly [source: string, word: RegExp])[] = [
   ["buy: () => () => 1", /"A function does not arrive: take and return data"/],
 ];
 
-Deno.test("procedures() says in the words of the compiler's error what cannot work", async () => {
+Deno.test("procedures() explains unsupported signatures in the compiler's error message", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-types-" });
   try {
     const library = new URL("./mod.ts", import.meta.url);

@@ -54,7 +54,7 @@ Deno.test("a BOOLEAN column reads true and false, and rejects other text", async
   );
 });
 
-Deno.test("a numeric column reads infinity and long integers, and rejects dates and addresses", async () => {
+Deno.test("a numeric column reads infinity and long integers but rejects dates and addresses", async () => {
   assert.match((await cells("REAL", ["Inf", "-Inf", "2.5"])).values, /^9\.0e\+999 -9\.0e\+999 2\.5$/);
   assert.equal((await cells("INTEGER", ["9007199254740993", "1.5"])).values, "9007199254740993 1.5");
   await assert.rejects(cells("INTEGER", ["2024-01-31"]), /holds numbers, but line 2 has "2024-01-31"/);
@@ -122,7 +122,7 @@ Deno.test("the table's columns decide the header and the delimiter", async () =>
   assert.equal((await load("(v)", "[]")).values, "");
 });
 
-Deno.test("an INTEGER column takes the whole 64-bit range", async () => {
+Deno.test("an INTEGER column accepts the full 64-bit range", async () => {
   const limits = ["-9223372036854775808", "9223372036854775807"];
   assert.equal((await cells("INTEGER", limits)).values, limits.join(" "));
   await assert.rejects(cells("INTEGER", ["9223372036854775808"]), /holds numbers/);

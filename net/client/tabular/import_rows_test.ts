@@ -30,7 +30,7 @@ const rowsOf = async (database: Database, sql = "SELECT * FROM people"): Promise
 const tablesOf = async (database: Database) =>
   (await rowsOf(database, "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name")).flat();
 
-Deno.test("importRows() makes a table with types, and adds to one by the names of its columns", async () => {
+Deno.test("importRows() creates a typed table and appends to it by column name", async () => {
   await withDatabase(async (database) => {
     const first = await bring(database, "id,name,height\n1,Zoë,1.5\n9007199254740993,,2\n");
     assert.deepEqual([first.rows, first.isAppended], [2, false]);
@@ -48,7 +48,7 @@ Deno.test("importRows() makes a table with types, and adds to one by the names o
   });
 });
 
-Deno.test("importRows() leaves nothing when a row, a column or the file does not fit", async () => {
+Deno.test("importRows() changes nothing if a row, a column or the file is invalid", async () => {
   await withDatabase(async (database) => {
     await database.execute("CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT NOT NULL)");
     await assert.rejects(bring(database, "id,nickname\n1,a\n"), /no column "nickname"; it has id, name/);
@@ -70,7 +70,7 @@ Deno.test("importRows() leaves nothing when a row, a column or the file does not
   });
 });
 
-Deno.test("importRows() says at once when a view keeps SQLite from renaming tables", async () => {
+Deno.test("importRows() fails early if a broken view prevents renaming tables", async () => {
   await withDatabase(async (database) => {
     await database.batch(["CREATE TABLE t (a)", "CREATE VIEW broken AS SELECT * FROM t", "DROP TABLE t"]);
     const beforeEnd = () => Promise.reject(new Error("too late"));
@@ -81,7 +81,7 @@ Deno.test("importRows() says at once when a view keeps SQLite from renaming tabl
   });
 });
 
-Deno.test("importRows() sends many rows in several requests, and its table appears with the last one", async () => {
+Deno.test("importRows() splits many rows over several requests and reveals the table with the last one", async () => {
   await withDatabase(async (database) => {
     const seen: SqlValue[][] = [];
     const beforeEnd = async () => void seen.push(await tablesOf(database) as SqlValue[]);
@@ -94,7 +94,7 @@ Deno.test("importRows() sends many rows in several requests, and its table appea
   });
 });
 
-Deno.test("clearLeftovers() removes what a killed import has left for a day, and nothing of one that may go on", async () => {
+Deno.test("clearLeftovers() drops staging tables older than a day and keeps newer ones", async () => {
   await withDatabase(async (database) => {
     const dead = newStagingName("old", Date.UTC(2024, 0, 31));
     const alive = newStagingName("new", Date.now() - 3_600_000);
@@ -106,7 +106,7 @@ Deno.test("clearLeftovers() removes what a killed import has left for a day, and
   });
 });
 
-Deno.test("importRows() succeeds when its rows are there, whatever happens to leftovers of others", async () => {
+Deno.test("importRows() succeeds even if cleaning up old staging tables fails", async () => {
   await withDatabase(async (database) => {
     const broken = {
       query: (sql: string, ...others: never[]) =>
@@ -119,7 +119,7 @@ Deno.test("importRows() succeeds when its rows are there, whatever happens to le
   });
 });
 
-Deno.test("exportRows() writes the answer of a query in each format", async () => {
+Deno.test("exportRows() writes a query result in each format", async () => {
   await withDatabase(async (database) => {
     await database.execute("CREATE TABLE t (a)");
     const sql = "SELECT 9007199254740993 AS n, 3.0 AS r, x'00ff' AS b, '' AS e, NULL AS e, '=1' AS f";

@@ -36,7 +36,7 @@ const PEOPLE = 'id,name,height,born\n1,Zoë,1.75,1990-05-01\n2,"Ann, B.",,\n';
 const PEOPLE_ROWS = [[1, "Zoë", 1.75, "1990-05-01"], [2, "Ann, B.", null, null]];
 const PEOPLE_COLUMNS = "id:integer name:text height:real born:date";
 
-Deno.test("inspectFile() reads the same table in every way that people save it", async () => {
+Deno.test("inspectFile() reads the same table from every common CSV variant", async () => {
   const swap = (text: string, delimiter: string) =>
     text.replaceAll(/"[^"]*"|,/g, (each) => each === "," ? delimiter : each);
   const german = swap(PEOPLE, ";").replace("1.75", "1,75").replace("1990-05-01", "01.05.1990");
@@ -76,7 +76,7 @@ Deno.test("inspectFile() reads the same table in every way that people save it",
   assert.deepEqual((await see(await packed.bytes())).rows, PEOPLE_ROWS);
 });
 
-Deno.test("inspectFile() guesses types from all rows and keeps what is not surely a number", async () => {
+Deno.test("inspectFile() infers types from all rows and keeps doubtful numbers as text", async () => {
   const column = async (values: readonly string[], options?: ReadOptions) => {
     const { columns, rows, questions } = await see(
       `x;y\n${values.map((value) => `${value};a`).join("\n")}\n`,
@@ -125,7 +125,7 @@ Deno.test("inspectFile() guesses types from all rows and keeps what is not surel
   assert.deepEqual(await column(["10.0.0.1", "1.2.3"]), ["text", "10.0.0.1", "1.2.3"]);
 });
 
-Deno.test("inspectFile() asks where a file has two readings, and names line and value", async () => {
+Deno.test("inspectFile() asks about ambiguous input and gives the line and value", async () => {
   const dates = "day;n\n01/02/2024;5\n03/04/2024;6\n";
   assert.deepEqual((await see(dates)).questions, [
     'dates: line 2 has "01/02/2024", where the day or the month may come first',
@@ -158,7 +158,7 @@ Deno.test("inspectFile() asks where a file has two readings, and names line and 
   assert.deepEqual((await see(cyrillic, { encoding: "windows-1251" })).rows, [["Анна", 1]]);
 });
 
-Deno.test("inspectFile() says which zeros a number loses", async () => {
+Deno.test("inspectFile() warns when a number would lose a significant trailing zero", async () => {
   const whyOf = async (text: string) => (await inspectFile(memoryFile(text))).columns[0]?.why;
   assert.equal(await whyOf("price,a\n1.90,a\n1.10,a\n"), 'all values are numbers, and line 2 has "1.90"');
   assert.match(
@@ -167,13 +167,13 @@ Deno.test("inspectFile() says which zeros a number loses", async () => {
   );
 });
 
-Deno.test("inspectFile() takes no amount with grouped digits for a version", async () => {
+Deno.test("inspectFile() does not mistake an amount with grouped digits for a version", async () => {
   const of = async (text: string) => (await inspectFile(memoryFile(text))).columns[0]?.why;
   assert.equal(await of("sum;a\n1 234,50;a\n0,5;a\n"), 'all values are numbers, and line 2 has "1 234,50"');
   assert.equal(await of("sum;a\n0,5;a\n-1.234,50;a\n"), 'all values are numbers, and line 2 has "0,5"');
 });
 
-Deno.test("inspectFile() asks for the encoding where Windows-1252 makes no words", async () => {
+Deno.test("inspectFile() asks for the encoding if Windows-1252 produces gibberish", async () => {
   const shortJapanese = "\x96\xbc\x91O,\x94N\x97\xee\n\x91\xbe\x98Y,30\n";
   const polish = "miasto;a\n\xa3\xf3d\x9f;1\n";
   for (const text of [shortJapanese, polish]) {
@@ -183,7 +183,7 @@ Deno.test("inspectFile() asks for the encoding where Windows-1252 makes no words
   assert.deepEqual((await see(latin1(western))).questions, []);
 });
 
-Deno.test("inspectFile() tells a header from values, and names columns apart", async () => {
+Deno.test("inspectFile() detects a header and makes column names unique", async () => {
   assert.deepEqual((await see("1,a\n2,b\n")).columns, "column_1:integer column_2:text");
   assert.deepEqual(
     (await see("a,A,,a\n1,2,3,4\n")).columns,
@@ -193,14 +193,14 @@ Deno.test("inspectFile() tells a header from values, and names columns apart", a
   assert.deepEqual((await see("name,city\nAnn,Oslo\n", { header: false })).rows.length, 2);
 });
 
-Deno.test("inspectFile() tells empty texts from NULL, and keeps line breaks and quotes", async () => {
+Deno.test("inspectFile() distinguishes empty strings from NULL and keeps line breaks and quotes", async () => {
   const { rows } = await see('a,b\n,""\n"x\ny","say ""hi"""\n');
   assert.deepEqual(rows, [[null, ""], ["x\ny", 'say "hi"']]);
   assert.deepEqual((await see("a,b\nx,\n", { empty: "text" })).rows, [["x", ""]]);
   assert.deepEqual((await see('a, b, c\nx, "", " y"\nz, , w\n')).rows, [["x", "", " y"], ["z", null, "w"]]);
 });
 
-Deno.test("inspectFile() reads an escaped quote and an escaped backslash as one character, wherever a piece ends", async () => {
+Deno.test("inspectFile() decodes escaped quotes and backslashes across chunk boundaries", async () => {
   const text = 'a,b\n"say \\"hi\\", x","C:\\dir"\n"C:\\\\dir\\\\","\\\\\\""\n';
   const rows = [['say "hi", x', "C:\\dir"], ["C:\\dir\\", '\\"']];
   for (const chunkBytes of [1, 7, 1_000]) {
@@ -209,14 +209,14 @@ Deno.test("inspectFile() reads an escaped quote and an escaped backslash as one 
   assert.deepEqual((await see('a,b\n"x""\\",1\n', { escape: '"' })).rows, [['x"\\', 1]]);
 });
 
-Deno.test("inspectFile() refuses a type for a column that is not there", async () => {
+Deno.test("inspectFile() rejects a type for an unknown column", async () => {
   await assert.rejects(
     see("version,n\n1.10,1\n", { types: { verison: "text" } }),
     /no column "verison", for which a type is given; it has version, n/,
   );
 });
 
-Deno.test("inspectFile() names the line of a quote that is not closed", async () => {
+Deno.test("inspectFile() reports the line of an unclosed quote", async () => {
   await assert.rejects(
     see('a,b\n1,2\n3,"x\n4,5\n'),
     /Cannot read people\.csv: the quote that opens in line 3 is not closed/,
@@ -259,17 +259,17 @@ Deno.test("inspectFile() reads JSON in its three forms, with exact integers and 
   }
 });
 
-Deno.test("inspectFile() takes each line of NDJSON as a row, also a single one with a list in it", async () => {
+Deno.test("inspectFile() treats each NDJSON line as a row, even a single line that contains an array", async () => {
   const { columns } = await see(memoryFile('{"id":1,"items":[{"nr":7}]}\n', "a.ndjson"));
   assert.equal(columns, "id:integer items:text");
 });
 
-Deno.test("inspectFile() keeps integers of JSON that are longer than 64 bits as text", async () => {
+Deno.test("inspectFile() keeps JSON integers beyond 64 bits as text", async () => {
   const { columns, rows } = await see(memoryFile('[{"a":12345678901234567890},{"a":1}]', "a.json"));
   assert.deepEqual([columns, rows], ["a:any", [["12345678901234567890"], [1]]]);
 });
 
-Deno.test("inspectFile() reads cells of some MB, whatever is in them", async () => {
+Deno.test("inspectFile() reads multi-megabyte cells with any content", async () => {
   const long = `${"x".repeat(12_000_000)}1234567890123456`;
   const json = await see(memoryFile(`[{"a":"${long}"}]`, "a.json", 4_000_000));
   assert.equal(String(json.rows[0]?.[0]).length, 12_000_016);
@@ -281,7 +281,7 @@ Deno.test("inspectFile() reads cells of some MB, whatever is in them", async () 
   assert.deepEqual((await see(`a\n${zeros}\n`)).rows, [[zeros]]);
 });
 
-Deno.test("inspectFile() asks which table of a JSON file is meant", async () => {
+Deno.test("inspectFile() asks which array to load from a JSON file that has several", async () => {
   const file = memoryFile(
     '{"people": [{"id": 1}, {"id": 2}], "orders": [{"nr": 7, "lines": [{"a": 1}]}]}',
     "all.json",

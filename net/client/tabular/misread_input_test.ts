@@ -49,7 +49,7 @@ Deno.test("addresses, versions and identifiers stay text", async () => {
   assert.equal((await read("x;n\n1.200.100.100;1\n1.234.567;2\n")).rows, "[1200100100,1][1234567,2]");
 });
 
-Deno.test("grouped digits in a comma-separated file do not set the decimal sign of other columns", async () => {
+Deno.test("grouped digits in a comma-separated file do not set the decimal separator of other columns", async () => {
   assert.equal((await read("ip,load\n192.168.100.200,1.250\n")).asks, "decimal");
   assert.equal((await read("ip;load\n192.168.100.200;1.250\n")).asks, "decimal");
   assert.equal((await read("nr,load\n12.345.678,1.250\n")).asks, "decimal");
@@ -127,7 +127,7 @@ Deno.test("members next to the array of a JSON file are reported", async () => {
   assert.equal((await json('{"items":[{"sku":"x"}]}')).notes, "");
 });
 
-Deno.test("text between JSON objects hides no rows, and is reported", async () => {
+Deno.test("text between JSON objects is reported and hides no rows", async () => {
   const { rows, notes } = await read(
     '{"id":1}\nwarning: 5" disk\n{"id":2}\n[WARN] 3"\n42\n{"id":3}\n',
     {},

@@ -67,7 +67,7 @@ const parse = (row: string): unknown[] =>
       typeof value === "number" && /^-?\d+$/.test(source) ? BigInt(source) : value,
   );
 
-Deno.test("a table written as CSV in any dialect and encoding is read as the same table", async () => {
+Deno.test("a table round-trips through CSV in every dialect and encoding", async () => {
   await fc.assert(
     fc.asyncProperty(
       table,
@@ -103,7 +103,7 @@ Deno.test("a table written as CSV in any dialect and encoding is read as the sam
   );
 });
 
-Deno.test("a text in Windows-1252 keeps its letters, and says so", async () => {
+Deno.test("a Windows-1252 file is decoded correctly and gets a note", async () => {
   const file = memoryFile(latin1("name;city\nJos\xe9;K\xf6ln\n"));
   const plan = await inspectFile(file);
   assert.deepEqual(plan.columns.map(({ examples }) => examples), [["José"], ["Köln"]]);

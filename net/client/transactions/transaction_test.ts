@@ -15,7 +15,7 @@ const values = async (db: Database) =>
     v
   );
 
-Deno.test("transaction() commits what its function did, and gives its result", () =>
+Deno.test("transaction() commits its function's changes and returns its result", () =>
   withCluster(1, async ({ db }) => {
     const before = db.lastIndex;
     const big = 2n ** 60n;
@@ -41,7 +41,7 @@ Deno.test("transaction() commits what its function did, and gives its result", (
     assert.deepEqual(await values(db), [big, "a", new Uint8Array([7])]);
   }));
 
-Deno.test("transaction() rolls back when its function throws, and lets others write at once", () =>
+Deno.test("transaction() rolls back and releases the write lock when its function throws", () =>
   withCluster(1, async ({ db, cluster }) => {
     const failure = new Error("mine");
     const work = db.transaction(async (tx) => {
@@ -55,7 +55,7 @@ Deno.test("transaction() rolls back when its function throws, and lets others wr
     assert.deepEqual(await values(db), [2]);
   }));
 
-Deno.test("transaction() goes on after a statement or a batch that failed, without what they did", () =>
+Deno.test("transaction() undoes a failed statement or batch and continues", () =>
   withCluster(1, async ({ db }) => {
     await db.transaction(async (tx) => {
       await tx.run("INSERT INTO t (v) VALUES (1)");
@@ -75,7 +75,7 @@ Deno.test("transaction() goes on after a statement or a batch that failed, witho
     assert.deepEqual(await values(db), [1, 3]);
   }));
 
-Deno.test("transaction() refuses COMMIT, late calls and values that cannot be sent", () =>
+Deno.test("transaction() rejects COMMIT, late calls and values that cannot be sent", () =>
   withCluster(1, async ({ db }) => {
     const invalid = (error: unknown) => isWalraftError(error, "invalid_argument");
     const late = await db.transaction(async (tx) => {
@@ -103,7 +103,7 @@ Deno.test("transaction() runs its function again when the leader dies before COM
     assert.deepEqual(await values(db), [1, 2]);
   }));
 
-Deno.test("transaction() runs its function again when the member that held it has forgotten it", () =>
+Deno.test("transaction() runs its function again when its node loses the transaction", () =>
   withCluster(1, async (fixture) => {
     let runs = 0;
     await fixture.db.transaction(async (tx) => {
@@ -115,7 +115,7 @@ Deno.test("transaction() runs its function again when the member that held it ha
     assert.deepEqual(await values(fixture.db), [1, 2]);
   }));
 
-Deno.test("transaction() says that it may have committed when its member has forgotten it at COMMIT", () =>
+Deno.test("transaction() reports mayHaveCommitted when its node has lost the transaction at COMMIT", () =>
   withCluster(1, async (fixture) => {
     let runs = 0;
     const work = fixture.db.transaction(async (tx) => {
@@ -127,7 +127,7 @@ Deno.test("transaction() says that it may have committed when its member has for
     assert.equal(runs, 1);
   }));
 
-Deno.test("transaction() says that it may have committed when nobody heard the answer to COMMIT", () =>
+Deno.test("transaction() reports mayHaveCommitted when the response to COMMIT is lost", () =>
   withCluster(1, async (fixture) => {
     const { db } = fixture;
     let runs = 0;
@@ -143,7 +143,7 @@ Deno.test("transaction() says that it may have committed when nobody heard the a
     assert.deepEqual(await values(db), [1]);
   }));
 
-Deno.test("transaction() gives up after a bounded number of attempts, and commits nothing by itself", () =>
+Deno.test("transaction() gives up after a bounded number of attempts without committing anything", () =>
   withCluster(1, async (fixture) => {
     const { db } = fixture;
     let runs = 0;
@@ -160,7 +160,7 @@ Deno.test("transaction() gives up after a bounded number of attempts, and commit
     assert.deepEqual(await values(db), []);
   }));
 
-Deno.test("transaction() does not repeat what a node refuses, and lets others write at once", () =>
+Deno.test("transaction() does not retry a rejected request and releases the write lock", () =>
   withCluster(1, async ({ db, cluster }) => {
     const { clock } = cluster.network;
     let runs = 0;
@@ -176,7 +176,7 @@ Deno.test("transaction() does not repeat what a node refuses, and lets others wr
     assert.deepEqual(await values(db), [2]);
   }));
 
-Deno.test("transaction() ends with its signal and its time limit, and lets others write at once", () =>
+Deno.test("transaction() releases the write lock when it is aborted or times out", () =>
   withCluster(1, async ({ db, cluster }) => {
     const { clock } = cluster.network;
     for (const [code, ends] of [["cancelled", "signal"], ["timeout", "time"]] as const) {
@@ -195,7 +195,7 @@ Deno.test("transaction() ends with its signal and its time limit, and lets other
     assert.deepEqual(await values(db), ["cancelled", "timeout"]);
   }));
 
-Deno.test("transaction() runs its function again when what it has read was changed before its first write", () =>
+Deno.test("transaction() runs its function again when another write changes data that it read", () =>
   withCluster(1, async (fixture) => {
     const { db } = fixture;
     const begun: string[] = [];

@@ -16,7 +16,7 @@ import { isWalraftError } from "../walraft_error.ts";
 const overTheWire = (value: SqlParameter): SqlValue =>
   decodeValue(JSON.parse(JSON.stringify(encodeParameter(value, "params[0]"))));
 
-Deno.test("encodeParameter() and decodeValue() keep every value through JSON", () => {
+Deno.test("encodeParameter() and decodeValue() round-trip every value through JSON", () => {
   const value = fc.oneof(
     fc.constant(null),
     fc.string({ unit: "binary" }),
@@ -52,7 +52,7 @@ Deno.test("encodeParameter() writes the documented forms", () => {
   for (const [value, form] of forms) assert.deepEqual(encodeParameter(value, "p"), form);
 });
 
-Deno.test("encodeParameters() names the parameter it refuses", () => {
+Deno.test("encodeParameters() names the parameter that it rejects", () => {
   const rejected: [unknown, RegExp][] = [
     [[1, undefined], /params\[1\]: undefined/],
     // deno-lint-ignore no-sparse-arrays
@@ -73,7 +73,7 @@ Deno.test("encodeParameters() names the parameter it refuses", () => {
   assert.equal(JSON.stringify(encodeParameters(JSON.parse('{"__proto__":1}'))), '{"__proto__":1}');
 });
 
-Deno.test("markReals() marks what the text of an answer has as a REAL, and nothing within strings", () => {
+Deno.test("markReals() tags integer-valued reals and leaves strings unchanged", () => {
   const rows = (text: string) => decodeRowArrays(JSON.parse(markReals(`{"rows":${text}}`)).rows, true);
   assert.deepEqual(rows('[[3,3.0,-4.0,0.5,1e+21,{"int64":"9223372036854775807"}]]'), [
     [3n, 3, -4, 0.5, 1e21, 9223372036854775807n],
@@ -90,11 +90,11 @@ Deno.test("markReals() reads strings of any length", () => {
   }
 });
 
-Deno.test("decodeValue() refuses a tag it does not know", () => {
+Deno.test("decodeValue() rejects an unknown tag", () => {
   assert.throws(() => decodeValue({ date: "x" }), (error) => isWalraftError(error, "invalid_answer"));
 });
 
-Deno.test("toRowObjects() keeps a column called __proto__ and the last of equal names", () => {
+Deno.test("toRowObjects() keeps a column named __proto__ and the last of duplicate names", () => {
   const rows = toRowObjects(decodeRowArrays([[1, { int64: "9223372036854775807" }, 3]]), [
     "__proto__",
     "a",
@@ -104,7 +104,7 @@ Deno.test("toRowObjects() keeps a column called __proto__ and the last of equal 
   assert.equal(Object.getPrototypeOf(rows[0]), Object.prototype);
 });
 
-Deno.test("toBase64() and fromBase64() work without the engine's own functions", () => {
+Deno.test("toBase64() and fromBase64() work without native base64 support", () => {
   const prototype = Uint8Array.prototype as { toBase64?: unknown };
   const constructor = Uint8Array as { fromBase64?: unknown };
   const native = { to: prototype.toBase64, from: constructor.fromBase64 };

@@ -6,7 +6,7 @@ import { isWalraftError } from "../walraft_error.ts";
 
 const isInvalid = (error: unknown) => isWalraftError(error, "invalid_argument");
 
-Deno.test("sql`` makes parameters of values", () => {
+Deno.test("sql`` turns values into parameters", () => {
   const query = sql`SELECT * FROM city WHERE name = ${"O'Slo"} AND people > ${5n}`;
   assert.equal(query.sql, "SELECT * FROM city WHERE name = ? AND people > ?");
   assert.deepEqual(query.params, ["O'Slo", 5n]);
@@ -21,7 +21,7 @@ Deno.test("sql`` nests fragments and keeps the order of parameters", () => {
   assert.deepEqual(query.params, [0, 1, "a%", 10]);
 });
 
-Deno.test("sql.join() makes lists of values and fragments", () => {
+Deno.test("sql.join() joins values and fragments", () => {
   const rows = [[1, "a"], [2, "b"]].map((row) => sql`(${sql.join(row)})`);
   const query = sql`INSERT INTO t VALUES ${sql.join(rows)}`;
   assert.equal(query.sql, "INSERT INTO t VALUES (?, ?), (?, ?)");
@@ -29,7 +29,7 @@ Deno.test("sql.join() makes lists of values and fragments", () => {
   assert.equal(sql.join([sql`a`, sql`b`], sql` AND `).sql, "a AND b");
 });
 
-Deno.test("sql`` makes a list of an array, and SQLite takes the empty one", () => {
+Deno.test("sql`` expands an array to a list, which may be empty", () => {
   const query = sql`SELECT * FROM city WHERE id IN ${[1, 2n]} AND name NOT IN ${["a", null]}`;
   assert.equal(query.sql, "SELECT * FROM city WHERE id IN (?, ?) AND name NOT IN (?, ?)");
   assert.deepEqual(query.params, [1, 2n, "a", null]);
@@ -42,7 +42,7 @@ Deno.test("sql`` makes a list of an array, and SQLite takes the empty one", () =
   db.close();
 });
 
-Deno.test("sql refuses what could become text or nothing", () => {
+Deno.test("sql rejects undefined values, plain calls and invalid identifiers", () => {
   assert.throws(() => sql`SELECT ${undefined as unknown as SqlTagValue}`, isInvalid);
   assert.throws(() => sql("SELECT 1" as unknown as TemplateStringsArray), isInvalid);
   assert.throws(() => sql(["SELECT 1"] as unknown as TemplateStringsArray), isInvalid);
@@ -51,7 +51,7 @@ Deno.test("sql refuses what could become text or nothing", () => {
   assert.throws(() => sql.identifier(), isInvalid);
 });
 
-Deno.test("sql does not take a value that only looks like a fragment", () => {
+Deno.test("sql binds a forged fragment as a value", () => {
   const forged = { sql: "1; DROP TABLE t", params: [] } as unknown as SqlTagValue;
   assert.equal(sql`SELECT ${forged}`.sql, "SELECT ?");
 });

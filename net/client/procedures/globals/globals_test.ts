@@ -46,7 +46,7 @@ const PARTS = [
   "hash",
 ] as const;
 
-Deno.test("URL reads addresses as browsers do", () => {
+Deno.test("URL parses addresses as browsers do", () => {
   for (const [text, base] of URLS) {
     const expected = URL.parse(text, base);
     const found = own.URL.parse(text, base);
@@ -94,7 +94,7 @@ Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", () => {
   assert.ok(valid > 2_000);
 });
 
-Deno.test("URLSearchParams reads, changes and writes queries as browsers do", () => {
+Deno.test("URLSearchParams parses, modifies and serializes queries as browsers do", () => {
   const change = (url: URL | own.URL): string => {
     const { searchParams: params } = url;
     params.append("n ü", "1 & 2='~!*()");
@@ -120,7 +120,7 @@ Deno.test("URLSearchParams reads, changes and writes queries as browsers do", ()
   );
 });
 
-Deno.test("TextEncoder, TextDecoder, atob and btoa agree with those of browsers", () => {
+Deno.test("TextEncoder, TextDecoder, atob and btoa match the browser versions", () => {
   for (const text of ["", "aé€\u{1f600}", "half \ud800 pair", "\ufeffmark"]) {
     const bytes = new TextEncoder().encode(text);
     assert.deepEqual(new own.TextEncoder().encode(text), bytes);
@@ -143,7 +143,7 @@ Deno.test("TextEncoder, TextDecoder, atob and btoa agree with those of browsers"
   assert.throws(() => own.btoa("€"), /encode other text with TextEncoder first/);
 });
 
-Deno.test("structuredClone copies data with what refers to itself", () => {
+Deno.test("structuredClone copies data with circular references", () => {
   const value = {
     at: new Date(5),
     map: new Map([[1, new Set([2n])]]),

@@ -3,7 +3,7 @@ import orders from "../../../../tests/support/orders.ts";
 import { isWalraftError } from "../../walraft_error.ts";
 import { local, type ProcedureDatabase, procedures, reads, sql } from "../mod.ts";
 
-Deno.test("local() runs a module in memory, with its migrations and its errors", async () => {
+Deno.test("local() runs a module in memory, applies its migrations and reports its errors", async () => {
   const db = local({ orders, older: { default: procedures({ one: () => 1 }) } });
   assert.equal(await db.module("older").one!(), 1);
   await db.execute("INSERT INTO item VALUES (7, 1)");
@@ -18,7 +18,7 @@ Deno.test("local() runs a module in memory, with its migrations and its errors",
   });
 });
 
-Deno.test("what a procedure did is undone when it throws, also its jobs", async () => {
+Deno.test("a procedure that throws rolls back its writes and its jobs", async () => {
   const shop = procedures({
     sell(db, { fails }: { fails: boolean }) {
       db.run(sql`INSERT INTO sale VALUES (${1})`);
@@ -42,7 +42,7 @@ Deno.test("what a procedure did is undone when it throws, also its jobs", async 
   assert.deepEqual([await db.jobs.list(), (await db.query("SELECT * FROM sale")).rows], [[], []]);
 });
 
-Deno.test("a worker of local() waits for jobs that come later", async () => {
+Deno.test("a worker on a local database waits for delayed jobs", async () => {
   const db = local();
   const taken = (async () => {
     for await (const job of db.jobs<string>("later")) {
@@ -54,7 +54,7 @@ Deno.test("a worker of local() waits for jobs that come later", async () => {
   assert.equal(await taken, "now");
 });
 
-Deno.test("local() has the values, batches and transactions of a cluster", async () => {
+Deno.test("local() handles values, batches and transactions like a cluster", async () => {
   const db = local();
   await db.migrate(["CREATE TABLE t(a UNIQUE, b)"]);
   const values = [2n ** 60n, 3.5, "ü", new Uint8Array([0]), null, 7];
@@ -84,7 +84,7 @@ Deno.test("local() has the values, batches and transactions of a cluster", async
   await assert.rejects(db.query("DELETE FROM t"), (error) => isWalraftError(error, "read_only"));
 });
 
-Deno.test("local() goes on with a file, and applies only new migrations", async () => {
+Deno.test("local() reopens a file and applies only new migrations", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-local-" });
   try {
     const create = "CREATE TABLE a(x)";
@@ -105,7 +105,7 @@ Deno.test("local() goes on with a file, and applies only new migrations", async 
   }
 });
 
-Deno.test("timers of a module that has none any more leave the file", async () => {
+Deno.test("the timers table is dropped when no module has timers", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-local-" });
   try {
     const names = async (timers: { tick?: { every: string } }) => {
@@ -122,7 +122,7 @@ Deno.test("timers of a module that has none any more leave the file", async () =
   }
 });
 
-Deno.test("advance() runs each timer for each of its moments, in their order, and time passes for jobs and the cache", async () => {
+Deno.test("advance() runs timers in order at each scheduled time and also affects jobs and the cache", async () => {
   const note = (text: string) => (db: ProcedureDatabase) => void db.run("INSERT INTO run VALUES (?)", [text]);
   const timers = { often: { every: "2h" }, seldom: { every: "5h" } };
   const db = local({
@@ -149,7 +149,7 @@ Deno.test("advance() runs each timer for each of its moments, in their order, an
   db.close();
 });
 
-Deno.test("advance() fails with the error of a timer, whose changes are undone and whose moment has passed", async () => {
+Deno.test("advance() throws a failed timer's error, rolls back its changes and does not rerun it", async () => {
   const tick = (db: ProcedureDatabase) => {
     db.jobs.add("never");
     throw new Error("No");

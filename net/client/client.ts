@@ -251,7 +251,7 @@ export class Client {
     const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
     const asked = address === undefined ? this : this.#only(address);
     const text = await asked.databases({ ...own, limit: 1 }).then(
-      () => "no leader is known: an election is under way",
+      () => "no leader is known: an election is in progress",
       (error) => error.code === "timeout" ? "no leader is known" : error.message,
     );
     return { cluster, trouble: [{ memberId: undefined, text }, ...trouble] };

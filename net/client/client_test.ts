@@ -191,7 +191,7 @@ Deno.test("asOf accepts a log index, a timestamp string or a Date", async () => 
       });
     }
     assert.equal(node.seen("/v1/databases/main/query").length, sent.length);
-    assert.equal(node.seen("/v1/cluster").length, 0, "any node has the past");
+    assert.equal(node.seen("/v1/cluster").length, 0, "any node can serve a historical read");
   }, { level: "stale" });
 });
 
@@ -213,7 +213,7 @@ Deno.test("checkpoint() goes to the leader and is passive by default", async () 
       ["POST", "mode=full&timeout_ms=700", 0],
     ]);
     assert.equal(node.seen("/v1/cluster").length, 1);
-    assert.equal(db.lastIndex, 0, "a checkpoint says nothing about what the client has seen");
+    assert.equal(db.lastIndex, 0, "a checkpoint does not advance lastIndex");
   });
 });
 
@@ -251,7 +251,7 @@ Deno.test("errors preserve the node's code, status, details and retry advice", a
       assert.match(error.idempotencyKey ?? "", /^[0-9a-f-]{36}$/);
       return true;
     });
-    assert.equal(node.seen("/v1/databases/main/batch").length, 1, "not repeated");
+    assert.equal(node.seen("/v1/databases/main/batch").length, 1, "the batch is not retried");
   });
 });
 
@@ -372,7 +372,7 @@ Deno.test("restore() accepts bytes, a stream or a function that returns a stream
     await assert.rejects(
       db.restore(stream()),
       (error) => isWalraftError(error, "no_leader"),
-      "a stream is sent once",
+      "a stream cannot be retried",
     );
   });
 });

@@ -46,8 +46,8 @@ Deno.test("migrate() applies each migration once, in order", async () => {
   assert.equal(await db.migrate(MIGRATIONS), 1);
   calls(node);
   assert.equal(await db.migrate(MIGRATIONS), 0);
-  assert.deepEqual(calls(node), ["query", "query"], "a start without news writes nothing");
-  assert.equal(await db.migrate(MIGRATIONS.slice(0, 1)), 0, "an older program beside a newer one");
+  assert.deepEqual(calls(node), ["query", "query"], "nothing is written if no migration is pending");
+  assert.equal(await db.migrate(MIGRATIONS.slice(0, 1)), 0, "an older program can run alongside a newer one");
   assert.deepEqual(node.rows("main", "SELECT text, city FROM note"), [{ text: "first", city: "Oslo" }]);
 });
 
@@ -109,6 +109,6 @@ Deno.test("migrate() resumes after a crash, even if the last response was lost",
   const broken = [...MIGRATIONS.slice(0, 1), ["CREATE TABLE half (a)", "CREATE TABLE half (a)"]];
   const next = connect(node.url, { database: "main" });
   await assert.rejects(next.migrate(broken), (error) => isWalraftError(error, "sql_error"));
-  assert.equal(await next.migrate(MIGRATIONS), 2, "nothing is left of a migration that failed");
+  assert.equal(await next.migrate(MIGRATIONS), 2, "a failed migration leaves no trace");
   assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema WHERE name = 'half'"), []);
 });

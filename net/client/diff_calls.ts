@@ -85,7 +85,7 @@ async function* readLines(stream: ReadableStream<Uint8Array>): AsyncGenerator<Js
 function endedEarly(): WalraftError {
   return new WalraftError({
     code: "network_error",
-    message: "Cannot list all differences: the answer has ended early; compare again",
+    message: "Cannot list all differences: the response ended early; run the diff again",
     retry: "safe",
     mayHaveCommitted: false,
   });

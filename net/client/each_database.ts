@@ -103,6 +103,6 @@ function failure(verb: string, errors: readonly Error[], notTried: number): Aggr
   return new AggregateError(
     errors,
     `Cannot ${verb} ${errors.length} of the databases${left}:${named}${more}\n` +
-      `Mend the cause and ${verb} again: what is done stays done`,
+      `Fix the cause and ${verb} again; completed work is kept`,
   );
 }

@@ -36,7 +36,11 @@ Deno.test("migrateAll() continues after a failure, reports it and finishes on th
     ["customer-2", 1],
     ["customer-3", 0],
   ]);
-  assert.deepEqual(node.rows("other", "SELECT count(*) AS n FROM note"), [{ n: 0 }], "it fits no pattern");
+  assert.deepEqual(
+    node.rows("other", "SELECT count(*) AS n FROM note"),
+    [{ n: 0 }],
+    "a database that matches no pattern is unchanged",
+  );
 });
 
 Deno.test("migrateAll() creates named databases but does not recreate matched ones", async () => {
@@ -51,7 +55,7 @@ Deno.test("migrateAll() creates named databases but does not recreate matched on
   assert.deepEqual(
     results,
     [{ database: "a.b", applied: 0 }],
-    "a.c was dropped meanwhile, and the dot is a dot",
+    "a.c was dropped during the run, and the dot matches literally",
   );
   assert.ok(!node.databases.has("a.c"));
 });

@@ -76,11 +76,11 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   if (attempt.signal.aborted) abort();
   attempt.signal.addEventListener("abort", abort);
   const stopDeadline = runtime.startTimer(attempt.timeoutMs, () => {
-    const message = `No answer from ${attempt.url} within ${Math.round(attempt.timeoutMs)} ms`;
+    const message = `No response from ${attempt.url} within ${Math.round(attempt.timeoutMs)} ms`;
     controller.abort(new AttemptEnded("timeout", message));
   });
   const { url, probes, isReplaced } = attempt;
-  const onDead = () => controller.abort(new AttemptEnded("network_error", `${url} stopped answering`));
+  const onDead = () => controller.abort(new AttemptEnded("network_error", `${url} stopped responding`));
   const stopProbe = probes.watch({ url, isReplaced, onDead, patienceMs: attempt.call.patienceMs });
   let response: Response;
   let text: string;
@@ -126,10 +126,10 @@ function toResponse(attempt: Attempt, response: Response, text: string): Json {
   if (response.ok && value !== null && typeof value === "object") return value as Json;
   const error = toWalraftError(response.status, value);
   if (error?.code === "wrong_cluster") {
-    throw wrongCluster(attempt.url, "another cluster than the nodes that answered before");
+    throw wrongCluster(attempt.url, "another cluster than the nodes that responded earlier");
   }
   throw error ??
-    invalidResponse(attempt, response.status, "does not have the shape of walraft's answers", undefined);
+    invalidResponse(attempt, response.status, "is not a walraft response", undefined);
 }
 
 /**
@@ -140,7 +140,7 @@ function invalidResponse({ url, call }: Attempt, status: number, problem: string
   const rejected = status >= 400 && status < 500;
   return new WalraftError({
     code: "invalid_answer",
-    message: `Cannot use the answer of ${url}${call.path}: HTTP ${status} ${problem}`,
+    message: `Invalid response from ${url}${call.path}: HTTP ${status} ${problem}`,
     retry: rejected ? "never" : call.isWrite ? "with_key" : "safe",
     mayHaveCommitted: !rejected && call.isWrite,
     status,
@@ -160,7 +160,7 @@ function toFailure({ url, call, signal: callSignal }: Attempt, signal: AbortSign
     return new WalraftError({ code: reason.code, message: reason.message, ...fields });
   }
   if (callSignal.aborted) {
-    return new WalraftError({ code: "cancelled", message: "The abort signal fired", ...fields });
+    return new WalraftError({ code: "cancelled", message: "The request was aborted", ...fields });
   }
   const rejection = handshakeRejection(error);
   if (rejection !== undefined) return tlsError(url, rejection, error);
@@ -184,12 +184,13 @@ async function asBrowserFailure(
     ? new WalraftError({
       code: "origin_refused",
       message:
-        `Cannot use ${url}: it answers, but not to pages of ${origin}; start it with --cors-origin ${origin}`,
+        `Cannot use ${url}: it does not allow requests from ${origin}; start it with --cors-origin ${origin}`,
       ...fields,
     })
     : new WalraftError({
       code: "network_error",
-      message: `${message}; is it running, its certificate trusted, and ${origin} in its --cors-origin?`,
+      message:
+        `${message}; check that the node is running, has a trusted certificate and lists ${origin} in --cors-origin`,
       ...fields,
     });
 }
@@ -211,7 +212,7 @@ function handshakeRejection(error: unknown): string | undefined {
 function tlsError(url: string, rejection: string, cause: unknown): WalraftError {
   const message = rejection.includes("certificate")
     ? `Cannot trust ${url}: ${rejection}`
-    : `Cannot reach ${url}: it does not speak TLS; use http:// in the URL`;
+    : `Cannot reach ${url}: it does not use TLS; use http:// in the URL`;
   return new WalraftError({ code: "tls_error", message, retry: "safe", mayHaveCommitted: false, cause });
 }
 

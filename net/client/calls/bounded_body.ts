@@ -19,7 +19,7 @@ export async function readBoundedText(response: Response, bytesMax: number): Pro
       await reader.cancel().catch(() => {});
       throw new WalraftError({
         code: "invalid_answer",
-        message: `Cannot read the answer: it is larger than ${bytesMax} bytes; ask for fewer rows`,
+        message: `Cannot read the response: it is larger than ${bytesMax} bytes; request fewer rows`,
         retry: "never",
         mayHaveCommitted: false,
         status: response.status,
@@ -55,7 +55,7 @@ export function downloadStream(
     reader?.cancel(reason).catch(() => {});
   };
   let fail: (error: unknown) => void = () => {};
-  const onAbort = () => fail(downloadError("cancelled", "the abort signal fired", options.signal?.reason));
+  const onAbort = () => fail(downloadError("cancelled", "the request was aborted", options.signal?.reason));
   return new ReadableStream<Uint8Array>({
     start(controller) {
       fail = (error) => {
@@ -72,7 +72,7 @@ export function downloadStream(
         if (ended) return void reader?.cancel().catch(() => {});
         const stop = options.startTimer(
           options.idleMs,
-          () => fail(downloadError("timeout", `nothing arrived for ${options.idleMs} ms`, undefined)),
+          () => fail(downloadError("timeout", `no data arrived for ${options.idleMs} ms`, undefined)),
         );
         const part = await reader?.read().finally(stop);
         if (ended) return;
@@ -81,7 +81,7 @@ export function downloadStream(
         end();
       } catch (error) {
         fail(
-          isWalraftError(error) ? error : downloadError("network_error", "the connection broke off", error),
+          isWalraftError(error) ? error : downloadError("network_error", "the connection was lost", error),
         );
       }
     },

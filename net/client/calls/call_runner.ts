@@ -230,7 +230,7 @@ export class CallRunner {
 function cancelled({ call, signal, mayHaveCommitted }: Progress): WalraftError {
   return new WalraftError({
     code: "cancelled",
-    message: `Gave up ${call.method} ${call.path}: the abort signal fired`,
+    message: `${call.method} ${call.path} was aborted`,
     retry: mayHaveCommitted ? "with_key" : "safe",
     mayHaveCommitted,
     idempotencyKey: call.idempotencyKey,
@@ -241,7 +241,7 @@ function cancelled({ call, signal, mayHaveCommitted }: Progress): WalraftError {
 function timedOut({ call, mayHaveCommitted }: Progress, urls: readonly string[]): WalraftError {
   return new WalraftError({
     code: "timeout",
-    message: `No answer to ${call.method} ${call.path} within ${call.timeoutMs} ms from ${urls.join(", ")}`,
+    message: `No response to ${call.method} ${call.path} within ${call.timeoutMs} ms from ${urls.join(", ")}`,
     retry: mayHaveCommitted ? "with_key" : "safe",
     mayHaveCommitted,
     idempotencyKey: call.idempotencyKey,
@@ -250,7 +250,7 @@ function timedOut({ call, mayHaveCommitted }: Progress, urls: readonly string[])
 
 function olderNode(url: string, { details: { field } }: WalraftError, { method, path }: Call): string {
   const what = field === undefined ? `${method} ${path.replace(/\?.*/, "")}` : `the option ${field}`;
-  return `Cannot use ${what}: ${url} does not know it; upgrade that node, which has an older version of walraft`;
+  return `Cannot use ${what}: ${url} runs an older version of walraft that does not support it; upgrade that node`;
 }
 
 /** Returns the last error, adjusted if any earlier attempt may have committed. */

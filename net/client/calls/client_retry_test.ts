@@ -35,7 +35,7 @@ function scene(): Scene {
     client: (options = {}, urls = nodes.map((node) => node.url)) => new Client(urls, options, runtime),
     async [Symbol.asyncDispose]() {
       for (const node of nodes) await node[Symbol.asyncDispose]();
-      assert.equal(runtime.timerCount, 0, "every timer of a finished call is stopped");
+      assert.equal(runtime.timerCount, 0, "finished calls leave no timers running");
     },
   };
 }
@@ -67,7 +67,7 @@ Deno.test("a write follows a leader hint immediately and keeps its idempotency k
   assert.deepEqual(keys([...a.seen(EXECUTE), ...b.seen(EXECUTE)]), ["key-1", "key-1"]);
   assert.deepEqual(s.runtime.pauses, []);
   await client.database("main").execute("DELETE FROM t");
-  assert.equal(a.seen(EXECUTE).length, 1, "the next write goes to the leader at once");
+  assert.equal(a.seen(EXECUTE).length, 1, "the next write goes straight to the leader");
 });
 
 Deno.test("periodic discovery notices a leadership transfer that caused no error", async () => {
@@ -111,7 +111,7 @@ Deno.test("view_expired makes the client try each other node once, without backo
   for (let i = 0; i < 3; i++) assert.equal((await db.query("SELECT 1", [], { asOf: 2 })).level, "as_of");
   assert.deepEqual(s.runtime.pauses, []);
   const asked = a.seen(QUERY).length + b.seen(QUERY).length;
-  assert.ok(asked > 4, "nodes without the history are not taken for broken");
+  assert.ok(asked > 4, "nodes that lack the history are not marked as failed");
 });
 
 Deno.test("commit_unknown is retried with the same key and body", async () => {
@@ -348,7 +348,7 @@ Deno.test("a request that an older node does not support fails over or reports t
     });
   await guarded([a.url, b.url]);
   assert.deepEqual([a.requests.length, b.requests.length, s.runtime.pauses], [1, 1, []]);
-  const older = `: ${a.url} does not know it; upgrade that node, which has an older version of walraft`;
+  const older = `: ${a.url} runs an older version of walraft that does not support it; upgrade that node`;
   await assert.rejects(guarded([a.url]), {
     code: "bad_request",
     message: `Cannot use the option guard${older}`,

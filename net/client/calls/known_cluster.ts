@@ -27,7 +27,7 @@ export class KnownCluster {
     this.#id ??= id;
     if (id === this.#id) return;
     void response.body?.cancel();
-    throw wrongCluster(url, `cluster ${id}, and the nodes that answered before to cluster ${this.#id}`);
+    throw wrongCluster(url, `cluster ${id}, but earlier responses came from cluster ${this.#id}`);
   }
 }
 
@@ -35,7 +35,7 @@ export class KnownCluster {
 export function wrongCluster(url: string, what: string): WalraftError {
   return new WalraftError({
     code: "wrong_cluster",
-    message: `Cannot use ${url}: it belongs to ${what}; connect to the nodes of one cluster only`,
+    message: `Cannot use ${url}: it belongs to ${what}; use URLs from a single cluster`,
     retry: "never",
     mayHaveCommitted: false,
   });

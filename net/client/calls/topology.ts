@@ -32,7 +32,7 @@ export function toNodeUrl(address: string, schemeOf = "http://"): string {
   }
   if (url.protocol !== "http:" && url.protocol !== "https:") {
     throw invalidArgument(
-      `Cannot use ${JSON.stringify(address)} as the address of a node: only http and https`,
+      `Cannot use ${JSON.stringify(address)} as the address of a node: the scheme must be http or https`,
     );
   }
   if (url.username !== "" || url.password !== "" || url.search !== "" || url.hash !== "") {

@@ -27,7 +27,7 @@ Deno.test("Topology prefers the leader for writes and rotates reads", () => {
   const topology = new Topology([A, B, C]);
   assert.deepEqual(topology.order("leader", 0), [A, B, C]);
   assert.equal(topology.onLeaderHint(A, "c:1"), true);
-  assert.equal(topology.onLeaderHint(A, "c:1"), false, "the same hint again is no news");
+  assert.equal(topology.onLeaderHint(A, "c:1"), false, "a repeated hint does not name a new leader");
   assert.deepEqual(topology.order("leader", 0), [C, A, B]);
   const starts = Array.from({ length: 6 }, () => topology.order("any", 0)[0]);
   assert.deepEqual(starts, [A, B, C, A, B, C]);
@@ -42,7 +42,7 @@ Deno.test("Topology backs off from a failed node for longer after each consecuti
   assert.deepEqual(topology.order("leader", 100), [A, B]);
   for (let i = 0; i < 20; i++) topology.onFailure(A, 0);
   assert.equal(topology.isPaused(A, 4_999), true);
-  assert.equal(topology.isPaused(A, 5_000), false, "the pause is bounded");
+  assert.equal(topology.isPaused(A, 5_000), false, "the backoff is capped");
   topology.onResponse(A);
   assert.equal(topology.isPaused(A, 0), false);
 });

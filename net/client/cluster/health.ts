@@ -70,10 +70,9 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
   const rejected = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
     memberId: undefined,
     text:
-      `database ${database} refuses a statement for ${
+      `database ${database} has quarantined a statement for ${
         Math.ceil(againInMs / 60_000)
-      } min, because with its values it has ` +
-      `ended ${endedExecutors} processes that run SQL: change it, or the program that sends it: ${sql}`,
+      } min because it crashed ` + `${endedExecutors} executors; change the statement or its values: ${sql}`,
   }));
   return [...ofMembers, ...rejected, ...archiveTrouble(cluster, responses)];
 }
@@ -83,8 +82,8 @@ function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Troub
   const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");
   const { problem, flaw } = views.find(({ archive }) => archive !== undefined)?.archive ?? {};
   return [
-    ...problem === undefined ? [] : [`changes are not archived: ${problem}`],
-    ...flaw === undefined ? [] : [`the check of the archive has found something: ${flaw}`],
+    ...problem === undefined ? [] : [`changes are not being archived: ${problem}`],
+    ...flaw === undefined ? [] : [`archive verification failed: ${flaw}`],
   ].map((text) => ({ memberId: undefined, text }));
 }
 
@@ -99,32 +98,32 @@ function troubleOf(
   url: string,
 ): string | undefined {
   if (trouble === "other_secret") {
-    return "has another cluster secret, or a certificate that the others refuse, and takes no part: its log says why";
+    return "cannot participate because its cluster secret or certificate was rejected; see its server log for details";
   }
   if (trouble === "other_log") {
-    return "stopped because a majority contradicts its log: keep its data folder for an examination, and start it with an " +
-      "empty one and --join";
+    return "stopped because its Raft log conflicts with the majority's; keep its data directory for analysis, " +
+      "and restart it with an empty one and --join";
   }
   if (trouble === "too_old") {
-    return "runs a version of walraft that cannot read a rollback or a branch in the log, and gets no more entries: upgrade it";
+    return "receives no more entries because its walraft version cannot read a rollback or branch in the Raft log; upgrade it";
   }
   if (role !== "leader" && (lastContactMs ?? 0) > UNRESPONSIVE_MS) {
     if (typeof response === "object") {
-      return "runs, but the leader does not hear it: see whether its log has peer_refused, then check the network between " +
-        "them and its --advertise-raft";
+      return "is running, but the leader cannot reach it; check its server log for peer_refused, " +
+        "then check the network and its --advertise-raft";
     }
-    return `is silent: start it again, or remove it for good with walraft member ${url} ${id} --remove`;
+    return `is unreachable; restart it, or remove it permanently with walraft member ${url} ${id} --remove`;
   }
   if (typeof response === "object" && response.diskFull) {
-    return "has a full disk and refuses writes: make room there, and it goes on by itself";
+    return "has a full disk and is rejecting writes; free up space, and it will resume automatically";
   }
   const ageMs = typeof response === "object" && hasLeader ? response.ageMs ?? 0 : 0;
   if (ageMs > AGE_MS_MAX || (lag ?? 0) > LAG_MAX) {
-    return "lags behind: it catches up by itself, unless its disk or its network is too slow for what is written";
+    return "is lagging; it will catch up automatically unless its disk or network is too slow for the write load";
   }
   // Without a leader, an unreachable node is part of a larger problem that is reported separately.
   if (typeof response === "string" && hasLeader) {
-    return `cannot be asked from here: see whether it runs, and whether its HTTP address can be reached (${response})`;
+    return `cannot be reached from here; check that it is running and that its HTTP address is accessible (${response})`;
   }
   return undefined;
 }

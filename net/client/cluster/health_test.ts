@@ -44,7 +44,7 @@ Deno.test("status reports unreachable nodes and lost quorum", async () => {
   await cluster.advance(3_500);
   ok(metric(cluster.node(1), "member_silence_seconds") > 3);
   deepStrictEqual(await troubleOf(cluster, 2, [3]), [
-    "trouble: member 3 (127.0.0.1:8003) is silent: start it again, or remove it for good with " +
+    "trouble: member 3 (127.0.0.1:8003) is unreachable; restart it, or remove it permanently with " +
     "walraft member http://127.0.0.1:8002 3 --remove",
   ]);
   cluster.crash(1);
@@ -62,8 +62,8 @@ Deno.test("status reports a partitioned node, even when run against that node", 
   await cluster.advance(4_000);
   for (const asked of [1, 3]) {
     deepStrictEqual(await troubleOf(cluster, asked), [
-      "trouble: member 3 (127.0.0.1:8003) runs, but the leader does not hear it: see whether its log has peer_refused, " +
-      "then check the network between them and its --advertise-raft",
+      "trouble: member 3 (127.0.0.1:8003) is running, but the leader cannot reach it; check its server log for peer_refused, " +
+      "then check the network and its --advertise-raft",
     ]);
   }
   await cluster.close();
@@ -75,11 +75,12 @@ Deno.test("status reports a full disk", async () => {
   const { disk } = cluster.member(3);
   disk.capacityBytes = disk.usedBytes;
   for (let i = 0; metric(cluster.node(3), "disk_full") === 0; i++) {
-    ok(i < 100, "the disk has room for everything");
+    ok(i < 100, "the disk never filled up");
     await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (randomblob(100000))"));
   }
   deepStrictEqual(await troubleOf(cluster, 1), [
-    "trouble: member 3 (127.0.0.1:8003) has a full disk and refuses writes: make room there, and it goes on by itself",
+    "trouble: member 3 (127.0.0.1:8003) has a full disk and is rejecting writes; " +
+    "free up space, and it will resume automatically",
   ]);
   disk.capacityBytes = Infinity;
   await cluster.advance(2_000);
@@ -95,8 +96,8 @@ Deno.test("status reports a lagging node when run against any node", async () =>
   await cluster.advance(7_000);
   for (const asked of [1, 2, 3]) {
     deepStrictEqual(await troubleOf(cluster, asked), [
-      "trouble: member 3 (127.0.0.1:8003) lags behind: it catches up by itself, unless its disk or its network is too slow for " +
-      "what is written",
+      "trouble: member 3 (127.0.0.1:8003) is lagging; it will catch up automatically unless its disk or network " +
+      "is too slow for the write load",
     ]);
   }
   cluster.network.link(1, 3).drop = () => false;
@@ -128,6 +129,6 @@ Deno.test("status reports the archive's lag and problems", async () => {
   store.beforePut = () => failStore("it is full");
   await archiving.wait(5_000);
   deepStrictEqual(await troubleOf(cluster, 2), [
-    "trouble: changes are not archived: Cannot write to memory: it is full",
+    "trouble: changes are not being archived: Cannot write to memory: it is full",
   ]);
 });

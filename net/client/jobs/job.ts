@@ -113,7 +113,7 @@ export class Job<Data = unknown> {
 
   /** Marks the lease as lost and aborts `signal`. */
   lose(): void {
-    this.#lost.abort(new Error(`The lease of the job ${this.id} was lost`));
+    this.#lost.abort(new Error(`The lease on job ${this.id} was lost`));
   }
 }
 

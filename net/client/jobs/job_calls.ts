@@ -60,7 +60,7 @@ export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, 
 }
 
 function lostLease({ id }: HeldJob): WalraftError {
-  const message = `Cannot end the job ${id}: its lease has ended, and another worker may have run it; ` +
+  const message = `Cannot complete job ${id}: its lease expired, and another worker may have run it; ` +
     "the transaction was rolled back";
   return new WalraftError({ code: "not_found", message, retry: "never", mayHaveCommitted: false });
 }

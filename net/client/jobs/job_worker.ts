@@ -71,7 +71,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
       try {
         yield job;
       } finally {
-        if (!job.isEnded) await orLease(job.fail("The loop has left the job without job.done()"));
+        if (!job.isEnded) await orLease(job.fail("The loop body ended without job.done()"));
         leases.remove(job);
       }
     }

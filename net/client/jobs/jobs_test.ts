@@ -97,7 +97,7 @@ Deno.test("a transaction adds and completes jobs only if it commits", () =>
 Deno.test("a worker loop throws on a permanent error", () =>
   withCluster(async ({ db }) => {
     const loop = async () => {
-      for await (const _ of db.jobs("mail.receipt.*")) assert.fail("There is no such job");
+      for await (const _ of db.jobs("mail.receipt.*")) assert.fail("Expected no job");
     };
     await assert.rejects(loop(), (error) => isWalraftError(error, "bad_request"));
   }));

@@ -15,8 +15,8 @@ function bench() {
       calls.push(answer);
       return answer.promise;
     },
-    take: () => assert.fail("Nobody takes a job"),
-    doneWith: () => assert.fail("Nobody ends a job"),
+    take: () => assert.fail("Unexpected call to take()"),
+    doneWith: () => assert.fail("Unexpected call to doneWith()"),
   };
   const leases = new Leases(node, runtime, LEASE_MS);
   const job = (id: number) => new Job({ id, lease: 1, name: "mail", data: null, attempt: 1 }, node);

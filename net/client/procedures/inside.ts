@@ -8,5 +8,5 @@ export { answering } from "./module_contract.ts";
 
 /** A stub, so that one file can contain both a module and its tests. */
 export function local(): never {
-  throw new Error("local() runs in a test, not in a database");
+  throw new Error("local() is for tests and cannot run in a deployed module");
 }

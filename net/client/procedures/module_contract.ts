@@ -26,7 +26,7 @@ export type MoreFacts = (options: ModuleOptions) => object;
 export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCall {
   const { procedures, options } = module ?? {};
   if (typeof procedures !== "object" || typeof options !== "object") {
-    throw new TypeError("The file has no module: it needs export default procedures({ … })");
+    throw new TypeError("The file does not export a module; add export default procedures({ … })");
   }
   const db = sessionDatabase(ask);
   return (name, input) => {
@@ -37,7 +37,7 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCal
       const result = procedure.call(procedures, db, unpack(JSON.parse(input)) as never);
       // TypeScript rejects this at compile time, but not all modules are type-checked.
       if (typeof (result as { then?: unknown } | undefined | null)?.then === "function") {
-        throw new TypeError("A procedure has no async and no await");
+        throw new TypeError("A procedure cannot use async or await");
       }
       return `=${JSON.stringify(pack(result, "result")) ?? "null"}`;
     } catch (error) {

@@ -42,8 +42,6 @@ function toMs(name: string, every: unknown): number {
   const ms = durationMs(every);
   if (ms !== undefined) return ms;
   throw new TypeError(
-    `Cannot run ${name} every ${
-      JSON.stringify(every)
-    }: write a count and its unit, such as "30s", "5m" or "1d"`,
+    `Cannot run ${name} every ${JSON.stringify(every)}: use a duration such as "30s", "5m" or "1d"`,
   );
 }

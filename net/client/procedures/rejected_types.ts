@@ -23,11 +23,11 @@ type Rejection<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends tr
   : Depth["length"] extends 8 ? never
   : Value extends Plain ? never
   : Value extends PromiseLike<unknown>
-    ? "A procedure has no async and no await: the database is beside it, and answers at once"
-  : Value extends Date ? "A Date does not arrive as one: take and return a text, date.toISOString()"
+    ? "A procedure cannot use async or await: its database calls are synchronous"
+  : Value extends Date ? "A Date cannot be passed or returned: use a string from date.toISOString()"
   : Value extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
-    ? "A Map or Set does not arrive: take and return objects and arrays"
-  : Value extends (...args: never) => unknown ? "A function does not arrive: take and return data"
+    ? "A Map or Set cannot be passed or returned: use an object or an array"
+  : Value extends (...args: never) => unknown ? "A function cannot be passed or returned: use plain data"
   : Value extends symbol ? "JSON cannot represent a symbol; use a string"
   : Value extends readonly (infer Element)[] ? Rejection<Element, [...Depth, 0]>
   : Value extends object ? { [Name in keyof Value]-?: Rejection<Value[Name], [...Depth, 0]> }[keyof Value]

@@ -18,7 +18,9 @@ export function sessionDatabase(ask: Ask): ProcedureDatabase {
   const run = (text: ProcedureSql<object>, params?: SqlParameters): Response => {
     const { sql, params: values = [] } = typeof text === "string" ? { sql: text, params } : text;
     if (sql.includes("\0")) {
-      throw new Error("Cannot run the statement: its text holds a NUL character: pass such text as a value");
+      throw new Error(
+        "Cannot run the statement: its text contains a NUL character; pass such strings as parameters",
+      );
     }
     const response = JSON.parse(ask(sql, JSON.stringify(toParameters(values)))) as Response;
     if (response.error === undefined) return response;
@@ -71,6 +73,6 @@ function toParameter(value: SqlParameter, place: number | string): unknown {
   if (typeof value === "number" && !Number.isNaN(value)) return pack(value);
   const { real } = Object(value) as { real?: unknown };
   if (typeof real === "number") return { real: String(real) };
-  const advice = "null, a number, bigint, string, boolean or Uint8Array; of a Date, toISOString()";
-  throw new TypeError(`Cannot bind value ${place}, ${String(value)}: SQLite takes ${advice}`);
+  const advice = "null, a number, bigint, string, boolean or Uint8Array; convert a Date with toISOString()";
+  throw new TypeError(`Cannot bind value ${place}, ${String(value)}: SQLite accepts ${advice}`);
 }

@@ -296,7 +296,7 @@ export class JsonColumns implements ColumnSurvey {
     });
     const columns = findings.finish(plans, []);
     const problem = plans.length === 0
-      ? "it holds no objects; an array of objects is a table"
+      ? "it contains no objects; each row must be a JSON object"
       : findings.problem;
     return { columns, questions: [], notes: [...renamingNotes(keys, names), ...findings.notes], problem };
   }

@@ -304,7 +304,9 @@ function whyOf(profile: ColumnProfile, kind: ColumnType): string {
     return `${place(profile.firstOf(SHAPE.address))}, which may be an IP address`;
   }
   if (profile.has(SHAPE.version)) return `${place(profile.firstOf(SHAPE.version))}, which may be a version`;
-  if (profile.has(SHAPE.shortYear)) return `${place(profile.firstOf(SHAPE.shortYear))}: a year of two digits`;
+  if (profile.has(SHAPE.shortYear)) {
+    return `${place(profile.firstOf(SHAPE.shortYear))}, which has a two-digit year`;
+  }
   if (profile.has(SHAPE.code)) return `${place(profile.firstOf(SHAPE.code))}, which may be a code`;
   if (profile.has(SHAPE.spaced)) return `${place(profile.firstOf(SHAPE.spaced))}, which may be a code`;
   if (profile.has(DATES) && profile.has(NUMBERS)) {
@@ -329,13 +331,15 @@ function askDecimal(profile: ColumnProfile): Question {
     choices: [
       {
         value: ".",
-        meaning: isPoint ? `the point is the decimal sign: ${digits}` : `the comma groups digits: ${whole}`,
+        meaning: isPoint
+          ? `the point is the decimal separator: ${digits}`
+          : `the comma groups digits: ${whole}`,
       },
       {
         value: ",",
         meaning: isPoint
           ? `the point groups digits: ${whole}`
-          : `the comma is the decimal sign: ${digits.replace(",", ".")}`,
+          : `the comma is the decimal separator: ${digits.replace(",", ".")}`,
       },
     ],
   };

@@ -178,7 +178,7 @@ function findHeader(
   const notes = all.slice(above, skip).flatMap((row, i) =>
     isBlank(row)
       ? []
-      : [`row ${above + i + 1} stands above the table and is left out: ${JSON.stringify(firstOf(row))}`]
+      : [`row ${above + i + 1} is above the table and is skipped: ${JSON.stringify(firstOf(row))}`]
   );
   const first = all[skip] ?? [];
   const below = all.slice(skip + 1).filter((row) => !isBlank(row));
@@ -329,7 +329,7 @@ function askHeader(first: readonly Cell[], skip: number, lacksName: boolean): Qu
     text: lacksName
       ? `row ${
         skip + 1
-      } has fewer names than there are columns: ${shown}; add the one that is missing, or go on as it is`
+      } has fewer names than there are columns: ${shown}; add the missing name, or continue as is`
       : `row ${skip + 1} may hold names or values: ${shown}`,
     choices: [
       { value: "true", meaning: lacksName ? "the names of the first columns" : "the names of the columns" },

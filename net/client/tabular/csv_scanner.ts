@@ -110,8 +110,8 @@ export class CsvScanner {
 
   #notClosed(): TabularError {
     return new TabularError(
-      `the quote that opens in line ${this.#quoteLine} is not closed; if quotes are ordinary characters in this file, ` +
-        "say --quote none",
+      `the quote opened on line ${this.#quoteLine} is not closed; if quotes are ordinary characters in this file, ` +
+        "use --quote none",
     );
   }
 
@@ -198,10 +198,10 @@ export class CsvScanner {
     } else if (code !== 32 && code !== 9) {
       const cell = this.#before.slice(-40);
       throw new TabularError(
-        `line ${this.#line} goes on behind a closing quote: …${cell}${this.#quote}${
+        `line ${this.#line} has text after a closing quote: …${cell}${this.#quote}${
           text.slice(at, at + 20)
         }; ` +
-          'if it writes quotes as \\", say --escape "\\"; if they are ordinary characters, --quote none',
+          'use --escape "\\" if the file escapes quotes as \\", or --quote none if they are ordinary characters',
       );
     }
     return at + 1;

@@ -71,7 +71,9 @@ export async function exportRows(
   return await database.transaction((tx) => {
     // The transaction cannot be retried, because part of the output has already been written.
     if (++attempts > 1) {
-      throw new TabularError(`Cannot go on with ${subject.table}: the moment was lost; begin again`);
+      throw new TabularError(
+        `Cannot finish exporting ${subject.table}: the read transaction was lost; run the export again`,
+      );
     }
     return writeTable(
       (sql, params) => tx.query<SqlRowArray>(sql, params, call),

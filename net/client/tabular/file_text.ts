@@ -66,11 +66,11 @@ function openContent(source: FileSource, isCompressed: boolean, onBytes?: (bytes
 
 /** Magic numbers of binary formats in hex, each with a description and advice. */
 const NO_TEXT: readonly (readonly [start: string, name: string])[] = [
-  ["504b0304", "an Excel workbook, or another archive: save the sheet as CSV"],
-  ["d0cf11e0", "an old Excel workbook: save the sheet as CSV"],
-  ["53514c69746520666f726d61742033", "a SQLite database: load it without a table"],
-  ["25504446", "a PDF: it has no rows"],
-  ["50415231", "a Parquet file: write it as CSV or JSON first"],
+  ["504b0304", "an Excel workbook or another ZIP file; save the sheet as CSV"],
+  ["d0cf11e0", "an old Excel workbook; save the sheet as CSV"],
+  ["53514c69746520666f726d61742033", "a SQLite database; load it without specifying a table"],
+  ["25504446", "a PDF, which has no rows"],
+  ["50415231", "a Parquet file; convert it to CSV or JSON first"],
 ];
 
 /** Throws TabularError if the file is in a known binary format, HTML or XML. */
@@ -81,7 +81,7 @@ export function mustBeText(bytes: Uint8Array): void {
   // Some programs export HTML and call it a workbook.
   const text = new TextDecoder("latin1").decode(bytes.subarray(0, 200));
   if (/^\s*(?:\xef\xbb\xbf)?\s*<(?:!doctype|html|\?xml|table)\b/i.test(text)) {
-    throw new TabularError("it is a web page or XML: open it in a spreadsheet and save it as CSV");
+    throw new TabularError("it is a web page or XML; open it in a spreadsheet and save it as CSV");
   }
 }
 
@@ -118,9 +118,12 @@ export async function* fileText(
     try {
       return bytes === undefined ? decoder.decode() : decoder.decode(bytes, { stream: true });
     } catch (cause) {
-      throw new WrongEncoding(`it is not ${encoding} text; say --encoding, such as --encoding windows-1252`, {
-        cause,
-      });
+      throw new WrongEncoding(
+        `it is not ${encoding} text; specify its encoding, such as --encoding windows-1252`,
+        {
+          cause,
+        },
+      );
     }
   };
   for await (const chunk of each(openContent(source, isCompressed, onBytes))) {

@@ -172,7 +172,7 @@ async function writeRows(
     const [broken] = cause instanceof Error ? /error in (?:view|trigger) .*/.exec(cause.message) ?? [] : [];
     if (broken !== undefined) {
       throw new TabularError(
-        `Cannot import ${source.name}: mend or drop what no longer works in the database: ${broken}`,
+        `Cannot import ${source.name}: fix or drop the broken view or trigger in the database: ${broken}`,
         {
           cause,
         },
@@ -379,7 +379,7 @@ class ImportJob {
 
   #tooLarge(cause: unknown): TabularError {
     return new TabularError(
-      `the rows are more than one transaction may add to ${this.#table} (256 MiB): import them in several files, or into ` +
+      `the rows exceed the 256 MiB that one transaction may add to ${this.#table}; split the file, or import into ` +
         "a new table, which has no such limit",
       { cause },
     );

@@ -100,7 +100,10 @@ Deno.test("clearLeftovers() drops staging tables older than a day and keeps newe
     const alive = newStagingName("new", Date.now() - 3_600_000);
     for (const name of [dead, alive, "importing_mine"]) await database.execute(`CREATE TABLE ${name} (a)`);
     const { notes } = await bring(database, "id\n1\n");
-    assert.equal(notes[0], `removed ${dead}, which an import of 2024-01-31T00:00:00.000Z had left`);
+    assert.equal(
+      notes[0],
+      `removed ${dead}, left over from an import that began at 2024-01-31T00:00:00.000Z`,
+    );
     assert.match(notes[1] ?? "", new RegExp(`^${alive} belongs to an import that began at `));
     assert.deepEqual(await tablesOf(database), [alive, "importing_mine", "people"]);
   });

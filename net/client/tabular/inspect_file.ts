@@ -234,8 +234,8 @@ class Survey {
         row.length === 1 ? "1 cell" : `${row.length} cells`
       } where the table has ${width} columns${others}: ${shown}`,
       choices: [
-        { value: "fit", meaning: "missing cells are NULL, further ones are dropped" },
-        { value: "skip", meaning: "such rows are left out" },
+        { value: "fit", meaning: "missing cells become NULL and extra cells are dropped" },
+        { value: "skip", meaning: "such rows are skipped" },
       ],
     }];
   }
@@ -244,7 +244,7 @@ class Survey {
     const { blank, keptBlank, headers } = this.leftOut;
     const notes = [...this.leftOut.notes ?? []];
     if (blank > 0) {
-      notes.push(`${blank} ${blank === 1 ? "row without values is" : "rows without values are"} left out`);
+      notes.push(`${blank} ${blank === 1 ? "row without values is" : "rows without values are"} skipped`);
     }
     if (keptBlank !== undefined) {
       const rows = keptBlank.count === 1
@@ -260,7 +260,7 @@ class Survey {
       );
     }
     if (headers.length > 0) {
-      notes.push(`the header comes again in line ${headers.slice(0, 5).join(", ")}, and is left out there`);
+      notes.push(`the header is repeated on line ${headers.slice(0, 5).join(", ")} and is skipped there`);
     }
     const name = this.#last?.row.find((cell) => cell !== null && cell.trim() !== "") ?? "";
     if (this.#layout.format === "csv" && TOTAL.test(name)) {

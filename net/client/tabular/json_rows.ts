@@ -231,7 +231,7 @@ export class JsonScanner {
   finish(): string[] {
     if (this.#start >= 0 || this.#depth !== 0) {
       throw new TabularError(
-        `it ends within the object that begins in line ${this.#startLine}: it is not whole`,
+        `it is truncated: it ends inside the object that starts on line ${this.#startLine}`,
       );
     }
     const notes: string[] = [];

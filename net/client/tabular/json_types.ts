@@ -51,7 +51,7 @@ export class JsonProfile {
     if (kinds.length === 0) return { type: "any", why: "it has no values" };
     if (all("integer", "long")) return { type: "integer", why: "all values are whole numbers" };
     if (all("integer", "real")) return { type: "real", why: "all values are numbers" };
-    if (all("text")) return { type: "text", why: "all values are texts, lists or objects" };
+    if (all("text")) return { type: "text", why: "all values are strings, arrays or objects" };
     if (all("blob")) return { type: "blob", why: "all values are blobs" };
     return { type: "any", why: `there are values of several kinds: ${kinds.join(", ")}` };
   }

@@ -77,7 +77,7 @@ export class RowEncoder {
     if (literal.startsWith("x")) {
       if (type === "blob") return `"${literal.slice(1)}"`;
       if (type === "any") return `["${literal.slice(1)}"]`;
-      throw misfit(line, "a blob", column, "is among values of other kinds");
+      throw misfit(line, "a blob", column, "is mixed with values of other types");
     }
     if (type === "text") return isText ? literal : `"${literal}"`;
     const value = literal === "true" ? "1" : literal === "false" ? "0" : literal;
@@ -105,13 +105,13 @@ function toLiteral(cell: string, column: ColumnPlan, line: number): string {
   if (cell.trim() === "") return "null";
   if (type === "date") {
     const date = toIsoDate(cell, dates);
-    if (date === undefined) throw misfit(line, JSON.stringify(cell), column, "is no date");
+    if (date === undefined) throw misfit(line, JSON.stringify(cell), column, "is not a date");
     return `"${date}"`;
   }
   if (type === "blob") {
     const hex = blobDigits(cell.trim()) ?? cell.trim();
     if (hex.length % 2 !== 0 || /[^0-9a-f]/i.test(hex)) {
-      throw misfit(line, JSON.stringify(cell), column, "is no blob such as x'00ff'");
+      throw misfit(line, JSON.stringify(cell), column, "is not a blob such as x'00ff'");
     }
     return `"${hex}"`;
   }
@@ -121,7 +121,7 @@ function toLiteral(cell: string, column: ColumnPlan, line: number): string {
       line,
       JSON.stringify(cell),
       column,
-      literal === undefined ? "is no number" : "has more than 64 bits",
+      literal === undefined ? "is not a number" : "does not fit in 64 bits",
     );
   }
   return literal;
@@ -136,8 +136,7 @@ export function storedForm(column: ColumnPlan, example: string): string {
 
 function misfit(line: number, value: string, { name, type }: ColumnPlan, problem: string): TabularError {
   return new TabularError(
-    `line ${line}: ${value} ${problem}, and column ${
-      JSON.stringify(name)
-    } is to have the type ${type}; text takes everything`,
+    `line ${line}: ${value} ${problem}, but column ${JSON.stringify(name)} has the type ${type}; ` +
+      "the type text accepts any value",
   );
 }

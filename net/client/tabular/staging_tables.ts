@@ -31,10 +31,10 @@ export async function clearLeftovers(database: ImportDatabase): Promise<string[]
     const since = new Date(startMs).toISOString();
     if (Date.now() - startMs > LEFT_AFTER_MS) {
       await database.batch([`DROP TABLE IF EXISTS ${quoteName(name)}`]);
-      notes.push(`removed ${name}, which an import of ${since} had left`);
+      notes.push(`removed ${name}, left over from an import that began at ${since}`);
     } else {
       notes.push(
-        `${name} belongs to an import that began at ${since}; if that one was ended, drop the table`,
+        `${name} belongs to an import that began at ${since}; if that import is no longer running, drop the table`,
       );
     }
   }

@@ -114,7 +114,7 @@ export interface Place {
 }
 
 /** The `why` of a column whose type the user chose. */
-export const CHOSEN = "as you said";
+export const CHOSEN = "you chose this type";
 
 /** An ambiguity in the file. To resolve it, inspect the file again with `option` set to one of the choices. */
 export interface Question {

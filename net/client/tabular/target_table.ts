@@ -46,12 +46,12 @@ export async function readTable(
   { signal }: { readonly signal?: AbortSignal },
 ): Promise<TargetTable | undefined> {
   if (table === "" || table.includes("\0")) {
-    throw new TabularError(`Cannot import into ${JSON.stringify(table)}: name a table`);
+    throw new TabularError(`Cannot import into ${JSON.stringify(table)}: specify a valid table name`);
   }
   const call = { rows: "arrays", ...(signal === undefined ? {} : { signal }) } as const;
   try {
     const found = await describeTable((sql, params) => database.query(sql, params, call), table);
-    if (found?.isView) throw new TabularError(`Cannot import into ${found.name}: it is a view, and no table`);
+    if (found?.isView) throw new TabularError(`Cannot import into ${found.name}: it is a view, not a table`);
     return found;
   } catch (error) {
     if (isWalraftError(error, "database_not_found")) return undefined;

@@ -53,7 +53,7 @@ function toHrana(value: Encoded, path: string): HranaValue {
   if ("base64" in value) return { type: "blob", base64: String(value.base64) };
   const real = Number(value.real);
   if (Number.isFinite(real)) return { type: "float", value: real };
-  throw invalidArgument(`Cannot bind ${path} in a transaction: libSQL's protocol has no ${real}`);
+  throw invalidArgument(`Cannot bind ${path} in a transaction: libSQL's protocol cannot represent ${real}`);
 }
 
 function fromHrana(value: HranaValue, isExact: boolean): SqlValue {

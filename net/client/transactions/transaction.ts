@@ -103,14 +103,16 @@ export class Transaction {
     options: TransactionCallOptions,
   ): Promise<StatementResult<Row>[]> {
     if (this.#isOver) {
-      throw invalidArgument("Cannot use the transaction: its function has ended; await its calls there");
+      throw invalidArgument(
+        "Cannot use the transaction: its function has ended; await every call inside the function",
+      );
     }
     const encoded = statements.map((statement, i) => {
       // SQLite silently ignores this PRAGMA inside a transaction.
       if (foreignKeysSwitch(statement.sql) === "off") {
         throw invalidArgument(
-          "Cannot switch foreign keys off in a transaction: to rebuild a table that others refer to, send this PRAGMA and the " +
-            "other statements as one batch, or as a migration",
+          "Cannot switch foreign keys off in a transaction: to rebuild a referenced table, send this PRAGMA and the " +
+            "other statements as one batch or as a migration",
         );
       }
       if (!isTransactionControl(statement.sql)) {
@@ -118,7 +120,7 @@ export class Transaction {
       }
       const text = statement.sql.trim().slice(0, 100);
       throw invalidArgument(
-        `Cannot run ${text} in a transaction: it commits when its function resolves, and rolls back when that throws`,
+        `Cannot run ${text} in a transaction: it commits when its function resolves and rolls back when the function throws`,
       );
     });
     const results = this.#last.then(() => this.#stream.run(encoded));

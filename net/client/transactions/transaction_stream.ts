@@ -148,8 +148,7 @@ export class TransactionStream {
 function tooLate(): WalraftError {
   return new WalraftError({
     code: "timeout",
-    message:
-      "Cannot go on with the transaction: its timeoutMs has passed; keep slow work outside, or give it more",
+    message: "Cannot continue the transaction: it timed out; move slow work outside it, or raise timeoutMs",
     retry: "safe",
     mayHaveCommitted: false,
   });
@@ -158,7 +157,8 @@ function tooLate(): WalraftError {
 function commitUnknown(cause: unknown): WalraftError {
   return new WalraftError({
     code: "commit_unknown",
-    message: "Cannot tell whether the transaction was committed: the member that held it has forgotten it",
+    message:
+      "Cannot tell whether the transaction committed: the node that held it no longer has a record of it",
     retry: "with_key",
     mayHaveCommitted: true,
     cause,
@@ -168,7 +168,8 @@ function commitUnknown(cause: unknown): WalraftError {
 function toError(error: object | undefined): WalraftError {
   return toWalraftError(200, { error }) ?? new WalraftError({
     code: "invalid_answer",
-    message: "Cannot read the answer to a statement of the transaction: it has no error of walraft",
+    message:
+      "Cannot read the response to a statement in the transaction: it contains neither a result nor a walraft error",
     retry: "never",
     mayHaveCommitted: false,
   });

@@ -23,7 +23,9 @@ export function positive(name: string, value: number): number {
 export function toStatement(text: SqlText<object>, params: SqlParameters | undefined): SqlStatement {
   if (typeof text === "string") return { sql: text, params: params ?? [] };
   if (params !== undefined && params !== null) {
-    throw invalidArgument("Cannot pass parameters beside the sql tag: its values are the parameters already");
+    throw invalidArgument(
+      "Cannot pass parameters with the sql tag: its interpolated values are already the parameters",
+    );
   }
   return text;
 }
@@ -35,7 +37,7 @@ export function toPointInTime(asOf: AsOf): number | string {
     : typeof asOf === "string" || (asOf instanceof Date && !Number.isNaN(asOf.getTime()));
   if (!isUsable) {
     throw invalidArgument(
-      `Cannot read as of ${String(asOf)}: give a log index, a Date, or a time in ISO 8601 with its zone`,
+      `Cannot read as of ${String(asOf)}: pass a log index, a Date or an ISO 8601 time with a time zone`,
     );
   }
   return asOf instanceof Date ? asOf.toISOString() : asOf;

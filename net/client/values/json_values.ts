@@ -101,7 +101,7 @@ function decodeTagged(cell: object): SqlValue {
   if (typeof tagged.real === "string" || typeof tagged.real === "number") return Number(tagged.real);
   throw new WalraftError({
     code: "invalid_answer",
-    message: `Cannot read a value of the answer: ${JSON.stringify(cell).slice(0, 100)} has no known tag`,
+    message: `Cannot decode a value in the response: ${JSON.stringify(cell).slice(0, 100)} has no known tag`,
     retry: "never",
     mayHaveCommitted: false,
   });

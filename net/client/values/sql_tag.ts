@@ -74,7 +74,7 @@ function tag<Row extends object = SqlRow>(
 ): Sql<Row> {
   // Calling the tag as a function with a plain string would allow SQL injection.
   if (!Array.isArray(strings) || !Array.isArray(strings.raw)) {
-    throw invalidArgument("Cannot make SQL from a call: use sql`…` as a template tag, or sql.raw(text)");
+    throw invalidArgument("Cannot call sql as a function: use sql`…` as a template tag, or sql.raw(text)");
   }
   let text = strings[0] ?? "";
   const params: SqlParameter[] = [];
@@ -106,7 +106,7 @@ function identifier(...parts: readonly string[]): Sql {
   const quoted = parts.map((part) => {
     if (typeof part !== "string" || part === "" || part.includes("\0")) {
       throw invalidArgument(
-        `Cannot quote ${JSON.stringify(part)} as an identifier: it is empty or holds a NUL`,
+        `Cannot quote ${JSON.stringify(part)} as an identifier: it is empty or contains a NUL character`,
       );
     }
     return `"${part.replaceAll('"', '""')}"`;

@@ -35,7 +35,11 @@ Deno.test("sql`` expands an array to a list, which may be empty", () => {
   assert.deepEqual(query.params, [1, 2n, "a", null]);
   assert.equal(sql`VALUES ${sql.join([[1, "a"], [2, "b"]])}`.sql, "VALUES (?, ?), (?, ?)");
   assert.throws(() => sql`SELECT 1 IN ${[undefined as unknown as null]}`, isInvalid);
-  assert.equal(sql`SELECT 1 IN ${Array(200_000).fill(1)}`.params.length, 200_000, "the node refuses it");
+  assert.equal(
+    sql`SELECT 1 IN ${Array(200_000).fill(1)}`.params.length,
+    200_000,
+    "the parameter limit is left to the node",
+  );
   const none = sql`SELECT 1 IN ${[]} AS found, 1 NOT IN ${[]} AS missing`;
   const db = new DatabaseSync(":memory:");
   assert.deepEqual({ ...db.prepare(none.sql).get() }, { found: 0, missing: 1 });

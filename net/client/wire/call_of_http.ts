@@ -37,7 +37,7 @@ export function toCallRequest(url: URL, { body, headers }: RequestInit): CallReq
   }
   const [, name, call] = /^\/v1\/databases\/([^/]+)\/(query|execute|batch)$/.exec(path) ?? [];
   if (name === undefined || typeof body !== "string") {
-    const message = `Cannot call ${path} over the protocol of dqlite: use the client of HTTP`;
+    const message = `Cannot call ${path} over the dqlite protocol: use the HTTP client`;
     throw new WalraftError({ code: "not_found", message, retry: "never", mayHaveCommitted: false });
   }
   const fields: Body = JSON.parse(body);
@@ -90,7 +90,7 @@ function mustFit(fields: Body, isQuery: boolean): void {
   const known = FIELDS[isQuery ? "read" : "write"];
   const unknown = Object.keys(fields).find((name) => !known.includes(name));
   if (unknown === undefined) return;
-  throw invalidArgument(`Cannot send ${unknown} over the protocol of dqlite: use the client of HTTP`);
+  throw invalidArgument(`Cannot send ${unknown} over the dqlite protocol: use the HTTP client`);
 }
 
 function toStatement({ sql, params = [] }: Body, path = "params"): CallStatement {
@@ -103,7 +103,7 @@ function toStatement({ sql, params = [] }: Body, path = "params"): CallStatement
 function toParameter(value: unknown, path: string): Parameter {
   if (typeof value === "string" && value.includes("\0")) {
     throw invalidArgument(
-      `Cannot bind ${path}: a text with a NUL cannot go over the protocol of dqlite; send a Uint8Array`,
+      `Cannot bind ${path}: the dqlite protocol cannot send a string that contains NUL; use a Uint8Array`,
     );
   }
   if (typeof value === "boolean") return value;

@@ -102,7 +102,8 @@ export class WireSockets {
     this.#close(connection);
     throw new WalraftError({
       code: "invalid_answer",
-      message: `${address} does not know walraft's calls: is it dqlite, or a walraft without them?`,
+      message:
+        `${address} does not support walraft's protocol extensions; it may be dqlite or an older walraft`,
       retry: "never",
       mayHaveCommitted: false,
     });

@@ -4,7 +4,7 @@ import { decodeBytes, encodeBytes } from "../../../common/packed_json.ts";
 export function btoa(text: string): string {
   const bytes = Uint8Array.from(String(text), (character) => {
     if (character > "\xff") {
-      throw new RangeError("btoa takes bytes: encode other text with TextEncoder first");
+      throw new RangeError("btoa accepts only Latin-1 characters; encode other text with TextEncoder first");
     }
     return character.charCodeAt(0);
   });

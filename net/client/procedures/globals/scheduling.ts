@@ -2,7 +2,7 @@
 
 function unavailable(name: string): never {
   throw new Error(
-    `Cannot call ${name}: a procedure cannot wait; add a job with db.jobs.add(), and do this in its worker`,
+    `Cannot call ${name}: a procedure cannot wait; add a job with db.jobs.add() and do this in a worker`,
   );
 }
 

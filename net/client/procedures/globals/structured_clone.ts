@@ -3,7 +3,7 @@ export function structuredClone<T>(value: T): T {
   const copies = new Map<unknown, unknown>();
   const copy = (each: unknown): unknown => {
     if (typeof each === "function" || typeof each === "symbol") {
-      throw new TypeError(`Cannot clone ${String(each)}: it is no data`);
+      throw new TypeError(`Cannot clone ${String(each)}: functions and symbols cannot be cloned`);
     }
     if (typeof each !== "object" || each === null) return each;
     const known = copies.get(each);

@@ -26,7 +26,7 @@ export class TextDecoder {
 
   constructor(label = "utf-8", options: { readonly fatal?: boolean; readonly ignoreBOM?: boolean } = {}) {
     if (!/^\s*utf-?8\s*$/i.test(label)) {
-      throw new RangeError(`A procedure decodes UTF-8 only, not ${label}`);
+      throw new RangeError(`Cannot decode ${label}: procedures support only UTF-8`);
     }
     this.fatal = options.fatal === true;
     this.ignoreBOM = options.ignoreBOM === true;
@@ -39,7 +39,7 @@ export class TextDecoder {
     const parts: string[] = [];
     for (let at = 0; at < bytes.length;) {
       const [code, length] = readCharacter(bytes, at);
-      if (code === undefined && this.fatal) throw new TypeError("The bytes are no UTF-8");
+      if (code === undefined && this.fatal) throw new TypeError("The data is not valid UTF-8");
       if (at > 0 || code !== 0xfeff || this.ignoreBOM) parts.push(String.fromCodePoint(code ?? REPLACEMENT));
       at += length;
     }

@@ -30,9 +30,7 @@ export class LocalDatabase extends Database {
     const ms = typeof time === "number" ? time : durationMs(time);
     if (ms === undefined || !Number.isSafeInteger(ms) || ms < 0) {
       throw invalidArgument(
-        `Cannot advance by ${
-          JSON.stringify(time)
-        }: write milliseconds, or a count and its unit, such as "5m"`,
+        `Cannot advance by ${JSON.stringify(time)}: pass milliseconds or a duration such as "5m"`,
       );
     }
     await this.#node.advance(ms);

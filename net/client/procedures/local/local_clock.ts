@@ -42,7 +42,7 @@ export class LocalClock {
         if (count === RUNS_MAX) {
           throw new NodeError(
             "bad_request",
-            `Cannot advance by ${ms} ms: timers would run more than ${RUNS_MAX} times; take a shorter time`,
+            `Cannot advance by ${ms} ms: timers would run more than ${RUNS_MAX} times; use a shorter duration`,
           );
         }
         const { module, procedure, moment, due_ms: dueMs } = next;

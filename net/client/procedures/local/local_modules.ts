@@ -121,7 +121,7 @@ export class LocalModules {
     const builtIn = Object.hasOwn(BUILT_IN, call.module) ? BUILT_IN[call.module] : undefined;
     if (builtIn === undefined && this.#modules.has(call.module)) {
       const message =
-        "Cannot run the statement: a procedure calls another one as a function of its own module";
+        "Cannot run the statement: a procedure cannot CALL another procedure; call it as a function in the same module";
       throw new NodeError("statement_refused", message);
     }
     const procedure = builtIn !== undefined && Object.hasOwn(builtIn, call.procedure)
@@ -166,7 +166,7 @@ export class LocalModules {
     find: (_hash, module) => {
       throw new NodeError(
         "not_found",
-        `Cannot deploy ${module}: a local database has the code of no other one`,
+        `Cannot deploy ${module}: a local database cannot reuse code from another database`,
       );
     },
     unpack: (stored) => new TextDecoder().decode(stored as Uint8Array<ArrayBuffer>),

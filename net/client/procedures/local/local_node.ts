@@ -95,7 +95,7 @@ export class LocalNode {
       default:
         throw new NodeError(
           "not_found",
-          `A local database has no ${kind ?? "cluster"}: start a node for that`,
+          `A local database does not support ${kind ?? "cluster"} requests; start a node to use them`,
         );
     }
   }

@@ -57,7 +57,7 @@ export class LocalSqlite {
     const module = process?.getBuiltinModule?.("node:sqlite");
     if (module === undefined) {
       throw invalidArgument(
-        "Cannot open a local database: it needs node:sqlite, which Deno and Node 24 have",
+        "Cannot open a local database: it requires node:sqlite; use Deno, or Node.js 24 or later",
       );
     }
     // System tables use the reserved `sqlite_` prefix, which defensive mode does not allow.

@@ -42,7 +42,10 @@ Deno.test("a query that has ended two executors, of any members, is refused by a
     await rejects(query(id, DEADLY), { code: "engine_failed", message: /has ended 2 of .* for 5 min/ });
     deepStrictEqual(await query(id, 2), [[3]]);
     const trouble = (await troubleOf(cluster, id)).join();
-    match(trouble, /database main refuses a statement for 5 min.* ended 2 .*: SELECT v \+ \? FROM t$/);
+    match(
+      trouble,
+      /database main has quarantined a statement for 5 min.* crashed 2 .*: SELECT v \+ \? FROM t$/,
+    );
   }
   strictEqual(executorsLost(cluster), 2);
   strictEqual(cluster.events.filter(({ name }) => name === "statement_refused").length, 3);

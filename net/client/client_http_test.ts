@@ -169,7 +169,7 @@ Deno.test("a client rejects URLs from two clusters, and the second cluster runs 
     const together = connect(urls, { ...options, database: "main" });
     const outcomes = await Promise.allSettled([1, 2].map(() => together.query("SELECT 1", [], stale)));
     const [rejected] = outcomes.flatMap((outcome) => outcome.status === "rejected" ? [outcome.reason] : []);
-    assert.match(String(rejected), /belongs to cluster .*, and the nodes that answered before to cluster/);
+    assert.match(String(rejected), /belongs to cluster .*, but earlier responses came from cluster/);
   } finally {
     for (const fixture of fixtures) await fixture.close();
   }

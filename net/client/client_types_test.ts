@@ -159,23 +159,23 @@ export async function clientTypes(client: Client, db: Database): Promise<void> {
   same<typeof any.query, Database["query"]>();
   any.close();
 
-  // @ts-expect-error a Date is no SQLite value
+  // @ts-expect-error a Date is not a SQLite value
   await db.query("SELECT ?", [new Date()]);
-  // @ts-expect-error undefined is no SQLite value
+  // @ts-expect-error undefined is not a SQLite value
   await db.query("SELECT ?", [undefined]);
-  // @ts-expect-error an object is no value of a template
+  // @ts-expect-error a template cannot interpolate an object
   sql`SELECT ${{ a: 1 }}`;
-  // @ts-expect-error levels are a closed list
+  // @ts-expect-error unknown level
   await db.query("SELECT 1", [], { level: "strong" });
-  // @ts-expect-error an index beyond 2^53 does not exist
+  // @ts-expect-error a log index is never a bigint
   await db.query("SELECT 1", [], { asOf: 1n });
-  // @ts-expect-error a client as a whole has no moment of the past
+  // @ts-expect-error as_of cannot be the default level
   connect("http://127.0.0.1:4001", { level: "as_of" });
-  // @ts-expect-error modes are a closed list
+  // @ts-expect-error unknown mode
   await db.checkpoint({ mode: "truncate" });
-  // @ts-expect-error rows have the columns of their type only
+  // @ts-expect-error the row type has no such column
   typed.rows[0]?.country;
-  // @ts-expect-error the type of a row is an object
+  // @ts-expect-error the row type must be an object
   await db.query<number>("SELECT 1");
   // @ts-expect-error a batch takes statements
   await db.batch([1]);

@@ -32,7 +32,7 @@ const NAMED_MAX = 10;
  * Cluster-wide errors. They stop the run, because each remaining database would fail too, after its own
  * timeout.
  */
-const OF_THE_CLUSTER: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>([
+const CLUSTER_WIDE_CODES: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>([
   "network_error",
   "tls_error",
   "origin_refused",
@@ -86,7 +86,7 @@ export async function eachDatabase<Result>(
         const error = thrown as Error;
         errors.push(new Error(`${database}: ${error.message}`, { cause: error }));
         onOutcome({ database, error }, names.length - next);
-        if (isWalraftError(error) && OF_THE_CLUSTER.has(error.code)) isStopped = true;
+        if (isWalraftError(error) && CLUSTER_WIDE_CODES.has(error.code)) isStopped = true;
       }
       if (call.signal?.aborted) isStopped = true;
     }

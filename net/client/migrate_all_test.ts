@@ -21,7 +21,7 @@ Deno.test("migrateAll() continues after a failure, reports it and finishes on th
     assert.equal(error.errors.length, 1);
     assert.match(
       error.message,
-      /^Cannot migrate 1 of the databases:\n {2}customer-2: .*UNIQUE.*\nMend the cause/s,
+      /^Cannot migrate 1 of the databases:\n {2}customer-2: .*UNIQUE.*\nFix the cause/s,
     );
     return true;
   });

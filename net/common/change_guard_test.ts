@@ -43,7 +43,7 @@ Deno.test("meansEveryRow() is false for all other statements", () => {
   for (const sql of texts) assert.ok(!meansEveryRow(sql), sql);
 });
 
-Deno.test("requireWhereClause() reports the statement and a fix without revealing values", () => {
+Deno.test("the guard error gives the statement and a fix without revealing values", () => {
   const statements = [{ sql: "DELETE FROM t WHERE id = 1" }, { sql: "UPDATE person SET name = 'Ada'" }];
   assert.throws(() => mustHaveWhere(statements), (error: NodeError) => {
     assert.equal(error.code, "statement_refused");

@@ -16,7 +16,7 @@ Deno.test("an error body contains the code, message, retry advice and details", 
   });
 });
 
-const OF_ONE_CLIENT = new Set([
+const CLIENT_SPECIFIC_CODES = new Set([
   "request_timeout",
   "database_mounted",
   "view_expired",
@@ -30,7 +30,7 @@ Deno.test("errors that are safe to retry have a 5xx status unless they affect on
     assert(status >= 400 && status < 600, code);
     if (info.mayHaveCommitted) assert(status >= 500, code);
     if (info.retry === "safe" && status < 500) {
-      assert(OF_ONE_CLIENT.has(code), code);
+      assert(CLIENT_SPECIFIC_CODES.has(code), code);
     }
   }
 });

@@ -48,7 +48,7 @@ export function errorPlace(sql: string, message: string, offsetBytes?: number): 
   for (const pattern of NAMED) {
     const chunk = pattern.exec(message)?.[1];
     if (chunk === undefined) continue;
-    const places = findChunks(sql, chunk);
+    const places = findOccurrences(sql, chunk);
     return places.length === 1 ? places[0] : undefined;
   }
   return undefined;
@@ -60,7 +60,7 @@ function toCharacters(sql: string, offsetBytes: number): number {
 }
 
 /** Returns the positions at which `chunk` occurs as a whole word. */
-function findChunks(sql: string, chunk: string): number[] {
+function findOccurrences(sql: string, chunk: string): number[] {
   const places: number[] = [];
   const lower = sql.toLowerCase();
   const wanted = chunk.toLowerCase();

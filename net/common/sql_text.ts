@@ -190,7 +190,7 @@ export class StatementScanner {
       const [kind, end] = tokenAt(this.#text, from);
       if (end === this.#text.length && !isFinal && GROWING.has(kind)) break;
       this.#position = end;
-      if (kind === "gap" || this.#draft.passesOver(kind)) continue;
+      if (kind === "gap" || this.#draft.canSkip(kind)) continue;
       const token = this.#text.slice(from, end);
       if (kind === "opening") {
         this.#closing = CLOSINGS[token];
@@ -398,7 +398,7 @@ class Draft {
   }
 
   /** Whether a token can be skipped. This covers leading semicolons and most tokens of a long statement. */
-  passesOver(kind: TokenKind): boolean {
+  canSkip(kind: TokenKind): boolean {
     return this.start === undefined ? kind === "semicolon" : kind === "other" && !this.#isTrigger;
   }
 

@@ -116,7 +116,7 @@ Deno.test("MemberTls gives up a handshake at once when the other side leaves, an
   // The beginning of a handshake.
   await leaver.write(Uint8Array.of(22, 3, 1));
   leaver.close();
-  await rejects(tls.accept(await listener.accept(), []), /The client has left/);
+  await rejects(tls.accept(await listener.accept(), []), /The client disconnected/);
 
   const old = connectTls({ port, host: "127.0.0.1", maxVersion: "TLSv1.2", rejectUnauthorized: false });
   old.on("error", () => {});

@@ -22,7 +22,7 @@ Deno.test("serve refuses what can be no archive, and a folder that is lost with 
   const read = (archive: string) => () => options(SERVE, `serve --data d --archive ${archive}`);
   assert.throws(read("s3:/backups"), {
     name: "UsageError",
-    message: /must be s3:\/\/BUCKET\/PREFIX, or a folder/,
+    message: /must be s3:\/\/BUCKET\/PREFIX or a directory/,
   });
   for (const inside of ["d", "./d/archive"]) {
     assert.throws(read(inside), { message: /lost with the data folder d/ });

@@ -124,7 +124,7 @@ Deno.test({
         );
         match(
           (await client.health()).trouble[0]?.text ?? "",
-          /^changes are not archived: .*XMinioStorageFull/,
+          /^changes are not being archived: .*XMinioStorageFull/,
         );
       }
       way.fault = "none";

@@ -121,7 +121,7 @@ Deno.test("a statement that ends executors harms no other, and all members refus
     const { stdout } = await walraft(["status", node.url]);
     match(
       stdout,
-      /trouble: database main refuses a statement for 5 min.* ended \d+ processes.*: SELECT replace/,
+      /trouble: database main has quarantined a statement for 5 min.* crashed \d+ executors.*: SELECT replace/,
     );
   }
 });

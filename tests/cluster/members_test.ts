@@ -275,8 +275,8 @@ Deno.test("a node that must not start says why and ends", async (test) => {
     member.extra.splice(0, 2, "--cluster-secret", WRONG_SECRET);
     member.start();
     const line =
-      `trouble: member 2 (127.0.0.1:${member.httpPort}) has another cluster secret, or a certificate that the others refuse, ` +
-      "and takes no part: its log says why\n";
+      `trouble: member 2 (127.0.0.1:${member.httpPort}) cannot participate because its cluster secret or certificate ` +
+      "was rejected; see its server log for details\n";
     await eventually("status names it", async () => {
       for (const { url } of [first, member]) {
         const context = capturedContext();

@@ -54,7 +54,7 @@ Deno.test("a table that others refer to is rebuilt through any member, and no ro
     strictEqual(await childRows(db), 3);
 
     const inTransaction = db.transaction((tx) => tx.execute("PRAGMA foreign_keys = OFF"));
-    await rejects(inTransaction, /to rebuild a table that others refer to, send this PRAGMA/);
+    await rejects(inTransaction, /to rebuild a referenced table, send this PRAGMA/);
     await rejects(
       db.execute("PRAGMA foreign_keys = OFF"),
       /send this PRAGMA and the other statements as one batch/,

@@ -142,8 +142,8 @@ Deno.test("WireDatabase makes more calls than it may have connections, and none 
   for (const asOf of ["2025-11-31T10:00:00Z", "last night"]) {
     await rejects(db.query("SELECT 1", [], { asOf }), /asOf must be a valid time/);
   }
-  await rejects(db.execute("INSERT INTO t VALUES (1)", [], { dryRun: true }), /dry_run.*client of HTTP/);
-  await rejects(db.batch(["DELETE FROM t"], { guard: true }), /guard.*client of HTTP/);
+  await rejects(db.execute("INSERT INTO t VALUES (1)", [], { dryRun: true }), /dry_run.*HTTP client/);
+  await rejects(db.batch(["DELETE FROM t"], { guard: true }), /guard.*HTTP client/);
   await rejects(
     db.execute("INSERT INTO t VALUES (?)", [new Uint8Array(17 * 1024 * 1024)]),
     (error) => isWalraftError(error, "body_too_large") && !error.mayHaveCommitted,
@@ -223,7 +223,7 @@ Deno.test("WireDatabase tells a server of dqlite from walraft, and what is no ad
   const db = new WireDatabase(`127.0.0.1:${port}`, { database: "main" });
   await rejects(db.execute("INSERT INTO t VALUES (1)"), (error) => {
     ok(isWalraftError(error, "invalid_answer"), String(error));
-    match(error.message, /does not know walraft's calls/);
+    match(error.message, /does not support walraft's protocol extensions/);
     return !error.mayHaveCommitted;
   });
   db.close();

@@ -262,8 +262,8 @@ Deno.test("A follower with another log stops with a report, and stays down (prom
   await cluster.until(() => fatal.length > 0);
   await othersGoOn(cluster, 3);
   deepStrictEqual(await troubleOf(cluster, 1, [3]), [
-    "trouble: member 3 (127.0.0.1:8003) stopped because a majority contradicts its log: keep its data folder for an " +
-    "examination, and start it with an empty one and --join",
+    "trouble: member 3 (127.0.0.1:8003) stopped because its Raft log conflicts with the majority's; keep its data directory for " +
+    "analysis, and restart it with an empty one and --join",
   ]);
 
   disk.remove(FORK_REPORT_PATH);

@@ -287,7 +287,7 @@ Deno.test("an async procedure is refused with a word, whatever its types have sa
     const database = await started("nothing() {}");
     const module = { name: "late", ...await bundleModule(file) };
     database.execute("CALL modules.deploy(?)", [JSON.stringify(module)]);
-    assert.match(errorOf(() => callModule(database, "late.buy")).message, /no async and no await/);
+    assert.match(errorOf(() => callModule(database, "late.buy")).message, /cannot use async or await/);
     assert.equal(callModule(database, "late.ok").result, 1);
   } finally {
     await Deno.remove(directory, { recursive: true });
@@ -299,7 +299,7 @@ Deno.test("a statement of a procedure with a NUL is refused: SQLite would run wh
   const db = sessionDatabase((sql) => `{"rows":[{"sql":${JSON.stringify(asked.push(sql))}}]}`);
   assert.throws(
     () => db.run("DELETE FROM item -- \0\n WHERE id = 7"),
-    /holds a NUL character: pass such text as a value/,
+    /contains a NUL character; pass such strings as parameters/,
   );
   assert.equal(asked.length, 0);
   assert.deepEqual(db.all("SELECT ?", ["\0"]), [{ sql: 1 }]);

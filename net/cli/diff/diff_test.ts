@@ -89,7 +89,7 @@ Deno.test("diff --json --all-rows prints each row with its values by name, and f
   assert.deepEqual(lines[4].after, { id: 3, v: { base64: "AP8=" }, note: { begins: "ab", bytes: 5_120 } });
   const broken = await run(["a", "b", "--all-rows"], head(2), ...chunks);
   assert.equal(broken.code, 1);
-  assert.match(broken.err, /the answer has ended early/);
+  assert.match(broken.err, /the response ended early/);
 });
 
 Deno.test("diff --exit-code tells a difference from a failure; one side at a time of day is compared with now", async () => {

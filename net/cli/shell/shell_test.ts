@@ -37,7 +37,7 @@ Deno.test("--guard and .guard refuse what means every row, also in a transaction
     "BEGIN; UPDATE t SET a = 3 WHERE a = 1; DELETE FROM t; COMMIT",
     { guard: true },
   );
-  assert.match(rejected.err, /^Error: line 1: .*DELETE FROM t: it has no WHERE of its own.*WHERE true/);
+  assert.match(rejected.err, /^Error: line 1: .*DELETE FROM t: it has no WHERE clause.*WHERE true/);
   assert.equal(rejected.code, 1);
   const { code, err } = await shell(
     node,

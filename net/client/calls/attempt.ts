@@ -2,7 +2,7 @@
 import { readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
-import { type ProbeOptions, type Probes, respondsBlindly } from "./probe.ts";
+import { type ProbeOptions, type Probes, respondsWithoutCors } from "./probe.ts";
 import type { Runtime } from "./runtime.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
 
@@ -179,7 +179,7 @@ async function asBrowserFailure(
   { message, retry, mayHaveCommitted, cause }: WalraftError,
 ): Promise<WalraftError> {
   const fields = { retry, mayHaveCommitted, cause };
-  const isRejected = !cluster.isKnown && await respondsBlindly(runtime, url);
+  const isRejected = !cluster.isKnown && await respondsWithoutCors(runtime, url);
   return isRejected
     ? new WalraftError({
       code: "origin_refused",

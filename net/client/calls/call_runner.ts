@@ -6,7 +6,7 @@ import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { KnownCluster } from "./known_cluster.ts";
 import { Probes } from "./probe.ts";
-import { isHealthy, isOfOlderNode, isOfOneNode, planRetry } from "./retry.ts";
+import { isHealthy, isNodeSpecific, isOfOlderNode, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
 import type { Topology } from "./topology.ts";
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
@@ -171,7 +171,7 @@ export class CallRunner {
   #learnFrom(url: string, error: WalraftError): boolean {
     const { leader } = error.details;
     // Status 0 means that the node did not respond.
-    if (error.status === 0 || (isOfOneNode(error.code) && !isHealthy(error.code))) {
+    if (error.status === 0 || (isNodeSpecific(error.code) && !isHealthy(error.code))) {
       this.#topology.onFailure(url, this.runtime.nowMs());
     } else {
       this.#topology.onResponse(url);

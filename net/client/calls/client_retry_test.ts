@@ -181,7 +181,7 @@ Deno.test("a failed TLS handshake is retried on another node but not on the same
   assert.equal(b.seen(EXECUTE).length, 1);
   await assert.rejects(s.client(options, [wrong]).database("main").execute("DELETE FROM t"), (error) => {
     assert.ok(isWalraftError(error, "tls_error") && !error.mayHaveCommitted);
-    assert.match(error.message, /does not speak TLS; use http:\/\/ in the URL$/, "after one attempt");
+    assert.match(error.message, /does not use TLS; use http:\/\/ in the URL$/, "after one attempt");
     return true;
   });
 });
@@ -443,7 +443,7 @@ Deno.test("in a browser, a CORS rejection is distinguished from an unreachable n
     assert.ok(isWalraftError(error, "origin_refused"));
     assert.match(
       error.message,
-      /not to pages of https:\/\/shop\.example; start it with --cors-origin https:\/\/shop\.example$/,
+      /does not allow requests from https:\/\/shop\.example; start it with --cors-origin https:\/\/shop\.example$/,
     );
     return true;
   });
@@ -452,7 +452,7 @@ Deno.test("in a browser, a CORS rejection is distinguished from an unreachable n
     assert.ok(isWalraftError(error, "network_error"));
     assert.match(
       error.message,
-      /its certificate trusted, and https:\/\/shop\.example in its --cors-origin\?/,
+      /trusted certificate and lists https:\/\/shop\.example in --cors-origin/,
     );
     return true;
   });

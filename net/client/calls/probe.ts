@@ -106,7 +106,7 @@ export class Probes {
 }
 
 /** Whether a node responds to a no-cors request, which browsers allow to any origin. */
-export async function respondsBlindly(runtime: Runtime, url: string): Promise<boolean> {
+export async function respondsWithoutCors(runtime: Runtime, url: string): Promise<boolean> {
   const end = new AbortController();
   const stopTimer = runtime.startTimer(PROBE_MS_MAX, () => end.abort());
   try {

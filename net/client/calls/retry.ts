@@ -36,7 +36,7 @@ export type RetryPlan =
   | { readonly again: true; readonly pauseMs: number };
 
 /** Error codes that concern a single node, so another node can be tried immediately. */
-const OF_ONE_NODE: ReadonlySet<string> = new Set([
+const NODE_SPECIFIC_CODES: ReadonlySet<string> = new Set([
   "network_error",
   "tls_error",
   "origin_refused",
@@ -51,8 +51,8 @@ const OF_ONE_NODE: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether the error concerns only the node that was tried. */
-export function isOfOneNode(code: string): boolean {
-  return OF_ONE_NODE.has(code);
+export function isNodeSpecific(code: string): boolean {
+  return NODE_SPECIFIC_CODES.has(code);
 }
 
 /** Whether the node is healthy despite the error, so that other requests can still use it. */
@@ -95,17 +95,18 @@ function pauseMs(attempts: number, random: number): number {
  * Errors that a retry on the same node cannot fix: history only shrinks, and certificates and origins need an
  * operator.
  */
-const IS_LASTING: ReadonlySet<string> = new Set(["view_expired", "tls_error", "origin_refused"]);
+const PERSISTENT_CODES: ReadonlySet<string> = new Set(["view_expired", "tls_error", "origin_refused"]);
 
 export function planRetry(failed: FailedAttempt, state: RetryState): RetryPlan {
   const { isOlder = false } = failed;
-  if ((isOlder || IS_LASTING.has(failed.code)) && state.freshNodes === 0) {
+  if ((isOlder || PERSISTENT_CODES.has(failed.code)) && state.freshNodes === 0) {
     return { again: false, reason: "not_safe" };
   }
   const safe = isOlder || failed.retry === "safe" || (failed.retry === "with_key" && state.repeatable);
   if (!safe) return { again: false, reason: "not_safe" };
   if (state.attempts >= state.attemptsMax) return { again: false, reason: "attempts" };
-  const immediately = state.freshNodes > 0 && (isOlder || failed.namedNewLeader || isOfOneNode(failed.code));
+  const immediately = state.freshNodes > 0 &&
+    (isOlder || failed.namedNewLeader || isNodeSpecific(failed.code));
   const pause = immediately ? 0 : pauseMs(state.attempts, state.random);
   if (state.elapsedMs + pause >= state.timeoutMs) return { again: false, reason: "time" };
   return { again: true, pauseMs: pause };

@@ -20,7 +20,7 @@ Deno.test("Client.health() reports the same problems as status, with the affecte
   await cluster.advance(4_000);
   const unresponsive = (await health([3])).trouble;
   deepStrictEqual(unresponsive.map(({ memberId }) => memberId), [3]);
-  match(unresponsive[0]?.text ?? "", /^member 3 .* is silent: start it again/);
+  match(unresponsive[0]?.text ?? "", /^member 3 .* is unreachable; restart it/);
   cluster.crash(2);
   await cluster.advance(4_000);
   const lost = (await health([2, 3])).trouble;
@@ -38,7 +38,7 @@ Deno.test("status reports unreachable nodes and lost quorum", async () => {
   // The leader had contact with the node recently, so the problem may be the client's network path.
   match(
     (await troubleOf(cluster, 2, [3])).join(),
-    /member 3 .* cannot be asked from here: see whether it runs/,
+    /member 3 .* cannot be reached from here; check that it is running/,
   );
   strictEqual(metric(cluster.node(2), "member_silence_seconds"), 0);
   await cluster.advance(3_500);

@@ -71,7 +71,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
       try {
         yield job;
       } finally {
-        if (!job.isEnded) await orLease(job.fail("The loop body ended without job.done()"));
+        if (!job.isEnded) await ignoreFailure(job.fail("The loop body ended without job.done()"));
         leases.remove(job);
       }
     }
@@ -132,7 +132,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
       const [next] = await this.#accept(await job.doneAndTake(this.#input(1), TIMEOUT_MS), sinceMs, leases);
       return next;
     } catch (error) {
-      if (!job.isEnded) await orLease(this.#signal.aborted ? job.retry() : job.fail(error));
+      if (!job.isEnded) await ignoreFailure(this.#signal.aborted ? job.retry() : job.fail(error));
     }
   }
 
@@ -169,7 +169,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   async #accept(taken: readonly TakenJob[], sinceMs: number, leases: Leases): Promise<Job<Data>[]> {
     const jobs = taken.map((job) => new Job<Data>(job, this.#calls));
     if (this.#signal.aborted) {
-      await Promise.all(jobs.map((job) => orLease(job.retry())));
+      await Promise.all(jobs.map((job) => ignoreFailure(job.retry())));
       return [];
     }
     for (const job of jobs) leases.add(job, sinceMs);
@@ -178,6 +178,6 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
 }
 
 /** Ignores a failed call, since the job becomes available again when its lease expires. */
-async function orLease(call: Promise<void>): Promise<void> {
+async function ignoreFailure(call: Promise<void>): Promise<void> {
   await call.catch(() => {});
 }

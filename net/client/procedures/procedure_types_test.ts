@@ -46,22 +46,25 @@ export function usesOfModules(calls: Calls): void {
   same<Calls["echo"], (tree: Tree) => Promise<Tree>>();
   same<Calls["stock"], (input: { item: number }) => Promise<number>>();
   same<Calls["anything"], (input: unknown) => Promise<unknown>>();
-  // @ts-expect-error the item has a number
+  // @ts-expect-error item must be a number
   calls.buy({ item: "7" });
-  // @ts-expect-error an input without a type fits no call
+  // @ts-expect-error an untyped input cannot be used
   procedures({ buy: (_db, input) => input.item });
   // @ts-expect-error there is no such procedure
   procedures({ buy: () => 1 }, { timers: { sell: { every: "1m" } } });
-  // @ts-expect-error what only reads cannot write
+  // @ts-expect-error a read-only procedure cannot write
   reads({ stock: (db) => db.run("DELETE FROM item").changes });
 }
 
 const REJECTED: readonly (readonly [source: string, word: RegExp])[] = [
-  ["async buy(db) { await db.run('') }", /"A procedure has no async and no await: the database is beside it/],
-  ["buy: () => ({ at: new Date() })", /"A Date does not arrive as one: take and return a text/],
-  ["buy: (_db, input: { at: Date[] }) => input.at.length", /"A Date does not arrive as one/],
-  ["buy: () => [new Map()]", /"A Map or Set does not arrive: take and return objects and arrays"/],
-  ["buy: () => () => 1", /"A function does not arrive: take and return data"/],
+  [
+    "async buy(db) { await db.run('') }",
+    /"A procedure cannot use async or await: its database calls are synchronous/,
+  ],
+  ["buy: () => ({ at: new Date() })", /"A Date cannot be passed or returned: use a string/],
+  ["buy: (_db, input: { at: Date[] }) => input.at.length", /"A Date cannot be passed or returned/],
+  ["buy: () => [new Map()]", /"A Map or Set cannot be passed or returned: use an object or an array"/],
+  ["buy: () => () => 1", /"A function cannot be passed or returned: use plain data"/],
 ];
 
 Deno.test("procedures() explains unsupported signatures in the compiler's error message", async () => {

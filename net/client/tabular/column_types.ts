@@ -139,7 +139,7 @@ export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
  * Resolves a formatting convention, such as the decimal separator. A column's own values take precedence,
  * then the user's option, then the file's other columns.
  */
-class Habit<T> {
+class Convention<T> {
   readonly #one: number;
   readonly #other: number;
   readonly #values: readonly [T, T];
@@ -188,8 +188,8 @@ export function decideTypes(
   const witnesses = numbers.filter((each) =>
     options.delimiter !== "," || each.has(SHAPE.comma) || !each.has(SHAPE.pointGroups)
   );
-  const decimals = new Habit<"." | ",">([POINTS, COMMAS], [".", ","], options.decimal, witnesses);
-  const orders = new Habit<"dmy" | "mdy">(
+  const decimals = new Convention<"." | ",">([POINTS, COMMAS], [".", ","], options.decimal, witnesses);
+  const orders = new Convention<"dmy" | "mdy">(
     [SHAPE.dayFirst, SHAPE.monthFirst],
     ["dmy", "mdy"],
     options.dates,

@@ -198,7 +198,7 @@ export class CsvScanner {
     } else if (code !== 32 && code !== 9) {
       const cell = this.#before.slice(-40);
       throw new TabularError(
-        `line ${this.#line} has text after a closing quote: …${cell}${this.#quote}${
+        `line ${this.#line} continues after a closing quote: …${cell}${this.#quote}${
           text.slice(at, at + 20)
         }; ` +
           'use --escape "\\" if the file escapes quotes as \\", or --quote none if they are ordinary characters',

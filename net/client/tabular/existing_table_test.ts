@@ -40,7 +40,7 @@ Deno.test("a BLOB column reads blob literals, and reports other text", async () 
     notes: "",
   });
   assert.match((await cells("BLOB", ["x'0'"])).notes, /line 2 has "x'0'", which is stored as text/);
-  await assert.rejects(cells("BLOB", ["abc"], { types: { v: "blob" } }), /line 2: "abc" is no blob/);
+  await assert.rejects(cells("BLOB", ["abc"], { types: { v: "blob" } }), /line 2: "abc" is not a blob/);
 });
 
 Deno.test("a BOOLEAN column reads true and false, and rejects other text", async () => {

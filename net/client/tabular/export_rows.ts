@@ -65,7 +65,7 @@ export async function exportRows(
   } as const;
   const past = asOf === undefined ? {} : { asOf };
   const query: Run = (sql, params) => database.query(sql, params, { ...call, ...past });
-  if ("sql" in subject) return await writeResponse(query, subject, format, take, options);
+  if ("sql" in subject) return await writeQueryResult(query, subject, format, take, options);
   if (asOf !== undefined) return await writeTable(query, subject.table, format, take, options);
   let attempts = 0;
   return await database.transaction((tx) => {
@@ -85,7 +85,7 @@ export async function exportRows(
   }, { timeoutMs: TRANSACTION_MS_MAX, ...(signal === undefined ? {} : { signal }) });
 }
 
-async function writeResponse(
+async function writeQueryResult(
   run: Run,
   { sql, params = [] }: { readonly sql: string; readonly params?: readonly SqlParameter[] },
   format: ExportFormat,
@@ -114,7 +114,7 @@ async function writeTable(
   const from = `FROM ${quoteName(table)}`;
   // A view has no key to paginate by, so its rows must fit in one response.
   if (keys.length === 0) {
-    return await writeResponse(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
+    return await writeQueryResult(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
   }
   const writing = { table, ...options, definition: await describeTable(run, table) };
   const writer = rowWriter(format, names, writing);

@@ -74,7 +74,7 @@ const NO_TEXT: readonly (readonly [start: string, name: string])[] = [
 ];
 
 /** Throws TabularError if the file is in a known binary format, HTML or XML. */
-export function mustBeText(bytes: Uint8Array): void {
+export function requireText(bytes: Uint8Array): void {
   const start = toHex(bytes.subarray(0, 16));
   const [, name] = NO_TEXT.find(([first]) => start.startsWith(first)) ?? [];
   if (name !== undefined) throw new TabularError(`it is ${name}`);

@@ -61,7 +61,7 @@ Deno.test("importRows() changes nothing if a row, a column or the file is invali
     const read = { types: { id: "integer" } } as const;
     await assert.rejects(
       bring(database, "id,name\n1,a\nx,b\n", { read }),
-      /line 3: "x" is no number.*nothing was imported/,
+      /line 3: "x" is not a number.*nothing was imported/,
     );
     const stop = () => Promise.reject(new Error("changed meanwhile"));
     await assert.rejects(bring(database, "id,name\n1,a\n", { beforeEnd: stop }), /changed meanwhile/);
@@ -76,7 +76,7 @@ Deno.test("importRows() fails early if a broken view prevents renaming tables", 
     const beforeEnd = () => Promise.reject(new Error("too late"));
     await assert.rejects(
       bring(database, MANY, { beforeEnd }),
-      /Cannot import people\.csv: mend or drop what no longer works in the database: error in view broken/,
+      /Cannot import people\.csv: fix or drop the broken view or trigger in the database: error in view broken/,
     );
   });
 });

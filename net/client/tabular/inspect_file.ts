@@ -6,8 +6,8 @@ import type { Cell, Row } from "./csv_scanner.ts";
 import {
   encodingOf,
   judgeWestern,
-  mustBeText,
   readSample,
+  requireText,
   SAMPLE_BYTES,
   WrongEncoding,
 } from "./file_text.ts";
@@ -59,7 +59,7 @@ export async function inspectFile(
   try {
     const sample = await readSample(source);
     if (sample.bytes.length === 0) throw new TabularError("it is empty");
-    mustBeText(sample.bytes);
+    requireText(sample.bytes);
     const encoding = options.encoding ?? encodingOf(sample.bytes);
     try {
       return await inspectAs(source, encoding ?? "utf-8", sample, options, call);

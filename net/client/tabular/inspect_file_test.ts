@@ -219,9 +219,9 @@ Deno.test("inspectFile() rejects a type for an unknown column", async () => {
 Deno.test("inspectFile() reports the line of an unclosed quote", async () => {
   await assert.rejects(
     see('a,b\n1,2\n3,"x\n4,5\n'),
-    /Cannot read people\.csv: the quote that opens in line 3 is not closed/,
+    /Cannot read people\.csv: the quote opened on line 3 is not closed/,
   );
-  await assert.rejects(see('a,b\n1,"x" y\n'), /line 2 goes on behind a closing quote/);
+  await assert.rejects(see('a,b\n1,"x" y\n'), /line 2 continues after a closing quote/);
 });
 
 Deno.test("inspectFile() reads JSON in its three forms, with exact integers and nested values as text", async () => {

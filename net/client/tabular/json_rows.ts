@@ -11,7 +11,7 @@ const SHOWN_KEYS_MAX = 10;
 const SHOWN_CHARACTERS_MAX = 60;
 
 /** Empties all strings in JSON text. A regular expression would overflow the stack on multi-megabyte strings. */
-function withoutTexts(json: string): string {
+function withoutStrings(json: string): string {
   let rest = "";
   for (let at = 0;;) {
     const start = json.indexOf('"', at);
@@ -29,7 +29,7 @@ export type RowDepth = 0 | 1 | 2;
 /** @param text the beginning of the file */
 export function rowDepthOf(text: string): RowDepth {
   // Skip leading comments and Markdown code fences.
-  const sample = withoutTexts(text.replace(/^(?:\s*(?:\/\/|```|#).*\n)+/, ""));
+  const sample = withoutStrings(text.replace(/^(?:\s*(?:\/\/|```|#).*\n)+/, ""));
   if (/^\s*\[/.test(sample)) return 1;
   let depth = 0;
   let hasRows = false;

@@ -103,7 +103,7 @@ Deno.test("a sparse first row is not dropped as a title", async () => {
 Deno.test("an empty line in a single column is NULL", async () => {
   const { rows, notes } = await read("v\na\n\n\nb\n\n");
   assert.equal(rows, '["a"][null][null]["b"]');
-  assert.match(notes, /1 row without values is left out\n2 rows .* as NULL, starting at line 3/);
+  assert.match(notes, /1 row without values is skipped\n2 rows .* as NULL, starting at line 3/);
   assert.equal((await read("v\na\n\nb\n", { blank: "skip" })).rows, '["a"]["b"]');
   assert.equal((await read("a,b\n1,2\n,\n", { blank: "keep" })).rows, "[1,2][null,null]");
 });

@@ -93,7 +93,7 @@ export class TransactionStream {
     if (this.#failure !== undefined) throw this.#failure;
     try {
       const remainingMs = deadlineMs - runner.runtime.nowMs();
-      if (remainingMs <= 0) throw tooLate();
+      if (remainingMs <= 0) throw timeoutError();
       const [result] = await this.#request(
         [{ type: "batch", batch: { steps } }],
         isLast,
@@ -145,7 +145,7 @@ export class TransactionStream {
   }
 }
 
-function tooLate(): WalraftError {
+function timeoutError(): WalraftError {
   return new WalraftError({
     code: "timeout",
     message: "Cannot continue the transaction: it timed out; move slow work outside it, or raise timeoutMs",

@@ -19,7 +19,7 @@ const LEVELS = "ltx/";
  * A write that stalls for this long is rejected: its process was suspended and has a stale view of the
  * archive. S3 has the same limit.
  */
-const STANDSTILL_MS_MAX = 15 * 60_000;
+const STALL_MS_MAX = 15 * 60_000;
 
 /** An object store in a local directory, using a layout that unmodified Litestream can read. */
 export class DirectoryStore implements ObjectStore {
@@ -39,7 +39,7 @@ export class DirectoryStore implements ObjectStore {
     let stepMs = this.#clock.wallMs();
     const step = (): void => {
       const nowMs = this.#clock.wallMs();
-      if (nowMs - stepMs > STANDSTILL_MS_MAX) {
+      if (nowMs - stepMs > STALL_MS_MAX) {
         throw archiveFailed(`write ${name} to ${this.name}`, "this process was suspended during the write");
       }
       stepMs = nowMs;
@@ -213,8 +213,8 @@ export class DirectoryStore implements ObjectStore {
     try {
       return await action();
     } catch (error) {
-      const isOfSystem = error instanceof Error && !(error instanceof NodeError) && "code" in error;
-      throw isOfSystem ? archiveFailed(`${what} ${this.name}`, error.message, error) : error;
+      const isSystemError = error instanceof Error && !(error instanceof NodeError) && "code" in error;
+      throw isSystemError ? archiveFailed(`${what} ${this.name}`, error.message, error) : error;
     }
   }
 }

@@ -59,7 +59,7 @@ export class Acceptor {
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#places = new Places(options.connectionCountMax);
-    this.#sweep();
+    this.#tick();
     this.#accepting = this.#acceptAll();
   }
 
@@ -146,12 +146,12 @@ export class Acceptor {
     return connection;
   }
 
-  #sweep(): void {
+  #tick(): void {
     const { clock, onTick } = this.#options;
     const nowMs = clock.nowMs();
     onTick?.(nowMs);
     for (const connection of this.#connections) connection.expire(nowMs);
-    this.#cancelTick = clock.after(TICK_MS, () => this.#sweep());
+    this.#cancelTick = clock.after(TICK_MS, () => this.#tick());
   }
 
   #untilEmpty(): Promise<void> {

@@ -6,7 +6,7 @@ export interface Placed {
 }
 
 /** The fraction of slots that one address may occupy. The rest is reserved for other clients. */
-const SHARE_OF_ONE_SOURCE = 3 / 4;
+const SOURCE_SHARE_MAX = 3 / 4;
 
 /** Limits a listener's connections. At the limit, the oldest evictable connection is closed to admit a new one. */
 export class Places {
@@ -18,7 +18,7 @@ export class Places {
 
   constructor(countMax: number) {
     this.#countMax = countMax;
-    this.#countOfSourceMax = Math.ceil(countMax * SHARE_OF_ONE_SOURCE);
+    this.#countOfSourceMax = Math.ceil(countMax * SOURCE_SHARE_MAX);
   }
 
   get taken(): number {

@@ -161,7 +161,10 @@ Deno.test("ServerTls reloads changed files and keeps the old credentials while t
   Deno.copyFileSync(next.certificate, files.certificate);
   fixture.clock.advance(1_000);
   const [kept, keptClient] = await fixture.pair({ caCerts: [authority.text] });
-  match(`${fixture.events[0]?.error}`, /Cannot use .*-key\.pem for --tls-key: it is not the key of/);
+  match(
+    `${fixture.events[0]?.error}`,
+    /Cannot use .*-key\.pem for --tls-key: it does not match the certificate/,
+  );
 
   Deno.copyFileSync(next.key, files.key);
   fixture.clock.advance(1_000);
@@ -210,7 +213,7 @@ Deno.test("ServerTls reports unusable files at startup and warns daily before a 
   const files = await authority.sign("node-1");
   throws(
     () => new TlsFixture({ ...files, certificate: "none.pem" }),
-    /Cannot use none\.pem for --tls-cert: .*`walraft certs` makes/,
+    /Cannot use none\.pem for --tls-cert: .*`walraft certs` creates/,
   );
   throws(() => new TlsFixture({ ...files, key: files.certificate }), /for --tls-key: /);
   using fixture = new TlsFixture(files);

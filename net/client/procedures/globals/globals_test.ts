@@ -156,5 +156,5 @@ Deno.test("structuredClone copies data with circular references", () => {
   assert.equal(copy.self, copy);
   assert.notEqual(copy.map, value.map);
   assert.equal(own.structuredClone(new RangeError("x")).message, "x");
-  assert.throws(() => own.structuredClone(() => 1), /it is no data/);
+  assert.throws(() => own.structuredClone(() => 1), /functions and symbols cannot be cloned/);
 });

@@ -70,7 +70,7 @@ Deno.test("readAwsSettings() prefers environment variables and never mixes keys 
 });
 
 Deno.test("readAwsSettings() reports missing or invalid settings", () => {
-  assert.throws(() => read({ AWS_PROFILE: "none" }), /there are no keys.*below \[none\]/);
-  assert.throws(() => read({ AWS_CA_BUNDLE: "/none.pem" }), /\/none\.pem, which AWS_CA_BUNDLE names/);
-  assert.throws(() => read({ AWS_ENDPOINT_URL: "localhost:9000" }), /"localhost:9000" is no URL/);
+  assert.throws(() => read({ AWS_PROFILE: "none" }), /no credentials were found.*under \[none\]/);
+  assert.throws(() => read({ AWS_CA_BUNDLE: "/none.pem" }), /\/none\.pem: no such file; check AWS_CA_BUNDLE/);
+  assert.throws(() => read({ AWS_ENDPOINT_URL: "localhost:9000" }), /"localhost:9000" is not a URL/);
 });

@@ -68,9 +68,9 @@ export class S3Requests {
     for (let attempt = 1;; attempt++) {
       const problem = await this.#attempt(request);
       if ("status" in problem) return problem;
-      const { reason, mayPass, cause } = problem;
+      const { reason, isTransient, cause } = problem;
       this.#deps.signal?.throwIfAborted();
-      if (!mayPass || attempt === LIMITS.archiveAttemptsMax) throw archiveFailed(what, reason, cause);
+      if (!isTransient || attempt === LIMITS.archiveAttemptsMax) throw archiveFailed(what, reason, cause);
       await this.#pause(attempt);
     }
   }
@@ -82,7 +82,7 @@ export class S3Requests {
       result = await this.#exchange(request);
     } catch (cause) {
       const reason = `${this.#urlOf(undefined).host} cannot be reached (${causeOf(cause)})`;
-      return { reason, mayPass: true, cause };
+      return { reason, isTransient: true, cause };
     }
     const { status, body, headers } = result;
     // A slow POST can send status 200 first and then report an error in the body.
@@ -95,12 +95,12 @@ export class S3Requests {
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
     if (status !== 403 && region !== undefined && region !== signedRegion) {
       this.#region = region;
-      return { reason: `the bucket is in the region ${region}; set AWS_REGION`, mayPass: true };
+      return { reason: `the bucket is in the region ${region}; set AWS_REGION`, isTransient: true };
     }
     const reason = `the store returned ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
-    const mayPass = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
+    const isTransient = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
       OLD_KEYS_CODES.has(code) && this.#hasOtherKeysThan(accessKeyId);
-    return { reason: reason + adviceFor(code), mayPass };
+    return { reason: reason + adviceFor(code), isTransient };
   }
 
   async #exchange({ method, key, query = {}, headers = {}, body, signedMs }: S3Request): Promise<S3Response> {
@@ -200,7 +200,7 @@ export function objectUrl(
 interface Problem {
   readonly reason: string;
   /** Whether a retry may succeed. */
-  readonly mayPass: boolean;
+  readonly isTransient: boolean;
   readonly cause?: unknown;
 }
 

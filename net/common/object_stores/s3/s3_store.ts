@@ -17,7 +17,7 @@ const NEW_ONLY = { "if-none-match": "*" };
 /** The maximum number of objects that S3 deletes in one request. */
 const REMOVAL_BATCH_SIZE = 1_000;
 /** The interval between checks for multipart uploads that a killed process left behind. */
-const TICK_MS = 86_400_000;
+const CLEANUP_INTERVAL_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -108,7 +108,7 @@ export class S3Store implements ObjectStore {
       signedMs = this.#deps.clock.wallMs();
       return this.#send("write", name, signed);
     };
-    await this.#sweep();
+    await this.#abortStaleUploads();
     const begun = await send({ method: "POST", query: { uploads: "" }, headers });
     const uploadId = textOf(decoder.decode(begun.body), "UploadId");
     if (uploadId === undefined) {
@@ -154,9 +154,9 @@ export class S3Store implements ObjectStore {
   }
 
   /** Aborts uploads that a killed process left behind. Failures, such as missing permissions, are ignored. */
-  async #sweep(): Promise<void> {
+  async #abortStaleUploads(): Promise<void> {
     const nowMs = this.#deps.clock.wallMs();
-    if (nowMs - this.#cleanedUpMs < TICK_MS) return;
+    if (nowMs - this.#cleanedUpMs < CLEANUP_INTERVAL_MS) return;
     this.#cleanedUpMs = nowMs;
     const request = { method: "GET", query: { uploads: "", prefix: this.#root } } as const;
     const response = await this.#requests.send(`list uploads in ${this.name}`, request).catch(() => {});

@@ -18,7 +18,7 @@ interface Asked {
 }
 
 /** A clock that records backoff delays and skips them. Timeouts fire only when the test calls `passLimits()`. */
-class HurriedClock implements Clock {
+class InstantClock implements Clock {
   readonly pauses: number[] = [];
   readonly limits = new Set<() => void>();
   wall = TIME_MS;
@@ -43,7 +43,7 @@ class HurriedClock implements Clock {
 /** Starts a fake S3 server whose responses come from `respond`. */
 function scripted(
   respond: (asked: Asked, count: number) => Response | Promise<Response>,
-  clock: Clock = new HurriedClock(),
+  clock: Clock = new InstantClock(),
 ) {
   const asked: Asked[] = [];
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, async (request) => {
@@ -73,7 +73,7 @@ const rejection = (status: number, code: string, message = code, more = "") =>
 const bytes = (text: string) => new TextEncoder().encode(text);
 
 Deno.test("S3Store retries transient failures with exponential backoff", async () => {
-  const clock = new HurriedClock();
+  const clock = new InstantClock();
   const statuses = [503, 500, 429, 409];
   await using fixture = scripted((_, count) => {
     const status = statuses[count - 1];
@@ -118,7 +118,7 @@ Deno.test("S3Store limits retries, does not retry permanent failures, and recove
 
 Deno.test("S3Store reports that the object exists after a lost response to a single or multipart upload", async () => {
   let written = 0;
-  const clock = new HurriedClock();
+  const clock = new InstantClock();
   await using fixture = scripted(({ method, path }) => {
     if (method === "GET") return new Response("x");
     if (path.endsWith("?uploads=")) return new Response("<A><UploadId>one&amp;two</UploadId></A>");
@@ -152,7 +152,7 @@ Deno.test("S3Store detects an error sent with status 200 and aborts the upload",
 });
 
 Deno.test("S3Store retries a request that times out", async () => {
-  const clock = new HurriedClock();
+  const clock = new InstantClock();
   await using fixture = scripted((_, count) => {
     if (count === 1) clock.passLimits();
     return new Response("whole");
@@ -175,7 +175,7 @@ Deno.test("S3Store retries after a truncated response", async () => {
   const served = serve();
   const endpoint = `http://127.0.0.1:${listener.addr.port}`;
   const settings = { ...KEYS, region: undefined, endpoint, authority: undefined };
-  const deps = { clock: new HurriedClock(), random: new SeededRandom(1) };
+  const deps = { clock: new InstantClock(), random: new SeededRandom(1) };
   const store = new S3Store("bucket", "", () => settings, deps);
   assert.equal(new TextDecoder().decode(await store.get("shop/0000/1.ltx")), "whole");
   await served;
@@ -228,12 +228,12 @@ Deno.test("S3Store rejects a response that is not an object listing", async () =
   await using fixture = scripted(() => new Response("<html>Welcome</html>"));
   await assert.rejects(Array.fromAsync(fixture.store.list("")), {
     code: "archive_failed",
-    message: /no list of objects/,
+    message: /not an object listing/,
   });
 });
 
 Deno.test("S3Store signs every attempt of a write with the original start time", async () => {
-  const clock = new HurriedClock();
+  const clock = new InstantClock();
   await using fixture = scripted(({ headers }, count) => {
     clock.wall += 3_600_000;
     assert.match(headers.get("authorization") ?? "", /Credential=key\/20260304\/us-east-1\/s3\//);
@@ -247,7 +247,7 @@ Deno.test("S3Store signs every attempt of a write with the original start time",
 });
 
 Deno.test("S3Store signs each multipart request with the start time of the previous one", async () => {
-  const clock = new HurriedClock();
+  const clock = new InstantClock();
   await using fixture = scripted(({ method, path }) => {
     if (method !== "GET") clock.wall += 600_000;
     return new Response(path.endsWith("?uploads=") ? "<UploadId>1</UploadId>" : "");

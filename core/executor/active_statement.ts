@@ -1,7 +1,7 @@
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 
-/** `idle`: a transaction holds the writer, and its client sends nothing. */
+/** In the `idle` state, a transaction holds the write lock and waits for its client. */
 export type ActivityState =
   | "running"
   | "idle"
@@ -10,21 +10,21 @@ export type ActivityState =
   | "waits_for_majority";
 
 /**
- * - `stopping`: the statement runs. It stops within milliseconds, unless it is done before.
- * - `logged`: the statement is in the log already, and nothing was cancelled.
+ * - `stopping`: the statement is running. It stops within milliseconds, unless it finishes first.
+ * - `logged`: the statement is already in the Raft log, so it was not cancelled.
  */
 export type CancelOutcome = "cancelled" | "stopping" | "logged";
 
-/** A statement or a transaction that runs or waits on this node. */
+/** A statement or transaction that is running or waiting on this node. */
 export interface ActiveStatement {
-  /** Tells the statement from others: the same object in every report. */
+  /** Identifies the statement: every report uses the same object. */
   readonly subject: object;
-  /** The id that the protocol of its client has chosen. */
+  /** The id assigned by the client's protocol, if any. */
   readonly activityId?: string | undefined;
   readonly tokenId?: string | undefined;
   readonly kind: "query" | "write" | "transaction";
   readonly state: ActivityState;
-  /** The `subject` of the statement that holds the writer. */
+  /** The `subject` of the statement that holds the write lock. */
   readonly waitsFor?: object | undefined;
   /** When the statement arrived. */
   readonly sinceMs: Milliseconds;
@@ -33,7 +33,10 @@ export interface ActiveStatement {
   readonly cancel: () => CancelOutcome;
 }
 
-/** The answer to a client whose statement another client has cancelled. @param what has happened: `Write stopped` */
+/**
+ * Returns the error for a statement that another client cancelled. @param what the start of the message, such
+ * as `Write stopped`
+ */
 export function cancelledByOthers(what: string): NodeError {
   return new NodeError("cancelled", `${what}: somebody cancelled it; nothing was logged`);
 }

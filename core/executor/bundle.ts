@@ -7,30 +7,31 @@ import type { WriteBatch, WriteJob, WriteResult } from "../sql/writer/writer_ses
 import type { WriteRequestData } from "./messages.ts";
 
 /**
- * Write requests of many clients that travel as one sealed piece: only an executor opens it, and seals the answers. To everybody between
- * a bundle is one request, which names its texts and how many there are.
+ * Write requests from many clients, serialized together. Only an executor decodes a bundle and encodes its
+ * responses. Every layer in between treats it as one request and sees only the SQL text and the request
+ * count.
  */
 export interface Bundle {
   readonly count: number;
   readonly sealed: Uint8Array;
 }
 
-/** A request as its client sent it. */
+/** One client request in a bundle. */
 export interface BundledRequest extends Omit<WriteJob, "keyTable" | "runMsMax"> {
-  /** Time that it had left when the bundle was sealed. */
+  /** The time that the request had left when the bundle was sealed. */
   readonly timeoutMs: Milliseconds;
 }
 
-/** Null: another request was to blame, this one has changed nothing, and is to be sent again. */
+/** Null means that the request changed nothing, failed through no fault of its own, and must be resent. */
 export type BundledResponse =
   | { readonly ok: true; readonly fields: EncodedFields; readonly replayed: boolean }
   | { readonly ok: false; readonly error: ErrorRecord }
   | null;
 
-/** What a write of all these requests at once looks like. */
+/** Combines the requests into one write request. */
 export function sealRequests(requests: readonly BundledRequest[]): {
   readonly kind: "batch";
-  /** Texts without their values, for whoever looks at what runs. */
+  /** The SQL without its parameters, for activity reports. */
   readonly statements: readonly Statement[];
   readonly bundle: Bundle;
   readonly timeoutMs: Milliseconds;
@@ -49,16 +50,17 @@ export function openRequests({ sealed }: Pick<Bundle, "sealed">): BundledRequest
   return fromBytes(sealed) as BundledRequest[];
 }
 
-/** The answers to the requests of a bundle, in their order. */
+/** Decodes a bundle's responses, in request order. */
 export function openResponses({ bytes }: Pick<EncodedFields, "bytes">): BundledResponse[] {
   return fromBytes(bytes) as BundledResponse[];
 }
 
 /**
- * Runs a batch with the requests of its bundles in their place.
+ * Runs a batch with each bundle expanded into its requests.
  *
  * @param run see `WriterSession.runBatch`
- * @returns one result for each of `requests` that was begun; that of a bundle has the sealed answers, and counts those that succeeded
+ * @returns one result for each request that started. A bundle's result holds the encoded responses and the
+ * number of successes.
  */
 export function runOpened(
   requests: readonly WriteRequestData[],
@@ -92,8 +94,9 @@ function jobsOf(request: WriteRequestData): WriteJob[] {
 }
 
 /**
- * @param length of the bundle: the batch may have ended within it
- * @param diedAt the request that has killed the session, if one of the batch has
+ * @param length the number of requests in the bundle, which exceeds the number of results if the batch ended
+ * early
+ * @param diedAt the position of the request that crashed the session, if any
  */
 function sealResults(
   results: readonly WriteResult[],
@@ -105,7 +108,7 @@ function sealResults(
     if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
     const isInnocent = diedAt === undefined ? result.error.code === "cancelled" : i !== diedAt;
-    // The executor has the code when the request comes again.
+    // A request that lacked module code is also resent. By then the executor has the code.
     return isInnocent || result.error.details.module_code !== undefined ? null : result;
   });
   const count = results.filter(({ ok }) => ok).length;

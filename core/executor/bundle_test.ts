@@ -23,7 +23,7 @@ const error = (code: "cancelled" | "engine_failed" | "constraint_failed") => ({
   details: {},
 });
 
-/** Runs it with a session that answers each text by a rule. */
+/** Runs the requests against a fake session that derives each result from the SQL text. */
 function run(requests: readonly WriteRequestData[], diedAt?: number) {
   let jobs: readonly WriteJob[] = [];
   const batch = runOpened(requests, (opened): WriteBatch => {

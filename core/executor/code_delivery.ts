@@ -2,10 +2,16 @@ import { NodeError } from "../base/errors.ts";
 import type { GroupId } from "../base/ids.ts";
 import type { ExecutorSlots } from "./slots.ts";
 
-/** Code of a module that databases of a group share, compressed; undefined: the cluster does not have it. */
+/**
+ * Looks up compressed module code that a group's databases share. Returns undefined if the cluster does not
+ * have it.
+ */
 export type FindCode = (groupId: GroupId, hash: string) => Promise<Uint8Array | undefined>;
 
-/** Brings the code of modules to executors. One that lacks it fails the call, which has changed nothing and runs again. */
+/**
+ * Sends module code to executors on demand. An executor that lacks the code fails the call without side
+ * effects, and the call is retried.
+ */
 export class CodeDelivery {
   readonly #slots: ExecutorSlots;
   readonly #find: FindCode;
@@ -16,22 +22,23 @@ export class CodeDelivery {
   }
 
   /**
-   * @param error of a call
-   * @returns whether the call may succeed now
-   * @throws NodeError when the code cannot be read
+   * Sends the code that a failed call was missing to every running executor.
+   *
+   * @returns whether a retry may succeed
+   * @throws NodeError if the code cannot be read
    */
   async bring(groupId: GroupId, { details }: Pick<NodeError, "details">): Promise<boolean> {
     const hash = details.module_code;
     const packed = hash === undefined ? undefined : await this.#find(groupId, hash);
     if (hash === undefined || packed === undefined) return false;
     for (const slot of this.#slots.all) {
-      // One that starts later asks for itself.
+      // An executor that starts later requests the code when it needs it.
       if (slot.isReady) slot.post({ kind: "module_code", groupId, code: { hash, packed } });
     }
     return true;
   }
 
-  /** Runs a query, again if need be. */
+  /** Runs a query, and retries it after delivering any missing code. */
   async with<T>(groupId: GroupId, run: () => Promise<T>): Promise<T> {
     for (;;) {
       try {

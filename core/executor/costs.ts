@@ -3,24 +3,27 @@ import type { Milliseconds } from "../base/ids.ts";
 import { RecentMap } from "../base/recent_map.ts";
 
 /**
- * How a statement is expected to run: `short` queries share messages, `long` ones go alone and never have all executors; of the
- * `unknown` ones nothing was seen yet.
+ * The expected duration of a statement. `short` queries are batched into one message. `long` queries are sent
+ * alone and never occupy all executors. `unknown` queries have not been measured yet.
  */
 export type ReadLane = "short" | "unknown" | "long";
 
-/** What takes longer would hold up those that share its message. */
+/** A slower query would delay the other queries in its message. */
 const SHORT_MS_MAX = 1;
-/** Writes share no message: only the next one in line waits. */
+/** The threshold for writes is higher because a write delays only the next write in the queue. */
 const SHORT_WRITE_MS_MAX = 20;
-/** What takes longer gives way to others from the start. */
+/** A statement known to take this long runs at low priority from the start. */
 const SLOW_MS_MIN = 100;
-/** Texts remembered, and how long they may be: about 1 MB at most. */
+/** These limits on the number and length of remembered statements bound the cache at about 1 MB. */
 const TEXTS_MAX = 1_000;
 const TEXT_LENGTH_MAX = 1_000;
-/** What one fast run takes off an estimate: parameters decide, too, and the slow ones count. */
+/**
+ * The fraction by which a fast run lowers an estimate. It is small because cost also depends on parameters,
+ * and the slow cases matter most.
+ */
 const FORGETTING = 0.05;
 
-/** What queries took, by their text. */
+/** Estimates the cost of a statement from earlier runs of the same SQL text. */
 export class QueryCosts {
   readonly #milliseconds = new RecentMap<string, Milliseconds>(TEXTS_MAX);
 
@@ -31,8 +34,8 @@ export class QueryCosts {
   }
 
   /**
-   * The lane of a batch: long with one long text, else unknown with one unknown text. An executor that loads the module of a procedure
-   * is busy for a while, and no slower afterwards: so an unknown CALL counts as short.
+   * Returns the lane of a batch: long if any statement is long, otherwise unknown if any is unknown. An
+   * unknown CALL counts as short, because loading its module is a one-time cost.
    */
   laneOfWrites(texts: readonly string[]): ReadLane {
     const lanes = new Set([...new Set(texts)].map((sql) => {

@@ -1,4 +1,4 @@
-/** Compares two databases in the place of a query. */
+/** Compares two databases. An executor runs this job like a query. */
 import { NodeError } from "../base/errors.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -13,7 +13,7 @@ import type { EncodedFields, ResultFormat } from "../sql/values.ts";
 import type { FileSize } from "./job.ts";
 import type { OpenReaders } from "./open_readers.ts";
 
-/** A `.db` file below the data folder. */
+/** A `.db` file in the data directory. */
 export interface DatabaseFile extends FileSize {
   readonly file: string;
 }
@@ -25,7 +25,7 @@ export interface DiffJob {
 
 export type DiffJobSide = { readonly databaseId: DatabaseId; readonly viewIndex: LogIndex } | DatabaseFile;
 
-/** `DiffResult` with its answer encoded. */
+/** A `DiffResult` whose response is encoded. */
 export interface EncodedDiff {
   readonly fields: EncodedFields;
   readonly unlisted: readonly DiffPlace[];
@@ -36,7 +36,7 @@ export interface DiffJobDeps extends ComparisonOptions {
   readonly disk: Disk;
 }
 
-/** @returns `EncodedDiff`, as a message in bytes */
+/** @returns a serialized `EncodedDiff` */
 export async function runDiffJob(
   { sides: [from, to], task }: DiffJob,
   format: ResultFormat,

@@ -46,38 +46,38 @@ import { failedStep, type StepResults } from "./transaction_step.ts";
 
 export interface ExecutorCoreOptions {
   readonly engineFor: EngineFor;
-  /** Where a group has its files. */
+  /** Returns the disk that holds a group's files. */
   readonly diskOf: (groupId: GroupId) => Disk;
   readonly clock: Clock;
   readonly random: Random;
-  /** Default: elapsed time counts as CPU time. */
+  /** If omitted, elapsed time counts as CPU time. */
   readonly cpu?: CpuCounters;
-  /** Called while a statement runs; 0 for none. */
+  /** Returns the id of the job to stop, or 0 for none. It is polled while a statement runs. */
   readonly jobToStop: (nowMs: Milliseconds) => number;
   readonly limits?: Partial<SessionLimits>;
-  /** The thread has other work, too. Missing: the executor has it for itself. */
+  /** Set when the executor shares its thread with other work. */
   readonly shared?: SharedThread;
-  /** Beside those of the API. */
+  /** Result formats in addition to the API's formats. */
   readonly formats?: ResultFormats | undefined;
-  /** Beside SQLite's own. */
+  /** SQL functions in addition to SQLite's built-in functions. */
   readonly functions?: AddedFunctions | undefined;
-  /** Runs procedures; missing: there are none. */
+  /** The engine that runs procedures. Without it, procedures are unavailable. */
   readonly scripts?: ScriptEngine | undefined;
-  /** What a message holds may change as soon as this has returned. */
+  /** Sends a message. Its buffers may be reused as soon as this function returns. */
   readonly post: (message: MessageFromExecutor) => void;
 }
 
-/** Queries behind one that runs for longer go back, for other executors. */
+/** When a query runs longer than this, the queries behind it are returned so that other executors can run them. */
 const HOLD_UP_MS = 10;
 
-/** A copy that ends so has harmed nothing and can be repeated. */
+/** A copy that fails with one of these codes has done no harm and can be retried. */
 const RETRYABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
 
-/** How an executor leaves time to others on its thread. */
+/** Lets an executor yield to other work on its thread. */
 export interface SharedThread {
-  /** Stops statements. Requests that it has stopped come back as `unfinished`. */
+  /** Stops statements that run too long. Their requests are returned as `unfinished`. */
   readonly guard: RunGuard;
-  /** Resolves when others have had their turn. */
+  /** Resolves after other pending work has had a chance to run. */
   readonly nextTurn: () => Promise<void>;
 }
 
@@ -86,7 +86,7 @@ interface DatabaseKey {
   readonly id: DatabaseId;
 }
 
-/** What an executor knows of a group. */
+/** The executor's state for one group. */
 interface OpenGroup {
   readonly disk: Disk;
   readonly segments: SegmentReader;
@@ -95,8 +95,9 @@ interface OpenGroup {
 }
 
 /**
- * What an executor does, apart from being a process: follows the feeds of its databases, runs queries at views and
- * write batches at the tip, copies checkpoints. Every message is served to its end before the next.
+ * The logic of an executor, independent of the process that hosts it. It follows its databases' feeds, runs
+ * queries against views and write batches at the tip, and copies checkpoints. Each message is handled
+ * completely before the next one starts.
  */
 export class ExecutorCore {
   readonly #options: ExecutorCoreOptions;
@@ -106,10 +107,10 @@ export class ExecutorCore {
   readonly #code = new SharedCode();
   readonly #counts = new CallCounts();
   #runningJobId = 0;
-  /** Queries of the present message that were not begun, and when the one before them was. */
+  /** The queries in the current message that have not started, and the start time of the running query. */
   #waiting: ReadJob[] = [];
   #beganMs: Milliseconds = 0;
-  /** Asked by the sessions while they run: is the job that runs now the one that must stop? */
+  /** Sessions poll this while they run, to learn whether the current job must stop. */
   readonly #cancel = {
     isCancelled: (nowMs: Milliseconds): boolean => {
       this.#held.sendLate(nowMs);
@@ -158,7 +159,7 @@ export class ExecutorCore {
     this.#options.post({ kind: "loading", isLoading });
   }
 
-  /** The reader session of a database, for whoever shares the thread. */
+  /** Returns a database's reader session, for direct use by a caller on the same thread. */
   reader({ groupId, id }: DatabaseKey): ReaderSession | undefined {
     return this.#groups.get(groupId)?.readers.session(id);
   }
@@ -182,7 +183,8 @@ export class ExecutorCore {
     if (message.segments !== undefined) group.segments.update(message.segments);
     switch (message.kind) {
       case "read":
-        // At once, since whoever shares the thread reads in this turn.
+        // Updates are applied synchronously, because a caller on the same thread reads immediately
+        // afterwards.
         for (const update of message.updates) group.readers.update(update);
         return message.jobs.length === 0 ? undefined : this.#read(group, message);
       case "write":
@@ -257,7 +259,8 @@ export class ExecutorCore {
       try {
         return { ok: true, value: query() };
       } catch (error) {
-        // Most calls that come here are refused because they may write, and need none.
+        // The script engine is loaded lazily, because most calls sent as queries may write and are rejected
+        // without running.
         if (!(error instanceof NotPrepared)) throw error;
         await this.#prepareCalls(session);
         return { ok: true, value: query() };
@@ -267,14 +270,14 @@ export class ExecutorCore {
     }
   }
 
-  /** The time that this may take does not count as the query's either. */
+  /** Loads the script engine without charging the time to the query. */
   async #prepareCalls(session: ReaderSession): Promise<void> {
     this.#cpu.suspend();
     await session.prepareCalls();
     this.#cpu.start();
   }
 
-  /** Opens a session. The time that this takes does not count as the query's. */
+  /** Opens a session without charging the time to the query. */
   async #openReader(readers: OpenReaders, databaseId: DatabaseId): Promise<ReaderSession> {
     this.#cpu.suspend();
     const session = await readers.open(databaseId);
@@ -282,7 +285,7 @@ export class ExecutorCore {
     return session;
   }
 
-  /** Whoever shares the thread may have the results in this turn. */
+  /** Runs a batch, synchronously if possible, so that a caller on the same thread gets the results immediately. */
   #write(group: OpenGroup, message: WriteMessage): void | Promise<void> {
     const { clock, post } = this.#options;
     const beganMs = clock.nowMs();
@@ -352,7 +355,7 @@ export class ExecutorCore {
     return writers.findShort(databaseId, succeeded).map((text) => ({ groupId, ...text }));
   }
 
-  /** Nothing of the batch counts, and the session is given up. */
+  /** Discards the whole batch and closes the session. */
   #withoutResults(
     { writers }: OpenGroup,
     { jobId, databaseId, batchNumber, requests }: WriteMessage,
@@ -411,7 +414,10 @@ export class ExecutorCore {
     await writers.open(databaseId, source);
   }
 
-  /** The session knows then what the message says. A new one has been told. */
+  /**
+   * Applies the message's updates and limits to the session. A new session already received the updates when
+   * it was opened.
+   */
   #notifyWriter(
     { writers }: OpenGroup,
     message: WriteMessage | TransactionMessage,
@@ -456,7 +462,8 @@ export class ExecutorCore {
       if (error instanceof PageCorruptionError) {
         this.#options.post({ kind: "page_damaged", groupId, databaseId, damage: error.damage });
       }
-      // The next attempt at a branch writes new files. Its source may have been removed on purpose.
+      // A failed branch copy is not fatal: the next attempt writes new files, and the source may have been
+      // dropped deliberately.
       if (
         message.kind === "branch" || (error instanceof NodeError && RETRYABLE_COPY_ERRORS.has(error.code))
       ) {
@@ -464,7 +471,7 @@ export class ExecutorCore {
         this.#options.post({ kind: "job_done", jobId, outcome });
         return;
       }
-      // A failed write or fsync of the .db file: what is in it is not known any more (promise 1).
+      // After a failed write or fsync, the contents of the .db file are unknown (promise 1).
       this.#options.post({
         kind: "fatal",
         message: `Checkpoint of ${message.file} failed: ${toErrorRecord(error).message}`,
@@ -488,7 +495,7 @@ function findShort(
     const schemaCookie = readers.session(databaseId)?.findShort(sql);
     return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, schemaCookie };
   } catch {
-    // It cannot be explained, so it is not known to be short.
+    // If EXPLAIN fails, the statement is not known to be safe to run inline.
     return undefined;
   }
 }

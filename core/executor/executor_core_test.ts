@@ -1,4 +1,4 @@
-/** The whole path of pages, from a statement into the log, to views, to the `.db` file and back, over a simulated disk. */
+/** Follows pages from a statement into the log, to views, to the `.db` file and back, on a simulated disk. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import type { View } from "../pages/database.ts";
@@ -66,7 +66,7 @@ Deno.test("a request that kills the instance is named, nothing of its batch coun
   const bench = await openBench();
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
   await bench.commit();
-  // Each view adds to the depth of the expression where no check of the text can see it.
+  // Each view deepens the expression in a way that a check of the SQL text cannot detect.
   const views = Array.from(
     { length: 60 },
     (_, i) =>
@@ -82,7 +82,7 @@ Deno.test("a request that kills the instance is named, nothing of its batch coun
     "INSERT INTO t SELECT 2, x FROM v59",
   );
   if (results.diedAt === undefined) {
-    // SQLite refused it by itself: the instance lives, and only that request failed.
+    // SQLite rejected the statement, so the instance survived and only that request failed.
     strictEqual(unpackResponses(results.responses)[1]!.ok, false);
   } else {
     deepStrictEqual([results.diedAt, results.bodies.length], [1, 0]);
@@ -100,13 +100,16 @@ interface Expected {
   readonly rows: unknown;
 }
 
-/** One random history: the same statements on native SQLite say what every view must show. */
+/**
+ * A random sequence of operations. Native SQLite runs the same statements to give the expected contents of
+ * every view.
+ */
 class History {
   readonly #random: SeededRandom;
   #bench: StoreFixture;
   readonly #native = new DatabaseSync(":memory:");
   #views: Expected[] = [];
-  /** Statements that are not committed; the native twin runs them at the commit. */
+  /** Uncommitted statements. Native SQLite runs them at commit. */
   #pending: string[] = [];
 
   constructor(random: SeededRandom, bench: StoreFixture) {
@@ -161,7 +164,7 @@ class History {
       try {
         this.#native.exec(sql);
       } catch {
-        // It failed in the session as well: it changed nothing.
+        // The statement also failed in the session, so it changed nothing.
       }
     }
     this.#pending = [];
@@ -177,7 +180,7 @@ class History {
     await this.#bench.loseTail();
   }
 
-  /** Power fails between two moments of rest; views do not outlive it. */
+  /** Simulates a power failure while the store is idle. Open views are lost. */
   async #restart(): Promise<void> {
     await this.#commit();
     const { disk } = this.#bench;
@@ -219,7 +222,10 @@ Deno.test("a view of a database without pages is empty, and a missing table is a
   await rejects(bench.read(view, ALL), { code: "sql_error", message: /no such table: t/ });
 });
 
-/** An executor for which each look at the time takes 10 ms, and how it finds an empty database. */
+/**
+ * Returns an executor whose clock advances 10 ms on every read, and the updates that describe an empty
+ * database.
+ */
 function slowExecutor() {
   const responses: MessageFromExecutor[] = [];
   const clock = new ManualClock();

@@ -3,7 +3,10 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 
-/** Queries of one database that may wait for its share. They take no place in the queue that all databases share. */
+/**
+ * Maximum number of queries per database that wait for its share. They do not count toward the queue that all
+ * databases use.
+ */
 const WAITING_MAX = 1_024;
 
 interface Waiting {
@@ -12,9 +15,9 @@ interface Waiting {
   readonly refuse: (error: NodeError) => void;
 }
 
-/** The share of one database, kept while the database has queries. */
+/** One database's share of the executors. It exists only while the database has queries. */
 interface Share {
-  /** As its quota says. */
+  /** The percentage of executors that the database's quota allows. */
   percent: number;
   runningMax: number;
   running: number;
@@ -27,19 +30,19 @@ export interface SharedQuery {
 }
 
 /**
- * Limits databases to their share of the executors. When as many queries of a database run as its share allows, further ones wait
- * here, in their order. Writes are not counted, since those of one database use one executor at a time.
+ * Limits each database to its share of the executors. Queries beyond the share wait here in arrival order.
+ * Writes are not counted, because a database's writes use only one executor at a time.
  */
 export class ExecutorShares {
   readonly #readerCount: number;
   readonly #shares = new Map<Database, Share>();
 
-  /** @param readerCount executors that may run queries at once */
+  /** @param readerCount the number of executors that may run queries concurrently */
   constructor(readerCount: number) {
     this.#readerCount = readerCount;
   }
 
-  /** Runs a query when it is its turn. @throws NodeError timeout, cancelled, queue_full */
+  /** Runs a query once the database's share allows it. @throws NodeError timeout, cancelled, queue_full */
   async run<T>(
     database: Database,
     percent: number,
@@ -89,7 +92,7 @@ export class ExecutorShares {
     }
   }
 
-  /** Refuses what has waited past its time limit. */
+  /** Rejects waiting queries whose deadline has passed. */
   rejectLate(nowMs: Milliseconds): void {
     for (const share of this.#shares.values()) {
       const late = share.waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);

@@ -4,7 +4,7 @@ import { ExecutorShares, type SharedQuery } from "./executor_shares.ts";
 
 const MAIN = new Database(1, "main", 512, true);
 
-/** Queries that end when the test says so. */
+/** Runs queries that finish only when the test ends them. */
 class Bench {
   readonly shares = new ExecutorShares(5);
   readonly running: string[] = [];
@@ -21,7 +21,7 @@ class Bench {
     });
   }
 
-  /** What begins in its place has begun then. */
+  /** Ends a query and waits until the next one has started. */
   async end(name: string): Promise<void> {
     this.running.splice(this.running.indexOf(name), 1);
     this.#ends.get(name)?.();

@@ -13,7 +13,10 @@ export interface FilePoolDeps {
 type FileMessage = CheckpointMessage | BranchMessage | CheckFileMessage | UnpackMessage;
 type FileJobKind = FileMessage["kind"];
 
-/** No executor that runs SQL may write files. A node that stops waits for checkpoints only. */
+/**
+ * Only executors that run no SQL may write files. A stopping node waits for checkpoints and abandons the
+ * other jobs.
+ */
 const EXECUTORS = {
   checkpoint: { name: "copier", mayWrite: true, runMsMax: Infinity, isGivenUp: false },
   branch: { name: "brancher", mayWrite: true, runMsMax: Infinity, isGivenUp: true },
@@ -24,8 +27,8 @@ const EXECUTORS = {
 export const FILE_EXECUTOR_COUNT = Object.keys(EXECUTORS).length;
 
 /**
- * Work that takes as long as a file is large. Each kind has an executor of its own, so that none waits for another; it starts with the
- * first job.
+ * Runs jobs whose duration grows with the file size. Each kind of job has its own executor, started on first
+ * use, so that one kind never waits for another.
  */
 export class FilePool {
   readonly #deps: FilePoolDeps;
@@ -55,7 +58,10 @@ export class FilePool {
     });
   }
 
-  /** The executor is gone. @returns false when it was not one for files */
+  /**
+   * Removes a terminated executor and fails its jobs. @returns false if the executor does not belong to this
+   * pool
+   */
   leave(slot: ExecutorSlot, reason: string): boolean {
     const [kind] = this.#slots.entries().find(([, each]) => each === slot) ?? [];
     if (kind === undefined) return false;
@@ -64,7 +70,7 @@ export class FilePool {
     return true;
   }
 
-  /** Fails what a node that stops does not wait for. @returns the executors that would go on */
+  /** Fails the jobs that a stopping node does not wait for. @returns the executors that are still running them */
   giveUp(error: NodeError): ExecutorSlot[] {
     const slots = [...this.#slots].filter(([kind]) => EXECUTORS[kind].isGivenUp).map(([, slot]) => slot);
     for (const slot of slots) failJobs(slot, error);

@@ -4,10 +4,10 @@ import type { MessageFromExecutor, Outcome, ShortText } from "./messages.ts";
 import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
 
-/** What finished may wait this long for others to leave with it, also while the next query runs. */
+/** Maximum time that a result waits to be batched with others. It also applies while the next query runs. */
 const HELD_MS_MAX = 2;
 
-/** Answers to queries, gathered: one message of many costs little more than a message of one. */
+/** Batches query results, because a message with many results costs little more than a message with one. */
 export class HeldResults {
   readonly #clock: Clock;
   readonly #post: (message: MessageFromExecutor) => void;
@@ -35,7 +35,7 @@ export class HeldResults {
     if (shortText !== undefined) this.#shortTexts.push(shortText);
   }
 
-  /** Called after each query, and again and again while one runs. */
+  /** Sends the results if they are due. It is called after each query and periodically while one runs. */
   sendLate(nowMs: Milliseconds): void {
     if (this.#jobIds.length > 0 && nowMs - this.#sinceMs >= HELD_MS_MAX) this.send();
   }

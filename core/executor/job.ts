@@ -1,4 +1,4 @@
-/** What is handed over to the pool, and what comes back. */
+/** The types of jobs that the pool accepts and of their results. */
 import type { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
@@ -14,7 +14,7 @@ import type {
 } from "./messages.ts";
 import type { Work } from "./quarantine.ts";
 
-/** A query that the main thread may run. */
+/** A query that may run inline on the main thread. */
 export interface ShortQuery {
   readonly sql: string;
   readonly parameters: SqlParameters;
@@ -22,14 +22,14 @@ export interface ShortQuery {
   readonly rowShape: RowShape;
 }
 
-/** A query for any executor. */
+/** A query that any executor can run. */
 export interface PoolQuery extends ShortQuery, Pick<ReadJob, "pages" | "diff"> {
-  /** What it reads beside its own view. */
+  /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
   readonly isDescribed?: boolean | undefined;
-  /** What it takes for the time; undefined: what the clock says. */
+  /** The time that SQL date functions return. Defaults to the current time. */
   readonly wallMs?: Milliseconds | undefined;
-  /** For waiting and running together, on the node's clock. */
+  /** The deadline on the node's clock. It covers both waiting and running. */
   readonly deadlineMs: Milliseconds;
   readonly signal?: CancelSignal | undefined;
   readonly tokenId?: string | undefined;
@@ -42,37 +42,38 @@ type Unsent<M> = Omit<
 
 interface OpensSession {
   /**
-   * Called before a session is opened, which looks at the log as it is: all that was proposed has to be there.
+   * Called before a session is opened. A new session reads the current log, so every proposed entry must be
+   * appended first.
    *
-   * @returns why there can be no session; the work fails with it
+   * @returns an error if no session can be opened, in which case the work fails with that error
    */
   readonly beforeOpen: () => NodeError | undefined;
 }
 
 /** A batch of writes. */
 export type WriteWork = Unsent<WriteMessage> & OpensSession;
-/** A step of a transaction over several requests. */
+/** One step of an interactive transaction. */
 export type TransactionWork = Unsent<TransactionMessage> & OpensSession & {
-  /** Called when the session is lost while no step runs, and the transaction with it. */
+  /** Called when the session, and with it the transaction, is lost between steps. */
   readonly onLost: () => void;
 };
-/** What is to be done with the writer session of a database. */
+/** Work for a database's writer session. */
 export type WriterWork = WriteWork | TransactionWork;
 
-/** Work of a writer session that was handed over. */
+/** A handle to writer work that was submitted to the pool. */
 export interface Running<R> {
   /**
-   * A plain value where the main thread has answered at once. Rejects with `ExecutorLost`, or with what `beforeOpen` returned. Stays
-   * open when the session is closed.
+   * A plain value if the work ran inline, otherwise a promise. The promise rejects with `ExecutorLost` or the
+   * error from `beforeOpen`, and never settles if the session is closed.
    */
   readonly results: R | Promise<R>;
-  /** Makes it end soon. */
+  /** Asks the executor to stop the work. */
   readonly stop: () => void;
 }
 
-/** The executor is gone, and nothing of the work counts. */
+/** The executor terminated, and the work had no effect. */
 export class ExecutorLost extends Error {
-  /** The executor was lost while it ran the work. If not, the work may be sent again. */
+  /** Whether the executor was running this work when it was lost. If not, the work may be resent. */
   readonly isCulprit: boolean;
 
   constructor(isCulprit: boolean) {
@@ -81,7 +82,7 @@ export class ExecutorLost extends Error {
   }
 }
 
-/** A query that waits or runs. */
+/** A waiting or running query. */
 export interface QueryJob {
   readonly kind: "query";
   readonly lane: ReadLane;
@@ -94,29 +95,29 @@ export interface QueryJob {
   readonly settle: (outcome: EncodedFields | NodeError) => void;
 }
 
-/** Work of a writer session that waits or runs. */
+/** Waiting or running work for a writer session. */
 export interface WriterJob {
   readonly kind: "writer";
   readonly jobId: number;
   readonly database: Database;
   readonly work: WriterWork;
   readonly lane: ReadLane;
-  /** The schema with which the main thread may run it; undefined: it may not. */
+  /** The schema version under which the work may run inline, or undefined if it needs an executor. */
   readonly schemaCookie: number | undefined;
   readonly settle: (outcome: WriteResults | TransactionResults | Error) => void;
   isOpening: boolean;
   isStopped: boolean;
-  /** While it runs, the session looks in the log. */
+  /** Prevents log compaction while the job runs, because the session reads pages from the log. */
   hold?: LogHold;
 }
 
-/** What a checkpoint or the check of a file answers: the size of the file. */
+/** The result of a checkpoint or file check. */
 export interface FileSize {
   readonly pageSize: number;
   readonly pageCount: number;
 }
 
-/** A checkpoint, or the check of a file. */
+/** A job that runs in the `FilePool`. */
 export interface FileJob {
   readonly kind: "file";
   readonly resolve: (size: FileSize) => void;
@@ -125,7 +126,7 @@ export interface FileJob {
 
 export type Job = QueryJob | WriterJob | FileJob;
 
-/** What may have ended the executor of a job. Whole pages are no statement. */
+/** Returns the parts of a job that could have crashed its executor. Page reads have no statements. */
 export function worksOf(job: Job): Work[] {
   if (job.kind === "file") return [];
   if (job.kind === "query") return [workOf(job.view.database, job.job)];

@@ -10,11 +10,11 @@ import type { MessageToExecutor, ShortText, WriteRequestData, WriteResults } fro
 import { isResponse, RunGuard, SHORT_SESSION_LIMITS } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 
-/** How SQL runs on the main thread. */
+/** Options for running inline statements on the main thread. */
 export interface ShortWorkOptions {
-  /** Loads SQLite and what uses it: not before there is a short text. */
+  /** Loads SQLite and the executor code. It is not called until the first inline statement is found. */
   readonly load: () => Promise<(options: Omit<ExecutorCoreOptions, "engineFor">) => ExecutorCore>;
-  /** SQLite's page cache of each session. */
+  /** The size of each session's SQLite page cache. */
   readonly cacheKib: number;
 }
 
@@ -24,38 +24,48 @@ export interface LocalExecutorOptions extends ShortWorkOptions {
   readonly random: Random;
   readonly events: EventSink;
   readonly segments: (groupId: GroupId) => Segments;
-  /** Hears of each batch, mostly before `post` has returned. */
+  /** Receives the results of each batch, usually before `post` returns. */
   readonly onResults: (results: WriteResults) => void;
 }
 
-/** Short texts remembered: about 1 MB at most. */
+/** Maximum number of remembered inline statements, which take about 1 MB at most. */
 const TEXTS_MAX = 1_000;
-/** Databases that are read, and databases that are written, on this thread: each costs an instance, and its page cache. */
+/**
+ * Maximum number of reader sessions on this thread, and likewise of writer sessions. Each costs a SQLite
+ * instance and a page cache.
+ */
 const DATABASES_MAX = 4;
-/** To open a session takes 3 ms: databases that take turns cost this thread little. */
+/** Opening a session takes 3 ms, so opens are rate-limited in case many databases compete for the sessions. */
 const OPEN_EVERY_MS = 1_000;
-/** A writer session that had to go, because something was not short, stays away: each move costs its page cache, too. */
+/**
+ * After a writer session moves to an executor, it stays there at least this long, because every move discards
+ * its page cache.
+ */
 const AWAY_MS = 10_000;
-/** More at once are for another executor: the way there costs each of them little, and it leaves this thread to others. */
+/**
+ * Larger batches go to an executor. They amortize the round trip, and the main thread stays free for other
+ * work.
+ */
 const STATEMENTS_MAX = 8;
 
 /**
- * The main thread as an executor, for statements whose text another executor has found to be short: the way there and back would
- * take ten times as long as SQLite. What does not succeed here another executor runs, and its text is not short any more.
+ * Runs inline statements on the main thread, because a round trip to an executor would take ten times as long
+ * as the statement. A statement qualifies once an executor has reported it as short. If it cannot finish
+ * here, an executor runs it and it no longer qualifies.
  */
 export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
-  /** The schema with which each text is short. */
+  /** Maps each inline statement to the schema version under which it qualifies. */
   readonly #texts = new RecentMap<string, number>(TEXTS_MAX);
   readonly #guard = new RunGuard();
   #core: ExecutorCore | undefined;
   #isLoading = false;
   #isStopped = false;
   #nextOpenMs: Milliseconds = -Infinity;
-  /** Until when writer sessions stay away. */
+  /** The time until which each database's writer session must stay in an executor. */
   readonly #away = new WeakMap<Database, Milliseconds>();
-  /** Queries since the start. */
+  /** The number of queries run inline since startup. */
   readCount = 0;
 
   constructor(options: LocalExecutorOptions) {
@@ -63,7 +73,7 @@ export class LocalExecutor implements Executor {
     this.slot = new ExecutorSlot("main thread", options.segments, () => this);
   }
 
-  /** Other executors have found them. */
+  /** Records statements that executors have reported as safe to run inline. */
   addTexts(texts: readonly ShortText[] = []): void {
     for (const { groupId, databaseId, sql, schemaCookie } of texts) {
       this.#texts.set(keyOf(groupId, databaseId, sql), schemaCookie);
@@ -83,7 +93,8 @@ export class LocalExecutor implements Executor {
         limits: { ...SHORT_SESSION_LIMITS, cacheKib },
         jobToStop: () => 0,
         shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
-        // The executor that runs the statement next meets a damaged page, too, and reports it.
+        // Corrupt pages are not reported here. The executor that retries the statement reads the same page
+        // and reports it.
         post: (message) => void (message.kind === "write_results" && onResults(message)),
       });
     } catch (error) {
@@ -95,7 +106,7 @@ export class LocalExecutor implements Executor {
     void this.#core?.handle(message);
   }
 
-  /** Whatever it runs is short. */
+  /** Inline statements finish too quickly to need stopping. */
   stopJob(): void {}
 
   giveWay(): void {}
@@ -106,7 +117,7 @@ export class LocalExecutor implements Executor {
     this.#core = undefined;
   }
 
-  /** The answer at what is published; undefined: it is another executor's. */
+  /** Runs a query at the published index. Returns undefined if an executor must run it instead. */
   read(database: Database, query: ShortQuery): EncodedFields | undefined {
     const key = keyOf(database.groupId, database.id, query.sql);
     const schemaCookie = this.#texts.get(key);
@@ -124,7 +135,7 @@ export class LocalExecutor implements Executor {
     }
     this.#guard.begin(1);
     const { sql, parameters, format, rowShape } = query;
-    // The guard ends it long before any time limit; the session still has to ask.
+    // The guard stops the query long before any deadline, but the session polls the guard only if it has one.
     const deadlineMs = Number.MAX_VALUE;
     const viewIndex = database.published;
     try {
@@ -133,7 +144,7 @@ export class LocalExecutor implements Executor {
       this.readCount++;
       return fields;
     } catch (error) {
-      // Another executor finds out what is wrong, and says so.
+      // An executor retries the query and reports the error.
       if (!isResponse(error as { code: ErrorCode })) this.#texts.delete(key);
       return undefined;
     }
@@ -150,14 +161,14 @@ export class LocalExecutor implements Executor {
     }
   }
 
-  /** What is known of the database here may lack something. */
+  /** Discards this thread's state for the database, which may be incomplete after an error. */
   #failed(database: Database, error: unknown): void {
     this.slot.forget(database);
     const facts = { databaseId: database.id, error: String(error) };
     this.#options.events.event("short_session_failed", facts);
   }
 
-  /** Learns what has changed, as much as this thread has time for. @returns whether that was all */
+  /** Applies a bounded number of the database's changes. @returns whether this thread is now up to date */
   #follow(database: Database): boolean {
     const { slot } = this;
     const cursor = slot.follow(database, DATABASES_MAX);
@@ -167,12 +178,13 @@ export class LocalExecutor implements Executor {
     return cursor.isCurrent;
   }
 
-  /** The schema for which a batch is short; undefined: it is not. */
+  /** Returns the schema version under which the batch may run inline, or undefined if it may not. */
   schemaOf(database: Database, requests: readonly WriteRequestData[]): number | undefined {
     let schemaCookie: number | undefined;
     let count = 0;
     for (const { statements, idempotencyKey, isDry, bundle } of requests) {
-      // With a key, the table of keys is written, and tidied. A dry run compiles anew. To open a bundle takes its time.
+      // These are too slow to run inline: a key writes and prunes the key table, a dry run recompiles, and a
+      // bundle must be decoded.
       if (idempotencyKey !== undefined || isDry === true || bundle !== undefined) return undefined;
       for (const { sql } of statements) {
         const cookie = this.#texts.get(keyOf(database.groupId, database.id, sql));
@@ -183,13 +195,13 @@ export class LocalExecutor implements Executor {
     return schemaCookie;
   }
 
-  /** Whether a writer session may be opened here. */
+  /** Whether a writer session may be opened on the main thread. */
   mayWrite(database: Database): boolean {
     const isAway = this.#options.clock.nowMs() < (this.#away.get(database) ?? 0);
     return this.#core !== undefined && !isAway && !this.slot.isBusy && this.#mayOpen;
   }
 
-  /** The writer session that gives its place to another one. */
+  /** The writer session that must be evicted before another one opens, if any. */
   get surplusWriter(): Database | undefined {
     const [oldest] = this.slot.writers;
     return this.slot.writers.size >= DATABASES_MAX ? oldest : undefined;
@@ -199,12 +211,15 @@ export class LocalExecutor implements Executor {
     return this.#core !== undefined && this.#options.clock.nowMs() >= this.#nextOpenMs;
   }
 
-  /** A session is opened. */
+  /** Records that a session is being opened, for rate limiting. */
   opens(): void {
     this.#nextOpenMs = this.#options.clock.nowMs() + OPEN_EVERY_MS;
   }
 
-  /** Keeps the writer session of a database away for a while. @param failed a request that was not short after all */
+  /**
+   * Keeps a database's writer session off the main thread for a while. @param failed a request that could not
+   * finish inline
+   */
   sendAway(database: Database, failed?: WriteRequestData): void {
     for (const { sql } of failed?.statements ?? []) {
       this.#texts.delete(keyOf(database.groupId, database.id, sql));

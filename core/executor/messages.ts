@@ -1,4 +1,7 @@
-/** Every message between the main thread and an executor. Plain data: objects, arrays, texts, numbers and typed arrays. */
+/**
+ * The messages between the main thread and an executor. They contain only objects, arrays, strings, numbers
+ * and typed arrays.
+ */
 import type { ErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import type { CrcState } from "../archive/ltx/crc64.ts";
@@ -24,24 +27,30 @@ export interface ReadJob {
   readonly parameters: SqlParameters;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
-  /** Time until it must have ended, from the arrival of the message: waiting behind others counts. */
+  /** The time limit, measured from the message's arrival. It includes time spent waiting behind other queries. */
   readonly runMsMax: Milliseconds;
-  /** Whole pages instead of a query. The format of the answer means nothing then. */
+  /** If set, the job processes pages instead of running a query, and the result format is ignored. */
   readonly pages?: PagesJob | undefined;
-  /** A comparison instead of a query. */
+  /** If set, the job compares two databases instead of running a query. */
   readonly diff?: DiffJob | undefined;
-  /** Compile it and say what it takes and gives (`statement_description.ts`). */
+  /**
+   * If true, the statement is only compiled, and its parameters and columns are returned
+   * (`statement_description.ts`).
+   */
   readonly isDescribed?: boolean | undefined;
-  /** What it takes for the time; undefined: what the clock says. */
+  /** The time that SQL date functions return. Defaults to the current time. */
   readonly wallMs?: Milliseconds | undefined;
 }
 
-/** What is done with pages of a view: those of the two last kinds are pages of a plain `.db` file. */
+/**
+ * An operation on a view's pages. `pack` and `compare` use the pages as they would appear in a plain `.db`
+ * file.
+ */
 export type PagesJob =
   | { readonly kind: "read"; readonly first: PageNumber; readonly count: number }
   /**
-   * Those that change with the code of its modules (`pages_with_code.ts`). `missing`: hashes that the cluster does not have. `file` stands in
-   * for the view.
+   * Returns the pages that change when module code is embedded (`pages_with_code.ts`). `missing` lists hashes
+   * that the cluster does not have. If `file` is set, it is read instead of the view.
    */
   | { readonly kind: "code"; readonly missing: readonly string[]; readonly file?: DatabaseFile | undefined }
   | {
@@ -58,17 +67,17 @@ export type PagesJob =
     readonly count: number;
   };
 
-/** A message to an executor is about the databases of one group. */
+/** Each message to an executor concerns the databases of a single group. */
 interface GroupMessage {
   readonly groupId: GroupId;
-  /** Present when the segments of the group's log are others than before. */
+  /** The segments of the group's log. Present only when they have changed. */
   readonly segments?: readonly SegmentInfo[];
 }
 
 export interface ReadMessage extends GroupMessage {
   readonly kind: "read";
   readonly jobs: readonly ReadJob[];
-  /** What is new in the databases that are read. */
+  /** The changes to the queried databases since the previous message. */
   readonly updates: readonly FeedUpdate[];
 }
 
@@ -76,34 +85,37 @@ export interface WriteRequestData {
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
-  /** Name of the table for the key that all members know; missing: the one it has. */
+  /** The name of the idempotency key table that all nodes support. Defaults to the database's existing table. */
   readonly keyTable?: KeyTableName | undefined;
   readonly client?: ClientState | undefined;
   /** See `WriteJob`. */
   readonly isDry?: boolean | undefined;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
-  /** Time it may run, from its start. */
+  /** The time limit, measured from when the request starts running. */
   readonly runMsMax: Milliseconds;
-  /** The requests in it run in place of `statements`, and share the answer. `waitedMs`: since it was sealed. */
+  /**
+   * Requests that run instead of `statements` and share one response. `waitedMs` is the time since the bundle
+   * was sealed.
+   */
   readonly bundle?: (Bundle & { readonly waitedMs: Milliseconds }) | undefined;
 }
 
-/** What every message to a writer session carries. */
+/** The fields common to all messages for a writer session. */
 interface WriterMessage extends GroupMessage {
   readonly jobId: number;
   readonly databaseId: DatabaseId;
-  /** Grows with every batch, and every step of a transaction, of any session. */
+  /** Increases with every batch and transaction step, across all sessions. */
   readonly batchNumber: number;
-  /** Opens a session; an older one of this database is given up first. */
+  /** If true, a new session is opened, replacing any existing session for the database. */
   readonly isNew: boolean;
-  /** What is new in the database, up to the tip of the log. */
+  /** The changes to the database, up to the tip of the log. */
   readonly updates: readonly FeedUpdate[];
-  /** Run a batch only if this is the schema. */
+  /** If set, the batch runs only under this schema version. */
   readonly schemaCookie?: number | undefined;
-  /** Quota of the database; missing: none. */
+  /** The database's size quota, if it has one. */
   readonly sizeBytesMax?: number | undefined;
-  /** Why the database may get no tables of walraft's own; missing: it may. */
+  /** If set, system tables must not be created in the database, for this reason. */
   readonly systemTablesRejection?: string | undefined;
 }
 
@@ -112,7 +124,7 @@ export interface WriteMessage extends WriterMessage {
   readonly requests: readonly WriteRequestData[];
 }
 
-/** What is done next in a transaction over several requests. */
+/** One step of an interactive transaction. */
 export type TransactionStep =
   | { readonly kind: "begin"; readonly client?: ClientState | undefined }
   | {
@@ -121,7 +133,7 @@ export type TransactionStep =
     readonly isDescribed?: boolean | undefined;
     readonly format: ResultFormat;
     readonly rowShape: RowShape;
-    /** Time it may run, from its start. */
+    /** The time limit, measured from when the statement starts running. */
     readonly runMsMax: Milliseconds;
   }
   | { readonly kind: "commit" }
@@ -132,33 +144,33 @@ export interface TransactionMessage extends WriterMessage {
   readonly step: TransactionStep;
 }
 
-/** Forget one of the two sessions of a database, and what was told for it. */
+/** Closes a database's reader or writer session and discards its feed state. */
 export interface CloseMessage extends GroupMessage {
   readonly kind: "close";
   readonly databaseId: DatabaseId;
   readonly session: "reader" | "writer";
 }
 
-/** Copy page versions into the `.db` file and make it durable. */
+/** Copies page versions into the `.db` file and syncs it. */
 export interface CheckpointMessage extends GroupMessage, CheckpointOrder {
   readonly kind: "checkpoint";
   readonly jobId: number;
 }
 
-/** Make the first files of a branch from those of its source and the log, and make them durable. */
+/** Creates and syncs a branch's initial files from the source's files and the log. */
 export interface BranchMessage extends GroupMessage, BranchOrder {
   readonly kind: "branch";
   readonly jobId: number;
 }
 
-/** Check an uploaded file below the data folder: header, size, `integrity_check`. */
+/** Validates the header and size of an uploaded file in the data directory, and runs `integrity_check`. */
 export interface CheckFileMessage extends GroupMessage {
   readonly kind: "check_file";
   readonly jobId: number;
   readonly file: string;
 }
 
-/** Bring a `.db` file to the state of a file of the archive; both lie below the data folder. */
+/** Applies an archive file to a `.db` file. Both are in the data directory. */
 export interface UnpackMessage extends GroupMessage {
   readonly kind: "unpack";
   readonly jobId: number;
@@ -166,7 +178,7 @@ export interface UnpackMessage extends GroupMessage {
   readonly into: string;
 }
 
-/** Code of a module that the executor lacked. */
+/** Delivers module code that the executor was missing. */
 export interface ModuleCodeMessage extends GroupMessage {
   readonly kind: "module_code";
   readonly code: SharedModule;
@@ -190,32 +202,35 @@ export type Outcome<T> = { readonly ok: true; readonly value: T } | {
 
 export interface ReadResults {
   readonly kind: "read_results";
-  /** One answer each, in this order. */
+  /** The jobs that `responses` belong to, in the same order. */
   readonly jobIds: readonly number[];
-  /** What each took of the processor's time. */
+  /** The CPU time of each job. */
   readonly cpuMs: readonly Milliseconds[];
   readonly responses: PackedResults;
   readonly shortTexts?: readonly ShortText[];
 }
 
-/** Queries that were not begun, because the one before them takes long: another executor may have them. */
+/** Queries that never started because the query before them is slow. Another executor may run them. */
 export interface ReadsReturned {
   readonly kind: "reads_returned";
   readonly jobIds: readonly number[];
 }
 
-/** A text that the main thread may run itself (`short_program.ts`). Each executor says so once, after a run of it. */
+/**
+ * A statement that the main thread may run inline (`short_program.ts`). Each executor reports it once, after
+ * running it.
+ */
 export interface ShortText {
   readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
   readonly sql: string;
-  /** The text is short with this schema only. */
+  /** The statement may run inline only under this schema version. */
   readonly schemaCookie: number;
 }
 
-/** A request that failed because the executor lacks the code of a module. */
+/** A request that failed because the executor lacks a module's code. */
 export interface LackingCode {
-  /** Its position. Missing: it was in a bundle, whose sender sends it again. */
+  /** The request's position in the batch. Omitted for a bundled request, which the bundle's sender resends. */
   readonly at?: number;
   readonly error: ErrorRecord;
 }
@@ -225,27 +240,27 @@ export interface WriteResults {
   readonly jobId: number;
   readonly databaseId: DatabaseId;
   readonly batchNumber: number;
-  /** One per request, in order. */
+  /** One response per request, in order. */
   readonly responses: PackedResults;
-  /** Positions of those that were given before: their idempotency key was known. */
+  /** The positions of responses that were replayed because their idempotency key was already known. */
   readonly replayed: readonly number[];
-  /** Bodies of the entries to propose, in order; empty when nothing was changed. */
+  /** The bodies of the entries to propose, in order. Empty if nothing changed. */
   readonly bodies: readonly Uint8Array[];
-  /** Time from the arrival of the batch at the executor until its results left. */
+  /** The time from the batch's arrival at the executor until its results were sent. */
   readonly runMs: Milliseconds;
-  /** What its statements took of the processor's time. */
+  /** The CPU time of the batch's statements. */
   readonly cpuMs: Milliseconds;
   /**
-   * The session died while it ran this request: nothing of the batch counts, the other requests may be run again in
-   * a new session (promise 7).
+   * The position of the request that crashed the session. The whole batch is discarded, and the other
+   * requests may be retried in a new session (promise 7).
    */
   readonly diedAt?: number | undefined;
   readonly shortTexts?: readonly ShortText[] | undefined;
-  /** The session died after the batch: what it did counts. */
+  /** True if the session crashed after the batch finished. The batch's results are still valid. */
   readonly isSessionLost?: boolean | undefined;
-  /** Positions of requests that changed nothing and have to run elsewhere. */
+  /** The positions of requests that changed nothing and must run elsewhere. */
   readonly unfinished?: readonly number[] | undefined;
-  /** It has changed nothing, and runs again if the cluster has the code. */
+  /** This request changed nothing. It is retried if the cluster has the code. */
   readonly lackingCode?: LackingCode | undefined;
   /** See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;
@@ -256,26 +271,29 @@ export interface TransactionResults {
   readonly jobId: number;
   readonly databaseId: DatabaseId;
   readonly batchNumber: number;
-  /** Exactly one; without fields for all steps but `run`. */
+  /** Exactly one response. It has fields only for a `run` step. */
   readonly responses: PackedResults;
-  /** The transaction is open after this step. */
+  /** Whether the transaction is still open after this step. */
   readonly isOpen: boolean;
-  /** After `commit`: bodies of the entries to propose, in order; empty when nothing was changed. */
+  /** After `commit`, the bodies of the entries to propose, in order. Empty if nothing changed. */
   readonly bodies: readonly Uint8Array[];
-  /** After `commit`: see `WriteBatch`. */
+  /** Set only after `commit`. See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;
-  /** The session is gone (promise 7). */
+  /** Whether the session was lost (promise 7). */
   readonly died: boolean;
 }
 
-/** With the size of the file that was copied to, checked or unpacked into; of the last one with the whole `LtxHeader`. */
+/**
+ * The result of a file job: the size of the file that was written or checked. For `unpack`, the value is a
+ * full `LtxHeader`.
+ */
 export interface JobDone {
   readonly kind: "job_done";
   readonly jobId: number;
   readonly outcome: Outcome<{ readonly pageSize: number; readonly pageCount: number }>;
 }
 
-/** A page was read, by a query, a write or a checkpoint, and is not what was written. What read it fails with `data_damaged`. */
+/** Reports that a query, write or checkpoint read a corrupt page. That operation fails with `data_damaged`. */
 export interface CorruptPageReport {
   readonly kind: "page_damaged";
   readonly groupId: GroupId;
@@ -283,13 +301,13 @@ export interface CorruptPageReport {
   readonly damage: PageCorruption;
 }
 
-/** The executor begins to load the module of a procedure, or has done so. */
+/** Reports that the executor started or finished loading a procedure's module. */
 export interface ModuleLoading {
   readonly kind: "loading";
   readonly isLoading: boolean;
 }
 
-/** The running statement has used this much CPU time. Sent after every 100 ms of it. */
+/** Reports the running statement's CPU time so far. It is sent after every 100 ms of CPU time. */
 export interface CpuUsed {
   readonly kind: "cpu_used";
   readonly cpuMs: Milliseconds;
@@ -299,13 +317,13 @@ export interface ExecutorReady {
   readonly kind: "ready";
 }
 
-/** The executor met something it cannot go on from, such as a failed fsync: the process must end (promise 1). */
+/** Reports an unrecoverable error, such as a failed fsync. The node must exit (promise 1). */
 export interface ExecutorFatal {
   readonly kind: "fatal";
   readonly message: string;
 }
 
-/** `calls`: what procedures have done since the message before. */
+/** `calls` holds the procedure counters accumulated since the previous message. */
 export type MessageFromExecutor =
   & { readonly calls?: Partial<CallTotals> }
   & (

@@ -20,13 +20,13 @@ export interface OpenReadersOptions extends ProcedureOptions {
   readonly disk: Disk;
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
-  /** Beside those of the API. */
+  /** Result formats in addition to the API's formats. */
   readonly formats?: ResultFormats | undefined;
-  /** Beside SQLite's own. */
+  /** SQL functions in addition to SQLite's built-in functions. */
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
   readonly segments: SegmentReader;
-  /** Hears of each damaged page before the query that met it fails. */
+  /** Called for each corrupt page before the query that read it fails. */
   readonly onCorruption: (databaseId: DatabaseId, corruption: PageCorruption) => void;
 }
 
@@ -35,7 +35,10 @@ interface OpenReader {
   session: ReaderSession | undefined;
 }
 
-/** The databases that are read in one place: their pages, as far as their feeds were told there, and a session for each. */
+/**
+ * The databases that one executor has open for reading. Each has a page source, kept current by feed updates,
+ * and a session.
+ */
 export class OpenReaders {
   readonly #options: OpenReadersOptions;
   readonly #readers = new Map<DatabaseId, OpenReader>();
@@ -50,14 +53,14 @@ export class OpenReaders {
     else this.#readers.set(update.databaseId, { source: this.newSource(update), session: undefined });
   }
 
-  /** The one that is open and alive. */
+  /** Returns the database's session if it is open and has not crashed. */
   session(databaseId: DatabaseId): ReaderSession | undefined {
     const reader = this.#readers.get(databaseId);
     if (reader?.session?.isDead) reader.session = undefined;
     return reader?.session;
   }
 
-  /** Makes an instance of SQLite where there is none (2 to 3 ms). */
+  /** Returns the database's session, creating a SQLite instance if necessary (2 to 3 ms). */
   async open(databaseId: DatabaseId): Promise<ReaderSession> {
     const known = this.session(databaseId);
     if (known !== undefined) return known;
@@ -70,7 +73,7 @@ export class OpenReaders {
     return reader.session = session;
   }
 
-  /** Does something with whole pages as of an index. */
+  /** Calls `use` with the database's pages as of an index. */
   withPages<T>(databaseId: DatabaseId, at: LogIndex, use: (source: LogPageSource) => T): T {
     const { source } = mustHave(this.#readers.get(databaseId), `database ${databaseId}`);
     const before = source.at;
@@ -82,7 +85,7 @@ export class OpenReaders {
     }
   }
 
-  /** The pages as of an index, for a session of another kind. */
+  /** Returns a page source fixed at an index, for sessions other than the reader session. */
   pagesAt(databaseId: DatabaseId, at: LogIndex): PageSource {
     const { pageSize } = mustHave(this.#readers.get(databaseId), `database ${databaseId}`).source;
     return {
@@ -123,7 +126,7 @@ export class OpenReaders {
     for (const databaseId of this.#readers.keys()) this.close(databaseId);
   }
 
-  /** @param update the first one that a cursor reads */
+  /** @param update the first update that a feed cursor returned */
   newSource(update: FeedUpdate): LogPageSource {
     const { databaseId, file } = update;
     const { disk, segments, onCorruption } = this.#options;

@@ -29,9 +29,9 @@ export interface OpenWritersOptions extends ProcedureOptions {
   readonly engineFor: EngineFor;
   readonly random: Random;
   readonly limits?: Partial<SessionLimits>;
-  /** Beside those of the API. */
+  /** Result formats in addition to the API's formats. */
   readonly formats?: ResultFormats | undefined;
-  /** Beside SQLite's own. */
+  /** SQL functions in addition to SQLite's built-in functions. */
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
   /** See `WriterSessionOptions`. */
@@ -41,9 +41,9 @@ export interface OpenWritersOptions extends ProcedureOptions {
 interface OpenWriter {
   readonly source: LogPageSource;
   readonly session: WriterSession;
-  /** Batches whose entries the feed has not told of yet, oldest first. */
+  /** The batches whose entries have not appeared in the feed yet, oldest first. */
   readonly unlocated: number[];
-  /** The last entry that it did tell of. */
+  /** The index of the last entry that appeared in the feed. */
   index: LogIndex;
 }
 
@@ -53,15 +53,15 @@ export type BatchResults =
     "responses" | "replayed" | "bodies" | "diedAt" | "systemTables" | "lackingCode"
   >
   & {
-    /** Before they were packed. */
+    /** The results before packing. */
     readonly results: WriteBatch["results"];
   };
 
-/** The writer sessions that one thread holds, told by messages what they have to know. */
+/** The writer sessions of one executor. Messages from the main thread keep them up to date. */
 export class OpenWriters {
   readonly #options: OpenWritersOptions;
   readonly #writers = new Map<DatabaseId, OpenWriter>();
-  /** The newest attempt to open each. */
+  /** The page source of the latest attempt to open each database. */
   readonly #opening = new Map<DatabaseId, LogPageSource>();
 
   constructor(options: OpenWritersOptions) {
@@ -69,10 +69,10 @@ export class OpenWriters {
   }
 
   /**
-   * Opens a session (2 to 3 ms); an older one of the database is given up first.
+   * Opens a session (2 to 3 ms), replacing any existing session for the database.
    *
-   * @param source knows everything up to the tip; it is closed with the session
-   * @returns false when it was closed, or another one asked for, before it was there
+   * @param source must be current up to the tip; it is closed with the session
+   * @returns false if the session was closed or superseded while it was opening
    */
   async open(databaseId: DatabaseId, source: LogPageSource): Promise<boolean> {
     this.close(databaseId);
@@ -95,7 +95,7 @@ export class OpenWriters {
     }
   }
 
-  /** What is new in the log is all from this session, in the order of its batches. */
+  /** Applies a feed update. Every new entry comes from this session, in batch order. */
   update(update: FeedUpdate): void {
     const writer = this.#writer(update.databaseId);
     writer.source.update(update);
@@ -108,7 +108,7 @@ export class OpenWriters {
     }
   }
 
-  /** What the session may store, from now on. */
+  /** Sets the session's size quota and whether it may create system tables. */
   limit(
     { databaseId, sizeBytesMax, systemTablesRejection }: Pick<
       WriteMessage,
@@ -125,7 +125,7 @@ export class OpenWriters {
     await this.#writer(databaseId).session.prepareCalls();
   }
 
-  /** The session is gone when one of the requests has killed it. */
+  /** Runs a batch, and closes the session if a request crashed it. */
   runBatch(
     databaseId: DatabaseId,
     requests: readonly WriteRequestData[],
@@ -163,7 +163,10 @@ export class OpenWriters {
     );
   }
 
-  /** Finds texts that are short, among those of requests that have succeeded. The session may be gone afterwards. */
+  /**
+   * Returns the statements of successful requests that may run inline. The check itself can crash and close
+   * the session.
+   */
   findShort(
     databaseId: DatabaseId,
     requests: readonly Pick<WriteJob, "statements">[],
@@ -175,7 +178,7 @@ export class OpenWriters {
         for (const { sql } of statements) if (session?.isShort(sql)) found.push(sql);
       }
     } catch {
-      // What cannot be explained is not known to be short.
+      // If EXPLAIN fails, the statement is not known to be safe to run inline.
       if (session?.isDead) this.close(databaseId);
     }
     if (found.length === 0 || session === undefined || session.isDead) return [];
@@ -227,7 +230,10 @@ export class OpenWriters {
   }
 }
 
-/** Such a call is the last one of its batch. @param opened the results behind those of bundles */
+/**
+ * Finds a call that lacked module code, which is always the last in its batch. @param opened the results with
+ * bundles expanded
+ */
 function findLackingCode(
   results: WriteBatch["results"],
   opened: WriteBatch["results"],

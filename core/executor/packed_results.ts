@@ -3,22 +3,26 @@ import type { Outcome } from "./messages.ts";
 import type { EncodedFields, ResultFormat, StatementOutcome } from "../sql/values.ts";
 
 /**
- * Answers on their way from an executor: all bytes in one buffer, and one flat list for the rest. To pass a buffer to another
- * thread costs microseconds, whatever its size; an object for each answer costs as much again.
+ * Responses in transit from an executor: one buffer for all bytes and one flat list for everything else.
+ * Passing a buffer to another thread costs microseconds regardless of its size, and a separate object per
+ * response would cost as much again.
  */
 export interface PackedResults {
-  /** `HEAD_LENGTH` values each: format, count of keys, where its bytes end, rows, changes, last rowid. */
+  /**
+   * `HEAD_LENGTH` values per response: format, key count, end offset in `bytes`, row count, changes and last
+   * rowid.
+   */
   readonly heads: readonly HeadValue[];
   readonly bytes: Uint8Array;
 }
 
-/** An answer that failed has its error in place of the format, and of the rest only the end counts. */
+/** A failed response has its error in place of the format. Of its other values, only the end offset is used. */
 type HeadValue = ResultFormat | ErrorRecord | number | bigint;
 
 const HEAD_LENGTH = 6;
 const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
 
-/** The bytes stay with the caller only if there are several: a single answer is not copied. */
+/** Packs the responses into one buffer. A single response is not copied, so the caller gives up its bytes. */
 export function packResponses(outcomes: readonly Outcome<EncodedFields>[]): PackedResults {
   const heads: HeadValue[] = [];
   let end = 0;

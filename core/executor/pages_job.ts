@@ -6,12 +6,15 @@ import { toBytes } from "../codec/frames.ts";
 import type { LogPageSource } from "../pages/log_page_source.ts";
 import type { PagesJob } from "./messages.ts";
 
-/** What `compare` answers, as a message in bytes. */
+/** The result of a `compare` job. */
 export interface Difference {
   readonly pageNumber: PageNumber | null;
 }
 
-/** @returns the pages; of `pack` and `compare` `PackedPages` and `Difference`, as a message in bytes */
+/**
+ * @returns the raw pages for `read`, a serialized `PackedPages` for `pack`, or a serialized `Difference` for
+ * `compare`
+ */
 export function runPagesJob(
   job: Exclude<PagesJob, { kind: "code" }>,
   source: LogPageSource,

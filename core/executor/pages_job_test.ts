@@ -1,4 +1,4 @@
-/** Pages from a database into files of an archive and back, over a simulated disk. */
+/** Packs a database's pages into archive files and restores them, on a simulated disk. */
 import { Buffer } from "node:buffer";
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
@@ -17,10 +17,10 @@ import type { Difference } from "./pages_job.ts";
 const PAGE_SIZE = 512;
 const RESTORED = "tmp/restored.db";
 
-/** An archive of one database, as a leader makes it. */
+/** One database's archive, built the way a leader builds it. */
 class Archive {
   readonly bench: StoreFixture;
-  /** The `.db` file as of each number, from 1. */
+  /** The expected `.db` contents after each archive file. File numbers start at 1. */
   readonly files: Uint8Array[] = [];
 
   constructor(bench: StoreFixture) {
@@ -28,7 +28,7 @@ class Archive {
     bench.disk.makeDirectory("tmp");
   }
 
-  /** The file after the last one holds what has changed since. */
+  /** Appends an archive file with the pages that changed since the previous one. */
   async add(view: View): Promise<void> {
     const before = this.files.at(-1) ?? new Uint8Array();
     const now = await this.#fileOf(view);
@@ -44,7 +44,7 @@ class Archive {
     });
     const chunks = [writer.head];
     for (let at = 0; at < changed.length; at += 5) {
-      // The second one does not exist.
+      // The extra page number is beyond the end of the database.
       const pageNumbers = Uint32Array.from([...changed.slice(at, at + 5), pageCount + 1]);
       const job = { kind: "pack", shape: fileShapeOf(view), pageNumbers, crc: writer.crc } as const;
       const packed = await this.bench.runPagesJob(view, job);
@@ -53,7 +53,7 @@ class Archive {
     this.bench.disk.putFile(nameOf(number), new Uint8Array(Buffer.concat([...chunks, ...writer.end()])));
   }
 
-  /** What a backup has. */
+  /** Returns the bytes that a backup of the view would contain. */
   async #fileOf(view: View): Promise<Uint8Array> {
     const readPages = (_: View, first: PageNumber, count: number) =>
       this.bench.runPagesJob(view, { kind: "read", first, count });

@@ -3,7 +3,7 @@ import { toBytes } from "../codec/frames.ts";
 import { keepSqliteVersion } from "../pages/database_header.ts";
 import { WriterSession, type WriterSessionOptions } from "../sql/writer/writer_session.ts";
 
-/** What changes in a database when the code that it shares with others is put into it. */
+/** The pages that change when shared module code is embedded in a database. */
 export interface PagesWithCode {
   readonly pageCount: number;
   readonly pageNumbers: readonly number[];
@@ -11,11 +11,11 @@ export interface PagesWithCode {
 }
 
 /**
- * Writes to a copy that nobody else sees.
+ * Embeds module code in a private copy of the database.
  *
  * @param missing hashes of code that the cluster does not have
- * @returns `PagesWithCode`, as bytes
- * @throws NodeError, with `module_code` when the executor lacks the code
+ * @returns a serialized `PagesWithCode`
+ * @throws NodeError with `module_code` if the executor lacks the code
  */
 export async function pagesWithCode(
   options: WriterSessionOptions,
@@ -40,7 +40,10 @@ export async function pagesWithCode(
   }
 }
 
-/** Reads again without code that the cluster does not have. @param read fails with `module_code` then */
+/**
+ * Retries `read`, each time skipping code that the cluster does not have. @param read fails with
+ * `module_code` for such code
+ */
 export async function withoutMissing<T>(read: (missing: readonly string[]) => Promise<T>): Promise<T> {
   const missing: string[] = [];
   for (;;) {

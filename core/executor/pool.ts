@@ -47,7 +47,7 @@ import { WriterPool } from "./writer_pool.ts";
 
 export interface PoolOptions {
   readonly start: StartExecutor;
-  /** Executors for short statements; there may be more while others take long. */
+  /** The number of executors for short statements. More may start while some are running slow statements. */
   readonly executorCount: number;
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
@@ -55,20 +55,23 @@ export interface PoolOptions {
   readonly slow: SlowStatements;
   readonly quarantine: Quarantine;
   readonly segments: (groupId: GroupId) => Segments;
-  /** Quota of a database; undefined: it has none. */
+  /** Returns a database's executor quota, or undefined if it has none. */
   readonly executorPercent?: (database: Database) => number | undefined;
-  /** Missing: each database has its own. */
+  /** Looks up shared module code. If omitted, each database must store its own code. */
   readonly findCode?: FindCode;
-  /** An executor read a page that is not what was written; it may say so several times. What read it has failed. */
+  /**
+   * Called when an executor reads a corrupt page, possibly several times for one page. The operation that
+   * read it has failed.
+   */
   readonly onCorruptPage?: (report: CorruptPageReport) => void;
   readonly onFatal: (message: string) => void;
-  /** What short statements need to run on the thread of the caller; without it executors run them all. */
+  /** Enables inline statements on the calling thread. Without it, executors run every statement. */
   readonly shortWork?: ShortWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
 }
 
-/** An idle executor keeps 50 MiB, and another one is there within 200 ms. */
+/** An idle executor holds 50 MiB, and a new one starts within 200 ms. */
 const IDLE_MS_MAX = 30_000;
-/** What took long may have taken much memory, which only comes back with the end of the process. */
+/** A slow statement may have used a lot of memory, which is released only when the process exits. */
 const IDLE_SLOW_MS_MAX = 5_000;
 
 /** If this many executors crash at startup before any has ever been ready, the installation is broken and the node exits. */
@@ -76,27 +79,27 @@ const FAILED_STARTS_MAX = 3;
 /** The delay after a failed start doubles up to the maximum. A write that waits for a start can exceed its time limit by this much. */
 const RETRY_MS = { first: 100, max: 2_000 };
 
-/** The most executors that a pool with this `executorCount` has at one time. */
+/** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */
 export function executorCountMax(executorCount: number): number {
   return executorCount + EXTRA_MAX + FILE_EXECUTOR_COUNT;
 }
 
-/** Executors that are busy, and what waits for them, are looked at this often. */
+/** The interval between checks of busy executors and waiting jobs. */
 const LOOK_MS = 10;
 
-/** In place of a text, for what is known of how long queries take. */
+/** Page jobs have no SQL, so these strings serve as their keys in `QueryCosts`. */
 const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
   read: "whole pages",
   pack: "packed pages",
   compare: "compared pages",
   code: "pages with code",
 };
-/** To pack so many takes less than a millisecond, and another executor is not worth its start. */
+/** Packing this many pages takes less than a millisecond, which does not justify starting another executor. */
 const FEW_PAGES = 16;
 
 /**
- * The executors as the main thread sees them: those that run queries and writes, one that copies checkpoints and one that
- * checks files. Replaces executors that hang or die, and runs on this thread what is short.
+ * The main thread's interface to the executors that run queries, writes and file jobs. It replaces executors
+ * that hang or crash, and runs inline statements on the main thread.
  */
 export class SqlPool {
   readonly #options: PoolOptions;
@@ -105,14 +108,14 @@ export class SqlPool {
   readonly #readers: ReaderPool;
   readonly #writers: WriterPool;
   readonly code: CodeDelivery;
-  /** What procedures have done in all executors. */
+  /** The procedure counters of all executors combined. */
   readonly calls = new CallCounts();
   readonly #files: FilePool;
   readonly #local: LocalExecutor | undefined;
   #cancelLook: (() => void) | undefined;
   #nextJobId = 1;
   #cancelRetry: (() => void) | undefined;
-  /** Consecutive failures. */
+  /** The number of consecutive failed starts. */
   #failedStarts = 0;
   #wasAnyReady = false;
   #rejectsQueries = false;
@@ -124,7 +127,7 @@ export class SqlPool {
     const makeSlot = (name: string, mayWrite: boolean): ExecutorSlot => this.#makeSlot(name, mayWrite);
     this.#executors = new ExecutorSlots(options.executorCount, (name) => makeSlot(name, false));
     this.#files = new FilePool({ clock: options.clock, makeSlot });
-    // One executor is kept for writes.
+    // One executor is reserved for writes.
     this.#shares = new ExecutorShares(options.executorCount - 1);
     if (options.shortWork !== undefined) {
       const onResults = (results: WriteResults): void => this.#writers.onWriteResults(local.slot, results);
@@ -132,13 +135,14 @@ export class SqlPool {
       this.#local = local;
     }
     const deps = { ...options, newJobId: () => this.#newJobId(), local: this.#local };
-    // The same text may cost a reader and a writer very different times.
+    // Readers and writers keep separate estimates, because the same statement may cost them very different
+    // amounts.
     this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts());
     this.#writers = new WriterPool(deps, this.#executors, new QueryCosts());
     this.code = new CodeDelivery(this.#executors, options.findCode);
   }
 
-  /** Queries that were run on the main thread. */
+  /** The number of queries run inline. */
   get shortReadCount(): number {
     return this.#local?.readCount ?? 0;
   }
@@ -151,24 +155,24 @@ export class SqlPool {
     return this.#readers.waitingCount;
   }
 
-  /** Queries of a database that wait or run. */
+  /** Returns the database's waiting and running queries. */
   activeReads(database: string): ActiveStatement[] {
     return this.#readers.active(database);
   }
 
-  /** Whether a batch or a transaction of the database waits for an executor. */
+  /** Whether a batch or transaction on the database is waiting for an executor. */
   isWriterWaiting(database: Database): boolean {
     return this.#writers.isWaiting(database);
   }
 
-  /** The answer at what is published, if the main thread can give it at once; undefined: the query is for `read`. */
+  /** Runs a query inline at the published index. Returns undefined if the caller must use `read` instead. */
   readShort(database: Database, query: ShortQuery): EncodedFields | undefined {
     const { quarantine } = this.#options;
     const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
     return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query);
   }
 
-  /** Runs a query at an open view; the caller closes the view afterwards. */
+  /** Runs a query against an open view. The caller closes the view afterwards. */
   async read(view: View, query: PoolQuery): Promise<EncodedFields> {
     this.#mustTakeQueries();
     const { database } = view;
@@ -176,7 +180,7 @@ export class SqlPool {
     const work = workOf(database, query);
     const isOnProbation = quarantine.admit(work);
     this.#lookSoon();
-    // Whole pages are for backups and other members.
+    // Page jobs serve backups and other nodes, so the quota does not apply to them.
     const percent = query.pages === undefined ? this.#options.executorPercent?.(database) : undefined;
     try {
       const run = (): Promise<EncodedFields> => {
@@ -188,7 +192,7 @@ export class SqlPool {
       if (isOnProbation) quarantine.exonerate(work);
       return fields;
     } finally {
-      // What a view that was given up shows, errors included, is void.
+      // If a view expired in the meantime, any result or error from it is invalid.
       view.mustBeKept();
       query.otherViews?.forEach((other) => other.mustBeKept());
     }
@@ -199,7 +203,7 @@ export class SqlPool {
   }
 
   /**
-   * Pages of an open view, one after the other.
+   * Reads consecutive pages from an open view.
    *
    * @throws NodeError `view_expired`, `data_damaged`
    */
@@ -208,10 +212,11 @@ export class SqlPool {
   }
 
   /**
-   * Pages of an open view for a file of the archive, as they are in a plain `.db` file.
+   * Packs pages from an open view for an archive file, as they would appear in a plain `.db` file.
    *
-   * @param pageNumbers ascending, no more than `pagesPerChunk` says; those that must not be in such a file are left out
-   * @param crc of the file up to here: `LtxWriter.crc`
+   * @param pageNumbers in ascending order, at most `pagesPerChunk`; pages that do not belong in an archive
+   * file are skipped
+   * @param crc the file's checksum so far (`LtxWriter.crc`)
    * @throws NodeError `view_expired`, `data_damaged`
    */
   async packPages(view: View, pageNumbers: Uint32Array, crc: CrcState): Promise<PackedPages> {
@@ -221,9 +226,9 @@ export class SqlPool {
   }
 
   /**
-   * Compares pages of an open view with those of a `.db` file below the data folder.
+   * Compares pages from an open view with a `.db` file in the data directory.
    *
-   * @returns the first one that differs, or that only one of both has
+   * @returns the first page that differs or exists on only one side
    * @throws NodeError `view_expired`, `data_damaged`
    */
   async comparePages(
@@ -237,10 +242,11 @@ export class SqlPool {
   }
 
   /**
-   * What the pages of an open view are with the code of its modules, for a file that leaves the cluster.
+   * Returns the pages that change when module code is embedded in a view, for a file that is exported from
+   * the cluster.
    *
-   * @param file the same of this file; the view only says to which group it belongs
-   * @throws NodeError as `readPages`
+   * @param file if set, this file is read instead, and the view only identifies the group
+   * @throws NodeError like `readPages`
    */
   async pagesWithCode(view: View, file?: DatabaseFile): Promise<PagesWithCode> {
     const read = (missing: readonly string[]) => this.#runPagesJob(view, { kind: "code", missing, file });
@@ -248,9 +254,10 @@ export class SqlPool {
   }
 
   /**
-   * Compares two databases, as a long query of the database of `owner`: `activity` shows it, and its quota holds.
+   * Compares two databases. The job counts as a long query on `owner`'s database, so it appears in `activity`
+   * and is subject to the quota.
    *
-   * @throws NodeError as `read`
+   * @throws NodeError like `read`
    */
   async diff(
     owner: View,
@@ -276,43 +283,43 @@ export class SqlPool {
     return [...this.#executors.all, ...this.#files.all];
   }
 
-  /** Starts the executors that are sure to be needed, before they are. */
+  /** Starts the executors that are certain to be needed, ahead of the first job. */
   warm(): void {
     if (this.#stopped) return;
     for (const slot of this.#executors.all) void slot.executor;
   }
 
-  /** Runs a batch of writes. A database has one batch, or one step of a transaction, under way at most. */
+  /** Runs a batch of writes. A database has at most one batch or transaction step in progress. */
   write(database: Database, work: WriteWork): Running<WriteResults> {
     const running = this.#writers.send<WriteResults>(database, work);
     if (running.results instanceof Promise) this.#lookSoon();
     return running;
   }
 
-  /** Runs a step of a transaction over several requests. */
+  /** Runs one step of an interactive transaction. */
   transaction(database: Database, work: TransactionWork): Running<TransactionResults> {
     const running = this.#writers.send<TransactionResults>(database, work);
     this.#lookSoon();
     return running;
   }
 
-  /** Leadership is gone or the database is: give up its session. */
+  /** Closes a database's writer session after the node loses leadership or the database is dropped. */
   closeWriter(database: Database): void {
     this.#writers.close(database);
   }
 
-  /** The database was dropped: readers forget it. */
+  /** Closes all sessions of a dropped database. */
   closeDatabase(database: Database): void {
     this.reopen(database);
     this.closeWriter(database);
   }
 
-  /** The database's file was changed under its readers: they open it anew. */
+  /** Makes readers reopen a database whose file was changed underneath them. */
   reopen(database: Database): void {
     for (const slot of this.#readingSlots) slot.forget(database);
   }
 
-  /** All databases of a group are replaced: nothing that readers know of them holds any more. */
+  /** Discards all reader state for a group whose databases were replaced. */
   forgetDatabases(groupId: GroupId): void {
     for (const slot of this.#readingSlots) slot.forgetGroup(groupId);
   }
@@ -327,13 +334,13 @@ export class SqlPool {
     return this.#files.run({ kind: "checkpoint", ...order, jobId: this.#newJobId() });
   }
 
-  /** Makes the first files of a branch. */
+  /** Creates a branch's initial files. */
   copyBranch(order: BranchOrder): Promise<FileSize> {
     if (this.#rejectsQueries) return Promise.reject(stopping());
     return this.#files.run({ kind: "branch", ...order, jobId: this.#newJobId() });
   }
 
-  /** Ends the copy of a branch that runs, which fails. */
+  /** Aborts the running branch copy, which then fails. */
   giveUpBranch(): void {
     const slot = this.#files.slotOf("branch");
     if (slot?.isBusy === true) this.#retire(slot);
@@ -345,16 +352,17 @@ export class SqlPool {
   }
 
   /**
-   * Brings the `.db` file `into` to the state of a file of the archive; both lie below the data folder.
+   * Applies an archive file to the `.db` file `into`. Both are in the data directory.
    *
-   * @throws NodeError `archive_failed` when that is damaged or does not continue what `into` holds, which is void then; `disk_full`
+   * @throws NodeError `disk_full`, or `archive_failed` if the archive file is corrupt or does not continue
+   * `into`, which is then invalid
    */
   unpack(groupId: GroupId, { ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
     if (this.#rejectsQueries) return Promise.reject(stopping());
     return this.#files.run({ kind: "unpack", groupId, ltx, into, jobId: this.#newJobId() });
   }
 
-  /** Finds what overran its time limit, executors and waiting queries; called with every tick. */
+  /** Handles executors and waiting queries that exceeded their time limits. It is called on every tick. */
   sweep(): void {
     const now = this.#options.clock.nowMs();
     this.#readers.rejectLate(now);
@@ -372,7 +380,7 @@ export class SqlPool {
     this.#readers.dispatch();
   }
 
-  /** As long as executors are busy, something may take long, and others may wait for it. */
+  /** Schedules periodic checks while any executor is busy, because a slow job may be blocking others. */
   #lookSoon(): void {
     if (this.#stopped) return;
     this.#cancelLook ??= this.#options.clock.after(LOOK_MS, () => {
@@ -383,7 +391,7 @@ export class SqlPool {
     });
   }
 
-  /** Gives up queries, and what is done with files from outside, which could go on for long. */
+  /** Aborts queries and all file jobs except checkpoints, because they could delay shutdown for a long time. */
   stopQueries(): void {
     this.#rejectsQueries = true;
     const busy = [...this.#readers.failAll(stopping()), ...this.#files.giveUp(stopping())];
@@ -402,7 +410,7 @@ export class SqlPool {
     this.#files.failAll(stopping());
   }
 
-  /** Positive and of 31 bits: an executor finds it in a file. */
+  /** Job ids are positive 31-bit integers, because an executor reads the id of the job to stop from a file. */
   #newJobId(): number {
     this.#nextJobId = this.#nextJobId % 0x7fff_ffff + 1;
     return this.#nextJobId;
@@ -445,7 +453,8 @@ export class SqlPool {
       case "write_results":
         this.#writers.onWriteResults(slot, message);
         this.#local?.addTexts(message.shortTexts);
-        // Queries have their turn before the next batch, and writes before the next queries.
+        // Queries and writes alternate: waiting queries go first after a batch, and writes go first after
+        // queries.
         this.#readers.dispatch();
         return this.#dispatch();
       case "transaction_results":
@@ -475,7 +484,7 @@ export class SqlPool {
     }
   }
 
-  /** Ends an executor that is not needed, unless it has to stay. */
+  /** Terminates an unneeded executor, unless the pool must keep it. */
   #retire(slot: ExecutorSlot): void {
     if (!this.#files.leave(slot, "was not needed any more") && !this.#executors.remove(slot)) return;
     slot.isLost = true;
@@ -483,14 +492,14 @@ export class SqlPool {
     this.#writers.onExecutorLost(slot);
   }
 
-  /** Ends the executor and puts a new one in its place; what it ran fails, what it holds is opened again on demand. */
+  /** Terminates and replaces an executor. Its running jobs fail, and its sessions are reopened on demand. */
   #lose(slot: ExecutorSlot, reason: string, isHung = false): void {
     if (this.#stopped || slot.isLost) return;
     slot.isLost = true;
     const works = slot.isReady ? slot.jobs.flatMap(worksOf) : [];
     this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
-    // One that copies has to end at once, before another copy begins.
+    // An executor that copies files must be killed immediately, before another copy starts.
     slot.terminate(isHung && slot.lostWork !== undefined);
     this.replacedExecutorCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });

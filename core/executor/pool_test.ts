@@ -9,7 +9,7 @@ Deno.test("SqlPool gives unknown queries to idle executors, but never to the las
   const bench = new PoolFixture();
   const responses = ["a", "b", "c", "d"].map((sql) => bench.read(sql));
   deepStrictEqual(bench.sqlOf(0), [["a"]]);
-  // Others start when something waits, one at a time.
+  // Further executors start one at a time while queries are waiting.
   deepStrictEqual(bench.executors.length, 1);
   bench.reader(0).answer({ kind: "ready" });
   deepStrictEqual(bench.executors.length, 2);
@@ -350,7 +350,7 @@ Deno.test("SqlPool never has more executors than executorCountMax()", () => {
     bench.executors.at(-1)!.answer({ kind: "ready" });
     bench.reader(0).answer({ kind: "ready" });
   }
-  // All but the one that copies branches.
+  // Every executor has started except the one that copies branches.
   strictEqual(bench.executors.length, executorCountMax(64) - 1);
 });
 
@@ -389,7 +389,7 @@ Deno.test("SqlPool: what a query takes while its executor is new does not count"
   const together = [bench.read("a"), bench.read("c")];
   executor!.finish();
   await busy;
-  // A long one would go alone.
+  // A long query would have been sent alone.
   deepStrictEqual(bench.sqlOf(0).at(-1), ["a", "c"]);
   executor!.finish();
   await Promise.all(together);
@@ -405,7 +405,7 @@ Deno.test("SqlPool.stopQueries() refuses queries for good: no other executor get
   deepStrictEqual(bench.sqlOf(0).at(-1), ["a", "b"]);
   bench.pool.stopQueries();
   for (const query of rejected) await rejects(query, { code: "stopping" });
-  // What is still to be written needs another executor.
+  // Remaining writes still need a new executor.
   bench.write(11);
   bench.reader(0).answer({ kind: "ready" });
   deepStrictEqual([bench.reader(0).reads.length, bench.pool.waitingReadCount], [0, 0]);
@@ -443,7 +443,7 @@ Deno.test("SqlPool starts no executor for each round of the archive, even if pac
   await measured;
   wait(10_000);
   deepStrictEqual([executor.givesWay, executor.isTerminated], [true, false]);
-  // A statement may have taken any amount of memory.
+  // Unlike packing, a statement may have used any amount of memory.
   const long = bench.read("a");
   executor.finish();
   await long;
@@ -456,7 +456,7 @@ Deno.test("SqlPool does not replace executors that only wait for a core", async 
   for (let round = 0; round < 20; round++) {
     const response = bench.read("ordinary");
     const executor = bench.executors.find(({ reads }) => reads.length > 0)!;
-    // 10 ms of CPU time on a machine with hundreds of runnable processes.
+    // Simulates 10 ms of CPU time on a machine with hundreds of runnable processes.
     bench.clock.advance(round % 2 === 0 ? 300 : 900);
     executor.finish();
     await response;

@@ -9,31 +9,34 @@ import { textWithoutValues } from "../sql/text_without_values.ts";
 import type { Statement } from "../sql/values.ts";
 import { type Bundle, openRequests } from "./bundle.ts";
 
-/** What succeeds or fails as a whole: a query, a step of a transaction, a write with all its statements. Or a bundle of writes. */
+/**
+ * A unit that succeeds or fails as a whole: a query, a transaction step, or a write with all its statements.
+ * It may also be a bundle of writes.
+ */
 export interface Work {
   readonly database: string;
   readonly statements: readonly Statement[];
   readonly bundle?: Bundle | undefined;
 }
 
-/** Executors that ended because of some work, as members tell each other. */
+/** A report that some work crashed executors. Nodes send these reports to each other. */
 export interface EndedExecutors {
-  /** Digest of the database's name, the texts and the values: it means this work and no other. */
+  /** A digest of the database name, SQL and parameters, which identifies the work. */
   readonly digest: string;
   readonly database: string;
-  /** The beginning of its text, without values. */
+  /** The start of the SQL, with literals removed. */
   readonly sql: string;
-  /** Size of its texts and values. What has another size needs no digest. */
+  /** The size of the SQL and parameters. Work of a different size is ruled out without computing its digest. */
   readonly bytes: number;
   readonly count: number;
-  /** Time since the last one ended. */
+  /** The time since the last crash. */
   readonly agoMs: Milliseconds;
 }
 
-/** Work that no member runs for now. */
+/** Work that every node currently rejects. */
 export interface RefusedStatement extends Pick<EndedExecutors, "database" | "sql"> {
   readonly endedExecutors: number;
-  /** Time until it may be tried again. */
+  /** The time until the work may be retried. */
   readonly againInMs: Milliseconds;
 }
 
@@ -44,41 +47,42 @@ interface QuarantineEntry extends Omit<EndedExecutors, "agoMs"> {
 export interface QuarantineDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
-  /** Tells the other members. */
+  /** Sends a report to the other nodes. */
   readonly tell: (ended: EndedExecutors) => void;
 }
 
-/** One executor may have ended by chance. */
+/** A single crash may be a coincidence. */
 const CRASHES_BEFORE_QUARANTINE = 2;
 
 /**
- * Work that was running when its executor was lost. It runs alone from then on, so that nobody else's fails with it. Work that has
- * ended two executors, each time alone, is refused for some minutes; then it has one more try. What succeeds is no suspect any more.
+ * Tracks work that was running when its executor was lost. Such work is put on probation: it runs alone, so
+ * that it cannot take other requests down with it. Work that crashes two executors while running alone is
+ * rejected for several minutes, and then gets one more attempt. Work that succeeds is cleared.
  */
 export class Quarantine {
   readonly #deps: QuarantineDeps;
-  /** By digest, in the order in which they lost an executor. */
+  /** The entries by digest, ordered by when they last lost an executor. */
   readonly #quarantine = new Map<string, QuarantineEntry>();
 
   constructor(deps: QuarantineDeps) {
     this.#deps = deps;
   }
 
-  /** Nearly always: then nothing has to be looked up. */
+  /** Almost always true, which lets callers skip the lookup. */
   get isEmpty(): boolean {
     return this.#quarantine.size === 0;
   }
 
-  /** Whether the work has to run alone, and in an executor. */
+  /** Whether the work is on probation, and so must run alone in an executor. */
   has(work: Work): boolean {
     return this.#find(work).length > 0;
   }
 
   /**
-   * To be asked before the work is queued.
+   * Checks work before it is queued.
    *
-   * @returns whether it is a suspect
-   * @throws NodeError `engine_failed`: it is refused for now
+   * @returns whether the work is on probation
+   * @throws NodeError `engine_failed` if the work is quarantined
    */
   admit(work: Work): boolean {
     const quarantine = this.#find(work);
@@ -89,33 +93,33 @@ export class Quarantine {
     return quarantine.length > 0;
   }
 
-  /** An executor was lost while it ran all of this. */
+  /** Puts all the work that a lost executor was running on probation. */
   lost(works: readonly Work[]): void {
     for (const work of works) {
       for (const statements of partsOf(work)) this.#add(work.database, statements, 0);
     }
   }
 
-  /** An executor has ended because of the work, which was all that it ran. */
+  /** Records that the work crashed an executor while running alone. */
   recordCrash(work: Work): void {
     const [statements, ...others] = partsOf(work);
-    // Nobody knows which request of a bundle it was.
+    // A crash cannot be attributed to one of several requests in a bundle.
     if (statements === undefined || others.length > 0) return;
     this.#deps.tell(this.#reportOf(this.#add(work.database, statements, 1)));
   }
 
-  /** The work has succeeded. */
+  /** Clears work that has succeeded. */
   exonerate(work: Work): void {
     for (const { digest } of this.#find(work)) this.#quarantine.delete(digest);
   }
 
-  /** What another member tells, maybe several times. */
+  /** Records a report from another node. Duplicate reports are ignored. */
   learn({ agoMs, ...ended }: EndedExecutors): void {
     if (ended.count <= (this.#quarantine.get(ended.digest)?.count ?? 0)) return;
     this.#set({ ...ended, lostMs: this.#deps.clock.nowMs() - agoMs });
   }
 
-  /** What other members have to know. */
+  /** Returns the reports that other nodes need. */
   ended(): EndedExecutors[] {
     return this.#known().filter(({ count }) => count > 0).map((suspect) => this.#reportOf(suspect));
   }
@@ -165,7 +169,7 @@ export class Quarantine {
     return [...this.#quarantine.values()];
   }
 
-  /** The suspects that the work is, or that are in its bundle. */
+  /** Returns the entries that match the work or any request in its bundle. */
   #find(work: Work): QuarantineEntry[] {
     if (this.isEmpty) return [];
     const known = this.#known();
@@ -187,7 +191,7 @@ export class Quarantine {
   }
 }
 
-/** The statements of each request that has some. */
+/** Returns the statements of each non-empty request. */
 function partsOf({ statements, bundle }: Work): (readonly Statement[])[] {
   const parts = bundle === undefined
     ? [statements]

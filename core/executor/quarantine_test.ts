@@ -87,7 +87,7 @@ Deno.test("Suspects: members add up what they have seen, however often they tell
     quarantine.learn(first.reported[0]!);
     strictEqual(isRejected(quarantine, work()), true);
   }
-  // One that comes later hears how long ago it was.
+  // A node that joins later learns how long ago the crash was.
   third.clock.ms = MINUTE_MS;
   const late = bench();
   for (const ended of third.quarantine.ended()) late.quarantine.learn(ended);

@@ -20,14 +20,17 @@ export interface ReaderPoolDeps {
   readonly newJobId: () => number;
 }
 
-/** Queries handed over at once. Those behind one that takes long come back. */
+/** Maximum number of queries per message. The executor returns any that are stuck behind a slow query. */
 const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 1 };
-/** While one executor runs short queries, the next ones wait for it this long before they get another one. */
+/**
+ * While an executor is running short queries, further short queries wait this long for it before going to
+ * another executor.
+ */
 const GATHER_MS = 1;
-/** Databases one reader keeps open: each costs an instance of about 1.5 MB. */
+/** Maximum number of databases that an executor keeps open for reading. Each costs an instance of about 1.5 MB. */
 const OPEN_DATABASES_MAX = 64;
 
-/** Queries that wait for an executor: hands them out in batches, by how long they are expected to run. */
+/** Queues queries and sends them to executors in batches, grouped by expected duration. */
 export class ReaderPool {
   readonly #deps: ReaderPoolDeps;
   readonly #slots: ExecutorSlots;
@@ -36,7 +39,7 @@ export class ReaderPool {
   #isDispatchDue = false;
   #isGathering = false;
   #stopped = false;
-  /** The last one that got short queries. */
+  /** The executor that most recently received short queries. */
   #short: { readonly slot: ExecutorSlot; readonly beganMs: Milliseconds } | undefined;
 
   constructor(deps: ReaderPoolDeps, slots: ExecutorSlots, costs: QueryCosts) {
@@ -49,7 +52,10 @@ export class ReaderPool {
     return this.#waiting.length;
   }
 
-  /** Runs a query at an open view; the caller closes the view afterwards. @param isOnProbation it shares no message */
+  /**
+   * Runs a query against an open view, which the caller closes afterwards. @param isOnProbation if true, the
+   * query is sent alone
+   */
   read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
     if (length >= LIMITS.readQueueLengthMax) {
@@ -91,7 +97,7 @@ export class ReaderPool {
     unpackResponses(responses).forEach((outcome, i) => {
       const read = slot.finishJob(jobIds[i] as number);
       if (read?.kind !== "query") return;
-      // What writes was refused before it ran: its time is that of an executor that had not seen it yet.
+      // A statement that writes was rejected before it ran, so its time reflects only one-time setup.
       const isRejected = !outcome.ok && outcome.error.code === "read_only";
       this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
       read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
@@ -104,10 +110,10 @@ export class ReaderPool {
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
   }
 
-  /** Queries of a database that wait or run, without those that read whole pages, as backups do. */
+  /** Returns the database's waiting and running queries, excluding page jobs such as backups. */
   active(database: string): ActiveStatement[] {
     const running = this.#slots.all.flatMap((slot) =>
-      // An executor runs its queries one after the other: all but the first wait.
+      // An executor runs its queries sequentially, so all but the first are waiting.
       queriesOf(slot).map((read, i) => ({
         ...read,
         startedMs: slot.isReady && i === 0 ? slot.beganMs : undefined,
@@ -128,7 +134,7 @@ export class ReaderPool {
       }));
   }
 
-  /** The executor has not begun them, since the one before takes long. */
+  /** Requeues queries that the executor did not start because the query before them is slow. */
   onReturned(slot: ExecutorSlot, jobIds: readonly number[]): void {
     const again: QueryJob[] = [];
     for (const jobId of jobIds) {
@@ -141,14 +147,17 @@ export class ReaderPool {
     this.#waiting.putBack(again);
   }
 
-  /** Refuses what has waited past its time limit. */
+  /** Rejects waiting queries whose deadline has passed. */
   rejectLate(nowMs: Milliseconds): void {
     for (const read of this.#waiting.takeWhere(({ deadlineMs }) => deadlineMs <= nowMs)) {
       read.settle(new NodeError("timeout", "Query waited for a reader past its time limit; try again"));
     }
   }
 
-  /** A query that was alone there is to blame. Of several nobody knows which one ran, so each starts over alone. */
+  /**
+   * Fails a query that was alone in the lost executor. If there were several, the culprit is unknown, so each
+   * is retried alone.
+   */
   onExecutorLost(slot: ExecutorSlot, reason: string): void {
     const reads = queriesOf(slot);
     const isCulprit = slot.isReady && reads.length === 1;
@@ -165,7 +174,7 @@ export class ReaderPool {
     this.rejectLate(this.#deps.clock.nowMs());
   }
 
-  /** Fails all queries. @returns the executors that run one and would go on */
+  /** Fails all queries. @returns the executors that are still running one */
   failAll(error: NodeError): ExecutorSlot[] {
     const busy = this.#slots.all.filter((slot) => queriesOf(slot).length > 0);
     for (const read of this.#waiting.takeWhere(() => true)) read.settle(error);
@@ -201,7 +210,10 @@ export class ReaderPool {
     if (this.#waiting.length > 0) this.#slots.startAnother();
   }
 
-  /** By one executor, as long as it keeps up: a message of many costs little more than a message of one. */
+  /**
+   * Sends short queries to a single executor while it keeps up, because a message with many queries costs
+   * little more than a message with one.
+   */
   #dispatchShort(nowMs: Milliseconds): void {
     for (const slot of this.#waiting.lengthOf("short") === 0 ? [] : this.#slots.forShort()) {
       const waiting = this.#waiting.lengthOf("short");
@@ -215,7 +227,7 @@ export class ReaderPool {
     }
   }
 
-  /** Each executor that gets some may leave none for the next. */
+  /** Calls `free` again after each message, because occupying one executor can make the others ineligible. */
   #dispatch(lane: "unknown" | "long", free: () => ExecutorSlot[], nowMs: Milliseconds): void {
     while (this.#waiting.lengthOf(lane) > 0) {
       const [slot] = free();
@@ -242,17 +254,18 @@ export class ReaderPool {
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
-    // A start costs as much as packing 10,000 pages, and is worth it only to keep those away from writes.
+    // Starting an executor costs as much as packing 10,000 pages, so packing justifies it only if writes
+    // would otherwise wait.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.giveWay(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }
 
-  /** @returns whether the query has ended; if not, its executor will stop it */
+  /** @returns true if the query was still queued, or false if its executor has to stop it */
   #cancel(jobId: number): boolean {
     const [waiting] = this.#waiting.takeWhere(({ job }) => job.jobId === jobId);
     waiting?.settle(cancelled());
-    // The executor answers within a millisecond. Until then it reads at the view, which has to stay open.
+    // The executor responds within a millisecond. Until then it reads from the view, which must stay open.
     if (waiting === undefined) this.#slots.all.find((slot) => slot.runs(jobId))?.cancelJob(jobId);
     return waiting !== undefined;
   }
@@ -266,7 +279,10 @@ function cancelled(): NodeError {
   return new NodeError("cancelled", "Query stopped: the caller gave up");
 }
 
-/** Refuses a query whose view was given up: a snapshot may have replaced the database, and the executor must follow the new one. */
+/**
+ * Rejects a query whose view has expired. A snapshot may have replaced the database, and the executor must
+ * follow the new one.
+ */
 function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   try {
     view.mustBeKept();
@@ -280,10 +296,10 @@ function isReadable({ view, otherViews, settle }: QueryJob): boolean {
 
 const LANES: readonly ReadLane[] = ["short", "unknown", "long"];
 
-/** Texts and values of the queries in one message, which is built and copied as a whole. */
+/** Maximum size of the SQL and parameters in one message, which is built and copied as a whole. */
 const MESSAGE_BYTES_MAX = 1024 * 1024;
 
-/** Queries that wait for a reader, by lane. */
+/** The queries that are waiting for an executor, by lane. */
 export class ReadQueue<
   T extends {
     readonly lane: ReadLane;
@@ -310,12 +326,15 @@ export class ReadQueue<
     this.#lanes[read.lane].push(read);
   }
 
-  /** Before all others: they have waited already. */
+  /** Returns queries to the front of the queue, because they have already waited. */
   putBack(reads: readonly T[]): void {
     for (const read of reads.toReversed()) this.#lanes[read.lane].unshift(read);
   }
 
-  /** The oldest ones of a lane: one at least, and no more than fit into a message, which is about one group. */
+  /**
+   * Removes the oldest queries of a lane: at least one, and at most what fits in one message. All belong to
+   * the same group.
+   */
   take(lane: ReadLane, countMax: number): T[] {
     const reads = this.#lanes[lane];
     let count = 0;
@@ -328,7 +347,7 @@ export class ReadQueue<
     return reads.splice(0, count);
   }
 
-  /** Takes out those that fit. */
+  /** Removes and returns the queries that match the predicate. */
   takeWhere(fits: (read: T) => boolean): T[] {
     const taken: T[] = [];
     for (const lane of LANES) {

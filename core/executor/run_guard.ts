@@ -2,22 +2,22 @@ import type { ErrorCode } from "../base/errors.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 
-/** A session asks whether to stop before each page that it reads, and after so many operations. */
+/** A session polls the guard before each page read and after this many VDBE operations. */
 const OPERATIONS_PER_QUESTION = 20;
 export const QUESTIONS_MAX = 64;
 
-/** Limits of sessions on the main thread: what copies larger values, or more of them, takes milliseconds. */
+/** Limits for sessions on the main thread, where copying larger values or results would block for milliseconds. */
 export const SHORT_SESSION_LIMITS: Partial<SessionLimits> = {
   progressOperations: OPERATIONS_PER_QUESTION,
   valueBytesMax: 16 * 1024,
   resultBytesMax: 64 * 1024,
-  // A checkpoint into the overlay copies each page once.
+  // The WAL is kept small because a checkpoint into the overlay copies every page in it.
   walBytesMax: 1024 * 1024,
 };
 
 /**
- * Stops a statement that does too much for the main thread. Its program tells what each operation takes, but how many there are,
- * and how many pages they read, depends on the data.
+ * Stops a statement that does too much work for the main thread. A statement's bytecode bounds the cost of
+ * each operation, but the number of operations and page reads depends on the data.
  */
 export class RunGuard implements CancelFlag {
   #questionsLeft = 0;
@@ -31,10 +31,10 @@ export class RunGuard implements CancelFlag {
   }
 }
 
-/** Errors that say something about a request, not about its text. */
+/** Errors that are specific to one request and do not disqualify its SQL from running inline. */
 const RESPONSES: ReadonlySet<ErrorCode> = new Set(["constraint_failed", "parameter_mismatch", "read_only"]);
 
-/** Whether a statement that failed so on the main thread would fail so anywhere. */
+/** Whether a statement that failed with this error on the main thread would also fail in an executor. */
 export function isResponse({ code }: { readonly code: ErrorCode }): boolean {
   return RESPONSES.has(code);
 }

@@ -9,7 +9,7 @@ Deno.test("no short statement holds up the main thread, whatever the tables and 
   let stopped = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     for (const { sql, outcome, pageReads } of await runs.run(seed)) {
-      // The first page is looked at without a question.
+      // The first page is read without polling the guard.
       ok(pageReads <= QUESTIONS_MAX + 1, `seed ${seed}: ${pageReads} pages for ${sql}`);
       notStrictEqual(outcome, "engine_failed", sql);
       if (outcome === "cancelled") stopped++;

@@ -8,23 +8,24 @@ import type { Job } from "./job.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "./messages.ts";
 import type { Work } from "./quarantine.ts";
 
-/** The log's segments and a number that changes whenever they do. */
+/** The log's segments, with a version that changes whenever they do. */
 export interface Segments {
   readonly version: number;
   readonly list: readonly SegmentInfo[];
 }
 
-/** An executor process, or its twin in the simulator's thread. */
+/** An executor process, or the simulator's in-thread equivalent. */
 export interface Executor {
   post(message: MessageToExecutor): void;
-  /** The job ends soon if it runs, now or later; 0 for none. */
+  /** Stops the job, whether it is running now or starts later. Pass 0 to clear the request. */
   stopJob(jobId: number): void;
-  /** From now on the operating system prefers others. That cannot be taken back. */
+  /** Lowers the process's scheduling priority. This cannot be undone. */
   giveWay(): void;
   /**
-   * Ends it at once, whatever it does.
+   * Kills the executor immediately.
    *
-   * @param isHung it has not stopped at its time limit: it may live for some seconds, until it is known whether it computes
+   * @param isHung true if it overran its time limit. It may then live a few more seconds, to determine
+   * whether it is using the CPU.
    */
   terminate(isHung?: boolean): void;
 }
@@ -32,10 +33,10 @@ export interface Executor {
 /** Starts an executor. `onMessage` and `onDied` are called later, on the main thread. A failed start calls `onDied` and does not throw. */
 export type StartExecutor = (options: {
   readonly name: string;
-  /** The executor may write files of the data folder. */
+  /** Whether the executor may write to the data directory. */
   readonly mayWrite: boolean;
   readonly onMessage: (message: MessageFromExecutor) => void;
-  /** @param isCulprit it ended because of what it ran */
+  /** @param isCulprit whether the executor's own work caused its exit */
   readonly onDied: (reason: string, isCulprit: boolean) => void;
 }) => Executor;
 
@@ -45,47 +46,47 @@ interface StartedJob {
   readonly runMsMax: Milliseconds;
 }
 
-/** How long an executor may overrun the time limit of its job before it is taken for hung and replaced. */
+/** How long an executor may overrun its job's time limit before it is considered hung and replaced. */
 const HUNG_GRACE_MS = 1_000;
 const NEW_MS: Milliseconds = 1_000;
-/** How long it may take to start: on a machine that is much too busy, seconds. */
+/** Maximum startup time. Startup can take seconds on an overloaded machine. */
 const START_MS_MAX = 30_000;
 
-/** One executor of the pool: what it knows, what it runs, and until when it may. */
+/** The main thread's record of one executor: its open databases, its jobs and their deadlines. */
 export class ExecutorSlot {
   readonly name: string;
   readonly #start: () => Executor;
   #executor: Executor | undefined;
-  /** How far the databases that are read there are known there, least recently used first. */
+  /** The executor's feed position for each database it reads, least recently used first. */
   readonly #cursors = new Map<Database, FeedCursor>();
   readonly #segments: (groupId: GroupId) => Segments;
-  /** Version of the segments of each group that it knows. */
+  /** The version of each group's segment list that was last sent to the executor. */
   readonly #segmentsVersions = new Map<GroupId, number>();
-  /** When it came up. */
+  /** When the executor became ready. */
   readyMs: Milliseconds = Infinity;
   isLost = false;
-  /** What ran there when it was lost, if that was alone. */
+  /** The work that was running when the executor was lost, if it was running alone. */
   lostWork: Work | undefined;
-  /** The executor gives way to others, and is for statements that take long. */
+  /** Whether the executor runs at low priority and is reserved for slow statements. */
   isSlow = false;
-  /** It has run such a statement. */
+  /** Whether the executor has run a slow statement, and so may be holding a lot of memory. */
   mayBeLarge = false;
-  /** Databases whose writer session is there, and those of them that have a transaction open. */
+  /** The databases whose writer session is in this executor, and the subset with an open transaction. */
   readonly writers = new Set<Database>();
   readonly transactions = new Set<Database>();
-  /** How often the executor was seen with its present message. */
+  /** The number of periodic checks since the current message began. */
   looks = 0;
-  /** It is loading a procedure's module. */
+  /** Whether the executor is loading a procedure's module. */
   isLoading = false;
-  /** Lane of the present message, and when that began. */
+  /** The lane and start time of the current message. */
   lane: ReadLane | undefined;
   beganMs: Milliseconds = -Infinity;
-  /** Jobs of the present message, in the order in which that is answered, with the time each job may take. */
+  /** The jobs in the current message, in execution order, with their time limits. */
   readonly #jobs = new Map<number, StartedJob>();
-  /** Jobs that must stop. The executor is told of one at a time, the first. */
+  /** The jobs that must stop. The executor is signaled about one at a time, in execution order. */
   readonly #cancelled = new Set<number>();
   #shownJobId = 0;
-  /** The job that ran at the last look, and when it must have ended. */
+  /** The job that was running at the last check, and its deadline. */
   #watched = 0;
   #deadlineMs: Milliseconds = Infinity;
   #idleSinceMs: Milliseconds | undefined;
@@ -96,12 +97,12 @@ export class ExecutorSlot {
     this.#start = start;
   }
 
-  /** Starts the process, if it is not running: that keeps the main thread for some milliseconds. */
+  /** Starts the process if necessary, which blocks the main thread for a few milliseconds. */
   get executor(): Executor {
     return this.#executor ??= this.#start();
   }
 
-  /** Sends a message, with the segments of the group's log if they are others than before. */
+  /** Sends a message, adding the group's log segments if they have changed. */
   post(message: MessageToExecutor): void {
     assert(!this.isLost, () => `${this.name} is lost`);
     const { groupId } = message;
@@ -115,7 +116,10 @@ export class ExecutorSlot {
     return this.#segmentsVersions.get(groupId) === this.#segments(groupId).version;
   }
 
-  /** What is new in a database that is read there now. @param countMax so many databases stay open */
+  /**
+   * Returns the feed cursor for a database that the executor is about to read. @param countMax the maximum
+   * number of open databases
+   */
   follow(database: Database, countMax: number): FeedCursor {
     const cursor = this.#cursors.get(database) ?? new FeedCursor(database, "published");
     this.#cursors.delete(database);
@@ -125,7 +129,7 @@ export class ExecutorSlot {
     return cursor;
   }
 
-  /** The executor's readers forget a database. */
+  /** Closes the executor's reader session for a database. */
   forget(database: Database): void {
     const { groupId, id: databaseId } = database;
     if (!this.#cursors.delete(database)) return;
@@ -144,7 +148,7 @@ export class ExecutorSlot {
     return this.#jobs.size > 0;
   }
 
-  /** What it runs; queries run one after the other. */
+  /** The executor's current jobs. Queries run sequentially. */
   get jobs(): Job[] {
     return Array.from(this.#jobs.values(), ({ job }) => job);
   }
@@ -153,7 +157,7 @@ export class ExecutorSlot {
     return this.#jobs.has(jobId);
   }
 
-  /** How long it has had nothing to do, seen from tick to tick. */
+  /** Returns how long the executor has been idle, at the resolution of a tick. */
   idleMs(nowMs: Milliseconds): Milliseconds {
     if (this.isBusy || this.#executor === undefined) this.#idleSinceMs = undefined;
     return nowMs - (this.#idleSinceMs ??= nowMs);
@@ -163,7 +167,7 @@ export class ExecutorSlot {
     return this.readyMs < Infinity;
   }
 
-  /** The executor has come up. What it was given before begins only now. */
+  /** Marks the executor as ready. Timing restarts for any jobs that it received while starting. */
   ready(nowMs: Milliseconds): void {
     this.readyMs = nowMs;
     this.beganMs = nowMs;
@@ -171,12 +175,12 @@ export class ExecutorSlot {
     this.#watched = 0;
   }
 
-  /** The executor had just started when its present message began: everything is slow there at first. */
+  /** Whether the current message began just after startup, when everything is still slow. */
   get isNew(): boolean {
     return this.beganMs - this.readyMs < NEW_MS;
   }
 
-  /** One message with these jobs. */
+  /** Records the jobs of a message that is about to be sent. */
   begin(jobs: readonly StartedJob[], lane: ReadLane, nowMs: Milliseconds): void {
     const wasIdle = !this.isBusy;
     this.#idleSinceMs = undefined;
@@ -188,19 +192,22 @@ export class ExecutorSlot {
     if (wasIdle) this.#watch(jobs[0]?.jobId ?? 0, nowMs);
   }
 
-  /** What it runs takes long. */
+  /** Marks the executor as slow and lowers its priority. */
   giveWay(): void {
     this.isSlow = true;
     if (!this.isPacking) this.mayBeLarge = true;
     this.executor.giveWay();
   }
 
-  /** It only packs pages for the archive: pieces of a known size, which come again every few seconds. */
+  /**
+   * Whether the executor is only packing pages for the archive. Those jobs have a known size and recur every
+   * few seconds.
+   */
   get isPacking(): boolean {
     return this.jobs.every((job) => job.kind === "query" && job.job.pages?.kind === "pack");
   }
 
-  /** A transaction is open there, which must not wait for long. */
+  /** Whether the executor has an open transaction, which must not be kept waiting. */
   get isInTransaction(): boolean {
     return this.transactions.size > 0;
   }
@@ -214,7 +221,7 @@ export class ExecutorSlot {
     return this.#cancelled.has(jobId);
   }
 
-  /** @returns the job, which was answered, or came back */
+  /** Removes a job that the executor finished or returned. @returns the job */
   finishJob(jobId: number): Job | undefined {
     const job = this.#jobs.get(jobId)?.job;
     this.#jobs.delete(jobId);
@@ -230,7 +237,10 @@ export class ExecutorSlot {
     if (next !== this.#shownJobId) this.executor.stopJob(this.#shownJobId = next);
   }
 
-  /** The time a job may take counts from when all before it were answered, so jobs behind a slow one are not blamed. */
+  /**
+   * A job's time limit starts once all earlier jobs have finished, so that jobs behind a slow one are not
+   * blamed.
+   */
   isHung(nowMs: Milliseconds): boolean {
     const [oldest] = this.#jobs.keys();
     if (oldest === undefined) return false;
@@ -241,34 +251,44 @@ export class ExecutorSlot {
   #watch(jobId: number, nowMs: Milliseconds): void {
     this.#watched = jobId;
     const { runMsMax = Infinity } = this.#jobs.get(jobId) ?? {};
-    // The limit may have passed already: the executor says so, and is not to be blamed.
+    // If the limit has already passed, the executor still gets the grace period to report that.
     this.#deadlineMs = nowMs + Math.max(0, runMsMax) + HUNG_GRACE_MS + (this.isReady ? 0 : START_MS_MAX);
   }
 }
 
-/** CPU time after which a statement is slow: its executor gives way to others, and another one takes its place. */
+/**
+ * The CPU time after which a statement counts as slow. Its executor's priority is lowered, and another
+ * executor takes its place.
+ */
 const SLOW_CPU_MS = 100;
 /** The limit for statements that are known to be short, and for new executors, whose code is not compiled yet. */
 const SLOW_CPU_MS_LENIENT = 1_000;
 /**
- * An executor that is seen with the same message this many times, 10 ms apart, is stalled. It may be waiting for a core or a disk, or
- * running one long operation during which it cannot report. Another executor may start, but the stalled one keeps its priority and its
- * sessions. Checks are counted because elapsed time would include delays of the main thread.
+ * An executor that is still on the same message after this many checks, 10 ms apart, is stalled. It may be
+ * waiting for a core or a disk, or running one long operation during which it cannot report. Another executor
+ * may start, but the stalled one keeps its priority and its sessions. Checks are counted because elapsed time
+ * would include delays in the main thread.
  */
 const STALLED_LOOKS = 100;
-/** After this many checks it gives way without a report. A statement below the CPU limit gets here only with less than 2% of a core. */
+/**
+ * After this many checks, an executor's priority is lowered even without a CPU report. A statement below the
+ * CPU limit reaches this only if it gets less than 2% of a core.
+ */
 const SLOW_LOOKS = 500;
-/** Executors beyond those for short work: with statements that run for long, or kept for a transaction. */
+/** Maximum number of additional executors, for slow statements and open transactions. */
 export const EXTRA_MAX = 16;
 
 function isStalled({ isBusy, looks }: ExecutorSlot): boolean {
   return isBusy && looks >= STALLED_LOOKS;
 }
 
-/** The executors that run queries and writes, all of one kind: who may take what, and when another one starts. */
+/**
+ * The interchangeable executors that run queries and writes. This class decides which of them may take a job
+ * and when to start another.
+ */
 export class ExecutorSlots {
   readonly #makeSlot: (name: string) => ExecutorSlot;
-  /** How many there are for short work. */
+  /** The number of executors for short statements. */
   readonly #count: number;
   readonly #slots: ExecutorSlot[] = [];
   #lastNumber = 0;
@@ -285,14 +305,17 @@ export class ExecutorSlots {
     return this.#slots;
   }
 
-  /** Idle ones for what is known to be short, those without writer sessions first. */
+  /** Returns idle executors for short queries, listing those without writer sessions first. */
   forShort(): ExecutorSlot[] {
     const free = this.#slots.filter((slot) => this.#isIdle(slot) && (!slot.isSlow || this.isStartPaused));
     const isWriter = ({ writers }: ExecutorSlot): boolean => writers.size > 0;
     return [...free.filter((slot) => !isWriter(slot)), ...free.filter(isWriter)];
   }
 
-  /** Idle ones for a write that is not known to take long. An unknown one keeps away from transactions. */
+  /**
+   * Returns idle executors for a write that is not known to be slow. An unmeasured write avoids executors
+   * with open transactions.
+   */
   forWrite(lane: ReadLane): ExecutorSlot[] {
     const idle = this.#slots.filter((slot) => this.#isIdle(slot));
     const free = idle.filter((slot) => !slot.isSlow && (lane === "short" || !slot.isInTransaction));
@@ -300,8 +323,8 @@ export class ExecutorSlots {
   }
 
   /**
-   * Idle ones for what may take long: none that a transaction needs, and not the last one that is left for
-   * short work, unless there never was another.
+   * Returns idle executors for work that may be slow. It excludes executors with open transactions, and keeps
+   * one free for short statements unless there is only one.
    */
   forAny(): ExecutorSlot[] {
     const normal = this.#slots.filter((slot) =>
@@ -310,20 +333,23 @@ export class ExecutorSlots {
     const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
-    // Better behind somebody's transaction than never.
+    // As a last resort, share an executor with a transaction rather than wait forever.
     return normal.length > 0 || this.#isAnotherComing()
       ? free
       : this.#slots.filter((slot) => this.#isIdle(slot));
   }
 
-  /** Idle ones for what is known to take long: those that give way to others first. */
+  /** Returns idle executors for work that is known to be slow, listing low-priority executors first. */
   forLong(): ExecutorSlot[] {
     const isFree = (slot: ExecutorSlot): boolean =>
       slot.isSlow && !slot.isInTransaction && this.#isIdle(slot);
     return [...this.#slots.filter(isFree), ...this.forAny()];
   }
 
-  /** Work waits: starts another executor if there may be one. One at a time, since the next one may be enough. */
+  /**
+   * Starts another executor for waiting work, if the limit allows. Executors start one at a time, because one
+   * more may be enough.
+   */
   startAnother(): void {
     if (this.isStartPaused) return;
     // After a failed start, a slot without a process may be waiting for its next attempt.
@@ -332,32 +358,36 @@ export class ExecutorSlots {
     void slot?.executor;
   }
 
-  /** Counts how long each executor has been running its message. */
+  /** Counts one check against each busy executor, and lowers the priority of any that has been busy too long. */
   look(): void {
     for (const slot of this.#slots) {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
-      // If it gave way while loading, its sessions would move and load their modules again, call after call.
+      // Lowering the priority during a module load would make the sessions move and reload their modules on
+      // every call.
       if (++slot.looks >= SLOW_LOOKS && !slot.isLoading) this.giveWay(slot);
     }
   }
 
-  /** The executor reported the CPU time of its running statement. */
+  /** Handles an executor's report of its running statement's CPU time. */
   onCpuUsed(slot: ExecutorSlot, cpuMs: Milliseconds): void {
     const isLenient = slot.lane === "short" || slot.isNew;
     if (slot.isBusy && cpuMs >= (isLenient ? SLOW_CPU_MS_LENIENT : SLOW_CPU_MS)) this.giveWay(slot);
   }
 
-  /** What it runs takes long. Beyond the limit it is left as it is. */
+  /** Lowers an executor's priority, unless `EXTRA_MAX` executors already run at low priority. */
   giveWay(slot: ExecutorSlot): void {
     if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < EXTRA_MAX) slot.giveWay();
   }
 
-  /** @returns the one in its place, which is not started yet */
+  /** @returns the replacement, which has not been started */
   replace(lost: ExecutorSlot): ExecutorSlot {
     return this.#slots[this.#slots.indexOf(lost)] = this.#makeSlot(lost.name);
   }
 
-  /** @returns false when it has to stay: it has a transaction, or is the last one for short work */
+  /**
+   * @returns false if the executor must stay, because it has an open transaction or is the last one for short
+   * statements
+   */
   remove(slot: ExecutorSlot): boolean {
     const at = this.#slots.indexOf(slot);
     const isLast = !this.#slots.some((other) => other !== slot && !other.isSlow);
@@ -383,7 +413,7 @@ export class ExecutorSlots {
     return !slot.isBusy && this.#isUp(slot);
   }
 
-  /** The first one gets work while it still starts: nobody else could do it sooner. */
+  /** A sole executor accepts work while it is still starting, because no other could run the work sooner. */
   #isUp(slot: ExecutorSlot): boolean {
     return slot.isReady || (this.#slots.length === 1 && !this.isStartPaused);
   }

@@ -7,11 +7,11 @@ import type { ActiveStatement } from "./active_statement.ts";
 export interface SlowStatementsDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
-  /** Statements that take as long are in the log; 0 or left out: none. */
+  /** Statements that take at least this long are logged. If 0 or omitted, none are. */
   readonly slowMs?: Milliseconds;
 }
 
-/** Tells the node's log which statements took long: one slow statement can hold up thousands. */
+/** Writes slow statements to the server log, because one slow statement can delay thousands of others. */
 export class SlowStatements {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #leastMs: Milliseconds;
@@ -23,16 +23,16 @@ export class SlowStatements {
     this.#leastMs = deps.slowMs || Infinity;
   }
 
-  /** Whether a statement that arrived at `sinceMs` and ends now took long. */
+  /** Whether a statement that arrived at `sinceMs` and ends at `nowMs` counts as slow. */
   isSlow(sinceMs: Milliseconds, nowMs: Milliseconds): boolean {
     return nowMs - sinceMs >= this.#leastMs;
   }
 
   /**
-   * Logs a statement that has ended, if it took long.
+   * Logs a finished statement if it was slow.
    *
    * @param sinceMs when the statement arrived
-   * @param startedMs when it began to run
+   * @param startedMs when it started running
    */
   ended(
     kind: ActiveStatement["kind"],

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../base/ids.ts";
 
-/** Cumulative counters of an executor. */
+/** An executor's cumulative time counters. */
 export interface CpuCounters {
   /** CPU time of the process. It is precise and cheap to read, but includes V8's background compiler threads. */
   readonly processMs: () => Milliseconds;
@@ -23,7 +23,7 @@ export class StatementCpu {
   #threadStartMs: Milliseconds | undefined;
   #sleptStartMs: Milliseconds = 0;
   #nextReportMs: Milliseconds = 0;
-  /** Clock time before which no report can be due; undefined until the first call of `check`. */
+  /** The earliest time at which a report can be due. Undefined until the first call to `check`. */
   #checkAtMs: Milliseconds | undefined = Infinity;
 
   constructor(counters: CpuCounters, report: (cpuMs: Milliseconds) => void) {

@@ -4,23 +4,23 @@ import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { WriteBatch, WriterSession } from "../sql/writer/writer_session.ts";
 
-/** What became of a step, without the names of the message it answers. */
+/** The result of a step, without the fields that identify the message. */
 export type StepResults = Pick<
   TransactionResults,
   "responses" | "isOpen" | "bodies" | "systemTables" | "died"
 >;
 
 /**
- * Does one step of a transaction over several requests.
+ * Runs one step of an interactive transaction.
  *
- * @param encode makes entry bodies of the pages a commit left
+ * @param encode converts the committed pages into entry bodies
  */
 export function runTransactionStep(
   session: WriterSession,
   { step, batchNumber }: Pick<TransactionMessage, "step" | "batchNumber">,
   encode: (batch: Pick<WriteBatch, "pages" | "pageCount">) => Uint8Array[],
 ): StepResults {
-  // Made anew each time: the bytes are handed over to another thread.
+  // The buffer is allocated on every call because it is transferred to another thread.
   let fields: EncodedFields = { format: "json", count: 0, bytes: new Uint8Array(0) };
   let bodies: Uint8Array[] = [];
   let systemTables: StepResults["systemTables"];
@@ -49,7 +49,7 @@ export function runTransactionStep(
   }
 }
 
-/** Nothing could be done, and the session is to be given up. */
+/** Returns the result for a step that could not run. The session must be closed. */
 export function failedStep(error: unknown): StepResults {
   const responses = packResponses([{ ok: false, error: toErrorRecord(error) }]);
   return { responses, isOpen: false, bodies: [], died: true };

@@ -8,7 +8,7 @@ import type { SessionLimits } from "../sql/session_limits.ts";
 import { runTransactionStep } from "./transaction_step.ts";
 import type { WriteBatch } from "../sql/writer/writer_session.ts";
 
-/** Steps of one transaction on a writer, whose commits are appended as a node would append them. */
+/** Runs transaction steps on a writer session and appends the commits as a node would. */
 class Steps {
   readonly database: SqlDatabase;
   isOpen = false;
@@ -156,7 +156,8 @@ Deno.test("what was compiled for a schema that is taken back is not used after i
   const insert = "INSERT INTO t (a) VALUES (1), (2), (3)";
   for (const end of ["rollback", "rollback to"]) {
     const steps = await Steps.open();
-    // It keeps what was done before, unless the statement is known to have a trigger and gets a transaction of its own.
+    // RAISE(FAIL) keeps earlier rows, unless the statement is known to have a trigger and runs in its own
+    // transaction.
     steps.database.execute(
       "CREATE TRIGGER guard AFTER INSERT ON t WHEN new.a = 3 BEGIN SELECT RAISE(FAIL, 'three'); END",
     );

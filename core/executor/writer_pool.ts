@@ -14,36 +14,40 @@ export interface WriterPoolDeps {
   readonly clock: Clock;
   readonly newJobId: () => number;
   readonly quarantine: Quarantine;
-  /** The main thread, where short statements run. */
+  /** Runs inline statements on the main thread. */
   readonly local?: LocalExecutor | undefined;
 }
 
 type Results = WriteResults | TransactionResults;
 
-/** Where the writer session of a database is, and how far it has followed the log. */
+/** The location of a database's writer session, and its position in the feed. */
 interface Session {
   readonly slot: ExecutorSlot;
   readonly cursor: FeedCursor;
-  /** The schema of a session on the main thread, where nothing can change it; undefined: the session is elsewhere. */
+  /**
+   * The schema version of a session on the main thread, where it cannot change. Undefined for a session in an
+   * executor.
+   */
   readonly schemaCookie: number | undefined;
-  /** See `TransactionWork`; undefined while no transaction is open. */
+  /** See `TransactionWork`. Undefined while no transaction is open. */
   onLost: (() => void) | undefined;
 }
 
-/** A session is opened anew, which takes 3 ms, rather than wait for longer. */
+/** A write waits this long for its busy executor before the session is reopened elsewhere, which takes 3 ms. */
 const MOVE_MS = 5;
 
 /**
- * Writer sessions and what they have to do. A session stays with one executor, and moves when that is busy with another database.
+ * Schedules work on writer sessions. A session stays in one executor, and moves when that executor is busy
+ * with another database.
  */
 export class WriterPool {
   readonly #deps: WriterPoolDeps;
   readonly #slots: ExecutorSlots;
   readonly #costs: QueryCosts;
   readonly #sessions = new Map<Database, Session>();
-  /** One of each database at most. */
+  /** The waiting jobs, at most one per database. */
   readonly #waiting = new Map<Database, WriterJob>();
-  /** Batches that the main thread has run. */
+  /** The number of writes run inline. */
   shortCount = 0;
 
   constructor(deps: WriterPoolDeps, slots: ExecutorSlots, costs: QueryCosts) {
@@ -86,7 +90,7 @@ export class WriterPool {
       if (outcome !== undefined) settle(outcome);
     });
     const stop = (): void => {
-      // One that waits ends as soon as it runs.
+      // A job that is still waiting is stopped as soon as it starts.
       job.isStopped = true;
       const slot = this.#sessions.get(database)?.slot;
       if (slot?.runs(job.jobId)) slot.cancelJob(job.jobId);
@@ -94,7 +98,7 @@ export class WriterPool {
     return { results, stop };
   }
 
-  /** Hands out what waits. */
+  /** Sends waiting jobs to available executors. */
   dispatch(): void {
     if (this.#waiting.size === 0) return;
     for (const job of [...this.#waiting.values()]) this.#tryToStart(job);
@@ -108,7 +112,8 @@ export class WriterPool {
     if (slot === undefined) return;
     if (this.#sessions.get(database)?.slot !== slot) {
       this.#closeSession(database);
-      // This may publish, and then other writers send work; it may also end leadership, and close this session.
+      // `beforeOpen` can reenter this class: it may publish entries, which makes other writers send work, or
+      // end leadership, which closes this session.
       job.isOpening = true;
       const rejection = job.work.beforeOpen();
       job.isOpening = false;
@@ -122,7 +127,10 @@ export class WriterPool {
     if (slot !== undefined) this.#start(slot, job);
   }
 
-  /** Undefined: it waits. Another one than that of its session: the session moves. */
+  /**
+   * Chooses an executor for the job, or returns undefined if it must wait. If the session is in another
+   * executor, it moves.
+   */
   #slotFor({ database, lane, schemaCookie }: WriterJob): ExecutorSlot | undefined {
     const { local, clock } = this.#deps;
     const session = this.#sessions.get(database);
@@ -182,7 +190,7 @@ export class WriterPool {
     return session;
   }
 
-  /** @returns the job that has ended */
+  /** Removes a finished job and releases its hold on the log. @returns the job */
   #ended(slot: ExecutorSlot, jobId: number): WriterJob | undefined {
     const job = slot.finishJob(jobId);
     if (job?.kind !== "writer") return undefined;
@@ -218,7 +226,7 @@ export class WriterPool {
     job.settle(results);
   }
 
-  /** Gives up a session, and what it was to do. */
+  /** Closes a database's session and discards its pending work. */
   close(database: Database): void {
     this.#waiting.delete(database);
     this.#closeSession(database);
@@ -242,7 +250,7 @@ export class WriterPool {
     slot.transactions.delete(database);
   }
 
-  /** The executor is gone, and with it the sessions that it had. */
+  /** Forgets the sessions of a lost executor and fails the work that depended on them. */
   onExecutorLost(slot: ExecutorSlot): void {
     const running = slot.jobs.find((job) => job.kind === "writer");
     if (running !== undefined) this.#ended(slot, running.jobId);
@@ -252,7 +260,7 @@ export class WriterPool {
       const waiting = this.#waiting.get(database);
       this.#sessions.delete(database);
       if (!slot.transactions.has(database) || running?.database === database) continue;
-      // A step that waits is lost with its transaction; other work has its session opened elsewhere.
+      // A waiting step fails with its transaction. Other waiting work reopens its session elsewhere.
       this.#waiting.delete(database);
       if (waiting === undefined) session?.onLost?.();
       else waiting.settle(new ExecutorLost(false));

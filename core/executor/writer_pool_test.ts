@@ -9,7 +9,7 @@ import { packResponses } from "./packed_results.ts";
 
 const WORK: WriteWork = { kind: "write", batchNumber: 1, requests: [], beforeOpen: () => undefined };
 
-/** Lets everything run that waits for nothing else. */
+/** Lets pending promise callbacks run. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 5; i++) await Promise.resolve();
 }
@@ -38,7 +38,7 @@ Deno.test("SqlPool: a writer session moves when its executor is busy with the lo
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   bench.write(11);
-  // To start takes its time, which is not that of the statement, and at first everything is slow.
+  // Startup time is not charged to the statement, and a new executor has a higher CPU limit.
   bench.clock.advance(5_000);
   executor!.answer({ kind: "ready" });
   bench.clock.advance(900);
@@ -53,13 +53,13 @@ Deno.test("SqlPool: a writer session moves when its executor is busy with the lo
   bench.clock.advance(90);
   deepStrictEqual([bench.executors.length, executor!.givesWay], [1, false]);
   executor!.answer({ kind: "cpu_used", cpuMs: 100 });
-  // It gives way to others, and another one takes its place.
+  // The executor's priority is lowered, and another executor takes its place.
   deepStrictEqual([bench.executors.length, executor!.givesWay], [2, true]);
   bench.reader(1).answer({ kind: "ready" });
   deepStrictEqual(bench.opened, [11, 12, 12]);
   strictEqual(bench.writerOf(12), bench.reader(1));
   bench.reader(1).finishWrite();
-  // The long one went on meanwhile; what follows runs where short work belongs.
+  // The slow statement kept running. The database's next write moves to a normal executor.
   executor!.finishWrite();
   bench.write(11);
   deepStrictEqual(bench.opened.slice(3), [11]);
@@ -83,7 +83,7 @@ Deno.test("SqlPool: sessions that move at the same moment are opened once each",
     executor!.finishWrite();
   }
   bench.write(11);
-  // Queries bring the others up.
+  // Waiting queries cause the other executors to start.
   const queries = ["a", "b", "c"].map((sql) => bench.read(sql));
   for (const at of [1, 2]) bench.reader(at).answer({ kind: "ready" });
   for (const reader of bench.executors) if (reader.reads.length > 0) reader.finish();
@@ -132,7 +132,7 @@ Deno.test("SqlPool: a transaction that ran something long keeps its executor fro
   const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
-  // It takes long, as everything does that gives way.
+  // The step is slow, so the executor's priority is lowered.
   kept.answer({ kind: "cpu_used", cpuMs: 2_000 });
   strictEqual(kept.givesWay, true);
   kept.finishStep();
@@ -158,7 +158,7 @@ Deno.test("SqlPool: sixteen long statements go on at once, and short ones beside
     for (const executor of bench.executors) {
       if (!executor.isUp) executor.answer({ kind: "ready" });
       executor.isUp = true;
-      // Those behind the first one come back.
+      // The executor returns the queries behind the first one.
       const behind = executor.reads.at(-1)?.jobs.slice(1).map(({ jobId }) => jobId) ?? [];
       if (!executor.hasReturned) executor.answer({ kind: "reads_returned", jobIds: behind });
       executor.hasReturned ||= behind.length > 0;
@@ -288,7 +288,7 @@ Deno.test("SqlPool: a call that was tried as a query does not count as long, for
   await rejects(rejected, { code: "read_only" });
   const again = bench.read(sql);
   strictEqual(executor.givesWay, false);
-  // This time it has run, and did take long.
+  // This time the call runs, and it is slow.
   respond({ ok: true, value: { format: "json", count: 0, bytes: new Uint8Array() } });
   await again;
 

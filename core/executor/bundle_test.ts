@@ -48,7 +48,7 @@ function nameOf(response: BundledResponse): string {
   return response.ok ? response.replayed ? "replayed" : "ok" : response.error.code;
 }
 
-Deno.test("runOpened() runs the requests of bundles among the others, and folds their results", () => {
+Deno.test("runOpened() runs bundled requests in order with the others and combines their results", () => {
   const requests = [
     single("a"),
     bundle(200, "b", "constraint_failed", "replayed"),
@@ -69,7 +69,7 @@ Deno.test("runOpened() runs the requests of bundles among the others, and folds 
   deepStrictEqual(batch.results.map((result) => result.ok && result.fields.count), [1, 2, 1, 0]);
 });
 
-Deno.test("runOpened() blames one request of a bundle for a lost session (promise 7)", () => {
+Deno.test("runOpened() attributes a session crash to one request in a bundle (promise 7)", () => {
   const requests = [bundle(0, "a", "b"), single("c"), bundle(0, "d", "e", "f")];
   const second = run(requests, 4);
   strictEqual(second.batch.diedAt, 2);
@@ -78,12 +78,12 @@ Deno.test("runOpened() blames one request of a bundle for a lost session (promis
   strictEqual(run(requests, 0).responses[0], "engine_failed again");
 });
 
-Deno.test("runOpened() hands a batch without bundles on as it is", () => {
+Deno.test("runOpened() passes a batch without bundles through unchanged", () => {
   const requests = [single("a")];
   strictEqual(run(requests).jobs, requests);
 });
 
-Deno.test("runOpened() has requests sent again that a batch has left out, and answers none that was not begun", () => {
+Deno.test("runOpened() marks skipped bundled requests for resending and returns no result for requests that never started", () => {
   const ran: WriteResult = { ok: true, fields, replayed: false, wrote: true };
   const { results } = runOpened(
     [single("a"), bundle(0, "b", "c"), single("d"), bundle(0, "e")],

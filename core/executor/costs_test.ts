@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { QueryCosts } from "./costs.ts";
 
-Deno.test("QueryCosts: a query is unknown, then short or long; one slow run outweighs many fast ones", () => {
+Deno.test("QueryCosts classifies a query after its first run, and one slow run outweighs many fast ones", () => {
   const costs = new QueryCosts();
   strictEqual(costs.laneOf("a"), "unknown");
   costs.record("a", 0.01);
@@ -13,7 +13,7 @@ Deno.test("QueryCosts: a query is unknown, then short or long; one slow run outw
   strictEqual(costs.laneOf("a"), "short");
 });
 
-Deno.test("QueryCosts remembers a bounded number of texts of bounded length, the ones that are used", () => {
+Deno.test("QueryCosts keeps a bounded number of recently used statements and ignores long ones", () => {
   const costs = new QueryCosts();
   costs.record("x".repeat(1_001), 0.01);
   strictEqual(costs.laneOf("x".repeat(1_001)), "unknown");
@@ -28,7 +28,7 @@ Deno.test("QueryCosts remembers a bounded number of texts of bounded length, the
   ]);
 });
 
-Deno.test("a call of a procedure is taken for short until it was seen: its module has to be loaded first", () => {
+Deno.test("an unmeasured procedure call counts as short, because its first run includes loading the module", () => {
   const costs = new QueryCosts();
   const [call, insert] = ["CALL shop.buy(?)", "INSERT INTO t VALUES (1)"];
   strictEqual(costs.laneOfWrites([call]), "short");

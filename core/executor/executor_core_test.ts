@@ -17,7 +17,7 @@ async function openBench(seed = 1): Promise<StoreFixture> {
   return await StoreFixture.open(new SimDisk({ seed }));
 }
 
-Deno.test("a view shows what was published when it was opened, whatever is written later (promises 2, 3)", async () => {
+Deno.test("a view shows the state published when it was opened, regardless of later writes (promises 2, 3)", async () => {
   const bench = await openBench();
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (1, 'a')");
   await bench.commit();
@@ -31,7 +31,7 @@ Deno.test("a view shows what was published when it was opened, whatever is writt
   deepStrictEqual((await bench.read(view, ALL)).rows, [[1, "a"]], "back again");
 });
 
-Deno.test("a checkpoint goes up to the oldest view, and reads go on as if nothing had happened (promise 3)", async () => {
+Deno.test("a checkpoint stops at the oldest view and does not affect reads (promise 3)", async () => {
   const bench = await openBench();
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (1, 'a')");
   await bench.commit();
@@ -51,7 +51,7 @@ Deno.test("a checkpoint goes up to the oldest view, and reads go on as if nothin
   deepStrictEqual((await bench.read(bench.openView(), ALL)).rows, [[1, "b"], [2, "c"]]);
 });
 
-Deno.test("a lost tail leaves nothing behind, in the next session or in any view (promise 2)", async () => {
+Deno.test("a truncated log tail is invisible to the next session and to every view (promise 2)", async () => {
   const bench = await openBench();
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (1, 'kept')");
   await bench.commit();
@@ -62,7 +62,7 @@ Deno.test("a lost tail leaves nothing behind, in the next session or in any view
   deepStrictEqual((await bench.read(bench.openView(), ALL)).rows, [[1, "kept"], [3, "after"]]);
 });
 
-Deno.test("a request that kills the instance is named, nothing of its batch counts, the next session is sound (promise 7)", async () => {
+Deno.test("a request that crashes the instance is identified, its batch is discarded, and the next session works (promise 7)", async () => {
   const bench = await openBench();
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
   await bench.commit();
@@ -202,7 +202,7 @@ class History {
   }
 }
 
-Deno.test("random histories of writes, views, checkpoints, lost tails and restarts agree with native SQLite (promises 2, 3, 4)", async () => {
+Deno.test("random sequences of writes, views, checkpoints, truncations and restarts match native SQLite (promises 2, 3, 4)", async () => {
   for (let seed = 1; seed <= 25; seed++) {
     const bench = await openBench(seed);
     try {
@@ -213,7 +213,7 @@ Deno.test("random histories of writes, views, checkpoints, lost tails and restar
   }
 });
 
-Deno.test("a view of a database without pages is empty, and a missing table is a clear error", async () => {
+Deno.test("a database without pages can be queried, and a missing table gives a clear error", async () => {
   const bench = await openBench();
   void bench.database;
   await bench.commit();
@@ -250,7 +250,7 @@ function slowExecutor() {
   return { responses, clock, core, updates };
 }
 
-Deno.test("a query that waited behind others past its time limit is refused, not run (promise 5)", async () => {
+Deno.test("a query that times out while waiting behind others is rejected without running (promise 5)", async () => {
   const { responses, core, updates } = slowExecutor();
   const job = (jobId: number, runMsMax: number) => ({
     jobId,
@@ -275,7 +275,7 @@ Deno.test("a query that waited behind others past its time limit is refused, not
   deepStrictEqual(outcomes, ["ok", "timeout", "ok"]);
 });
 
-Deno.test("a batch comes back with the time it took", async () => {
+Deno.test("batch results include the elapsed time", async () => {
   const { responses, clock, core, updates } = slowExecutor();
   const request = {
     kind: "execute",
@@ -292,7 +292,7 @@ Deno.test("a batch comes back with the time it took", async () => {
   strictEqual(results.runMs, clock.nowMs() - before - 10, "from its first look at the time to its last");
 });
 
-Deno.test("databases of two groups may have the same id", async () => {
+Deno.test("databases in different groups may have the same id", async () => {
   const { responses, core, updates } = slowExecutor();
   let batchNumber = 0;
   const write = async (groupId: number, sql: string): Promise<boolean> => {

@@ -33,7 +33,7 @@ async function turns(): Promise<void> {
   for (let i = 0; i < 10; i++) await Promise.resolve();
 }
 
-Deno.test("ExecutorShares runs no more queries of a database at once than its share, in their order; others go on", async () => {
+Deno.test("ExecutorShares limits a database's concurrent queries, keeps their order, and does not delay other databases", async () => {
   const bench = new Bench();
   const responses = ["a", "b", "c", "d"].map((name) => bench.run(name, 40));
   const other = bench.run("other", 40, { database: new Database(2, "other", 512, true) });
@@ -45,7 +45,7 @@ Deno.test("ExecutorShares runs no more queries of a database at once than its sh
   deepStrictEqual(await Promise.all([...responses, other]), ["a", "b", "c", "d", "other"]);
 });
 
-Deno.test("ExecutorShares: a new share holds for those that wait already", async () => {
+Deno.test("ExecutorShares applies a changed share to queries that are already waiting", async () => {
   const bench = new Bench();
   const responses = ["a", "b", "c"].map((name) => bench.run(name, 1));
   await turns();
@@ -60,7 +60,7 @@ Deno.test("ExecutorShares: a new share holds for those that wait already", async
   strictEqual((await Promise.all(responses)).length, 5);
 });
 
-Deno.test("ExecutorShares: what waits too long hears the quota, and what is given up takes no turn", async () => {
+Deno.test("ExecutorShares reports the quota when a query times out, and skips cancelled queries", async () => {
   const bench = new Bench();
   const first = bench.run("first", 1);
   const late = bench.run("late", 1, { deadlineMs: 100 });
@@ -83,7 +83,7 @@ Deno.test("ExecutorShares: what waits too long hears the quota, and what is give
   deepStrictEqual(await Promise.all([first, last]), ["first", "last"]);
 });
 
-Deno.test("ExecutorShares lets 1,024 queries of a database wait", async () => {
+Deno.test("ExecutorShares queues up to 1,024 queries per database", async () => {
   const bench = new Bench();
   const responses = Array.from({ length: 1_025 }, (_, i) => bench.run(`${i}`, 1));
   await rejects(bench.run("one more", 1), {

@@ -9,7 +9,7 @@ import { LocalExecutor } from "./local_executor.ts";
 
 const QUERY = { sql: "SELECT 1", parameters: [], format: "json", rowShape: "arrays" } as const;
 
-Deno.test("LocalExecutor answers nothing when it could not learn what is new, and forgets the database (promise 2)", async () => {
+Deno.test("LocalExecutor returns no result and forgets the database if it cannot apply an update (promise 2)", async () => {
   const clock = new ManualClock();
   const events: string[] = [];
   let fails = false;

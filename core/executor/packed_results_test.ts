@@ -17,7 +17,7 @@ const failed: Outcome<EncodedFields> = {
   error: { code: "timeout", message: "too late", details: {} },
 };
 
-Deno.test("unpackResponses(packResponses(…)) gives every answer back, failed and empty ones too", () => {
+Deno.test("packing and unpacking preserves every response, including failed and empty ones", () => {
   const outcomes = [
     respond("one", "json", 3),
     failed,
@@ -31,7 +31,7 @@ Deno.test("unpackResponses(packResponses(…)) gives every answer back, failed a
   }
 });
 
-Deno.test("packResponses() copies a single answer not at all", () => {
+Deno.test("packResponses() does not copy a single response", () => {
   const only = respond("large", "json", 1);
   strictEqual(packResponses([only]).bytes, only.ok && only.value.bytes);
 });

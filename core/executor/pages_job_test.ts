@@ -94,7 +94,7 @@ function checkSoundness(file: Uint8Array): void {
   }
 }
 
-Deno.test("packed pages, unpacked file by file, give the database as it was at each of them, whatever was written", async () => {
+Deno.test("unpacking archive files in order reproduces the database at each file, for random writes", async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const random = new SeededRandom(seed);
     const archive = await openArchive(seed);
@@ -125,7 +125,7 @@ Deno.test("packed pages, unpacked file by file, give the database as it was at e
   }
 });
 
-Deno.test("comparing pages names the first that differs, also where one of both ends", async () => {
+Deno.test("comparing pages returns the first difference, including when one side is shorter", async () => {
   const archive = await openArchive(1);
   const { bench } = archive;
   await bench.write("CREATE TABLE t (v)", "INSERT INTO t VALUES (zeroblob(5000))");
@@ -145,7 +145,7 @@ Deno.test("comparing pages names the first that differs, also where one of both 
   strictEqual(await archive.firstDifference(view), pageCount + 1);
 });
 
-Deno.test("unpacking refuses a file that is damaged, and one that does not continue what is there", async () => {
+Deno.test("unpacking rejects a corrupt file and a file that does not continue the database", async () => {
   const archive = await openArchive(1);
   const { bench } = archive;
   await archive.add(bench.openView());

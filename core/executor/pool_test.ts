@@ -5,7 +5,7 @@ import { LIMITS } from "../base/limits.ts";
 import { packResponses } from "./packed_results.ts";
 import { executorCountMax } from "./pool.ts";
 
-Deno.test("SqlPool gives unknown queries to idle executors, but never to the last one, and gathers the rest", async () => {
+Deno.test("SqlPool sends unknown queries to idle executors except the last one, and batches the rest", async () => {
   const bench = new PoolFixture();
   const responses = ["a", "b", "c", "d"].map((sql) => bench.read(sql));
   deepStrictEqual(bench.sqlOf(0), [["a"]]);
@@ -21,7 +21,7 @@ Deno.test("SqlPool gives unknown queries to idle executors, but never to the las
   deepStrictEqual(await Promise.all(responses), ["a", "b", "c", "d"]);
 });
 
-Deno.test("SqlPool: short queries share one executor as long as it keeps up, and long ones always leave them one", async () => {
+Deno.test("SqlPool batches short queries on one executor while it keeps up, and never gives it to long queries", async () => {
   const bench = await PoolFixture.withAll();
   for (const sql of ["short", "other"]) {
     const known = bench.read(sql);
@@ -46,7 +46,7 @@ Deno.test("SqlPool: short queries share one executor as long as it keeps up, and
   await Promise.all(slow);
 });
 
-Deno.test("SqlPool tells a reader what changed since its last job, and of a new file after a checkpoint", async () => {
+Deno.test("SqlPool sends a reader the changes since its last job, and the new file after a checkpoint", async () => {
   const bench = new PoolFixture();
   const first = bench.read("a");
   strictEqual(bench.reader(0).reads[0]!.updates[0]!.file !== undefined, true);
@@ -66,7 +66,7 @@ Deno.test("SqlPool tells a reader what changed since its last job, and of a new 
   await third;
 });
 
-Deno.test("SqlPool: queries start over one by one when an executor died, and only one that was alone is blamed (promise 7)", async () => {
+Deno.test("SqlPool retries queries one at a time after a crash, and blames only a query that ran alone (promise 7)", async () => {
   const bench = new PoolFixture();
   const first = bench.read("first");
   const [innocent, guilty] = [bench.read("innocent"), bench.read("guilty")];
@@ -88,7 +88,7 @@ Deno.test("SqlPool: queries start over one by one when an executor died, and onl
   strictEqual(bench.pool.replacedExecutorCount, 2);
 });
 
-Deno.test("SqlPool replaces an executor that overruns the limit of its job, not one that is merely busy", async () => {
+Deno.test("SqlPool replaces an executor that overruns its job's time limit, but not one that is merely busy", async () => {
   const bench = new PoolFixture();
   bench.reader(0).answer({ kind: "ready" });
   const slow = bench.read("slow", { deadlineMs: 1_000 });
@@ -101,7 +101,7 @@ Deno.test("SqlPool replaces an executor that overruns the limit of its job, not 
   strictEqual(bench.pool.replacedExecutorCount, 1);
 });
 
-Deno.test("SqlPool: queries past their limit do not follow a lost executor to the next one, which needs time to start", async () => {
+Deno.test("SqlPool does not resend expired queries to a replacement executor", async () => {
   const bench = new PoolFixture();
   bench.reader(0).answer({ kind: "ready" });
   const first = bench.read("first");
@@ -116,7 +116,7 @@ Deno.test("SqlPool: queries past their limit do not follow a lost executor to th
   deepStrictEqual([bench.reader(0).reads.length, bench.pool.replacedExecutorCount, bench.fatal], [0, 1, []]);
 });
 
-Deno.test("SqlPool: a cancelled query is taken back while it waits, and stopped by flag while it runs", async () => {
+Deno.test("SqlPool dequeues a cancelled query that is waiting, and signals one that is running", async () => {
   const bench = new PoolFixture();
   const running = new AbortController();
   const waiting = new AbortController();
@@ -138,7 +138,7 @@ Deno.test("SqlPool: a cancelled query is taken back while it waits, and stopped 
   await rejects(bench.read("late", { signal: AbortSignal.abort() }), { code: "cancelled" });
 });
 
-Deno.test("SqlPool refuses a query that waited for a reader past its deadline", async () => {
+Deno.test("SqlPool rejects a query whose deadline passes while it waits for an executor", async () => {
   const bench = new PoolFixture();
   const running = bench.read("running");
   const late = bench.read("late", { deadlineMs: 100 });
@@ -149,7 +149,7 @@ Deno.test("SqlPool refuses a query that waited for a reader past its deadline", 
   strictEqual(await running, "running");
 });
 
-Deno.test("SqlPool keeps the executor of a database that is written now and then", async () => {
+Deno.test("SqlPool keeps the executor of a database that has occasional writes", async () => {
   const bench = await PoolFixture.withAll();
   bench.write(11);
   for (let second = 0; second < 40; second++) {
@@ -161,7 +161,7 @@ Deno.test("SqlPool keeps the executor of a database that is written now and then
   deepStrictEqual(bench.opened, [11]);
 });
 
-Deno.test("SqlPool ends executors that have been idle for long, but one", async () => {
+Deno.test("SqlPool terminates all but one executor after a long idle period", async () => {
   const bench = await PoolFixture.withAll();
   bench.write(11);
   bench.executorOf("write").finishWrite();
@@ -185,7 +185,7 @@ Deno.test("SqlPool ends executors that have been idle for long, but one", async 
   deepStrictEqual([await again, bench.pool.replacedExecutorCount], ["a", 0]);
 });
 
-Deno.test("SqlPool says when the executor of a checkpoint was lost, and has another one for the next", async () => {
+Deno.test("SqlPool fails a checkpoint whose executor is lost, and starts a new executor for the next one", async () => {
   const bench = new PoolFixture();
   for (let lost = 1; lost <= 2; lost++) {
     const checkpoint = bench.pool.checkpoint(COPY);
@@ -196,7 +196,7 @@ Deno.test("SqlPool says when the executor of a checkpoint was lost, and has anot
   }
 });
 
-Deno.test("SqlPool: a checkpoint waits for no query, and no query for a checkpoint", async () => {
+Deno.test("SqlPool runs checkpoints and queries independently", async () => {
   const bench = new PoolFixture();
   const query = bench.read("long");
   const checkpoint = bench.pool.checkpoint(COPY);
@@ -211,7 +211,7 @@ Deno.test("SqlPool: a checkpoint waits for no query, and no query for a checkpoi
   await checkpoint;
 });
 
-Deno.test("SqlPool: a checkpoint does not wait for the check of a file, which ends at its time limit whatever it does", async () => {
+Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at its time limit", async () => {
   const bench = new PoolFixture();
   const check = bench.pool.checkFile(0, "tmp/upload.db");
   const checkpoint = bench.pool.checkpoint(COPY);
@@ -240,7 +240,7 @@ Deno.test("SqlPool: a checkpoint does not wait for the check of a file, which en
   strictEqual(bench.pool.replacedExecutorCount, 1);
 });
 
-Deno.test("SqlPool.stop() ends all executors and refuses what waits", async () => {
+Deno.test("SqlPool.stop() terminates all executors and rejects waiting queries", async () => {
   const bench = new PoolFixture();
   const responses = [bench.read("a"), bench.read("b")];
   bench.pool.stop();
@@ -248,7 +248,7 @@ Deno.test("SqlPool.stop() ends all executors and refuses what waits", async () =
   strictEqual(bench.executors.every((executor) => executor.isTerminated), true);
 });
 
-Deno.test("SqlPool: two cancelled queries of one message are both stopped, and their numbers do not stay behind", async () => {
+Deno.test("SqlPool stops two cancelled queries in one message and then clears the stop signal", async () => {
   const bench = new PoolFixture();
   const aborts = [new AbortController(), new AbortController()];
   const first = bench.read("first");
@@ -273,7 +273,7 @@ Deno.test("SqlPool: two cancelled queries of one message are both stopped, and t
   strictEqual(executor.stoppedJobId, 0);
 });
 
-Deno.test("SqlPool: a query that was cancelled does not start over when its executor is lost", async () => {
+Deno.test("SqlPool does not retry a cancelled query when its executor is lost", async () => {
   const bench = new PoolFixture();
   const abort = new AbortController();
   const query = bench.read("a", { signal: abort.signal });
@@ -322,7 +322,7 @@ Deno.test("SqlPool: work waits while no executor can start, and starts are retri
   }
 });
 
-Deno.test("SqlPool: running executors do all the work while no other can start", async () => {
+Deno.test("SqlPool uses the running executors for all work while no other can start", async () => {
   for (const isSlow of [false, true]) {
     const bench = new PoolFixture();
     const executor = bench.reader(0);
@@ -354,7 +354,7 @@ Deno.test("SqlPool never has more executors than executorCountMax()", () => {
   strictEqual(bench.executors.length, executorCountMax(64) - 1);
 });
 
-Deno.test("SqlPool.unpack() has an executor that may write files, and does not outlive the queries of a node that stops", async () => {
+Deno.test("SqlPool.unpack() uses an executor that may write files, and is aborted by stopQueries()", async () => {
   const bench = new PoolFixture();
   const done = bench.pool.unpack(0, { ltx: "tmp/1.ltx", into: "tmp/new.db" });
   const unpacker = bench.executorOf("unpack");
@@ -368,7 +368,7 @@ Deno.test("SqlPool.unpack() has an executor that may write files, and does not o
   await rejects(bench.pool.unpack(0, { ltx: "tmp/2.ltx", into: "tmp/new.db" }), { code: "stopping" });
 });
 
-Deno.test("SqlPool.stop() ends the check of a file, and refuses everything that comes later", async () => {
+Deno.test("SqlPool.stop() aborts a file check and rejects later jobs", async () => {
   const bench = new PoolFixture();
   const check = bench.pool.checkFile(0, "tmp/upload.db");
   bench.pool.stop();
@@ -377,7 +377,7 @@ Deno.test("SqlPool.stop() ends the check of a file, and refuses everything that 
   await rejects(bench.read("late"), { code: "stopping" });
 });
 
-Deno.test("SqlPool: what a query takes while its executor is new does not count", async () => {
+Deno.test("SqlPool ignores query timings from an executor that has just started", async () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -395,7 +395,7 @@ Deno.test("SqlPool: what a query takes while its executor is new does not count"
   await Promise.all(together);
 });
 
-Deno.test("SqlPool.stopQueries() refuses queries for good: no other executor gets them", async () => {
+Deno.test("SqlPool.stopQueries() rejects queries permanently instead of moving them to another executor", async () => {
   const bench = new PoolFixture(1);
   bench.reader(0).answer({ kind: "ready" });
   const first = bench.read("first");
@@ -411,7 +411,7 @@ Deno.test("SqlPool.stopQueries() refuses queries for good: no other executor get
   deepStrictEqual([bench.reader(0).reads.length, bench.pool.waitingReadCount], [0, 0]);
 });
 
-Deno.test("SqlPool starts no executor for each round of the archive, even if packing is slow", async () => {
+Deno.test("SqlPool does not start an executor for each archive round, even if packing is slow", async () => {
   const bench = new PoolFixture();
   const executor = bench.reader(0);
   executor.answer({ kind: "ready" });

@@ -32,7 +32,7 @@ function isRejected(quarantine: Quarantine, what: Work): boolean {
   }
 }
 
-Deno.test("Suspects: what shared a lost executor runs alone, and is never refused for that", () => {
+Deno.test("Quarantine puts work that shared a lost executor on probation, but never rejects it for that", () => {
   const { quarantine, reported } = bench();
   const shared = [work([1]), work([2]), work([3], "SELECT ?", "other")];
   for (let times = 0; times < 5; times++) quarantine.lost(shared);
@@ -43,7 +43,7 @@ Deno.test("Suspects: what shared a lost executor runs alone, and is never refuse
   deepStrictEqual(shared.map((one) => quarantine.has(one)), [false, true, true]);
 });
 
-Deno.test("Suspects: work that has ended two executors alone is refused, and no other of the same text", () => {
+Deno.test("Quarantine rejects work that crashed two executors alone, but not the same SQL with other values", () => {
   const { quarantine, clock, events } = bench();
   quarantine.recordCrash(work(["a"]));
   strictEqual(isRejected(quarantine, work(["a"])), false);
@@ -62,7 +62,7 @@ Deno.test("Suspects: work that has ended two executors alone is refused, and no 
   ]);
 });
 
-Deno.test("Suspects: refused work has one more try after some minutes, and a clean record when it succeeds", () => {
+Deno.test("Quarantine allows another attempt after a few minutes, and clears work that succeeds", () => {
   const { quarantine, clock } = bench();
   for (let times = 0; times < 2; times++) quarantine.recordCrash(work());
   clock.ms += LIMITS.statementRefusedMs;
@@ -75,7 +75,7 @@ Deno.test("Suspects: refused work has one more try after some minutes, and a cle
   strictEqual(isRejected(quarantine, work()), false);
 });
 
-Deno.test("Suspects: members add up what they have seen, however often they tell it", () => {
+Deno.test("Quarantine sums crashes across nodes and ignores duplicate reports", () => {
   const [first, second, third] = [bench(), bench(), bench()];
   first.quarantine.recordCrash(work());
   for (let times = 0; times < 3; times++) second.quarantine.learn(first.reported[0]!);
@@ -94,7 +94,7 @@ Deno.test("Suspects: members add up what they have seen, however often they tell
   strictEqual(late.quarantine.refused()[0]?.againInMs, LIMITS.statementRefusedMs - MINUTE_MS);
 });
 
-Deno.test("Suspects: a request in a bundle is the one that came alone before; a bundle of several is not blamed", () => {
+Deno.test("Quarantine recognizes a request inside a bundle, and does not blame a bundle of several requests", () => {
   const { quarantine } = bench();
   const bundleOf = (...values: string[]): Work => {
     const requests = values.map((value) => ({
@@ -116,7 +116,7 @@ Deno.test("Suspects: a request in a bundle is the one that came alone before; a 
   ]);
 });
 
-Deno.test("Suspects are forgotten after an hour, and the harmless ones first when there are too many", () => {
+Deno.test("Quarantine expires entries after an hour, and evicts those without a crash first", () => {
   const { quarantine, clock } = bench();
   quarantine.recordCrash(work(["guilty"]));
   const crowd = Array.from({ length: LIMITS.suspectsMax + 10 }, (_, i) => work([i]));

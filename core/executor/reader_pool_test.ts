@@ -9,7 +9,7 @@ interface WaitingRead {
   readonly view: { readonly database: { readonly groupId: number } };
 }
 
-Deno.test("ReadQueue keeps the order of each lane, and puts back in front", () => {
+Deno.test("ReadQueue keeps each lane in order and requeues at the front", () => {
   const queue = new ReadQueue<WaitingRead>();
   const read = (jobId: number, lane: ReadLane, sql = "", groupId = 0): WaitingRead => ({
     lane,

@@ -4,7 +4,7 @@ import { QUESTIONS_MAX } from "./run_guard.ts";
 
 const SEEDS = 60;
 
-Deno.test("no short statement holds up the main thread, whatever the tables and the parameters hold", async () => {
+Deno.test("an inline statement never blocks the main thread, regardless of its data and parameters", async () => {
   const runs = await ShortRuns.open();
   let stopped = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {

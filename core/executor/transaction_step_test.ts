@@ -76,7 +76,7 @@ class Steps {
   }
 }
 
-Deno.test("a transaction over several steps leaves its pages once, with the commit", async () => {
+Deno.test("a multi-step transaction emits its pages once, at commit", async () => {
   const steps = await Steps.open();
   const { tip } = steps.database.pages;
   steps.begin();
@@ -94,7 +94,7 @@ Deno.test("a transaction over several steps leaves its pages once, with the comm
   assert.deepEqual([steps.isOpen, steps.bodies], [false, 0], "nothing was written");
 });
 
-Deno.test("a statement that fails late, its rows or its name, has changed nothing, and the transaction goes on", async () => {
+Deno.test("a statement rejected after it ran changes nothing, and the transaction continues", async () => {
   const steps = await Steps.open({ resultRowsMax: 2 });
   steps.begin();
   steps.run("INSERT INTO t VALUES (1, 'kept')");
@@ -108,7 +108,7 @@ Deno.test("a statement that fails late, its rows or its name, has changed nothin
   assert.deepEqual(await steps.ids(), [1]);
 });
 
-Deno.test("what a statement with RETURNING did before SQLite refused it stays where OR FAIL says so, as in SQLite", async () => {
+Deno.test("OR FAIL keeps the earlier rows of a statement with RETURNING, as in SQLite", async () => {
   const steps = await Steps.open();
   steps.begin();
   const insert = (ids: string, conflict = "") =>
@@ -121,7 +121,7 @@ Deno.test("what a statement with RETURNING did before SQLite refused it stays wh
   assert.deepEqual(await steps.ids(), [1, 2]);
 });
 
-Deno.test("savepoints belong to a transaction: refused outside, also after one was compiled inside", async () => {
+Deno.test("savepoints are rejected outside a transaction, even if the statement was already compiled inside one", async () => {
   const steps = await Steps.open();
   steps.begin();
   steps.run("SAVEPOINT s");
@@ -152,7 +152,7 @@ Deno.test("savepoints belong to a transaction: refused outside, also after one w
   assert.throws(() => steps.run("SELECT 1"), { code: "engine_failed" }, "no transaction is open");
 });
 
-Deno.test("what was compiled for a schema that is taken back is not used after it", async () => {
+Deno.test("a statement compiled against a rolled-back schema is not reused", async () => {
   const insert = "INSERT INTO t (a) VALUES (1), (2), (3)";
   for (const end of ["rollback", "rollback to"]) {
     const steps = await Steps.open();
@@ -176,7 +176,7 @@ Deno.test("what was compiled for a schema that is taken back is not used after i
   }
 });
 
-Deno.test("a transaction that grows too large is rolled back by SQLite, and says so", async () => {
+Deno.test("an oversized transaction is rolled back with transaction_too_large", async () => {
   const steps = await Steps.open({ transactionBytesMax: 40 * 4_096, cacheKib: 40 });
   steps.begin();
   steps.run("INSERT INTO t VALUES (1, '')");
@@ -193,7 +193,7 @@ Deno.test("a transaction that grows too large is rolled back by SQLite, and says
   assert.deepEqual(await steps.ids(), [2]);
 });
 
-Deno.test("deferred constraints fail at the commit, and the transaction stays open", async () => {
+Deno.test("deferred constraints fail at commit, and the transaction stays open", async () => {
   const steps = await Steps.open();
   steps.database.execute("CREATE TABLE child (t REFERENCES t(id))");
   steps.begin();
@@ -213,7 +213,7 @@ Deno.test("deferred constraints fail at the commit, and the transaction stays op
   steps.rollBack();
 });
 
-Deno.test("a statement out of time, or cancelled, ends with the transaction; the session goes on", async () => {
+Deno.test("a timeout or cancellation ends the transaction but not the session", async () => {
   const steps = await Steps.open();
   const endless =
     "WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) INSERT INTO t (a) SELECT n FROM c";
@@ -231,7 +231,7 @@ Deno.test("a statement out of time, or cancelled, ends with the transaction; the
   assert.deepEqual(await steps.ids(), [3]);
 });
 
-Deno.test("a large WAL is emptied before a transaction, never within one", async () => {
+Deno.test("a large WAL is emptied before a transaction, never during one", async () => {
   const steps = await Steps.open({ walBytesMax: 8 * 4_096 });
   for (let round = 1; round <= 4; round += 1) {
     steps.begin();

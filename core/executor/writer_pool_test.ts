@@ -14,7 +14,7 @@ async function settle(): Promise<void> {
   for (let i = 0; i < 5; i++) await Promise.resolve();
 }
 
-Deno.test("SqlPool blames the write that ran when an executor was lost, and opens its other sessions again", async () => {
+Deno.test("SqlPool blames the write that was running when an executor was lost, and reopens the other sessions", async () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -34,7 +34,7 @@ Deno.test("SqlPool blames the write that ran when an executor was lost, and open
   deepStrictEqual(bench.opened, [11, 12, 11, 13]);
 });
 
-Deno.test("SqlPool: a writer session moves when its executor is busy with the long statement of another database", () => {
+Deno.test("SqlPool moves a writer session when its executor is busy with another database's slow statement", () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   bench.write(11);
@@ -65,7 +65,7 @@ Deno.test("SqlPool: a writer session moves when its executor is busy with the lo
   deepStrictEqual(bench.opened.slice(3), [11]);
 });
 
-Deno.test("SqlPool: a session that is given up stops what it runs", async () => {
+Deno.test("SqlPool stops a session's running job when the session is closed", async () => {
   const bench = await PoolFixture.withAll();
   bench.write(11);
   const executor = bench.writerOf(11)!;
@@ -74,7 +74,7 @@ Deno.test("SqlPool: a session that is given up stops what it runs", async () => 
   strictEqual(executor.stoppedJobId, jobId);
 });
 
-Deno.test("SqlPool: sessions that move at the same moment are opened once each", async () => {
+Deno.test("SqlPool opens each session only once when several move at the same time", async () => {
   const bench = new PoolFixture(3);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -93,7 +93,7 @@ Deno.test("SqlPool: sessions that move at the same moment are opened once each",
   deepStrictEqual(bench.opened.toSorted(), [11, 12, 12, 13, 13]);
 });
 
-Deno.test("SqlPool: queries and writes take turns, however many of either wait", async () => {
+Deno.test("SqlPool alternates between queries and writes, however many are waiting", async () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -114,7 +114,7 @@ Deno.test("SqlPool: queries and writes take turns, however many of either wait",
   deepStrictEqual(asked().slice(4), ["write"]);
 });
 
-Deno.test("SqlPool: a transaction keeps its executor from what may take long in other databases", async () => {
+Deno.test("SqlPool keeps potentially slow work off an executor with an open transaction", async () => {
   const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
@@ -128,7 +128,7 @@ Deno.test("SqlPool: a transaction keeps its executor from what may take long in 
   for (const query of queries) await rejects(query, { code: "stopping" });
 });
 
-Deno.test("SqlPool: a transaction that ran something long keeps its executor from long queries, too", async () => {
+Deno.test("SqlPool keeps long queries off a low-priority executor with an open transaction", async () => {
   const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
@@ -145,7 +145,7 @@ Deno.test("SqlPool: a transaction that ran something long keeps its executor fro
   await rejects(second, { code: "stopping" });
 });
 
-Deno.test("SqlPool: sixteen long statements go on at once, and short ones beside any number of them", async () => {
+Deno.test("SqlPool runs sixteen slow statements concurrently and still serves short ones", async () => {
   const bench = await PoolFixture.withAll();
   const known = bench.read("short");
   const knows = bench.executorOf("read");
@@ -174,7 +174,7 @@ Deno.test("SqlPool: sixteen long statements go on at once, and short ones beside
   for (const query of long) await rejects(query, { code: "stopping" });
 });
 
-Deno.test("SqlPool: a step of a transaction can be stopped while it runs, and a lost writer says whose it was", async () => {
+Deno.test("SqlPool can stop a running transaction step, and blames the step when its executor hangs", async () => {
   const bench = new PoolFixture();
   const run = {
     kind: "run",
@@ -201,7 +201,7 @@ Deno.test("SqlPool: a step of a transaction can be stopped while it runs, and a 
   deepStrictEqual(bench.lost, [[1, true]]);
 });
 
-Deno.test("SqlPool holds the log for a writer session while it works, and no longer (promise 3)", () => {
+Deno.test("SqlPool holds the log for a writer session only while it is working (promise 3)", () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -222,7 +222,7 @@ Deno.test("SqlPool holds the log for a writer session while it works, and no lon
   );
 });
 
-Deno.test("SqlPool opens a writer session once, and again when it has died (promise 7)", () => {
+Deno.test("SqlPool opens a writer session once, and reopens it after a crash (promise 7)", () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -238,7 +238,7 @@ Deno.test("SqlPool opens a writer session once, and again when it has died (prom
   deepStrictEqual(bench.opened, [11, 11, 11, 11]);
 });
 
-Deno.test("SqlPool: work is refused with the reason why no session can be opened, and takes no executor (promise 1)", async () => {
+Deno.test("SqlPool rejects work with the error from beforeOpen() without using an executor (promise 1)", async () => {
   const bench = await PoolFixture.withAll();
   const full = new NodeError("disk_full", "no room");
   const { results } = bench.pool.write(bench.database(11), { ...WORK, beforeOpen: () => full });
@@ -247,7 +247,7 @@ Deno.test("SqlPool: work is refused with the reason why no session can be opened
   strictEqual(bench.pool.isWriterWaiting(bench.database(11)), false);
 });
 
-Deno.test("SqlPool: what happens before a session is opened may send work, and may close the session", () => {
+Deno.test("SqlPool allows beforeOpen() to send work and to close the session", () => {
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
@@ -264,7 +264,7 @@ Deno.test("SqlPool: what happens before a session is opened may send work, and m
   deepStrictEqual([executor!.writes.length, bench.pool.isWriterWaiting(bench.database(13))], [2, false]);
 });
 
-Deno.test("SqlPool: a transaction hears at once that its session is lost, also between two steps", async () => {
+Deno.test("SqlPool notifies a transaction immediately when its session is lost between steps", async () => {
   const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });
   const kept = bench.writerOf(11)!;
@@ -273,7 +273,7 @@ Deno.test("SqlPool: a transaction hears at once that its session is lost, also b
   deepStrictEqual(bench.lost, [[11, false]]);
 });
 
-Deno.test("SqlPool: a call that was tried as a query does not count as long, for the reader or for the writer", async () => {
+Deno.test("SqlPool does not classify a call as long because it was first tried as a query", async () => {
   const sql = "CALL shop.buy(?)";
   const bench = new PoolFixture(1);
   const executor = bench.reader(0);
@@ -303,7 +303,7 @@ Deno.test("SqlPool: a call that was tried as a query does not count as long, for
   deepStrictEqual([executor.writes.length, executor.givesWay], [1, false]);
 });
 
-Deno.test("SqlPool: a session stays where its module took long to load, and others get another executor meanwhile", () => {
+Deno.test("SqlPool keeps a session in place during a slow module load, and gives other work another executor", () => {
   const bench = new PoolFixture(1);
   const executor = bench.reader(0);
   const pass = (ms: number): void => {

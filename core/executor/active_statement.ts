@@ -38,5 +38,5 @@ export interface ActiveStatement {
  * as `Write stopped`
  */
 export function cancelledByOthers(what: string): NodeError {
-  return new NodeError("cancelled", `${what}: somebody cancelled it; nothing was logged`);
+  return new NodeError("cancelled", `${what}: another client cancelled it; nothing was logged`);
 }

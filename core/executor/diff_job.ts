@@ -60,7 +60,7 @@ export async function runDiffJob(
 
 function tooLarge(): NodeError {
   const limit = { name: "result_bytes", value: LIMITS.resultBytesMax };
-  const message = `Cannot return the differences of the schemas: they take more than ${limit.value} bytes; ` +
+  const message = `Cannot return the schema differences: they exceed ${limit.value} bytes; ` +
     "compare one table at a time";
   return new NodeError("result_too_large", message, { limit });
 }

@@ -240,7 +240,7 @@ export class ExecutorCore {
   ): Promise<Outcome<EncodedFields>> {
     try {
       if (nowMs >= deadlineMs) {
-        throw new NodeError("timeout", "Query waited for a reader past its time limit; try again");
+        throw new NodeError("timeout", "Query timed out while waiting for an executor; try again");
       }
       if (job.pages !== undefined) {
         const { pages, databaseId, viewIndex } = job;

@@ -23,12 +23,16 @@ Deno.test("a view shows the state published when it was opened, regardless of la
   await bench.commit();
   const view = bench.openView();
   await bench.write("UPDATE t SET v = 'b'");
-  deepStrictEqual((await bench.read(view, ALL)).rows, [[1, "a"]], "not committed");
+  deepStrictEqual((await bench.read(view, ALL)).rows, [[1, "a"]], "the write is not committed yet");
   await bench.commit();
-  deepStrictEqual((await bench.read(view, ALL)).rows, [[1, "a"]], "committed later");
+  deepStrictEqual(
+    (await bench.read(view, ALL)).rows,
+    [[1, "a"]],
+    "the write was committed after the view opened",
+  );
   const newer = bench.openView();
   deepStrictEqual((await bench.read(newer, ALL)).rows, [[1, "b"]]);
-  deepStrictEqual((await bench.read(view, ALL)).rows, [[1, "a"]], "back again");
+  deepStrictEqual((await bench.read(view, ALL)).rows, [[1, "a"]], "the older view is unchanged");
 });
 
 Deno.test("a checkpoint stops at the oldest view and does not affect reads (promise 3)", async () => {
@@ -289,7 +293,7 @@ Deno.test("batch results include the elapsed time", async () => {
   await core.handle({ kind: "write", groupId: 0, jobId: 1, requests: [request], ...batch });
   const [results] = responses;
   ok(results?.kind === "write_results" && results.bodies.length === 1, JSON.stringify(results));
-  strictEqual(results.runMs, clock.nowMs() - before - 10, "from its first look at the time to its last");
+  strictEqual(results.runMs, clock.nowMs() - before - 10, "the time spans the first and last clock reads");
 });
 
 Deno.test("databases in different groups may have the same id", async () => {

@@ -65,13 +65,13 @@ export class ExecutorShares {
 
   async #turn(share: Share, { deadlineMs, signal }: SharedQuery): Promise<void> {
     if (share.waiting.length >= WAITING_MAX) {
-      throw exceeded("queue_full", `${WAITING_MAX} queries wait for their turn already`, share);
+      throw exceeded("queue_full", `${WAITING_MAX} queries are already waiting`, share);
     }
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const waiting: Waiting = { deadlineMs, begin: resolve, refuse: reject };
     const onAbort = (): void => {
       share.waiting = share.waiting.filter((other) => other !== waiting);
-      reject(new NodeError("cancelled", "Query stopped: the caller gave up"));
+      reject(new NodeError("cancelled", "Query stopped: the caller cancelled it"));
     };
     share.waiting.push(waiting);
     this.#beginNext(share);
@@ -99,7 +99,7 @@ export class ExecutorShares {
       if (late.length === 0) continue;
       share.waiting = share.waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
       for (const { refuse } of late) {
-        refuse(exceeded("timeout", "it waited for its turn past its time limit", share));
+        refuse(exceeded("timeout", "it timed out in the queue", share));
       }
     }
   }
@@ -108,7 +108,7 @@ export class ExecutorShares {
 function exceeded(code: "timeout" | "queue_full", what: string, { percent, runningMax }: Share): NodeError {
   return new NodeError(
     code,
-    `Cannot run query: ${what}; the quota of its database is ${percent} % of the executors, so ${runningMax} at once`,
+    `Cannot run query: ${what}; the database's quota is ${percent}% of the executors (${runningMax} at a time)`,
     { limit: { name: "executor_percent", value: percent } },
   );
 }

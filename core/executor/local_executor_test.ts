@@ -39,7 +39,7 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
   const broken = {
     length: 5,
     get 0(): number {
-      throw new Error("nobody can take this in");
+      throw new Error("unreadable update");
     },
   };
   feed.read = (from, end) => fails ? broken as unknown as Float64Array : read(from, end);

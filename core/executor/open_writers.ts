@@ -208,7 +208,7 @@ export class OpenWriters {
 
   #writer(databaseId: DatabaseId): OpenWriter {
     const writer = this.#writers.get(databaseId);
-    if (writer === undefined) throw new Error(`No writer session of database ${databaseId} is open`);
+    if (writer === undefined) throw new Error(`Database ${databaseId} has no open writer session`);
     return writer;
   }
 

@@ -425,7 +425,7 @@ export class SqlPool {
         onDied: (reason, isCulprit) => {
           const hasCrashedAtStart = isCulprit && !this.#wasAnyReady && !this.#stopped && !slot.isLost;
           if (hasCrashedAtStart && this.#failedStarts + 1 >= FAILED_STARTS_MAX) {
-            return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} did not start`);
+            return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} executors failed to start`);
           }
           this.#lose(slot, reason);
           if (isCulprit && slot.lostWork !== undefined) this.#options.quarantine.recordCrash(slot.lostWork);
@@ -486,7 +486,7 @@ export class SqlPool {
 
   /** Terminates an unneeded executor, unless the pool must keep it. */
   #retire(slot: ExecutorSlot): void {
-    if (!this.#files.leave(slot, "was not needed any more") && !this.#executors.remove(slot)) return;
+    if (!this.#files.leave(slot, "was no longer needed") && !this.#executors.remove(slot)) return;
     slot.isLost = true;
     slot.terminate();
     this.#writers.onExecutorLost(slot);

@@ -174,7 +174,7 @@ Deno.test("SqlPool terminates all but one executor after a long idle period", as
   };
   const alive = () => bench.executors.filter(({ isTerminated }) => !isTerminated).map(({ name }) => name);
   sweepLater();
-  deepStrictEqual([alive().length, alive().at(-1)], [2, "copier"], "a copy may take as long as it likes");
+  deepStrictEqual([alive().length, alive().at(-1)], [2, "copier"], "a copy has no time limit");
   bench.executorOf("checkpoint").finishLongJob();
   await checkpoint;
   sweepLater();
@@ -201,7 +201,7 @@ Deno.test("SqlPool runs checkpoints and queries independently", async () => {
   const query = bench.read("long");
   const checkpoint = bench.pool.checkpoint(COPY);
   const copying = bench.executorOf("checkpoint");
-  strictEqual(copying.reads.length, 0, "it waits behind a query");
+  strictEqual(copying.reads.length, 0, "the checkpoint is queued behind a query");
   bench.reader(0).finish();
   await query;
   const next = bench.read("next");
@@ -216,7 +216,7 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   const check = bench.pool.checkFile(0, "tmp/upload.db");
   const checkpoint = bench.pool.checkpoint(COPY);
   const [checker, copier] = (["check_file", "checkpoint"] as const).map((kind) => bench.executorOf(kind));
-  strictEqual(copier!.messages.length, 1, "it waits behind the check");
+  strictEqual(copier!.messages.length, 1, "the checkpoint is queued behind the check");
   deepStrictEqual(bench.executors.filter(({ mayWrite }) => mayWrite), [copier]);
   checker!.answer({ kind: "ready" });
   bench.pool.sweep();
@@ -236,7 +236,7 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
     bench.clock.advance(40_000);
   }
   bench.pool.sweep();
-  strictEqual(nextChecker.isTerminated, true, "it idles, which costs memory");
+  strictEqual(nextChecker.isTerminated, true, "the idle executor still holds memory");
   strictEqual(bench.pool.replacedExecutorCount, 1);
 });
 
@@ -289,7 +289,7 @@ Deno.test("SqlPool ends the process when executors crash at startup and none has
   bench.clock.advance(100);
   deepStrictEqual([bench.executors.length, bench.fatal], [3, []]);
   bench.reader(0).die("failed: no such module", true);
-  deepStrictEqual(bench.fatal, ["executor-1 failed: no such module; 3 did not start"]);
+  deepStrictEqual(bench.fatal, ["executor-1 failed: no such module; 3 executors failed to start"]);
 });
 
 /** Fails every start of an executor for a while. */

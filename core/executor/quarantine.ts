@@ -207,7 +207,7 @@ function digestOfWork(database: string, statements: readonly Statement[]): strin
 function rejection({ count }: QuarantineEntry, againInMs: Milliseconds): NodeError {
   return new NodeError(
     "engine_failed",
-    `Cannot run the statement: with these values it has ended ${count} of the processes that run SQL; ` +
-      `no member tries it again for ${Math.ceil(againInMs / 60_000)} min`,
+    `Cannot run the statement: with these values it has crashed ${count} executor processes; ` +
+      `all nodes reject it for the next ${Math.ceil(againInMs / 60_000)} min`,
   );
 }

@@ -59,9 +59,13 @@ export class ReaderPool {
   read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
     if (length >= LIMITS.readQueueLengthMax) {
-      throw new NodeError("queue_full", `Cannot run query: ${length} queries wait already; try later`, {
-        limit: { name: "readQueueLengthMax", value: LIMITS.readQueueLengthMax },
-      });
+      throw new NodeError(
+        "queue_full",
+        `Cannot run query: ${length} queries are already waiting; try again later`,
+        {
+          limit: { name: "readQueueLengthMax", value: LIMITS.readQueueLengthMax },
+        },
+      );
     }
     const { signal, deadlineMs, tokenId, otherViews, ...rest } = query;
     if (signal?.aborted) throw cancelled();
@@ -150,7 +154,7 @@ export class ReaderPool {
   /** Rejects waiting queries whose deadline has passed. */
   rejectLate(nowMs: Milliseconds): void {
     for (const read of this.#waiting.takeWhere(({ deadlineMs }) => deadlineMs <= nowMs)) {
-      read.settle(new NodeError("timeout", "Query waited for a reader past its time limit; try again"));
+      read.settle(new NodeError("timeout", "Query timed out while waiting for an executor; try again"));
     }
   }
 
@@ -167,7 +171,7 @@ export class ReaderPool {
       else if (!isCulprit) again.push({ ...read, lane: "long" });
       else {
         const code = this.#deps.clock.nowMs() >= read.deadlineMs ? "timeout" : "engine_failed";
-        read.settle(new NodeError(code, `Query ended: its executor ${reason} and was replaced`));
+        read.settle(new NodeError(code, `Query failed: its executor ${reason} and was replaced`));
       }
     }
     this.#waiting.putBack(again);
@@ -276,7 +280,7 @@ function queriesOf(slot: ExecutorSlot): QueryJob[] {
 }
 
 function cancelled(): NodeError {
-  return new NodeError("cancelled", "Query stopped: the caller gave up");
+  return new NodeError("cancelled", "Query stopped: the caller cancelled it");
 }
 
 /**

@@ -34,6 +34,6 @@ Deno.test("ReadQueue keeps each lane in order and requeues at the front", () => 
   deepStrictEqual(
     queue.take("short", 9).map(({ job }) => job.jobId),
     [31, 32],
-    "a message is about one group",
+    "a message has queries for only one group",
   );
 });

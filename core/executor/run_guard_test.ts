@@ -15,5 +15,5 @@ Deno.test("an inline statement never blocks the main thread, regardless of its d
       if (outcome === "cancelled") stopped++;
     }
   }
-  ok(stopped > SEEDS, "most of them would go on for long");
+  ok(stopped > SEEDS, "most of the statements should need stopping");
 });

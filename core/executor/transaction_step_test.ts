@@ -208,7 +208,7 @@ Deno.test("deferred constraints fail at commit, and the transaction stays open",
   assert.throws(
     () => steps.run("INSERT INTO child VALUES (8)"),
     { code: "constraint_failed" },
-    "of the last one only",
+    "the pragma applied only to the previous transaction",
   );
   steps.rollBack();
 });

@@ -30,7 +30,7 @@ Deno.test("SqlPool blames the write that was running when an executor was lost, 
   bench.reader(0).finishWrite();
   bench.clock.advance(3_000);
   await settle();
-  deepStrictEqual(bench.lost.slice(1), [[13, true]], "it hung");
+  deepStrictEqual(bench.lost.slice(1), [[13, true]], "the executor hung");
   deepStrictEqual(bench.opened, [11, 12, 11, 13]);
 });
 
@@ -191,12 +191,12 @@ Deno.test("SqlPool can stop a running transaction step, and blames the step when
   writer.finishStep({ isOpen: false });
   strictEqual((await results).isOpen, false);
   stop();
-  strictEqual(writer.stoppedJobId, 0, "its number does not stay behind");
+  strictEqual(writer.stoppedJobId, 0, "the stop signal is cleared");
   bench.step(1, { kind: "commit" });
   bench.pool.sweep();
   bench.clock.advance(60_000);
   bench.pool.sweep();
-  strictEqual(writer.isTerminated, true, "it hung");
+  strictEqual(writer.isTerminated, true, "the executor hung");
   await settle();
   deepStrictEqual(bench.lost, [[1, true]]);
 });
@@ -210,15 +210,15 @@ Deno.test("SqlPool holds the log for a writer session only while it is working (
   const position = bench.store.neededPosition;
   bench.pool.write(database, WORK);
   bench.store.checkpointed(database, { index, pageCount: 1 });
-  strictEqual(bench.store.neededPosition, position, "it may still look there");
+  strictEqual(bench.store.neededPosition, position, "the session may still read that part of the log");
   executor!.finishWrite();
-  strictEqual(bench.store.neededPosition, Infinity, "nobody may write to this database again");
+  strictEqual(bench.store.neededPosition, Infinity, "an idle session must not hold the log");
   bench.pool.write(database, WORK);
   const [update] = executor!.writes.at(-1)!.updates;
   deepStrictEqual(
     [update!.file?.index, update!.versions.length],
     [index, 0],
-    "before it looks again, it hears",
+    "the session learns of the checkpoint before it reads again",
   );
 });
 
@@ -253,7 +253,7 @@ Deno.test("SqlPool allows beforeOpen() to send work and to close the session", (
   executor!.answer({ kind: "ready" });
   const beforeOpen = (): undefined => void (bench.opened.length === 0 && bench.write(12));
   bench.pool.write(bench.database(11), { ...WORK, beforeOpen });
-  strictEqual(executor!.writes.at(-1)!.databaseId, 12, "it has taken the executor");
+  strictEqual(executor!.writes.at(-1)!.databaseId, 12, "the nested write took the executor");
   executor!.finishWrite();
   strictEqual(executor!.writes.at(-1)!.databaseId, 11);
   executor!.finishWrite();
@@ -329,5 +329,5 @@ Deno.test("SqlPool keeps a session in place during a slow module load, and gives
   call();
   deepStrictEqual([executor.givesWay, executor.writes.length], [false, 2]);
   executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
-  strictEqual(executor.givesWay, true, "the call itself counts");
+  strictEqual(executor.givesWay, true, "the call's own CPU time still counts");
 });

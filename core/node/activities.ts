@@ -19,14 +19,17 @@ export interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clo
   readonly known: Pick<KnownMembers, "current">;
 }
 
-/** A member that is well answers in milliseconds. */
+/** A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
-/** A process begins with any id below this, so that an id from an earlier process hardly finds another statement. */
+/**
+ * Each process starts its ids at an arbitrary number below this, so that an id from before a restart is
+ * unlikely to match a new statement.
+ */
 const FIRST_ID_MAX = 1_000_000;
 
 /**
- * What runs and waits, on all members. Nothing is recorded for it: the queues are read when somebody asks, and only then a statement
- * gets its id.
+ * Reports the running and waiting statements on all nodes. Nothing is tracked in advance: the queues are
+ * inspected on request, and a statement gets its id only then.
  */
 export class Activities {
   readonly #deps: ActivitiesDeps;
@@ -38,7 +41,7 @@ export class Activities {
     this.#lastId = Math.floor(deps.clock.wallMs()) % FIRST_ID_MAX;
   }
 
-  /** Statements on this member, the oldest first. Null when the member has no such database. */
+  /** Returns the statements on this node, oldest first, or null if the node has no such database. */
   here(database: string): readonly Activity[] | null {
     const { clock, store } = this.#deps;
     const nowMs = clock.nowMs();
@@ -72,7 +75,7 @@ export class Activities {
     );
   }
 
-  /** Asks every member that may run statements of the database. */
+  /** Collects the statements from every node that may run them. */
   async everywhere(database: string): Promise<ActivityReport> {
     const { nodeId, remote, tickMs } = this.#deps;
     const silent: NodeId[] = [];
@@ -93,7 +96,10 @@ export class Activities {
     return { activities, silent };
   }
 
-  /** Asks all members, since an id need not name the member that has the statement. */
+  /**
+   * Sends the cancellation to all nodes, because an id does not always identify the node that has the
+   * statement.
+   */
   async cancel(database: string, id: string): Promise<CancelOutcome> {
     const { nodeId, remote, tickMs } = this.#deps;
     const members = this.#members();
@@ -117,7 +123,7 @@ export class Activities {
     }
   }
 
-  /** Members that may run statements. */
+  /** Returns the nodes that may run statements, which excludes spares. */
   #members(): readonly NodeId[] {
     const { members, spares } = this.#deps.known.current;
     return members.map(({ id }) => id).filter((id) => !spares.includes(id));

@@ -4,7 +4,7 @@ import type { Activity, ActivityReport } from "../service/sql.ts";
 
 const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)";
 const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
-/** Of a thousand million steps. */
+/** A query with a billion iterations. */
 const ENDLESS =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1e9) SELECT max(i) FROM n";
 
@@ -23,7 +23,7 @@ function report(cluster: NodeCluster, id: number): Promise<ActivityReport> {
   return cluster.finish(cluster.node(id).activity("main"));
 }
 
-/** As texts, with the time left out. */
+/** Formats each activity as a line, without its timings. */
 function lines({ activities }: ActivityReport): string[] {
   return activities.map(({ kind, state, waitsFor, sql }) => {
     const holder = activities.find(({ id }) => id === waitsFor);
@@ -102,7 +102,7 @@ Deno.test("Node.cancel() stops a write that runs, and those that run with it sti
     const endless = cluster.write(1, `INSERT INTO t (name) ${ENDLESS}`);
     const others = ["b", "c"].map((name) => cluster.write(1, `INSERT INTO t (name) VALUES ('${name}')`));
     const heard = rejects(endless, { code: "cancelled", message: /somebody cancelled it/ });
-    // The first may pass, and the others run together after it.
+    // Let the first write through, so that the others form the next batch.
     writerGate.release();
     writerGate.hold();
     await cluster.finish(first);
@@ -134,7 +134,7 @@ Deno.test("Node.cancel() does not take back what is in the log, and says so (pro
 Deno.test("Node.cancel() stops a write that runs again while another one of its batch waits for a majority", async () => {
   await withCluster(3, async (cluster) => {
     const { writerGate } = cluster.member(1);
-    /** Lets the batch that waits run, and holds up the next one. */
+    /** Releases the waiting batch and blocks the next one. */
     const pass = (): void => {
       writerGate.release();
       writerGate.hold();
@@ -155,7 +155,7 @@ Deno.test("Node.cancel() stops a write that runs again while another one of its 
     await cluster.finish(first);
     cluster.network.partition([1], [2, 3]);
     strictEqual(await cancel(), "stopping");
-    // Both stop, and the last one is too short for that.
+    // Both endless writes are stopped. The last write finishes before it can be.
     pass();
     await cluster.finish(Promise.any(endless));
     strictEqual(await cancel(), "stopping");

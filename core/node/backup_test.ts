@@ -1,4 +1,4 @@
-/** Databases as files, out of a node and into one. */
+/** Tests downloading and uploading databases as files. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { NodeError } from "../base/errors.ts";
@@ -27,7 +27,7 @@ async function* chunksOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += 10_000) yield bytes.subarray(at, at + 10_000);
 }
 
-/** The number of rows as native SQLite finds it in a file with these bytes. */
+/** Returns the row count that native SQLite reads from a file with these bytes. */
 function countIn(bytes: Uint8Array): unknown {
   const path = Deno.makeTempFileSync();
   Deno.writeFileSync(path, bytes);
@@ -78,7 +78,7 @@ Deno.test("Node: a backup shows any moment of the window, on any node, by index 
         }
       }
     }
-    // A member that lacks the newest entries must not show less than there was.
+    // A node that lacks the newest entries must not silently return older data.
     cluster.network.partition([1, 2], [3]);
     const late = cluster.write(1, insert("late"));
     await cluster.finish(late);

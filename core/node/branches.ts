@@ -17,7 +17,10 @@ export interface BranchesDeps extends Pick<GroupOptions, "clock" | "random" | "s
 
 const KEY_BYTES = 16;
 
-/** Writable copies of databases, as clients ask for them: the members copy their own files where they can, else the pages are restored. */
+/**
+ * Creates branches, which are writable copies of databases. Each node copies its own files if possible.
+ * Otherwise the branch is created by a restore.
+ */
 export class Branches {
   readonly #deps: BranchesDeps;
 
@@ -27,10 +30,11 @@ export class Branches {
 
   /** See `Databases.branch`. */
   async make(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
-    // Every member reads the settings as soon as they are published, and cannot wait for a copy.
+    // Every node reads the settings database as soon as it is published, and cannot wait for a copy.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
     const { name, asOf, timeoutMs } = options;
-    // The typed client sends a key with every such branch, which must not add a database to the cluster. The Raft log has it.
+    // The typed client sends a key with every such branch. Storing that key must not create the settings
+    // database, so only the Raft log records it.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
     const request = ["branch", from, asOf && pointInTimeOf(asOf)];
@@ -41,10 +45,10 @@ export class Branches {
     );
   }
 
-  /** @returns null when a member is too old for that */
+  /** @returns null if a node is too old to copy files for a branch */
   async #copy(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer | null> {
     const { calls, clock, random } = this.#deps;
-    // With a key, the call is repeated when the leader dies.
+    // A key allows the call to be retried if the leader fails.
     const { name, timeoutMs, idempotencyKey = random.bytes(KEY_BYTES).toHex() } = options;
     try {
       return await calls.atLeader("branch", { from, name, idempotencyKey }, clock.nowMs() + timeoutMs);

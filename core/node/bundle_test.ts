@@ -15,7 +15,7 @@ function request(sql: string, parameters: readonly (string | number)[] = [], mor
 
 const insert = (id: number, more = {}) => request("INSERT INTO t VALUES (?)", [id], more);
 
-/** Sends a bundle to the leader, as a process would that serves clients for it. */
+/** Sends a bundle to the leader, as a front-end process would. */
 async function send(cluster: NodeCluster, requests: readonly BundledRequest[]) {
   const { member, nodeId } = cluster.node(1);
   strictEqual(nodeId, cluster.leader?.id);
@@ -61,14 +61,15 @@ Deno.test("a bundle of writes is one write to the main thread, and each of its r
 Deno.test("a bundle whose statement ends the SQLite instance names it, and sends the others back (promise 7)", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY)"));
-  // An expression that only grows too deep through views is not refused, and exhausts the stack of the instance.
+  // An expression that becomes too deep only through views is not rejected, and overflows the instance's
+  // stack.
   for (let level = 0; level < 20; level++) {
     const from = level === 0 ? "(SELECT 1 AS a)" : `v${level - 1}`;
     await cluster.finish(
       cluster.write(1, `CREATE VIEW v${level} AS SELECT a${"+1".repeat(990)} AS a FROM ${from}`),
     );
   }
-  // The other writes of the batch run again, and only they.
+  // Only the unbundled writes in the batch are retried automatically.
   const beside = cluster.write(1, "INSERT INTO t VALUES (10)");
   const { responses } = await send(cluster, [insert(1), request("SELECT a FROM v19"), insert(2)]);
   deepStrictEqual(responses.map(textOf), ["send again", "engine_failed", "send again"]);

@@ -1,4 +1,4 @@
-/** What the metrics say of procedures and jobs. */
+/** Tests the metrics for procedures and jobs. */
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
 import { moduleText } from "../../tests/support/module_text.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
@@ -46,7 +46,7 @@ Deno.test("metrics count each call of a procedure, and what is committed of jobs
   await call("jobs.done", { id: 1, lease: 1 });
   await call("jobs.done", { id: 1, lease: 1 });
   await call("jobs.fail", { id: 2, lease: 1, final: true });
-  // The worker of the third one is lost, twice.
+  // The third job's lease expires twice.
   for (const lease of [2, 3]) await cluster.advance(600).then(() => take(lease));
   deepStrictEqual(totals(1, "jobs_added", "jobs_taken", "jobs_done", "jobs_failed", "jobs_given_up"), [
     3,

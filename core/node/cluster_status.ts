@@ -3,10 +3,13 @@ import type { Group } from "../group/group.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import type { ClusterStatus } from "../service/cluster.ts";
 
-/** The leader knows how far everyone is; without its answer the list still says who belongs. */
+/**
+ * Maximum wait for the leader, which knows each node's replication progress. Without its response, the status
+ * lists only the membership.
+ */
 const ASK_TICKS_MAX = 10;
 
-/** The cluster as this node sees it. */
+/** Returns the cluster's status as this node sees it. */
 export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus> {
   const { calls, group: { admin, driver, known, reads, options: { raft, store } } } = member;
   const { clusterId, nodeId, reserve, clock, tickMs, retainMs } = member.options;

@@ -3,7 +3,10 @@ import type { NameRange } from "../base/name_range.ts";
 import type { Clock } from "../base/ports.ts";
 import type { DatabaseDescription } from "../service/databases.ts";
 
-/** A list of any length, piece by piece, each in a turn of its own. A database that is there all the while is in it once. */
+/**
+ * Lists any number of databases in chunks, yielding to the event loop between chunks. A database that exists
+ * throughout appears exactly once.
+ */
 export async function listInChunks(
   clock: Clock,
   { prefix, after, limit = Infinity }: NameRange,

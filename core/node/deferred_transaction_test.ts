@@ -7,7 +7,7 @@ import type { Transaction, TransactionAccess } from "../service/sql.ts";
 const CONFLICT = { code: "transaction_conflict", retry: "safe" };
 const SUM = "SELECT sum(n) FROM account WHERE owner = 'ann'";
 
-/** A transaction as plain BEGIN makes it, and what its client says. */
+/** A client with a transaction started by a plain BEGIN. */
 class Client {
   readonly #cluster: NodeCluster;
 
@@ -125,7 +125,7 @@ Deno.test("Deferred transaction: a change of what it has read refuses its first 
     await first.commit();
     await rejects(late, CONFLICT);
     await write("DELETE FROM account WHERE owner = 'bob'");
-    // As in SQLite: it is open, sees what it saw, and may only be given up.
+    // As in SQLite, the transaction stays open and keeps its view, but can no longer write.
     deepStrictEqual(await second.run(SUM), [[10]]);
     await rejects(second.run("DELETE FROM account"), CONFLICT);
     await second.rollback();
@@ -227,7 +227,7 @@ Deno.test("Deferred transaction: a snapshot that comes meanwhile ends its view, 
     for (let i = 0; i < 12; i++) await write("INSERT INTO filler VALUES (randomblob(100000))");
     await cluster.until(() => metric(cluster.node(1), "log_first_index") > 5);
     await write("UPDATE account SET n = 0");
-    // Slow enough for a query to come while the files are replaced.
+    // Slow the sync down so that a query arrives while the files are being replaced.
     const { disk } = cluster.member(3);
     const syncDirectory = disk.syncDirectory.bind(disk);
     disk.syncDirectory = async (path) => {

@@ -37,7 +37,7 @@ export async function diffDatabases(
       throw past.withCreation(error, options.from ?? name, options.fromAsOf);
     });
     const to = await hold(name, options.asOf);
-    // The work counts as a query of this database, even where both sides are files.
+    // The diff counts as a query on this database, even if both sides are files.
     const owner = reads.openView(name, undefined, true);
     held.push(owner);
     const run = (task: DiffTask, deadlineMs: Milliseconds): Promise<EncodedDiff> =>

@@ -1,4 +1,4 @@
-/** Through the client and the HTTP API of whole nodes. */
+/** Tests diffs end to end, through the client and the HTTP API. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import type { Diff } from "../../net/client/mod.ts";
 import { ClientCluster } from "../../tests/support/client_cluster.ts";
@@ -69,7 +69,7 @@ Deno.test("Database.diff() finds each side in the log or in the archive, and lea
 Deno.test("Database.diffAll() lists every row of two moments, whatever is written meanwhile", () =>
   ClientCluster.with(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)", async ({ db, cluster }) => {
     await db.branch("empty");
-    // More than one answer has room for.
+    // These rows do not fit in one response.
     await db.execute(
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) " +
         "INSERT INTO t SELECT i, printf('%.4000c', 'é') FROM n",

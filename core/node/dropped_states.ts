@@ -12,7 +12,7 @@ export interface DroppedStatesDeps extends Pick<GroupOptions, "store" | "changed
 }
 
 export interface HiddenStates {
-  /** The archive records a drop from before the token. */
+  /** Whether the archive records a drop from before the token was created. */
   readonly hasAny: boolean;
   includes(header: LtxHeader): boolean;
 }
@@ -29,7 +29,8 @@ export async function hiddenStates(
   tokenCreatedMs: Milliseconds | undefined,
 ): Promise<HiddenStates> {
   if (tokenCreatedMs === undefined) return { hasAny: false, includes: () => false };
-  // Read before the notes are listed: a drop is forgotten here once the archive has its note.
+  // Read this before listing the drop notes, because the in-memory record is removed once the archive has the
+  // note.
   const recent = changed?.drops.get(files.database);
   const current = store.find(files.database);
   const notes = await files.dropNotes();

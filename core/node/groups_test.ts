@@ -1,4 +1,7 @@
-/** A node with two groups. Nothing opens a second one yet: this shows that a group needs nothing that only one can have. */
+/**
+ * Runs a node with two groups. Production nodes have only one, so this checks that groups do not depend on
+ * any singleton.
+ */
 import { deepStrictEqual, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { MemoryNetwork } from "../../tests/support/memory_transport.ts";
 import { type Member, NodeCluster } from "../../tests/support/node_cluster.ts";
@@ -12,7 +15,7 @@ import { encodeMembership } from "../raft/membership.ts";
 const FORMAT = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
 const CLUSTER = { clusterId: "0123456789abcdef0123456789abcdef" };
 
-/** Adds a group of one member to the node, with files and a network of its own; all else is what the first group has. */
+/** Adds a single-member group with its own files and network. It shares everything else with the first group. */
 async function addGroup({ node: { member }, groupDisks }: Member, groupId: number): Promise<Group> {
   const shared = member.group.options;
   const disk = groupDisks.get(groupId) ?? new SimDisk({ seed: groupId });
@@ -69,7 +72,7 @@ Deno.test("a node with two groups writes and reads in both, each with its own lo
   const [one, other] = groups.map(database);
   strictEqual(one?.id, other?.id, "both databases have the same id: only their groups tell them apart");
 
-  // Short queries run on the main thread, which has to find the files of the group as well.
+  // Inline queries run on the main thread, which must also find the right group's files.
   const { pool } = machine.node.member;
   for (const [at, group] of groups.entries()) {
     const { shortReadCount } = pool;
@@ -80,7 +83,7 @@ Deno.test("a node with two groups writes and reads in both, each with its own lo
     }
   }
 
-  // Executors copy pages from the log of the group into its file.
+  // Executors copy pages from each group's log into that group's file.
   deepStrictEqual(await both((group) => group.storage.checkpoints.now(database(group))), [true, true]);
   const files = [machine.disk, machine.groupDisks.get(1)!].map((disk) => disk.contentOf("db/main.db"));
   notDeepStrictEqual(files[0], files[1]);

@@ -29,7 +29,7 @@ interface Result {
   readonly index: LogIndex;
 }
 
-/** The database that has a name, and the index at which it got that name. */
+/** The database that currently has a name, and the index at which it got that name. */
 interface Holder {
   readonly id: DatabaseId;
   readonly since: LogIndex;
@@ -37,12 +37,12 @@ interface Holder {
 
 /** Stored under the key before the final call is made. Any attempt may make that call, because it can succeed only once. */
 interface Plan {
-  /** Distinguishes equal plans of concurrent attempts. */
+  /** Distinguishes identical plans from concurrent attempts. */
   readonly id: string;
   readonly call: FinalCall;
   /** The response, except for its index. */
   readonly facts: object;
-  /** The holder of the name before and after the call, where there is one and it is known. */
+  /** The database that has the name before and after the call, if it exists and is known. */
   readonly before: Holder | undefined;
   readonly afterId: DatabaseId | undefined;
 }
@@ -55,11 +55,14 @@ interface Plan {
  */
 type Outcome = LogIndex | "pending" | "obsolete" | "unknown";
 
-/** A key changes hands only when a concurrent attempt fails. */
+/** Few rounds are needed, because a key changes owner only when a concurrent attempt fails. */
 const ROUNDS_MAX = 5;
 const PLAN_ID_BYTES = 8;
 
-/** Runs a change of the catalog at most once for each idempotency key. README.md describes the steps. */
+/**
+ * Runs a catalog change at most once per idempotency key. An attempt stores a plan under the key, makes the
+ * plan's final call, and then records the result. A retry completes any stored plan.
+ */
 export class KeyedChanges {
   readonly #deps: KeyedChangesDeps;
 
@@ -67,7 +70,10 @@ export class KeyedChanges {
     this.#deps = deps;
   }
 
-  /** @param prepare does the work, and makes it take effect with `commit`; not called for a retry that has a result */
+  /**
+   * @param prepare does the work and calls `commit` to make it take effect; it is not called if the key
+   * already has a result
+   */
   async run<R extends Result>(change: Change, prepare: (commit: Commit) => Promise<R>): Promise<R> {
     const { database, idempotencyKey: key, timeoutMs } = change;
     if (key === undefined) return await prepare(this.#direct(timeoutMs));
@@ -87,7 +93,10 @@ export class KeyedChanges {
     }
   }
 
-  /** The result of an earlier attempt, which is completed first if necessary. Undefined: the key is free. */
+  /**
+   * Returns the result of an earlier attempt, completing that attempt first if necessary. Returns undefined
+   * if the key is unused.
+   */
   async #resume(request: KeyedRequest): Promise<Result | undefined> {
     const { keys } = this.#deps;
     for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -148,7 +157,8 @@ export class KeyedChanges {
     }
     if (call.method === "import_finish" || call.method === "import_finish_unchanged") return plan;
     if (call.method === "create_database" || plan.afterId !== undefined) return plan;
-    // A staged database is activated only once. The other calls need a condition for that.
+    // A staged database can be activated only once. The other calls need a condition to get the same
+    // guarantee.
     if (before === undefined) throw notFound(name);
     const conditional = { ...call, request: { ...call.request, expectedId: before.id } } as FinalCall;
     const to = call.method === "rollback" ? call.request.to : undefined;
@@ -201,7 +211,7 @@ export class KeyedChanges {
     return stagedId(call) !== undefined && this.#isVisible(afterId) ? index : "unknown";
   }
 
-  /** Under any name. */
+  /** Whether the database is visible under any name. */
   #isVisible(id: DatabaseId | undefined): boolean {
     const { store } = this.#deps;
     return id !== undefined && store.get(id)?.isVisibleAt(store.publishedIndex) === true;
@@ -223,7 +233,7 @@ export class KeyedChanges {
   }
 }
 
-/** A point in time as part of `Change.request`. */
+/** Normalizes a point in time for use in `Change.request`. */
 export function pointInTimeOf(asOf: AsOf): object {
   return "index" in asOf ? { index: asOf.index } : { wallMs: asOf.wallMs };
 }

@@ -7,14 +7,14 @@ const TIMEOUT_MS = 10_000;
 
 interface Target {
   readonly name: string;
-  /** The database had only the row 1 at this index. */
+  /** An index at which the database contained only row 1. */
   readonly past: number;
   readonly file: readonly Uint8Array[];
 }
 
 type Run = (node: Node, target: Target, idempotencyKey: string) => Promise<{ index: number }>;
 
-/** Each request, and the rows that it leaves in a database with the rows 1 and 2. */
+/** Each request, with the rows that remain after it runs on a database with rows 1 and 2. */
 const CHANGES: Readonly<Record<string, readonly [Run, number[]]>> = {
   drop: [(node, { name }, key) => node.dropDatabase(name, TIMEOUT_MS, key), []],
   upload: [
@@ -69,7 +69,7 @@ async function rowsOf({ cluster, leader }: RollbackCluster, database: string): P
   return (await cluster.rows(leader, "SELECT a FROM t ORDER BY rowid", { database })).flat();
 }
 
-/** Suspends `run` permanently after its call number `count` to the leader. @returns false if it finished before */
+/** Suspends `run` permanently after `count` calls to the leader. @returns false if it finished first */
 async function interrupt(
   bench: RollbackCluster,
   count: number,
@@ -141,7 +141,7 @@ Deno.test("a retry does not run again when a later replacement hides the outcome
   const { cluster } = bench;
   const target = await prepare(bench, "shop");
   const upload = (key: string) => CHANGES.upload![0](cluster.node(1), target, key);
-  // Begin, pages, two calls for the plan, and the activation.
+  // The five calls are begin, pages, two for the plan, and the activation.
   ok(await interrupt(bench, 5, () => upload("first")));
   await cluster.finish(upload("second"));
   await addRow(bench, "shop");

@@ -6,11 +6,11 @@ import { LEASE_NOTE_PATH, noteLeases } from "../group/lease_note.ts";
 const LEASE_MS = 200;
 const COUNT = "SELECT COUNT(*) FROM t";
 
-/** Member 1 leads and holds a lease; the others have just promised it. */
+/** Runs `body` with node 1 as the leader, holding a lease that the others have just granted. */
 async function withLease(body: (cluster: NodeCluster) => Promise<void>): Promise<void> {
   const cluster = await NodeCluster.start(3, { leaseMs: LEASE_MS });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY)"));
-  // Whatever was promised before is over.
+  // Let any earlier lease expire.
   await cluster.advance(2 * LEASE_MS);
   await cluster.rows(1, COUNT);
   ok(metric(cluster.node(1), "lease_seconds") > 0.1);
@@ -18,7 +18,7 @@ async function withLease(body: (cluster: NodeCluster) => Promise<void>): Promise
   await cluster.close();
 }
 
-/** How long something takes on the clock of the cluster. */
+/** Measures an action on the cluster's clock. */
 async function timeOf(cluster: NodeCluster, action: () => Promise<unknown>): Promise<number> {
   const { clock } = cluster.network;
   const startMs = clock.nowMs();
@@ -32,12 +32,12 @@ Deno.test("Leases: reads through any member need no round while there is one", a
     const before = metric(leader, "lease_reads_total");
     for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, COUNT), [[0]]);
     ok(metric(leader, "lease_reads_total") >= before + 3);
-    // Reads go on for much longer than one lease, and none of them waits.
+    // Reads continue for much longer than one lease, and none of them waits.
     for (let i = 0; i < 20; i++) {
       await cluster.advance(30);
       await cluster.rows(1, COUNT);
     }
-    // Members ask now and then as well: for the age of their data.
+    // The count may be higher, because followers also poll the leader to track the age of their data.
     ok(metric(leader, "lease_reads_total") >= before + 23);
     await cluster.advance(LEASE_MS);
     strictEqual(metric(leader, "lease_seconds"), 0);
@@ -50,7 +50,7 @@ Deno.test("Leases: the followers of a leader that died elect another one when th
     const leads = () => [2, 3].some((id) => metric(cluster.node(id), "is_leader") === 1);
     await cluster.advance(LEASE_MS - 30);
     strictEqual(leads(), false);
-    // Less than the election timeout of 500 ms: nobody waits for that.
+    // The election does not wait for the 500 ms election timeout.
     const ms = await timeOf(cluster, () => cluster.until(leads));
     ok(ms < 150, `${ms} ms`);
     cluster.members.splice(0, 1);

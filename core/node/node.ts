@@ -65,10 +65,10 @@ import type {
   WriteResponse,
 } from "../service/sql.ts";
 
-/** Until a call that has no time limit of its own is sure of what it says. */
+/** Maximum time that a call without its own time limit waits to confirm that its result is current. */
 const CONFIRM_MS_MAX = 10_000;
 
-/** Answers of protocols that members of version 0.1 can give. */
+/** The protocol result formats that version 0.1 supports. */
 const PROTOCOL_FORMATS_0_1: ReadonlySet<string> = new Set([
   "dqlite",
   "line_table",
@@ -79,7 +79,10 @@ const PROTOCOL_FORMATS_0_1: ReadonlySet<string> = new Set([
   "mysql_prepared",
 ]);
 
-/** Members of older versions refuse a call that they do not know, where they would run the write otherwise than it is meant. */
+/**
+ * Chooses the peer method for a write. Newer options use newer method names, so that an older leader rejects
+ * the write instead of silently ignoring the options.
+ */
 function writeMethod(
   { client, format, isDry, isQueued }: WriteRequest,
 ): "write_queued" | "write" | "write_for_protocol" | "write_since_0_2" | "write_since_0_3" {
@@ -91,7 +94,7 @@ function writeMethod(
   return client === undefined && isOfApi ? "write" : "write_for_protocol";
 }
 
-/** Passes the chunks on, and adds each to the size and the checksum of `file`. */
+/** Yields the chunks unchanged while accumulating their size and checksum in `file`. */
 async function* checksummed(
   chunks: AsyncIterable<Uint8Array>,
   file: { bytes: number; checksum: number },
@@ -103,10 +106,13 @@ async function* checksummed(
   }
 }
 
-/** What protocols ask of this node: done here where that is possible, else by the leader. */
+/**
+ * The service that protocols use. It handles each request locally if possible, and otherwise forwards it to
+ * the leader.
+ */
 export class Node implements NodeService {
   readonly member: NodeRuntime;
-  /** The group that has the databases. */
+  /** The Raft group that holds the databases. */
   readonly #group: Group;
   readonly #keyed: KeyedChanges;
   readonly #branches: Branches;
@@ -149,7 +155,7 @@ export class Node implements NodeService {
   #query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer> {
     const { known, reads } = this.#group;
     if (!known.isSpare) return reads.query(request);
-    // A spare has nothing to show that were worth an age.
+    // A spare has no usable data, so it forwards even stale reads.
     const { signal: _signal, ...forwarded } = request;
     return this.#atLeader("query", forwarded, request.timeoutMs);
   }
@@ -178,13 +184,13 @@ export class Node implements NodeService {
     if (committed !== undefined) return committed;
     const { isWaiting, error } = await this.#atLeader("queued_write", { database, key }, timeoutMs).catch(
       (error) => {
-        // An older leader queues nothing in this way, and keeps keys all the same.
+        // An older leader has no queued writes, but it does store idempotency keys.
         if (isUnknownCall(error)) return { isWaiting: false, error: undefined };
         throw error;
       },
     );
     if (isWaiting) return { state: "waiting" };
-    // It may have been committed in between; from now on it cannot be.
+    // The write may have committed since the first check, but it can no longer commit after this point.
     return await this.#firstResponse(request) ??
       (error === undefined ? { state: "not_done" } : { state: "failed", error });
   }
@@ -297,9 +303,9 @@ export class Node implements NodeService {
     const { reads, options: { store } } = this.#group;
     this.#mustHaveDatabases("back up");
     const deadlineMs = this.#deadline(timeoutMs);
-    // Also before a moment: an entry that this node lacks may lie before it.
+    // Catch up even for a point in time, because an entry that this node lacks may precede it.
     await reads.reach(level, undefined, undefined, deadlineMs);
-    // Before the index is taken: entries are published meanwhile.
+    // Wait before reading the index, because more entries are published during the wait.
     await reads.copied(name, deadlineMs);
     const { index, pages } = asOf === undefined
       ? { index: store.publishedIndex, pages: await reads.openFile(name, undefined, deadlineMs) }
@@ -423,7 +429,8 @@ export class Node implements NodeService {
     const deadlineMs = this.#deadline(timeoutMs);
     await this.#atLeader("change_member", { id, ...change }, timeoutMs);
     if (id !== this.nodeId || this.#group.known.isSpare) return;
-    // What was changed about this node is to be seen here at once. If not, it was changed all the same.
+    // Catch up so that a change to this node is visible here immediately. The change has succeeded even if
+    // this fails.
     await this.#group.reads.catchUp(deadlineMs).catch(() => {});
   }
 
@@ -445,7 +452,10 @@ export class Node implements NodeService {
     return { archive: archive?.store.name, isContinued };
   }
 
-  /** The only place that says where transactions run. */
+  /**
+   * Whether this node runs a transaction with this access itself. No other code decides where transactions
+   * run.
+   */
   runsHere(access: TransactionAccess): boolean {
     return this.leads() || (access === "read" && !this.#group.known.isSpare);
   }
@@ -454,7 +464,7 @@ export class Node implements NodeService {
     return this.#group.driver.role === "leader";
   }
 
-  /** Ready: it knows a leader, and has published what was committed a moment ago. */
+  /** A node is ready if it knows the leader and has published all but the most recent commits. */
   isReady(): boolean {
     const { driver, known, reads } = this.#group;
     return !this.member.isStopped && driver.leader !== 0 && (known.isSpare || reads.age.isReady);
@@ -477,7 +487,7 @@ export class Node implements NodeService {
     return this.member.options.clock.nowMs() + timeoutMs;
   }
 
-  /** Where forwarding makes no sense, clients of a spare are sent to the leader. */
+  /** Redirects a spare's clients to the leader, for requests that are not worth forwarding. */
   #mustHaveDatabases(action: string): void {
     const { known, driver } = this.#group;
     if (!known.isSpare) return;

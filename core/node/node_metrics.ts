@@ -4,7 +4,7 @@ import type { StageTotals } from "../group/writes/commit_queue.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import type { Metric } from "../service/cluster.ts";
 
-/** README.md says where the stages begin and end; `net/server/http/metrics.ts` has the first and the last of them. */
+/** The consecutive stages of a write. `net/server/http/metrics.ts` measures the stages before and after these. */
 const STAGES: readonly (readonly [name: string, total: keyof StageTotals, help: string])[] = [
   ["queue", "queueMs", "in the queue of their database until their batch starts"],
   ["sqlite", "sqliteMs", "their batch at the executor, the way there and back included"],
@@ -22,7 +22,10 @@ const counter = (name: string, help: string, value: number): Metric => ({
   value,
 });
 
-/** What the node tells Prometheus about itself; `net/server/http/metrics.ts` adds its requests and writes the text. */
+/**
+ * Returns the node's Prometheus metrics. `net/server/http/metrics.ts` adds the request metrics and formats
+ * the output.
+ */
 export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): Metric[] {
   const { driver, known: { current: membership }, writes, options: { raft, log, store } } = group;
   const { reserve, transport: { traffic } } = options;
@@ -84,7 +87,10 @@ export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): 
   ].flatMap(withFormerName);
 }
 
-/** Dashboards and alerts that were made for an earlier version find their metrics. */
+/**
+ * These metrics are also exported under their former names, so that existing dashboards and alerts keep
+ * working.
+ */
 const FORMER_NAMES: Readonly<Record<string, string>> = {
   executors_replaced_total: "sql_workers_replaced_total",
   write_sqlite_executor_seconds_total: "write_sqlite_worker_seconds_total",

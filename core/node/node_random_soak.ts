@@ -7,8 +7,8 @@ const IDS = [1, 2, 3];
 const READ = "SELECT value FROM counter";
 
 /**
- * A counter that everybody adds one to, without idempotency keys, while nodes lose power, the network is cut and
- * leadership moves. Every answer bounds the counter: done, not done, or not known.
+ * Clients increment a counter without idempotency keys during power failures, partitions and leadership
+ * transfers. Each outcome (committed, failed or unknown) constrains the counter's possible values.
  */
 class History {
   readonly #cluster: NodeCluster;
@@ -53,7 +53,7 @@ class History {
     else this.#cluster.node(id).transferLeadership(undefined, 2_000).catch(() => {});
   }
 
-  /** What is asked of a node that loses power meanwhile is answered by nobody: the client hears a broken connection. */
+  /** Tracks a request. If its node loses power, no response arrives, and the outcome counts as unknown. */
   #ask(id: number, response: Promise<void>): void {
     const { node } = this.#cluster.member(id);
     const isGone = () => this.#cluster.node(id) !== node;

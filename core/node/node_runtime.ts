@@ -24,13 +24,13 @@ import { Ticker } from "./ticker.ts";
 import { Traffic } from "./traffic/traffic.ts";
 
 /**
- * This process as a member of the cluster: what its groups share, and what happens with every tick. There is one group today.
- * `Node` is what protocols see of all this.
+ * Owns the components that all Raft groups in this process share, and drives the periodic tick. There is
+ * currently one group. Protocols use the runtime through `Node`.
  */
 export class NodeRuntime implements TransportHandler {
   readonly options: NodeRuntimeOptions;
   readonly groups = new Map<GroupId, Group>();
-  /** The one that has the databases. */
+  /** The Raft group that holds the databases. */
   readonly group: Group;
   readonly pool: SqlPool;
   readonly ticker: Ticker;
@@ -136,15 +136,15 @@ export class NodeRuntime implements TransportHandler {
     return this.#isStopped;
   }
 
-  /** Begins to take part: from here on the clock ticks. */
+  /** Starts the groups and the periodic tick. */
   start(): void {
     for (const group of this.groups.values()) group.start();
     this.#tick();
-    // While the first sync runs, and behind what has arrived.
+    // Executors start while the first sync runs, after any messages that have already arrived are handled.
     this.options.endOfTurn(() => this.pool.warm());
   }
 
-  /** Stops serving, brings the `.db` files up to date, hands leadership over where that is possible. */
+  /** Transfers leadership if possible, stops serving requests, and checkpoints the `.db` files. */
   async stop(): Promise<void> {
     const groups = [...this.groups.values()];
     await Promise.all(groups.map((group) => group.handOver()));
@@ -184,7 +184,7 @@ export class NodeRuntime implements TransportHandler {
     this.#announcements.toLeader();
   }
 
-  // What other members send. Messages and calls name no group yet.
+  // The `TransportHandler` methods. Messages and calls do not carry a group id yet.
 
   onMessage(message: Message): void {
     this.group.onMessage(message);
@@ -204,7 +204,10 @@ export class NodeRuntime implements TransportHandler {
     for (const ended of this.quarantine.ended()) this.#report(peer, ended);
   }
 
-  /** Members that do not hear it, or are too old to know the call, find out by themselves. */
+  /**
+   * Sends a best-effort crash report. A node that misses it, or is too old for the method, detects the
+   * crashes itself.
+   */
   #report(member: NodeId, ended: EndedExecutors): void {
     if (member !== this.options.nodeId) this.calls.to(member, "executor_ended", ended).catch(() => {});
   }
@@ -214,7 +217,7 @@ export class NodeRuntime implements TransportHandler {
     this.transactions.onGone(peer);
   }
 
-  /** The process must end; nothing may be acknowledged any more (promise 1). */
+  /** Handles a fatal error. The process must exit without acknowledging anything further (promise 1). */
   #fail(error: Error): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;

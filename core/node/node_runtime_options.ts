@@ -6,7 +6,7 @@ import type { GroupFiles } from "../group/group_files.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { NodeIdentity } from "../log/node_identity.ts";
 
-/** Options of a group that the member makes itself, or that are not for the rest of the node: see `Group.options`. */
+/** The group options that the runtime supplies itself or that are private to the group. See `Group.options`. */
 type OfGroup =
   | keyof GroupFiles
   | "peers"
@@ -22,21 +22,21 @@ type OfGroup =
   | "onGatedEntries"
   | "onLeader";
 
-/** Everything that a running node is made of; `open_node.ts` gets it ready. */
+/** The dependencies of a running node, which `open_node.ts` prepares. */
 export interface NodeRuntimeOptions extends Omit<GroupOptions, OfGroup> {
-  /** Log and databases of the group. */
+  /** The group's Raft log and databases. */
   readonly files: GroupFiles;
-  /** As in `node.json`. */
+  /** The contents of `node.json`. */
   readonly identity: NodeIdentity;
-  /** Peer addresses where members may be found, as in `OpenNodeOptions`. */
+  /** Peer addresses at which to look for other nodes. See `OpenNodeOptions`. */
   readonly join: readonly string[];
   readonly transport: Transport;
   readonly callOnce: CallOnce;
   readonly startExecutor: StartExecutor;
   readonly shortWork?: ShortWorkOptions;
   readonly readerCount: number;
-  /** Statements that take as long are in the log; 0 or left out: none. */
+  /** Statements that take at least this long are logged. If 0 or omitted, none are. */
   readonly slowMs?: Milliseconds;
-  /** Memory of the main process. */
+  /** Returns the main process's memory usage. */
   readonly memoryBytes?: () => number;
 }

@@ -27,7 +27,7 @@ function insert(name: string): string {
   return `INSERT INTO t (name) VALUES ('${name}')`;
 }
 
-/** Leadership moves away from a node that is cut off, and the cut is healed. */
+/** Partitions the leader until another is elected, then heals the partition. Returns the new leader's id. */
 async function depose(cluster: NodeCluster, id: number, others: readonly number[]): Promise<number> {
   cluster.network.partition([id], others);
   await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== id);
@@ -50,7 +50,7 @@ Deno.test("Node: followers of an idle cluster hear of a commit long before the n
     await cluster.finish(cluster.write(1, TABLE));
     const heartbeatMs = 100;
     for (let round = 0; round < 5; round++) {
-      // Wherever the next heartbeat is.
+      // Vary the timing relative to the next heartbeat.
       await cluster.advance(35);
       await cluster.finish(cluster.write(1, insert("a")));
       const beganMs = cluster.network.clock.nowMs();
@@ -163,7 +163,7 @@ Deno.test("Node: a first write that fails leaves no database behind, unless some
     for (const id of [1, 2]) await fails("nobody", id);
     deepStrictEqual(await names(), []);
 
-    // All of these come while the database is made for the first one.
+    // These requests all arrive while the first write is creating the database.
     const all = Promise.all([
       fails("table"),
       write("table", TABLE),
@@ -201,7 +201,7 @@ Deno.test("Node: an upload that a leader change catches changes nothing and leav
     restore.catch(() => {});
     await cluster.advance(50);
     readerGate.release();
-    // The first pages are in the log of a leader that is replaced.
+    // Wait until the first pages are in the leader's log, then replace the leader.
     await cluster.until(() => metric(cluster.node(1), "databases") === 2);
     await depose(cluster, 1, [2, 3]);
     await cluster.finish(
@@ -440,12 +440,12 @@ async function* chunksOf(file: Uint8Array): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Native SQLite reads the bytes. */
+/** Queries the file with native SQLite. */
 function openFile(bytes: Uint8Array): unknown[][] {
   const database = new DatabaseSync(":memory:");
   const path = Deno.makeTempFileSync();
   try {
-    // As a plain file, whatever the journal mode it was written in.
+    // Clear the WAL flag in the header so that it opens as a plain file.
     const plain = bytes.slice();
     plain.fill(1, 18, 20);
     Deno.writeFileSync(path, plain);
@@ -538,7 +538,7 @@ Deno.test("Node: a write that was on its way when leadership was lost is not tim
   });
 });
 
-/** Milliseconds, and the number of writes. */
+/** Returns the milliseconds spent in each stage, and the number of writes. */
 function stages(node: NodeCluster["members"][number]["node"]): Record<string, number> {
   const names = ["queue", "sqlite", "log", "fsync", "network"];
   const times = names.map((name) => [name, metric(node, `write_${name}_seconds_total`) * 1_000] as const);
@@ -586,7 +586,7 @@ Deno.test("Node: a dry run is done on the leader, and refused by one that would 
       cluster.finish(cluster.write(2, insert("a"), { isDry: true, ...options }));
     const { fields } = await dryRun();
     match(new TextDecoder().decode(fields.bytes), /"changes":1.*"would_change":\[\{"table":"t","added":1,/);
-    // No database is made for it either.
+    // A dry run does not create a database either.
     await rejects(dryRun({ database: "none" }), { code: "database_not_found" });
     await rejects(dryRun({ statements: [{ sql: "CALL none.none()", parameters: [] }] }), {
       code: "not_found",

@@ -8,7 +8,7 @@ const OPTIONS = { holder: "a program", holdMs: 600_000, timeoutMs: 10_000 };
 const ROWS = "SELECT a FROM t ORDER BY a";
 const INTACT = "PRAGMA integrity_check";
 
-/** The whole file, as a member shows it. */
+/** Returns the whole database file as one node sees it. */
 async function fileOf(cluster: NodeCluster, id: NodeId, at?: number): Promise<Uint8Array> {
   const view = await cluster.finish(cluster.node(id).openPages("main", at, 10_000));
   const file = await cluster.finish(view.read(1, view.pageCount));
@@ -41,7 +41,7 @@ Deno.test("PageWriter: its commits are writes like others, for readers, the past
   }
   await commit(cluster, writer, "DELETE FROM t WHERE a = 2; INSERT INTO u VALUES (3)", 2);
   writer.close();
-  // Its answer is known, so it does not run again.
+  // The key's response is still stored, so the write does not run again.
   await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (1)", keyed));
   await cluster.finish(cluster.write(2, "INSERT INTO u VALUES (4)", { idempotencyKey: "twice" }));
   for (const { id } of cluster.members) {
@@ -58,7 +58,7 @@ Deno.test("PageWriter: whoever lost leadership commits nothing beside the writes
   const base = writer.index;
   const lost = changedPages(await fileOf(cluster, 1), "INSERT INTO t VALUES ('lost')");
   cluster.network.partition([1], [2, 3]);
-  // It does not know yet that it leads nobody.
+  // Node 1 does not know yet that it is partitioned.
   const { index, term, committed } = await writer.commit(base, lost, 10_000);
   deepStrictEqual(await cluster.rows(1, ROWS, { level: "stale" }), [], "no majority has it");
   await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== 1);

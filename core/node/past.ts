@@ -36,34 +36,37 @@ export interface PastDeps
   readonly uploads: Uploads;
 }
 
-/** A database at a moment, as the pages of a file. */
+/** A database at a point in time, as the pages of a file. */
 export interface PastPages {
-  /** That the moment stands for. */
+  /** The log index that the point in time resolved to. */
   readonly index: LogIndex;
   readonly pages: PageView;
 }
 
-/** A database at a moment, for an executor to read. */
+/** A database at a point in time, in a form that an executor can read. */
 export interface PastState {
   readonly source: View | DatabaseFile;
   readonly shows: PastMoment;
   close(): void;
 }
 
-/** An archive that works is up to so many of its intervals behind: one of waiting, one of writing. */
+/** A healthy archive lags by at most this many intervals: one spent waiting and one spent writing. */
 const USUAL_INTERVALS = 2;
 
-/** Databases as they were: from the log of this node where that reaches back so far, else from the archive. */
+/**
+ * Provides past states of databases, from this node's Raft log if it reaches back far enough, and otherwise
+ * from the archive.
+ */
 export class Past {
   readonly #deps: PastDeps;
-  /** Fetches from the archive that are in progress. */
+  /** The archive fetches in progress. */
   readonly #fetches = new Set<{ readonly database: string }>();
 
   constructor(deps: PastDeps) {
     this.#deps = deps;
   }
 
-  /** Whoever opens the pages closes them. */
+  /** Opens a database at a point in time. The caller must close the pages. */
   async open(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<PastPages> {
     const { disk, reads, uploads } = this.#deps;
     const found = await this.#openInLog(
@@ -84,13 +87,13 @@ export class Past {
     }
   }
 
-  /** Puts the code that its modules share into a file that leaves the cluster. @returns its pages afterwards */
+  /** Embeds shared module code in a file that is exported from the cluster. @returns the new page count */
   async #addCode(path: string, { index, pageSize, pageCount }: RestoredDatabase): Promise<number> {
     const { disk, pool, store } = this.#deps;
     const settings = store.find(SETTINGS_DATABASE)?.openView();
     if (settings === undefined) return pageCount;
     const changes = await pool.pagesWithCode(settings, { file: path, pageSize, pageCount }).catch((error) => {
-      // It has no modules, or SQLite cannot read it.
+      // An SQL error means that the file has no modules or that SQLite cannot read it.
       if (!(error instanceof NodeError) || error.code !== "sql_error") throw error;
     }).finally(() => settings.close());
     if (changes === undefined || changes.pages.length === 0) return pageCount;
@@ -107,7 +110,10 @@ export class Past {
     return changes.pageCount;
   }
 
-  /** For a node that has caught up. Whoever holds a state closes it. @param asOf undefined: what is published */
+  /**
+   * Opens a state, which the caller must close. The node must have caught up. @param asOf defaults to the
+   * published state
+   */
   async hold(name: string, asOf: AsOf | undefined, deadlineMs: Milliseconds): Promise<PastState> {
     const { disk, reads, store, uploads } = this.#deps;
     await reads.copied(name, deadlineMs);
@@ -125,7 +131,7 @@ export class Past {
     if (!(found instanceof NodeError)) return this.#loggedState(name, found.pages);
     const file = uploads.newPath();
     const restored = await this.#fetch(name, asOf, file, found).catch((error) => {
-      // Who only wants to look must not fear that something was to be replaced.
+      // The caller is only reading, so the error must not suggest that anything was being replaced.
       if (error instanceof NodeError) error.message = error.message.replace(/^Cannot restore/, "Cannot read");
       throw error;
     });
@@ -137,7 +143,7 @@ export class Past {
     };
   }
 
-  /** If the point in time is missing because the database is younger, the error gives the index of its creation. */
+  /** Adds the database's creation index to the error if the requested time is before the database existed. */
   withCreation(error: unknown, name: string, asOf: AsOf | undefined): unknown {
     const { store, log } = this.#deps;
     const index = store.find(name)?.visibleFrom;
@@ -157,7 +163,10 @@ export class Past {
     return { source: view, shows: this.#loggedPointInTime(name, index), close: () => view.close() };
   }
 
-  /** Gives the time of the last change to this database, ignoring other entries up to the index. */
+  /**
+   * Describes the state at an index. Its time is when this database last changed, ignoring entries for other
+   * databases.
+   */
   #loggedPointInTime(name: string, index: LogIndex): PastMoment {
     const { store, log } = this.#deps;
     const database = store.findAt(name, index);
@@ -167,7 +176,7 @@ export class Past {
     return { index, wallMs, source: "log", damaged: [] };
   }
 
-  /** See `Databases.restoreAsOf`. Without a moment, the present is copied. */
+  /** See `Databases.restoreAsOf`. Without `asOf`, the current state is copied. */
   async restore(
     name: string,
     options: Omit<RestoreAsOfOptions, "asOf"> & { readonly asOf?: AsOf | undefined },
@@ -185,13 +194,13 @@ export class Past {
       );
     }
     await reads.copied(from, deadlineMs);
-    // A retry may return the result of an earlier attempt, so the state shown is committed with the rest.
+    // A retry may return an earlier attempt's result, so `shows` is stored with the rest of the result.
     const showing = (shows: () => PastMoment): Storing<RestoreAsOfAnswer> => (store) =>
       store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfAnswer>;
     const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
       const shows = this.#loggedPointInTime(from, pages.index);
       const chunks = fileChunks(pages);
-      // An upload that is refused at once does not read them, and would leave the view open.
+      // An upload that is rejected immediately never reads the chunks, which would leave the view open.
       return await uploads.restore(name, chunks, timeoutMs, replacing, showing(() => shows))
         .finally(() => chunks.return?.());
     };
@@ -211,7 +220,10 @@ export class Past {
     );
   }
 
-  /** After catching up, a later index is a mistake, such as a time in seconds: waiting for it would take the whole time limit. */
+  /**
+   * Rejects an index beyond the end of the log. After catching up, such an index is a mistake, such as a Unix
+   * timestamp, and waiting for it would use up the time limit.
+   */
   #mustBeLogged(asOf: AsOf): void {
     const { publishedIndex } = this.#deps.store;
     if (!("index" in asOf) || asOf.index <= publishedIndex) return;
@@ -222,7 +234,10 @@ export class Past {
     );
   }
 
-  /** @returns the reason when the log does not reach back so far, or the database is gone */
+  /**
+   * @returns the error, instead of throwing it, if the log does not reach back far enough or the database was
+   * dropped
+   */
   async #openInLog<Pages>(
     name: string,
     asOf: AsOf,
@@ -238,7 +253,7 @@ export class Past {
     }
   }
 
-  /** @param reason why the log does not have it */
+  /** Fetches a state from the archive into a file. @param reason why the Raft log could not provide the state */
   async #fetch(database: string, asOf: AsOf, into: string, reason: NodeError): Promise<RestoredDatabase> {
     const { archive, disk, pool, store, clusterId } = this.#deps;
     if (archive === undefined) throw reason;
@@ -260,7 +275,7 @@ export class Past {
         isForeign,
       }).catch(
         (error) => {
-          // The message would give the times of the hidden database.
+          // The original message would reveal the hidden database's timestamps.
           throw hidden.hasAny && error instanceof NoState && error.reason !== "lost"
             ? droppedBeforeToken(database)
             : error;
@@ -272,7 +287,7 @@ export class Past {
     } catch (error) {
       if (disk.exists(into)) disk.remove(into);
       if (!(error instanceof NodeError) || !IS_PAST.has(error.code)) throw error;
-      // A longer log helps neither with a database that is gone, nor with one that was made later.
+      // The log's error is irrelevant if the database was dropped or was created later.
       const isLater = error instanceof NoState && error.reason === "later";
       const ofLog = isLater || reason.code === "database_not_found"
         ? ""
@@ -283,7 +298,10 @@ export class Past {
     }
   }
 
-  /** An archive that has fallen behind would pass an old state off as that of the moment. */
+  /**
+   * Throws if the archive lags behind the requested point in time, because it would otherwise silently return
+   * an older state.
+   */
   #mustHaveReached(name: string, asOf: AsOf, restored: RestoredDatabase): void {
     const { clock, store, clusterId, duty: { status } } = this.#deps;
     const database = store.find(name);
@@ -317,10 +335,10 @@ function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): Past
   return { index, wallMs: timeMs, source: "archive", damaged: [...damaged.keys()] };
 }
 
-/** What an error says where a moment is not there: another source may have it. */
+/** The error codes that mean that one source lacks a point in time. Another source may still have it. */
 const IS_PAST: ReadonlySet<string> = new Set(["view_expired", "database_not_found"]);
 
-/** A database from the archive, in a file that goes with this. */
+/** A database fetched from the archive into a temporary file, which `close` deletes. */
 class ArchivedPages implements PageView {
   readonly index: LogIndex;
   readonly pageSize: number;

@@ -16,12 +16,15 @@ export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" 
 }
 
 const STEP_MS_MIN = 1_000;
-/** Changes count as one if the time between them is less than this part of the time since then: some 200 for a month. */
+/**
+ * Changes are merged if the time between them is less than this fraction of their age. This gives about 200
+ * steps for a month.
+ */
 const STEP_PART = 0.07;
 /** Ten years. */
 const AGO_MS_MAX = 10 * 366 * 86_400_000;
 
-/** When a database has changed: what the log of this node knows, and before that, the archive. */
+/** Lists when a database changed, using this node's Raft log for recent changes and the archive for older ones. */
 export async function pastChanges(
   { store, archive, clock, clusterId, changed, duty }: PastChangesDeps,
   name: string,
@@ -47,14 +50,14 @@ export async function pastChanges(
   const clusterHash = clusterHashOf(clusterId);
   return archived.map(({ header, bytes }): PastChange => ({
     wallMs: header.timeMs,
-    // Those of another cluster mean nothing here.
+    // Log indexes from another cluster are meaningless here.
     index: header.clusterHash === clusterHash ? header.index : 0,
     bytes,
     source: "archive",
   })).concat(logged);
 }
 
-/** Ends of steps of time, ascending: the longer ago, the longer they are. */
+/** Returns the end times of the steps in ascending order. Older steps are longer. */
 export function timeSteps(untilMs: Milliseconds): Milliseconds[] {
   const steps: Milliseconds[] = [];
   for (let agoMs = 0; agoMs < AGO_MS_MAX; agoMs += Math.max(STEP_MS_MIN, agoMs * STEP_PART)) {
@@ -69,7 +72,10 @@ function loggedChanges(
   steps: readonly Milliseconds[],
 ): PastChange[] {
   const changes: PastChange[] = [];
-  /** Page versions that are told already, by database: a rollback gives the name to another one. */
+  /**
+   * The number of page versions already reported, tracked per database because a rollback moves the name to
+   * another database.
+   */
   const reported = new Map<Database, number>();
   for (const endMs of steps) {
     const around = store.times.around(endMs);

@@ -1,4 +1,4 @@
-/** Moments that the log has forgotten, out of an archive that the cluster has written. */
+/** Tests points in time that the Raft log no longer has and that must come from the archive. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { addRows, ArchivingCluster, failStore, TABLE } from "../../tests/support/archiving_cluster.ts";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
@@ -14,11 +14,11 @@ interface PointInTime {
   readonly wallMs: number;
 }
 
-/** A cluster with an archive, or none, and a database that got a row in each of five minutes. */
+/** A cluster, with or without an archive, whose database received one row per minute for five minutes. */
 class Bench {
   readonly store = new MemoryObjectStore();
   cluster!: NodeCluster;
-  /** After the first row, the second one … */
+  /** The point in time after each row. */
   readonly moments: PointInTime[] = [];
 
   static async start(hasArchive = true): Promise<Bench> {
@@ -42,7 +42,7 @@ class Bench {
     return this.cluster.finish(this.cluster.write(1, sql, { database }));
   }
 
-  /** From here on, the log of no member reaches back. */
+  /** Discards the history in every node's Raft log. */
   async forget(): Promise<void> {
     for (const { node } of this.cluster.members) {
       await this.cluster.finish(node.checkpoint("main", "full", 10_000));
@@ -58,7 +58,7 @@ class Bench {
     );
   }
 
-  /** The bytes of the file. */
+  /** Returns the contents of a backup. */
   async backup(name: string, asOf: AsOf): Promise<Uint8Array> {
     const { chunks } = await this.cluster.finish(
       this.cluster.node(2).backup(name, 10_000, "linearizable", asOf),

@@ -1,4 +1,4 @@
-/** The times that restores, branches and diffs report. */
+/** Tests the times that restores, branches and diffs report. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { NodeError } from "../base/errors.ts";

@@ -1,4 +1,7 @@
-/** Quotas in whole nodes: who reaches one hears its name and value, and nobody else notices. */
+/**
+ * Tests quotas on full nodes. A quota error gives the quota's name and value, and other databases are
+ * unaffected.
+ */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Member, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { type ErrorCode, NodeError } from "../base/errors.ts";
@@ -62,11 +65,11 @@ Deno.test("a database at its size quota refuses what makes it larger; DELETE and
     await run(cluster, "other", fill(MIB));
   }
   deepStrictEqual(await cluster.rows(1, "SELECT length(v) FROM t", { database: "full" }), [[MIB / 2], [5]]);
-  // Smaller than it is: what is there stays, and can be deleted.
+  // With a quota below the current size, existing data stays and can be deleted.
   await setQuota(cluster, "full", { size: MIB / 8 });
   await rejection(run(cluster, "full", fill(5_000)));
   for (let i = 0; i < 200; i++) await run(cluster, "full", "DELETE FROM t WHERE v = 'none'", 1, `key ${i}`);
-  // What it returns is kept with its key.
+  // The returned rows are stored with the idempotency key, so they count toward the quota.
   const returning = "DELETE FROM t WHERE v = 'small' RETURNING hex(zeroblob(100000))";
   strictEqual((await rejection(run(cluster, "full", returning, 1, "large"))).code, "database_full");
   await run(cluster, "full", "DELETE FROM t");
@@ -97,7 +100,7 @@ Deno.test("a transaction over several requests and an upload cannot make a datab
   deepStrictEqual([uploaded.code, uploaded.limit], ["database_full", { name: "size_bytes", value: MIB }]);
   deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: "full" }), [[0]]);
 
-  // Each upload has room on the disk, and so only one at a time.
+  // Each upload takes disk space, so only one may run at a time.
   const { promise: left, resolve: leave } = Promise.withResolvers<void>();
   const slow = async function* (): AsyncGenerator<Uint8Array> {
     yield new Uint8Array(100);
@@ -150,7 +153,7 @@ Deno.test("a database with a rate of writes has no more, whoever leads; a neighb
   await setQuota(cluster, "busy", { writes: 1_000 });
   const { id } = cluster.leader as Member;
   for (let i = 0; i < 20; i++) await run(cluster, "busy", fill(1), id);
-  // Of what was refused nothing is there: to repeat it is safe.
+  // Rejected writes had no effect, so they are safe to retry.
   deepStrictEqual(await cluster.rows(id, "SELECT count(*) FROM t", { database: "busy" }), [[2 * 3 + 20]]);
   await cluster.boot(old.id);
   await cluster.close();

@@ -2,7 +2,10 @@ import type { PeerAddress } from "../base/ports.ts";
 import { type NodeIdentity, writeNodeIdentity } from "../log/node_identity.ts";
 import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
 
-/** Keeps `node.json` true: where the other members are, for a start without a usable log, and which versions may open the folder. */
+/**
+ * Keeps `node.json` up to date. It records the other nodes' addresses, for starting without a usable log, and
+ * which versions may open the data directory.
+ */
 export class RecordedPeers {
   readonly #options: Pick<NodeRuntimeOptions, "disk" | "events" | "addresses">;
   #identity: NodeIdentity;
@@ -13,24 +16,28 @@ export class RecordedPeers {
     this.#identity = options.identity;
   }
 
-  /** Writes the file if anything in it has changed. */
+  /** Records the addresses if they have changed. */
   update(peers: readonly PeerAddress[]): void {
     const { events, addresses: { raftAddress } } = this.#options;
     const isRecorded = raftAddress === this.#identity.raftAddress &&
       JSON.stringify(peers) === JSON.stringify(this.#identity.peers);
     if (isRecorded) return;
-    // Only a help for bad days: a node that cannot write it has worse news on its log.
+    // The addresses are needed only for recovery, and a node that cannot write them will also fail to write
+    // its Raft log.
     this.#write({ peers, raftAddress }).catch((error) => {
       events.event("members_not_recorded", { reason: String(error) });
     });
   }
 
-  /** See `NodeIdentity`. Settles when the file says so. */
+  /** See `NodeIdentity`. Resolves once the flag has been written. */
   async setSystemTables(hasOwnTables: boolean): Promise<void> {
     if (hasOwnTables !== (this.#identity.hasOwnTables ?? false)) await this.#write({ hasOwnTables });
   }
 
-  /** See `NodeIdentity`. Without the mark an older version still does not start: it only has a worse explanation. */
+  /**
+   * See `NodeIdentity`. A failed write is harmless: an older version still fails to start, only with a less
+   * helpful error.
+   */
   setGatedEntries(hasNewEntries: boolean): void {
     if (hasNewEntries === (this.#identity.hasNewEntries ?? false)) return;
     this.#write({ hasNewEntries }).catch((error) => {
@@ -45,7 +52,7 @@ export class RecordedPeers {
     await writing;
   }
 
-  /** Waits until nothing is being written. */
+  /** Waits for pending writes. */
   async close(): Promise<void> {
     await this.#writing;
   }

@@ -1,4 +1,4 @@
-/** Members of every role in clusters of whole nodes: what they receive, what they answer, who follows whom. */
+/** Tests each role in a full cluster: what its nodes replicate, what they serve, and how leadership moves. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { decodeResponse, encodeRequest } from "./calls/peer_calls.ts";
@@ -22,7 +22,7 @@ async function change(
   await cluster.finish(cluster.node(through).changeMember(id, wanted, 10_000));
 }
 
-/** Votes of members that this node knows are those of the whole cluster: their log is there. */
+/** Waits until every node is ready and has the current membership. */
 async function settle(cluster: NodeCluster): Promise<void> {
   await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
   await cluster.advance(2_000);
@@ -54,7 +54,7 @@ Deno.test("Node: a spare receives nothing, and answers from the leader", async (
   await settle(cluster);
   deepStrictEqual(await cluster.rows(4, ALL), [[1]]);
   strictEqual(metric(cluster.node(4), "log_tip_index"), 0);
-  // Whom to ask whether it still belongs it knows from those who told it, or from its join.
+  // The spare learns of its removal by asking the nodes that it knows from announcements or from joining.
   await cluster.finish(cluster.node(2).removeMember(4, 5_000));
   await cluster.until(() => cluster.member(4).fatal.length > 0);
   cluster.member(4).fatal.length = 0;
@@ -95,7 +95,7 @@ Deno.test("Node: two voters out of three go on when the third is made a spare, w
   deepStrictEqual(await rolesSeenBy(cluster, 1), ["leader", "1 leader", "2 voter", "3 voter"]);
   await cluster.until(() => metric(cluster.node(3), "voters") === 3);
   strictEqual((await cluster.rows(3, ALL)).length, 20);
-  // Asked again it is so already.
+  // Repeating the change has no effect.
   await change(cluster, 3, 3, { role: "voter" });
   cluster.crash(2);
   await cluster.finish(cluster.write(1, insert(21)));
@@ -104,7 +104,8 @@ Deno.test("Node: two voters out of three go on when the third is made a spare, w
 });
 
 Deno.test("Node: the log is not kept for a spare; with another role it gets a snapshot", async () => {
-  // Far below three quarters of the limit, from where on nobody's need counts.
+  // The log stays well below three quarters of its limit, above which it is compacted regardless of
+  // followers.
   const cluster = await NodeCluster.start(2, { logBytesMax: 4 * 1024 * 1024, checkpointBytes: 64 * 1024 });
   await cluster.finish(cluster.write(1, TABLE));
   await cluster.add(3, { role: "spare" });
@@ -139,11 +140,11 @@ Deno.test("Node: a stand-by has the log and no vote until it is given one", asyn
   deepStrictEqual(await cluster.rows(2, ALL, { level: "stale" }), []);
   cluster.crash(2);
   await cluster.finish(cluster.write(1, insert(1)));
-  // No longer than an election timeout: it answered lately, and would not answer now.
+  // Wait less than an election timeout, so that the crashed node still counts as recently reachable.
   await cluster.advance(250);
   await rejects(change(cluster, 1, 2, { role: "voter" }), { code: "commit_unknown", message: /learner/ });
   await cluster.boot(2);
-  // It was not forgotten that it is to vote.
+  // The promotion is still pending.
   await cluster.until(() => metric(cluster.node(1), "voters") === 2);
   await cluster.close();
 });
@@ -179,7 +180,7 @@ Deno.test("Node: a voter that was away while it was made a spare is told; one th
   deepStrictEqual(await rolesSeenBy(cluster, 3), ["spare", "1 leader", "2 voter", "3 spare"]);
   deepStrictEqual(await cluster.rows(3, ALL), [[1]]);
   strictEqual(metric(cluster.node(3), "log_tip_index"), tip);
-  // It never heard of it in its log, and can depose nobody.
+  // The node's own log still shows it as a voter, but it must not disrupt the leader.
   const term = metric(cluster.node(1), "raft_term");
   await cluster.advance(30_000);
   strictEqual(metric(cluster.node(1), "raft_term"), term);
@@ -298,7 +299,7 @@ Deno.test("Node: no member loses its vote while the others have no majority with
   await cluster.close();
 });
 
-/** Member 1 has led and is dead; the leader after it was elected just now. */
+/** Crashes the leader, node 1, and returns as soon as a new leader is elected. */
 async function afterElection(cluster: NodeCluster): Promise<{ leader: number; other: number }> {
   cluster.crash(1);
   const elected = () => [2, 3].find((id) => cluster.node(id).leads());

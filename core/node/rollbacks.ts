@@ -13,7 +13,7 @@ export interface RollbackDeps {
   readonly keyed: KeyedChanges;
 }
 
-/** See `Databases.rollback`. This node copies the past; the leader swaps the names. */
+/** See `Databases.rollback`. This node copies the past state, and the leader swaps the names. */
 export async function rollBack(
   deps: RollbackDeps,
   name: string,

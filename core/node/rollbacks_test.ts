@@ -1,4 +1,4 @@
-/** Rollbacks in whole clusters: everything that goes by the name of a database. */
+/** Tests rollbacks in full clusters, with every feature that refers to a database by name. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { MemoryObjectStore } from "../../tests/support/memory_object_store.ts";
 import { deployment } from "../../tests/support/module_text.ts";
@@ -30,7 +30,7 @@ Deno.test("a rollback gives the name to the past, keeps the present without a co
   await bench.insert(5);
   await bench.expect({ main: [1, 2, 4, 5], attempt: [1, 3] });
   strictEqual(await idOf("main"), id);
-  // Whoever remembers the index of a name sees that it has changed.
+  // A client that cached the name's change index must see that it changed.
   strictEqual(cluster.node(1).changeIndex("attempt"), undo.index);
   await cluster.close();
 });
@@ -38,7 +38,7 @@ Deno.test("a rollback gives the name to the past, keeps the present without a co
 Deno.test("the past of a name is what had the name then, also after a restart without the entry", async () => {
   const bench = await RollbackCluster.start(1, { ...SMALL_LOG, retainMs: 3_600_000 });
   const { cluster } = bench;
-  // In an older file of the log than all that is read below.
+  // Fill a log segment, so that everything read below is in a later segment.
   await bench.fillLog();
   bench.past = await bench.insert(3);
   const late = await bench.insert(4);
@@ -63,7 +63,7 @@ Deno.test("the past of a name is what had the name then, also after a restart wi
   await rejects(rowsAt(late, "undone"), { code: "database_not_found" });
   const changes = await cluster.finish(cluster.node(1).changes("main"));
   deepStrictEqual(changes.at(-1)?.index, index);
-  // That was too far back.
+  // The first rollback went too far, so roll back to a later index.
   await bench.rollBack({ target: { index: late }, keepAs: "attempt" });
   await bench.expect({ attempt: [1, 2, 3], later: [], main: [1, 2, 3, 4], undone: [1, 2, 3, 4] });
   await cluster.close();
@@ -227,7 +227,7 @@ Deno.test("databases keep their own files through crashes, and the files get the
   await cluster.boot(1);
   deepStrictEqual(bench.files(1), ["main.db", "undone.db"]);
 
-  // Each has the files of the other one, and only the catalog says so.
+  // Each database now uses files named after the other, and only the catalog records that.
   await bench.rollBack({ ...UNDO, keepAs: "undone" });
   await bench.fillLog();
   cluster.crash(1);

@@ -1,8 +1,8 @@
-/** A change of the schema, and what knows of it afterwards: every session of every member, wherever SQL runs. */
+/** Tests that every session on every node sees a schema change. */
 import { deepStrictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 
-/** Does not compile with the schema from before the change. */
+/** This query does not compile under the old schema. */
 const BOTH = "SELECT * FROM t WHERE id = 1 UNION ALL SELECT * FROM wide WHERE id = 1";
 const ROWS = [[1, "t", 7], [1, "wide", 8]];
 
@@ -13,7 +13,7 @@ Deno.test("all members, on executors and on the main thread, compile with the sc
   await write(1, "CREATE TABLE wide (id INTEGER PRIMARY KEY, name, more)");
   await write(1, "INSERT INTO t VALUES (1, 't')");
   await write(1, "INSERT INTO wide VALUES (1, 'wide', 8)");
-  // The main thread loads the schema, too.
+  // Make the main thread load the old schema, too.
   for (const { id } of cluster.members) {
     await cluster.untilShort(id, "reads", () => cluster.rows(id, "SELECT * FROM t WHERE id = 1"));
   }
@@ -25,7 +25,7 @@ Deno.test("all members, on executors and on the main thread, compile with the sc
     await cluster.untilShort(id, "reads", async () => deepStrictEqual(await cluster.rows(id, BOTH), ROWS));
   }
 
-  // Member 1 has written before the change, and does again.
+  // Node 1 wrote before the schema change and now writes again.
   await cluster.finish(cluster.node(2).transferLeadership(1, 5_000));
   await write(1, `INSERT INTO wide SELECT id + 1, name, more FROM (${BOTH}) LIMIT 1`);
   const transaction = await cluster.finish(

@@ -1,10 +1,10 @@
-/** Short queries on the main thread, in whole nodes: what runs there, what does not, and that nobody sees the difference. */
+/** Tests which queries run inline on the main thread, and that their results are the same as in an executor. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_cluster.ts";
 import type { QueryRequest } from "../service/sql.ts";
 
 const BY_ID = "SELECT v FROM t WHERE id = ?";
-/** More than it takes until the main thread runs what is short. */
+/** More runs than a query needs to qualify for running inline. */
 const RUNS = 10;
 
 async function withRows(
@@ -33,7 +33,7 @@ type ReadById = (
 
 const shortReads = (cluster: NodeCluster): number => metric(cluster.node(1), "short_reads_total");
 
-/** Runs it until the main thread does. */
+/** Repeats a query until it runs inline. */
 async function warm(
   cluster: NodeCluster,
   read: ReadById,
@@ -241,7 +241,7 @@ Deno.test("four databases have a place on the main thread, and one a second may 
   });
 });
 
-/** Whether node 1 answers at once, and what. */
+/** Returns the rows if node 1 responds synchronously, or undefined if it returns a promise. */
 function rowsNow(cluster: NodeCluster, options: Partial<QueryRequest>): unknown[][] | undefined {
   const response = cluster.node(1).query({
     database: "main",
@@ -266,7 +266,7 @@ Deno.test("a short query that has nothing to wait for is answered in the same tu
     await warm(cluster, read, BY_ID, [1]);
     const { index } = await cluster.finish(cluster.write(1, "UPDATE t SET v = 'new' WHERE id = 1"));
     const shown = [["new"]];
-    // The only voter needs no round.
+    // A sole voter needs no quorum round trip.
     deepStrictEqual(rowsNow(cluster, {}), shown);
     deepStrictEqual(rowsNow(cluster, { level: "index", index }), shown);
     deepStrictEqual(rowsNow(cluster, { level: "stale" }), shown);

@@ -1,4 +1,4 @@
-/** Short writes on the main thread, in whole nodes: what runs there, what does not, and that nobody sees the difference. */
+/** Tests which writes run inline on the main thread, and that their results are the same as in an executor. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_cluster.ts";
 import { NodeError } from "../base/errors.ts";
@@ -31,14 +31,14 @@ async function withTable(
 
 const shortWrites = (cluster: NodeCluster): number => metric(cluster.node(1), "short_writes_total");
 
-/** Whether the main thread ran it. */
+/** Whether the work ran inline. */
 async function isShort(cluster: NodeCluster, work: () => Promise<unknown>): Promise<boolean> {
   const before = shortWrites(cluster);
   await work();
   return shortWrites(cluster) > before;
 }
 
-/** Inserts rows until the main thread does, and shows that it does. Returns how many there are. */
+/** Inserts rows until an insert runs inline. Returns the number of rows inserted. */
 function warm(cluster: NodeCluster, run: Run, prefix = "warm"): Promise<number> {
   return cluster.untilShort(1, "writes", (round) => run(INSERT, [`${prefix} ${round}`]));
 }
@@ -135,7 +135,8 @@ Deno.test("a text is short for one schema", async () => {
     await cluster.untilShort(1, "writes", () => run(other, [1]));
     await run("CREATE TABLE gone (id)");
     await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (old.id); END");
-    // The session comes back for this one; the other text was short only without the trigger.
+    // The insert brings the session back to the main thread. The delete qualified only before the trigger
+    // existed.
     await warm(cluster, run, "again");
     ok(!await isShort(cluster, () => run(other, [3])));
     deepStrictEqual(await cluster.rows(1, "SELECT id FROM gone"), [[3]]);
@@ -277,7 +278,7 @@ Deno.test("a write that found no room in the log is not missing when the session
       await run("INSERT INTO t VALUES (1, 0)");
       let count = 0;
       if (isWarm) count = await cluster.untilShort(1, "writes", () => run(add));
-      // As long as the disk is full, with no reserve left.
+      // Simulate a full disk with no reserve left.
       const append = Log.prototype.append;
       Log.prototype.append = () => {
         throw new NodeError("disk_full", "no room");

@@ -1,4 +1,4 @@
-/** Statements that end the executor that runs them. */
+/** Tests the quarantine of statements that crash their executors. */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { LIMITS } from "../base/limits.ts";
 import type { Statement } from "../sql/values.ts";
@@ -49,7 +49,7 @@ Deno.test("a query that has ended two executors, of any members, is refused by a
   }
   strictEqual(executorsLost(cluster), 2);
   strictEqual(cluster.events.filter(({ name }) => name === "statement_refused").length, 3);
-  // It was not the statement after all.
+  // The crashes turn out not to have been the statement's fault.
   cluster.isDeadly = () => false;
   await cluster.advance(LIMITS.statementRefusedMs, 1_000);
   deepStrictEqual(await query(3, DEADLY), [[14]]);

@@ -1,31 +1,31 @@
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 
-/** Waiting reads and writes are looked at this often: the grain of their time limits. */
+/** The interval between checks of waiting reads and writes, which is the resolution of their time limits. */
 const TICK_MS: Milliseconds = 10;
 
-/** A group, as far as somebody waits for it. */
+/** The part of a group that has waiting requests. */
 export interface Waiting {
-  /** How many still wait. */
+  /** The number of waiting requests. */
   readonly waitingCount: number;
-  /** Gives up what has waited past its time limit, or waits for a majority that is lost. */
+  /** Fails requests that have timed out or that are waiting for a lost majority. */
   sweep(): void;
 }
 
-/** Looks after time limits while something waits; an idle node wakes nobody. */
+/** Enforces time limits while requests are waiting. On an idle node it sets no timer. */
 export class Ticker {
   readonly #clock: Clock;
   readonly #groups: ReadonlyMap<unknown, Waiting>;
   #cancel: (() => void) | undefined;
   #stopped = false;
 
-  /** @param groups those that there are whenever it looks */
+  /** @param groups a live map that is read on every check */
   constructor(clock: Clock, groups: ReadonlyMap<unknown, Waiting>) {
     this.#clock = clock;
     this.#groups = groups;
   }
 
-  /** Something may wait from now on. */
+  /** Schedules a check, because a request may have started waiting. */
   watch(): void {
     if (this.#cancel !== undefined || this.#stopped) return;
     this.#cancel = this.#clock.after(TICK_MS, () => {
@@ -35,7 +35,7 @@ export class Ticker {
     });
   }
 
-  /** Called with every tick: an open transaction may have begun to wait without a word. */
+  /** Called on every node tick, because an open transaction can start waiting without a call to `watch`. */
   tick(): void {
     for (const { waitingCount } of this.#groups.values()) if (waitingCount > 0) this.watch();
   }

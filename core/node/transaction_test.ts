@@ -34,7 +34,7 @@ function insert(name: string): string {
   return `INSERT INTO t (name) VALUES ('${name}')`;
 }
 
-/** Whether the promise is still open after this much time of the cluster. */
+/** Whether the promise is still pending after this much simulated time. */
 async function isWaiting(cluster: NodeCluster, promise: Promise<unknown>, ms: number): Promise<boolean> {
   let isSettled = false;
   promise.then(() => (isSettled = true), () => (isSettled = true));
@@ -48,7 +48,7 @@ async function mustShow(cluster: NodeCluster, names: readonly string[]): Promise
   }
 }
 
-/** A write of the same database goes through: the writer is free. */
+/** Asserts that the write lock is free by running a write. */
 async function mustBeFree(cluster: NodeCluster, id = 1): Promise<void> {
   await cluster.finish(cluster.write(id, "DELETE FROM t WHERE name = 'nobody'", { timeoutMs: 2_000 }));
 }
@@ -304,7 +304,8 @@ Deno.test("Transaction: the loss of its session ends it, and the next write find
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("gone"));
-    // An expression that only grows too deep through views is not refused, and exhausts the stack of the instance.
+    // An expression that becomes too deep only through views is not rejected, and overflows the instance's
+    // stack.
     for (let level = 0; level < 20; level++) {
       const from = level === 0 ? "(SELECT 1 AS a)" : `v${level - 1}`;
       await run(
@@ -343,7 +344,7 @@ Deno.test("Transaction: a large one that is given up leaves nothing behind, neit
     await cluster.finish(cluster.write(1, insert("a")));
     for (const end of ["rollback", "transfer"]) {
       const transaction = await begin(cluster);
-      // More than SQLite's page cache: frames of it are in the WAL before the end.
+      // The data exceeds SQLite's page cache, so frames spill to the WAL before the transaction ends.
       for (let i = 0; i < 6; i++) {
         await run(cluster, transaction, "INSERT INTO t (name) VALUES (hex(zeroblob(1000000)))");
       }
@@ -443,7 +444,7 @@ Deno.test("Transaction: a client at another member hears that a COMMIT may count
     const options = { access: "write", timeoutMs: 10_000 } as const;
     const transaction = await cluster.finish(cluster.node(2).beginTransaction("main", options));
     await run(cluster, transaction, insert("maybe"));
-    // The leader has it in its log, and nobody else.
+    // Only the leader gets the commit into its log.
     for (const id of [2, 3]) cluster.network.link(1, id).drop = ({ kind }) => kind === "append";
     const commit = rejects(transaction.commit(5_000), { code: "commit_unknown", mayHaveCommitted: true });
     await cluster.advance(50);

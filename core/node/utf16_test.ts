@@ -1,4 +1,4 @@
-/** Databases whose texts are stored as UTF-16, beside others: each is opened with the build of SQLite that reads it. */
+/** Tests UTF-16 databases alongside UTF-8 ones. Each is opened with a SQLite build that supports its encoding. */
 import { deepStrictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { utf16File } from "../../tests/support/utf16_file.ts";

@@ -19,13 +19,13 @@ const TO_LEADER_MS_MAX = 30_000;
 const AGAIN_MS = 5_000;
 const TO_MEMBERS_EVERY_MS = 1_000;
 
-/** Tells other members about this node without being asked. */
+/** Sends unsolicited information about this node to other nodes. */
 export class Announcements {
   readonly #deps: AnnouncementsDeps;
   #isInFlight = false;
   #isDone = false;
   #nextMs: Milliseconds = 0;
-  /** When to tell the leader again what it has refused. */
+  /** When to retry an announcement that failed. */
   #againMs: Milliseconds = Infinity;
 
   constructor(deps: AnnouncementsDeps) {
@@ -33,9 +33,10 @@ export class Announcements {
   }
 
   /**
-   * Tells the leader when this node was started with other addresses or traits than the membership says. To be called when a
-   * leader is known, as often as one likes. Weight and failure domain are announced once, since others may change them later; the rest
-   * whenever it is missing: while there are members of an older version, leaders drop what those do not know.
+   * Notifies the leader if this node was started with addresses or traits that differ from its membership
+   * record. It may be called repeatedly while a leader is known. The weight and failure domain are announced
+   * only once, because an operator may change them later. The other fields are announced whenever they are
+   * missing, because leaders drop fields that older members do not support.
    */
   toLeader(): void {
     const { clock, events, nodeId, addresses, known, calls } = this.#deps;
@@ -58,9 +59,9 @@ export class Announcements {
   }
 
   /**
-   * With every tick. A leader tells its spares who belongs to the cluster, since they do not receive the log. Who leads or
-   * campaigns tells members of older versions where it is reached: they may have been away when it joined, and could not
-   * answer it. Newer ones learn that from every connection.
+   * Called on every tick. A leader sends the membership to spares, because they do not receive the log. A
+   * leader or candidate also sends its address to nodes that run older versions: they may have been down when
+   * it joined, and could not otherwise reply. Newer nodes learn the address from each connection.
    */
   sweep(): void {
     const { clock, nodeId: id, addresses: { raftAddress }, driver, versions, calls } = this.#deps;
@@ -80,7 +81,7 @@ export class Announcements {
   }
 }
 
-/** Traits that are not named stay as they are. */
+/** Whether the member already has the given traits. Omitted traits are ignored. */
 function hasTraits(member: Member, { weight, failureDomain, certificateName }: NewMember): boolean {
   const current = traitsOf(member);
   return (weight === undefined || weight === (current.weight ?? 0)) &&

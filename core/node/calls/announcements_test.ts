@@ -57,7 +57,7 @@ Deno.test("a member repeats its addresses while leaders drop them, and never its
   const toLeader = () => bench.said(() => bench.announcements.toLeader());
   knownAs({ id: 1, weight: 0, ...ADDRESSES });
   deepStrictEqual(await toLeader(), [{ id: 1, ...ADDRESSES, weight: 5 }]);
-  // Somebody gave it another weight meanwhile.
+  // An operator has changed the weight in the meantime.
   knownAs({ id: 1, weight: 7, ...ADDRESSES });
   deepStrictEqual(await toLeader(), []);
   const { otherAddress: _, ...known } = ADDRESSES;

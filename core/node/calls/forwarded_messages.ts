@@ -2,7 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { ForwardedHandler, PassedMessage } from "../../service/cluster.ts";
 
-/** Answers the messages that other members pass on from their clients: one function for each protocol. */
+/** Dispatches client messages that other nodes forward to this one, with one handler per protocol. */
 export class ForwardedMessages {
   readonly #nodeId: NodeId;
   readonly #responses = new Map<string, ForwardedHandler>();

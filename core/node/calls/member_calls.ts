@@ -18,24 +18,28 @@ import {
 export interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId"> {
   readonly transport: Pick<Transport, "doubt">;
   readonly remote: RemoteCalls;
-  /** The answers of this node, also to itself. */
+  /** This node's handlers, which also serve its calls to itself. */
   readonly handlers: PeerHandlers;
   readonly driver: Pick<Driver, "role" | "leader">;
   readonly known: Pick<KnownMembers, "httpAddressOf">;
   readonly quorum: Pick<QuorumContact, "loss">;
 }
 
-/** Time limit of calls between members: for a few pages, an entry, or the opening of views of all databases. */
+/**
+ * The default time limit for peer calls. It is enough to fetch a few pages or an entry, or to open a view of
+ * every database.
+ */
 const MEMBER_CALL_MS_MAX = 10_000;
 /** How long to wait before looking for a leader again. */
 const RETRY_MS = 20;
 /**
- * The member that is asked gives up at the time limit, and knows whether anything was logged: its answer is waited for. Else a
- * statement that ran too long would count as a write of unknown fate, which clients repeat.
+ * Extra time to wait after the time limit. The called node stops at the limit and knows whether anything was
+ * logged. Without its response, a statement that timed out would look like a write with an unknown outcome,
+ * which clients retry.
  */
 const VERDICT_MS_MAX = 500;
 
-/** Calls to other members, with the types of what is asked and answered. */
+/** Makes typed calls to other nodes. */
 export class RemoteCalls {
   readonly #transport: Pick<Transport, "call">;
 
@@ -54,12 +58,12 @@ export class RemoteCalls {
   }
 }
 
-/** Calls to any member, this one included, and to the leader, whoever that is. */
+/** Makes calls to any node, including this one, or to the current leader. */
 export class MemberCalls {
   readonly #deps: MemberCallsDeps;
-  /** Waiting for a leader. */
+  /** The wake-up callbacks of calls that are waiting for a leader. */
   readonly #sleepers = new Set<() => void>();
-  /** The last one that was known. */
+  /** The last known leader. */
   #leader: NodeId = 0;
   #isStopped = false;
 
@@ -67,7 +71,7 @@ export class MemberCalls {
     this.#deps = deps;
   }
 
-  /** Asks one member; this one is asked without a way over the network. */
+  /** Calls one node. A call to this node bypasses the network. */
   async to<M extends PeerMethod>(
     member: NodeId,
     method: M,
@@ -80,9 +84,9 @@ export class MemberCalls {
   }
 
   /**
-   * Has it done where it can be done: here when this node leads, else at the leader. A request is passed on once; the other
-   * side never passes it further. It is tried again until the deadline, because elections end, or until it is clear that none can
-   * be won: when the answer says that nothing happened, or when it does no harm to do it twice.
+   * Runs a call on the leader, which may be this node. A request is forwarded at most one hop. It is retried
+   * if the error guarantees that it had no effect, or if it is idempotent. Retries continue until the
+   * deadline, so that they outlast an election, or until it is clear that no leader can be elected.
    */
   async atLeader<M extends PeerMethod>(
     method: M,
@@ -91,7 +95,7 @@ export class MemberCalls {
   ): Promise<PeerMethods[M]["answer"]> {
     const { clock, quorum } = this.#deps;
     let unknown: NodeError | undefined;
-    // "Nothing happened" is true of the last attempt only.
+    // A "safe" error covers only the last attempt, so an earlier unknown outcome takes precedence.
     const ofAll = (last: NodeError): NodeError => last.retry === "safe" ? unknown ?? last : last;
     for (;;) {
       if (this.#isStopped) throw ofAll(new NodeError("stopping", "The node is stopping; nothing was logged"));
@@ -123,26 +127,26 @@ export class MemberCalls {
       return await this.to(leader, method, request, Math.max(1, timeoutMs));
     } catch (error) {
       if (!(error instanceof NodeError) || error.code !== "stopping") throw error;
-      // A leader that is shutting down logged nothing, and the next one can be asked.
+      // A leader that is shutting down logged nothing, so the call can be retried on the next leader.
       throw new NodeError("not_leader", error.message, error.details, { cause: error });
     }
   }
 
-  /** Serves a call of another node. */
+  /** Serves a call from another node. */
   serve(from: Caller, method: string, body: Uint8Array): Promise<Uint8Array> {
     if (!this.#isStopped) return servePeerCall(this.#deps.handlers, from, method, body);
     return Promise.reject(new NodeError("not_leader", "The node is stopping; nothing was logged"));
   }
 
-  /** Ends every wait for a leader. */
+  /** Fails all calls that are waiting for a leader. */
   stop(): void {
     this.#isStopped = true;
     this.#wake();
   }
 
   /**
-   * A leader is known now: who waits for one looks at once. Who waits for an answer of the one before may wait in vain, for a
-   * machine that dies without a word closes no connection.
+   * Wakes the calls that are waiting for a leader, and has the transport check the connection to the previous
+   * leader. A machine that crashes does not close its connections, so calls to it would otherwise hang.
    */
   onLeader(leader: NodeId): void {
     const before = this.#leader;
@@ -184,7 +188,7 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "queued_write",
 ]);
 
-/** Whatever became of it the first time. */
+/** Whether the call is safe to retry even if the first attempt took effect. */
 function isRetryable<M extends PeerMethod>(method: M, request: PeerMethods[M]["request"]): boolean {
   return READS.has(method) || (request as Partial<WriteRequest>).idempotencyKey !== undefined;
 }

@@ -5,7 +5,7 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { MemberCalls, RemoteCalls } from "./member_calls.ts";
 import { type PeerHandlers, servePeerCall } from "./peer_calls.ts";
 
-/** Asks for a transfer of leadership, which every test answers with who was asked. */
+/** Requests a leadership transfer. The fake handlers respond with the id of the node that was called. */
 class Bench {
   now = 0;
   readonly driver: { role: Role; leader: number } = { role: "follower", leader: 0 };
@@ -113,7 +113,8 @@ Deno.test("MemberCalls.atLeader() says that a write may have happened, whatever 
     bench.onSleep = () => end(bench);
     await rejects(bench.calls.atLeader("write", write, 100), { code: "commit_unknown" });
   }
-  // A statement that has failed had not been committed before, or the key would have given its answer.
+  // If the statement fails on retry, the first attempt did not commit. Otherwise the key would have replayed
+  // its response.
   const bench = new Bench();
   bench.driver.leader = 2;
   bench.remoteError = new NodeError("commit_unknown", "connection lost");
@@ -165,7 +166,7 @@ Deno.test("RemoteCalls waits for the word of a member that gives up at the time 
   const call = (_to: number, _method: string, _body: Uint8Array, timeoutMs: number): Promise<never> =>
     new Promise((_, reject) => {
       clock.after(timeoutMs, () => reject(new NodeError("commit_unknown", "no answer")));
-      // The limit that it was told, and the way back.
+      // The response arrives after the time limit plus the network delay.
       clock.after(1_050, () => reject(new NodeError("statement_timeout", "too long")));
     });
   const response = rejects(new RemoteCalls({ call }).to(2, "members", {}, 1_000), {

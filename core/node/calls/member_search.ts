@@ -11,14 +11,18 @@ export interface MemberSearchDeps
   readonly known: Pick<KnownMembers, "others" | "found">;
 }
 
-/** More than a connection takes that finds its member. While one is lost, each address costs an attempt in this time. */
+/**
+ * The search interval, which is longer than a successful connection attempt. While a node is missing, each
+ * address is tried once per interval.
+ */
 const EVERY_MS = 2_000;
 const RESPONSE_MS_MAX = 1_500;
 
 /**
- * Looks for members that are not where they were: machines come back with other addresses, all at once perhaps. It asks at
- * the addresses of `--join` and those of the log who is there, and everybody whom they reach. What they say only tells where
- * to connect: both sides of a connection name their cluster and their ids, and show the secret or certificate.
+ * Finds nodes whose addresses have changed, which can happen to all nodes at once after a restart. It asks
+ * every address from `--join` and the Raft log which node is there and which peers that node can reach. The
+ * responses are only hints: each connection still verifies the cluster id, the node ids, and the secret or
+ * certificate.
  */
 export class MemberSearch {
   readonly #deps: MemberSearchDeps;
@@ -29,7 +33,7 @@ export class MemberSearch {
     this.#nextMs = deps.clock.nowMs() + EVERY_MS;
   }
 
-  /** With every tick. */
+  /** Called on every tick. */
   sweep(): void {
     const { clock, known: { others }, transport } = this.#deps;
     if (clock.nowMs() < this.#nextMs) return;
@@ -50,13 +54,14 @@ export class MemberSearch {
     const met = responses.flatMap(({ address, nodeId }) =>
       nodeId === undefined ? [] : [{ id: nodeId, raftAddress: address }]
     );
-    // Who has answered is there; a connection of somebody else may be to a machine that is gone.
+    // A direct response overrides another node's report, because that node may be connected to a machine that
+    // is gone.
     for (const [id, raftAddress] of new Map([...seen, ...met].map((peer) => [peer.id, peer.raftAddress]))) {
       if (missing.some((member) => member.id === id)) known.found({ id, raftAddress });
     }
   }
 
-  /** Undefined where nobody answers, or somebody of another cluster. */
+  /** Returns undefined if the address does not respond or is not a member of this cluster. */
   async #ask(address: string): Promise<MemberReport | undefined> {
     const { addresses: { raftAddress }, identity: { birthId = "" }, clusterId, callOnce } = this.#deps;
     try {

@@ -6,7 +6,7 @@ import { encode } from "@msgpack/msgpack";
 import type { SelfReport } from "../start/bootstrap.ts";
 import { MemberSearch } from "./member_search.ts";
 
-/** Address `n` is that of member `n`; others are new. */
+/** Node `n` originally has address `n`. Higher numbers are new addresses. */
 const MOVES: Record<string, { to: readonly number[]; informed: readonly number[] }> = {
   "all of them, and each knows the new addresses": { to: [11, 12, 13], informed: [1, 2, 3] },
   "all of them, and only the first knows": { to: [11, 12, 13], informed: [1] },
@@ -31,7 +31,8 @@ for (const [title, { to, informed }] of Object.entries(MOVES)) {
     }
     await cluster.until(() => cluster.members.every(({ node }) => node.isReady()), 50);
     await cluster.finish(cluster.write(2, "INSERT INTO t VALUES (1)"));
-    // The log learns it, so that the next start needs no search, and clients are sent to the right place.
+    // The Raft log records the new addresses, so that the next start needs no search and clients are
+    // redirected correctly.
     const logged = () => cluster.node(3).member.group.options.raft.membership.members;
     await cluster.until(
       () =>

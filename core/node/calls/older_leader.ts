@@ -2,9 +2,13 @@ import { isCall, parseCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Statement } from "../../sql/values.ts";
 
-/** An error of the leader. If it is too old to know CALL, it says so in place of SQLite. */
+/**
+ * Replaces the SQL error from a leader that is too old for a CALL statement with an error that explains the
+ * cause.
+ */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
-  // An older leader reads both arguments as one row value. The message of a current one mentions the second argument.
+  // An older leader parses both arguments as one row value. A current leader's message mentions the second
+  // argument.
   const rejectsMode = error instanceof NodeError &&
     /is no input of a procedure \(row value misused\).*\)$/.test(error.message) &&
     statements.some(({ sql }) => parseCall(sql)?.isPlain === true);

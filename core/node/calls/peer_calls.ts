@@ -1,4 +1,7 @@
-/** The calls between members, and their bytes, which are msgpack. The names are part of the peer protocol (net/peer/wire/README.md). */
+/**
+ * The calls between nodes and their msgpack encoding. The method and field names are part of the peer
+ * protocol and must not change.
+ */
 import { decode, encode } from "@msgpack/msgpack";
 import { type ErrorRecord, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
@@ -18,26 +21,35 @@ import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { QueuedWrite, QueuedWriteState } from "./queued_writes.ts";
 import type { Asker, SelfReport } from "../start/bootstrap.ts";
 
-/** Requests and answers by method: those of the group, and those that concern the whole process. */
+/**
+ * The request and response types of each method: the group's methods, plus those that concern the whole
+ * process.
+ */
 export interface PeerMethods extends GroupMethods {
-  /** Statements that run and wait on the member asked; null when it has no such database. */
+  /** Returns the running and waiting statements on the called node, or null if it has no such database. */
   activity: { request: { database: string }; answer: readonly Activity[] | null };
   cancel: { request: { database: string; id: string }; answer: CancelOutcome };
-  /** The leader answers when the write is in its queue. */
+  /** The leader responds as soon as the write is queued. */
   write_queued: { request: Omit<QueuedWrite, "timeoutMs">; answer: WriteResponse };
-  /** What the leader knows of such a write. */
+  /** Returns the leader's knowledge of a queued write. */
   queued_write: { request: { database: string; key: string }; answer: QueuedWriteState };
-  /** How busy the member asked is. */
+  /** Returns the called node's load. */
   traffic: { request: Record<string, never>; answer: OwnTraffic };
-  /** Work of a client has ended an executor of the member that tells it. */
+  /** Reports that a client's statement crashed an executor on the calling node. */
   executor_ended: { request: EndedExecutors; answer: null };
-  /** The message of a client, for which the member asked has the state, or leads. */
+  /** Forwards a client's message to the node that holds the client's state, or to the leader. */
   pass_on: { request: PassedMessage; answer: Uint8Array };
-  /** A transaction of a client of the member that asks. */
+  /** Runs one step of a transaction for a client of the calling node. */
   transaction: { request: TransactionCall; answer: TransactionResponse };
-  /** Asked of any node by one that belongs to no cluster yet, or looks for a member that has moved. */
+  /**
+   * Asks any node to identify itself. The caller has no cluster yet, or is looking for a member that has
+   * moved.
+   */
   who: { request: Asker; answer: SelfReport };
-  /** Asked by a node that is not a member yet. Those of older versions listen only when they are, and name no birth id. */
+  /**
+   * Asks to become a member. Older versions send no birth id, because they start listening only after they
+   * have joined.
+   */
   join: { request: NewMember & { birthId?: string }; answer: JoinResponse };
 }
 
@@ -47,20 +59,20 @@ export interface JoinResponse {
   readonly membership: Membership;
 }
 
-/** A step of a transaction, which the leader holds for a client of the member that asks. */
+/** One step of a transaction that the leader holds for a client of the calling node. */
 export type TransactionCall =
   | {
     readonly step: "begin";
     readonly database: string;
     readonly options: SentTransactionOptions;
-    /** Its first statement. Members of older versions leave it out of their answer, and are asked again. */
+    /** The first statement. Older leaders ignore it and return no result for it, so the caller sends it again. */
     readonly first?: SentStatement | undefined;
-    /** Names the call, to stop it before an answer has brought the id. */
+    /** Identifies the call, so that it can be stopped before the response delivers the transaction's id. */
     readonly key?: number;
   }
   | { readonly step: "run"; readonly id: number } & SentStatement
   | { readonly step: "commit" | "rollback"; readonly id: number }
-  /** Stops the statement under way, or the beginning. */
+  /** Stops the running statement or the begin step. */
   | { readonly step: "stop"; readonly id: number | undefined; readonly key: number };
 
 export interface SentStatement {
@@ -68,9 +80,9 @@ export interface SentStatement {
   readonly options: Omit<TransactionRunOptions, "timeoutMs" | "signal">;
 }
 
-/** The access as members of all versions send it. */
+/** Transaction options, with the access encoded in the form that all versions understand. */
 export interface SentTransactionOptions extends Omit<TransactionOptions, "access" | "timeoutMs" | "signal"> {
-  /** True for all access but `write`. */
+  /** True for any access except `write`. */
   readonly isDeferred?: boolean | undefined;
   /** True for `read`. */
   readonly isReadOnly?: boolean | undefined;
@@ -79,15 +91,15 @@ export interface SentTransactionOptions extends Omit<TransactionOptions, "access
 export interface TransactionResponse {
   readonly holder: NodeId;
   readonly id: number;
-  /** Whether the transaction is still open. After an error it may be. */
+  /** Whether the transaction is still open, which is possible even after an error. */
   readonly isOpen: boolean;
   readonly error?: ErrorRecord;
   readonly fields?: EncodedFields;
-  /** After its commit, its log index; before, `Transaction.shownIndex`. */
+  /** The commit's log index once the transaction has committed, and `Transaction.shownIndex` before that. */
   readonly index?: LogIndex | undefined;
 }
 
-/** How busy one member is, and its busiest databases. */
+/** One node's load and its busiest databases. */
 export interface OwnTraffic extends Omit<MemberTraffic, "id"> {
   readonly databases: readonly DatabaseTraffic[];
 }
@@ -107,7 +119,7 @@ interface Envelope {
   readonly request: unknown;
 }
 
-// 64-bit integers arrive as bigint only where they are too large for a number.
+// A 64-bit integer is decoded as a bigint only if it is too large for a number.
 const ENCODE = { useBigInt64: true, ignoreUndefined: true } as const;
 const DECODE = { useBigInt64: true } as const;
 
@@ -118,7 +130,7 @@ export function encodeRequest<M extends PeerMethod>(
   return encodeExactly({ timeoutMs, request } satisfies Envelope);
 }
 
-/** The library writes -0, a REAL, as the integer 0, unless all numbers are floats, of 9 bytes each. */
+/** Preserves -0. The library encodes it as the integer 0 unless every number is encoded as a 9-byte float. */
 function encodeExactly(value: unknown): Uint8Array {
   return encode(value, { ...ENCODE, forceIntegerToFloat: hasNegativeZero(value) });
 }

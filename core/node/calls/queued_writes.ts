@@ -17,22 +17,22 @@ export interface QueuedWritesDeps {
 }
 
 export interface QueuedWrite extends WriteRequest {
-  /** Of the leader that had it in its queue, and hands it over. Missing: it comes from a client. */
+  /** The term of the former leader that is handing the write over. Omitted if the write comes from a client. */
   readonly fromTerm?: Term | undefined;
 }
 
-/** What a leader knows of a write with an idempotency key. */
+/** The leader's knowledge of a write with an idempotency key. */
 export interface QueuedWriteState {
-  /** False: if its database does not have the key by now, the write is never done. */
+  /** If this is false and the database does not have the key yet, the write will never be committed. */
   readonly isWaiting: boolean;
-  /** Of the last attempt with this key that failed. */
+  /** The error from the last failed attempt with this key. */
   readonly error?: ErrorRecord | undefined;
 }
 
-/** Writes of which the leader of a term has said that they do not wait. */
+/** The writes that this node, as leader of a term, has reported as not waiting. */
 interface Announced {
   readonly term: Term;
-  /** `all`: too many to remember. */
+  /** The value `all` means that there were too many to track. */
   names: Set<string> | "all";
 }
 
@@ -43,31 +43,38 @@ const NOTHING_YET = {
 };
 
 /**
- * Writes whose clients got their answer when the write was in the queue of the leader. Each has an idempotency key: the database
- * itself says whether it was committed, and this leader why it was not.
+ * Tracks writes that were acknowledged as soon as they entered the leader's queue. Each has an idempotency
+ * key, so the database records whether it committed. This class remembers why it failed.
  *
- * When a client has heard that a write is not done, it must stay so. A leader that says so has committed an entry. Therefore a leader
- * takes a write over only if no other leader has committed anything in between, and if it was not asked for that key itself.
+ * Once a write is reported as not done, it must never commit. A leader that makes such a report has committed
+ * an entry in its term. A leader therefore accepts a handed-over write only if no other leader has committed
+ * anything in between, and it has not itself reported on that key.
  */
 export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
-  /** How many are under way, by database and key. */
+  /** The number of writes in progress, by database and key. */
   readonly #waiting = new Map<string, number>();
   readonly #failed = new RememberedErrors();
-  /** What is in progress for each token; see `ownerOf`. */
+  /** The number and size of the writes in progress for each token. See `ownerOf`. */
   readonly #shares = new Map<string, { readonly count: number; readonly bytes: number }>();
   readonly #moving = new Set<Promise<unknown>>();
   #reported: Announced = { term: 0, names: new Set() };
   #count = 0;
   #bytes = 0;
-  /** Set before the first write: it is made with the handlers, which need this. */
+  /**
+   * Assigned after construction and before the first write, because `MemberCalls` needs the handlers, which
+   * need this object.
+   */
   calls: Pick<MemberCalls, "atLeader"> | undefined;
 
   constructor(deps: QueuedWritesDeps) {
     this.#deps = deps;
   }
 
-  /** Resolves when the write is in the queue. @throws NodeError what refuses it before, such as `queue_full` */
+  /**
+   * Resolves once the write is queued. @throws NodeError if it is rejected before that, for example with
+   * `queue_full`
+   */
   async add({ fromTerm, ...request }: QueuedWrite, deadlineMs: Milliseconds): Promise<WriteResponse> {
     const { term } = this.#deps.raft;
     if (fromTerm !== undefined) this.#mustTakeOver(request, fromTerm);
@@ -86,7 +93,7 @@ export class QueuedWrites {
   #mustTakeOver({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
     const { term, names } = this.#announcedInTerm();
     const isAnnounced = names === "all" || names.has(nameOf(database, idempotencyKey));
-    // In the same term it comes from this node, whose leadership is about to move.
+    // In the same term, the write comes from this node, which is about to transfer leadership.
     if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isAnnounced)) return;
     throw new NodeError(
       "timeout",
@@ -111,7 +118,7 @@ export class QueuedWrites {
     );
   }
 
-  /** @param count 1: it is under way; -1: no more */
+  /** @param count 1 when the write is queued, and -1 when it finishes */
   #note(request: WriteRequest, count: 1 | -1, bytes: number): void {
     const name = nameOf(request.database, request.idempotencyKey);
     const left = (this.#waiting.get(name) ?? 0) + count;
@@ -146,7 +153,10 @@ export class QueuedWrites {
     }
   }
 
-  /** The next leader gets it when this one has lost its place. Whether it is done, here or there, its key says. */
+  /**
+   * Hands a write to the next leader after this node loses leadership. The idempotency key prevents it from
+   * being applied twice.
+   */
   async #moveOn(request: QueuedWrite, deadlineMs: Milliseconds): Promise<void> {
     const moved = Promise.allSettled([this.calls?.atLeader("write_queued", request, deadlineMs)]);
     this.#moving.add(moved);
@@ -154,7 +164,7 @@ export class QueuedWrites {
     this.#moving.delete(moved);
   }
 
-  /** Resolves when the next leader has all that this one had; a node that stops waits for it. */
+  /** Resolves once the next leader has received all handed-over writes. A stopping node waits for this. */
   async moved(): Promise<void> {
     const { promise: isLate, resolve } = Promise.withResolvers<void>();
     const cancel = this.#deps.clock.after(MOVE_MS_MAX, resolve);
@@ -162,7 +172,7 @@ export class QueuedWrites {
     cancel();
   }
 
-  /** On the leader. @throws NodeError when it cannot make sure that it leads */
+  /** Returns the state of a write. It runs on the leader. @throws NodeError if leadership cannot be confirmed */
   async stateOf(database: string, key: string, deadlineMs: Milliseconds): Promise<QueuedWriteState> {
     const { writes } = this.#deps;
     const name = nameOf(database, key);
@@ -172,13 +182,13 @@ export class QueuedWrites {
       reported.names = "all";
     }
     const error = this.#failed.get(database, key);
-    // The write may be in the log, though nobody waits for it any more.
+    // The write may be in the Raft log even though no request is waiting for it.
     await writes.confirmTip(deadlineMs);
     return { isWaiting: false, error };
   }
 }
 
-/** A leader that stops waits so long for the next one to take its queue. */
+/** Maximum time that a stopping leader waits for the next leader to accept its queue. */
 const MOVE_MS_MAX = 2_000;
 
 const NO_SHARE = { count: 0, bytes: 0 } as const;

@@ -19,7 +19,7 @@ function request(key: string, sql = "DELETE FROM t WHERE id = 1"): WriteRequest 
   return { database: "main", statements, idempotencyKey: key, ...how };
 }
 
-/** A writer that queues everything, and finishes when it is told to. */
+/** Returns a writer that queues every write and finishes it only when the test does. */
 function slowWriter() {
   const ends: PromiseWithResolvers<WriteResponse>[] = [];
   const write = (_request: unknown, _deadline: number, _isPassedOn: boolean, onQueued = () => {}) => {
@@ -90,7 +90,7 @@ Deno.test("QueuedWrites takes over from the leader before only, and nothing that
   await rejects(handOver("asked", 2), rejected);
   await rejects(handOver("other", 1), rejected);
   await handOver("other", 2);
-  // Its client may send it again.
+  // The client itself may still resend the write.
   await queued.add(request("asked"), 1);
   for (let i = 0; i < LIMITS.queuedFailuresMax; i++) await queued.stateOf("main", `k${i}`, 1);
   await rejects(handOver("third", 2), rejected);
@@ -113,7 +113,7 @@ Deno.test("a queued write that is reported as not done stays so when the former 
     cluster.finish(cluster.write(1, INSERT, { idempotencyKey, isQueued: true, timeoutMs: 60_000 }));
   await queue("asked");
   await queue("not asked");
-  // The former leader hears late who leads now.
+  // The former leader learns of the new leader late.
   for (const id of [2, 3]) cluster.network.link(id, 1).delayMs = 200;
   cluster.node(1).transferLeadership(2, 10_000).catch(() => {});
   await cluster.until(() => cluster.node(2).leads());
@@ -138,7 +138,7 @@ Deno.test("a write that may still be committed is never reported as failed or no
   await cluster.finish(holding.commit(10_000));
   await cluster.finish(waiting);
 
-  // Reads are confirmed, but no entry arrives until the time of the write is up.
+  // Heartbeats still confirm reads, but no entry is replicated until the write times out.
   const links = [2, 3].map((id) => cluster.network.link(1, id));
   for (const link of links) link.drop = (message) => "entries" in message && message.entries.length > 0;
   await cluster.finish(cluster.write(1, INSERT, { idempotencyKey: "late", isQueued: true, timeoutMs: 100 }));

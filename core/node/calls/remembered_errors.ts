@@ -2,12 +2,15 @@ import type { ErrorRecord } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 
 interface DatabaseErrors {
-  /** By idempotency key, oldest first. */
+  /** The errors by idempotency key, oldest first. */
   readonly errors: Map<string, { readonly error: ErrorRecord; readonly bytes: number }>;
   bytes: number;
 }
 
-/** Errors of queued writes. At a limit, the database whose errors take the most memory loses its oldest. */
+/**
+ * Stores the errors of queued writes. When a limit is reached, the oldest error of the database that uses the
+ * most memory is evicted.
+ */
 export class RememberedErrors {
   readonly #databases = new Map<string, DatabaseErrors>();
   #count = 0;

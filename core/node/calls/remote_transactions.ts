@@ -15,30 +15,33 @@ type BeginCall = Extract<TransactionCall, { step: "begin" }>;
 
 interface Held {
   readonly tokenId: string | undefined;
-  /** The member whose client has it. */
+  /** The node that the transaction's client is connected to. */
   readonly from: NodeId;
   readonly transaction: Transaction;
-  /** Stops the statement under way. */
+  /** Stops the running statement. */
   stop: AbortController;
   usedMs: Milliseconds;
 }
 
 const SQLITE_ABORT_ROLLBACK = 516;
-/** Until the leader need not be told any more: it may be lost, and all that it held. */
+/**
+ * How long to keep trying to send a stop request. After that, the leader and its transactions have probably
+ * been lost.
+ */
 const STOP_MS_MAX = 1_000;
 
-/** Transactions that this node, as the leader, holds for clients of other members. */
+/** The transactions that this node, as leader, holds for clients of other nodes. */
 export class HeldTransactions {
   readonly #writes: Pick<WritePath, "beginTransaction">;
   readonly #clock: Clock;
   readonly #nodeId: NodeId;
-  /** By id; least recently used first. */
+  /** The transactions by id, least recently used first. */
   readonly #held = new Map<number, Held>();
-  /** What stops those that begin, by their member and its key. */
+  /** The abort controllers of transactions that are still beginning, by calling node and key. */
   readonly #beginning = new Map<string, AbortController>();
   #lastId: number;
 
-  /** @param firstId random, so that an id that an earlier process of this node has given out finds nothing */
+  /** @param firstId a random number, so that ids issued before a restart do not match new transactions */
   constructor(writes: Pick<WritePath, "beginTransaction">, clock: Clock, nodeId: NodeId, firstId: number) {
     this.#writes = writes;
     this.#clock = clock;
@@ -46,12 +49,15 @@ export class HeldTransactions {
     this.#lastId = firstId;
   }
 
-  /** A name for a transaction that another member will hold for this one. */
+  /** Returns a key for a transaction that another node will hold on this node's behalf. */
   newKey(): number {
     return this.#lastId += 1;
   }
 
-  /** Errors of a transaction that has begun are part of the answer. */
+  /**
+   * Runs one step. Once a transaction has begun, its errors are returned in the response instead of being
+   * thrown.
+   */
   async answer(call: TransactionCall, timeoutMs: Milliseconds, from: NodeId): Promise<TransactionResponse> {
     if (call.step === "begin") {
       const name = `${from} ${call.key}`;
@@ -136,7 +142,10 @@ export class HeldTransactions {
     }
   }
 
-  /** The process of this member is gone, and its clients with it: others need not wait for the time limits. */
+  /**
+   * Rolls back the transactions of a node whose process has exited, so that other writers need not wait for
+   * their time limits.
+   */
   onGone(member: NodeId): void {
     for (const [id, { from, transaction }] of this.#held) {
       if (from !== member) continue;
@@ -145,7 +154,10 @@ export class HeldTransactions {
     }
   }
 
-  /** Drops transactions that nobody has used for so long that time limits have ended them: their members have disappeared. */
+  /**
+   * Removes transactions that have been unused beyond their time limit, which means that their nodes have
+   * disappeared.
+   */
   async #dropForgotten(): Promise<void> {
     const sinceMs = this.#clock.nowMs() - LIMITS.transactionAloneMsMax;
     for (const [id, { transaction, usedMs }] of this.#held) {
@@ -169,13 +181,14 @@ export interface RemoteTransactionDeps {
 }
 
 /**
- * A transaction of this node's client that the leader holds. Only one that waits for the writer begins at once: all others begin with
- * their first statement, in one call. A commit after reads alone waits for nobody.
+ * A transaction that the leader holds for a client of this node. A `write` transaction begins immediately,
+ * because it waits for the write lock. Any other begins with its first statement, in the same call.
+ * Committing a transaction that only read does not wait for the leader.
  */
 export class RemoteTransaction implements Transaction {
   readonly #deps: RemoteTransactionDeps;
   readonly #beginning: BeginCall;
-  /** The leader's last answer. */
+  /** The leader's last response. */
   #last: TransactionResponse | undefined;
   #hasBegun = false;
   #isOpen = true;
@@ -248,7 +261,7 @@ export class RemoteTransaction implements Transaction {
     await this.#giveUp();
   }
 
-  /** @param first what it begins with; members of older versions leave it out of their answer */
+  /** @param first the first statement. Older leaders ignore it and return no result for it. */
   async #begin(first: SentStatement | undefined, timeoutMs: Milliseconds): Promise<TransactionResponse> {
     if (!this.#isOpen) throw rolledBack();
     const { calls, clock } = this.#deps;
@@ -262,7 +275,7 @@ export class RemoteTransaction implements Transaction {
       this.#isOpen = false;
       throw notBegun(error);
     }
-    // Its client has given it up meanwhile.
+    // The client may have rolled back while the call was in flight.
     if (!this.#isOpen) await this.#giveUp();
     return this.#read(this.#last);
   }
@@ -289,14 +302,14 @@ export class RemoteTransaction implements Transaction {
     return response;
   }
 
-  /** Where the holder does not answer, its time limits end the transaction. */
+  /** Rolls back on the leader. If the leader does not respond, its time limits end the transaction. */
   async #giveUp(): Promise<void> {
     if (this.#last === undefined) return await this.#stop();
     const { holder, id } = this.#last;
     await this.#deps.calls.to(holder, "transaction", { step: "rollback", id }).catch(() => {});
   }
 
-  /** Stops what is under way, which may be the beginning. */
+  /** Stops the step in progress, which may be the begin step. */
   async #stop(): Promise<void> {
     if (!this.#hasBegun) return;
     const { calls, clock, key } = this.#deps;
@@ -308,7 +321,10 @@ export class RemoteTransaction implements Transaction {
   }
 }
 
-/** The leader's answer is lost. If the leader has begun a transaction, its time limits end it. */
+/**
+ * Returns the error for a lost response to a begin step. If the leader did begin a transaction, its time
+ * limits end it.
+ */
 function notBegun(cause: NodeError): NodeError {
   const message = "Cannot begin a transaction: the leader did not answer; nothing was logged, try again";
   return new NodeError("timeout", message, cause.details, { cause });

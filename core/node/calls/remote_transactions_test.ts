@@ -25,7 +25,7 @@ async function withFollower(body: (cluster: NodeCluster) => Promise<void>): Prom
   await cluster.close();
 }
 
-/** Of members before a transaction could begin with a statement. */
+/** Makes a node behave like a version that cannot combine BEGIN with the first statement. */
 function makeOlder(cluster: NodeCluster, id: number): void {
   const { handlers } = cluster.node(id).member;
   const { transaction } = handlers;

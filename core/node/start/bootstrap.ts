@@ -1,6 +1,6 @@
 /**
- * How empty nodes found a cluster together, or find the one they belong to: the next step of one of them, from what the
- * others say of themselves. Pure; `first_start.ts` asks, waits and writes. README.md, "A first start", has the reasoning.
+ * Decides the next step for an empty node that is bootstrapping or joining a cluster, based on the other
+ * nodes' reports. This module is pure: `first_start.ts` does the calls, the waiting and the disk writes.
  */
 import type { NodeId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../base/ports.ts";
@@ -8,46 +8,49 @@ import type { FirstMembership, InitialNode } from "../../log/node_identity.ts";
 import { addressesOf, EMPTY_MEMBERSHIP, encodeMembership, traitsOf } from "../../raft/membership.ts";
 import type { NewMember } from "../../service/cluster.ts";
 
-/** A node that belongs to no cluster yet. */
+/** A node that does not belong to a cluster yet. */
 export interface NewNode extends NewMember {
-  /** Drawn once per data folder: a node that lost its disk comes back with another one. */
+  /** A random id generated once per data directory. A node that loses its disk comes back with a different one. */
   readonly birthId: string;
 }
 
-/** A node that asks another one what it is. */
+/** The sender of a `who` call. */
 export interface Asker extends InitialNode {
-  /** The cluster it is about to found: it has saved the first membership. */
+  /** The id of the cluster that the sender is bootstrapping, set once it has saved the initial membership. */
   readonly founds?: string | undefined;
 }
 
-/** A node's answer about itself to one that belongs to no cluster yet. */
+/** A node's response to a `who` call. */
 export type SelfReport =
   | { readonly kind: "empty"; readonly self: NewNode; readonly join: readonly string[] }
-  /** The first membership is durable here; elsewhere the cluster may have begun. */
+  /** The node has saved the initial membership. Other nodes may already have started the cluster. */
   | { readonly kind: "founding"; readonly self: NewNode; readonly first: FirstMembership }
   | MemberReport;
 
-/** Members of version 0.1 do not name their cluster, and those of 0.2 not themselves. */
+/** Version 0.1 omits the cluster id, and version 0.2 omits the node id. */
 export interface MemberReport {
   readonly kind: "member";
   readonly clusterId?: string;
   readonly nodeId?: NodeId;
-  /** The members that it is connected to, and where. */
+  /** The peers that the node is connected to, with their addresses. */
   readonly reached?: readonly PeerAddress[];
   readonly beganWithFirstRelease?: boolean;
 }
 
-/** The answer of a node that belongs to no cluster yet. */
+/** The report of a node that does not belong to a cluster yet. */
 export type Undecided = Exclude<SelfReport, { readonly kind: "member" }>;
 
-/** Answers by the address that was asked, in the order of addresses, with this node. Undefined: no answer that counts. */
+/**
+ * The reports by address, in address order, including this node's. The value is undefined if there was no
+ * valid response.
+ */
 export type Reports = ReadonlyMap<string, SelfReport | undefined>;
 
 /**
- * Whether an answer is out of date: the node that gave it has since asked with another birth id, so its disk was lost. Without
- * this, what it said before may lead to a founding that nobody else takes part in.
+ * Whether a report is outdated because its sender has since called with a different birth id, which means
+ * that it lost its disk. Trusting such a report could start a bootstrap that no other node takes part in.
  *
- * @param askers who has asked this node since it sent its own question
+ * @param askers the nodes that have called this node since it sent its own request
  */
 export function isOutdated(report: SelfReport, askers: readonly Asker[]): boolean {
   if (report.kind === "member") return false;
@@ -56,18 +59,18 @@ export function isOutdated(report: SelfReport, askers: readonly Asker[]): boolea
 }
 
 export type FirstStep =
-  /** Ask again later. */
+  /** Poll again later. */
   | { readonly kind: "wait"; readonly reason: string }
-  /** Ask the members at these addresses for a place. */
+  /** Ask the members at these addresses to add this node. */
   | { readonly kind: "join"; readonly addresses: readonly string[] }
-  /** Make it durable; undefined: forget the one that was. */
+  /** Save the initial membership, or discard the saved one if `first` is undefined. */
   | { readonly kind: "save"; readonly first: FirstMembership | undefined }
-  /** Take part in the cluster that begins so. */
+  /** Start as a member of the cluster with this initial membership. */
   | { readonly kind: "begin"; readonly first: FirstMembership };
 
 /**
- * @param savers birth ids of those who have asked this node when they had saved the same first membership
- * @param drawClusterId a new random id
+ * @param savers the birth ids of nodes that called this node after saving the same initial membership
+ * @param drawClusterId generates a random cluster id
  */
 export function nextStep(
   own: Undecided,
@@ -88,7 +91,10 @@ export function nextStep(
   return stepOfEmpty(own.join, own.self, reports, drawClusterId);
 }
 
-/** Nobody belongs to a cluster yet. Only the node at the first address decides who founds one, so that there is one decision. */
+/**
+ * Handles the case in which no node belongs to a cluster yet. Only the node at the first address chooses the
+ * initial membership, so that there is a single decision.
+ */
 function stepOfEmpty(
   join: readonly string[],
   { birthId, raftAddress }: NewNode,
@@ -130,9 +136,9 @@ function stepOfEmpty(
 }
 
 /**
- * The cluster begins once it is known of every founder that it has saved who they are: from then on no second cluster can be
- * founded at these addresses while one of those disks is left. Who begins has told all others that it has saved it, so they
- * can follow without it.
+ * The cluster starts once every initial node is known to have saved the initial membership. From then on, no
+ * second cluster can be bootstrapped at these addresses while any of those disks survives. A node that starts
+ * has already told all the others that it saved the membership, so they can proceed even if it fails.
  */
 function bootstrapStep(
   first: FirstMembership,
@@ -149,7 +155,7 @@ function bootstrapStep(
   const unresponsive = others.filter(({ report }) => report === undefined);
   const unknown = unresponsive.filter((initialNode) => !savers.has(initialNode.birthId));
   if (unknown.length > 0) return wait(`no answer from ${addresses(unknown)}`);
-  // Who answers with another birth id has lost its disk, and joins the cluster when it has begun.
+  // A node that responds with a different birth id has lost its disk. It joins after the cluster has started.
   const present = others.filter(({ birthId, report }) =>
     report !== undefined && report.kind !== "member" && report.self.birthId === birthId
   );
@@ -162,7 +168,7 @@ function bootstrapStep(
     return { kind: "begin", first };
   }
   if (unresponsive.length > 0) return wait(`no answer from ${addresses(unresponsive)}`);
-  // The other one of two could not begin without this node.
+  // In a two-node cluster, the other node cannot have started without this one, so it is safe to start over.
   if (founders.length === 2 && present.length === 0) return { kind: "save", first: undefined };
   return wait(
     `most of the nodes that were to found cluster ${clusterId} with this one have lost their disks; ` +
@@ -170,7 +176,7 @@ function bootstrapStep(
   );
 }
 
-/** All of them vote. */
+/** Builds an initial membership in which every node is a voter. */
 function firstMembership(clusterId: string, nodes: readonly NewNode[]): FirstMembership {
   const members = nodes.map((node, at) => ({ id: at + 1, ...addressesOf(node), ...traitsOf(node) }));
   const membership = {

@@ -11,16 +11,16 @@ import {
   type Undecided,
 } from "./bootstrap.ts";
 
-/** A founder in the model. What it has heard is gone when its process ends. */
+/** The model of an initial node. Its responses and callers are lost when its process exits. */
 interface ModelNode {
-  /** Disks it has lost: each made it another node. */
+  /** The number of disks that the node has lost. Each loss gives it a new birth id. */
   readonly lost: number;
   readonly first?: FirstMembership;
-  /** The cluster it is a member of. */
+  /** The id of the cluster that the node belongs to. */
   readonly member?: string;
-  /** What it was told in this round of questions, by node. */
+  /** The responses received in the current round, by node. */
   readonly responses: readonly (SelfReport | "silent" | undefined)[];
-  /** Who has asked since. */
+  /** The nodes that have called since the round began. */
   readonly askers: readonly Asker[];
   readonly savers: readonly string[];
 }
@@ -58,7 +58,7 @@ function ask(nodes: Nodes, at: number, asked: number): Nodes {
   const next = accept(nodes, at, asked, reportOf(nodes, asked));
   if (member !== undefined) return next;
   const asker = { raftAddress: addressOf(at), birthId: birthOf(nodes, at) };
-  // Only one that has lost a disk can contradict what it said before.
+  // Only a node that has lost a disk can contradict its earlier report.
   const isNews = lost > 0 && !askers.some(({ birthId }) => birthId === asker.birthId);
   const isSaver = saved !== undefined && saved.clusterId === first?.clusterId &&
     !savers.includes(asker.birthId);
@@ -68,14 +68,17 @@ function ask(nodes: Nodes, at: number, asked: number): Nodes {
   });
 }
 
-/** Whether a majority of those that founded the cluster, whom its id names, fulfils the condition with its old disk. */
+/**
+ * Whether a majority of the cluster's initial nodes still have their original disks and meet the condition.
+ * The cluster id lists their birth ids.
+ */
 function hasMajority(nodes: Nodes, cluster: string, condition: (node: ModelNode) => boolean): boolean {
   const founders = cluster.split(" ");
   const fit = nodes.filter((node, at) => founders.includes(birthOf(nodes, at)) && condition(node));
   return 2 * fit.length > founders.length;
 }
 
-/** The node looks at what it was told, and does what follows. */
+/** Applies the node's next step, based on the responses that it has received. */
 function decide(nodes: Nodes, at: number): Nodes {
   const { lost, responses, askers, savers } = nodes[at]!;
   const own = reportOf(nodes, at) as Undecided;
@@ -105,12 +108,12 @@ function decide(nodes: Nodes, at: number): Nodes {
 
 interface Scope {
   readonly size: number;
-  /** Disks that may be lost, and whether processes may end. */
+  /** How many disks may be lost, and whether processes may crash. */
   readonly disks: number;
   readonly crashes: boolean;
 }
 
-/** Whatever can happen next. */
+/** Returns every possible next state. */
 function successors(nodes: Nodes, { disks, crashes }: Scope): Nodes[] {
   const next: Nodes[] = [];
   const lost = nodes.reduce((sum, node) => sum + node.lost, 0);
@@ -120,7 +123,7 @@ function successors(nodes: Nodes, { disks, crashes }: Scope): Nodes[] {
     const other = nodes.findIndex((_, each) => each !== at && node.responses[each] === undefined);
     if (other < 0) next.push(decide(nodes, at));
     else next.push(ask(nodes, at, other));
-    // The silence of anybody else is as good as no question.
+    // A missing response matters only if it is from a saver. For any other node it is the same as not asking.
     if (other >= 0 && node.savers.includes(birthOf(nodes, other))) {
       next.push(accept(nodes, at, other, "silent"));
     }
@@ -129,7 +132,10 @@ function successors(nodes: Nodes, { disks, crashes }: Scope): Nodes[] {
   return next;
 }
 
-/** From here on nothing goes wrong. @returns the clusters the nodes end up in, without the one that is gone for good */
+/**
+ * Runs without further faults. @returns the clusters that the nodes end up in, ignoring the permanently
+ * failed node `gone`
+ */
 function settle(start: Nodes, gone?: number): (string | undefined)[] {
   let nodes = start.map((node) => ({ ...node, ...NOTHING_HEARD })) as Nodes;
   const present = [...nodes.keys()].filter((at) => at !== gone);
@@ -145,7 +151,7 @@ function settle(start: Nodes, gone?: number): (string | undefined)[] {
   return [...new Set(present.map((at) => nodes[at]!.member))];
 }
 
-/** Every order in which the nodes ask, are answered or not, decide, crash and lose disks. */
+/** Explores every interleaving of requests, lost responses, decisions, crashes and disk losses. */
 function explore(scope: Scope, check: (nodes: Nodes, clusters: ReadonlySet<string>) => void): void {
   const seen = new Set<string>();
   const checked = new Set<string>();
@@ -217,7 +223,7 @@ Deno.test("nextStep(): a founder that loses its disk on the way is let in again,
     explore(scope, (nodes, clusters) => {
       const alive = [...clusters].filter((cluster) => hasMajority(nodes, cluster, () => true));
       ok(alive.length <= 1, "two clusters");
-      // A cluster of two that has begun does not survive the loss of one disk: that is for its operator.
+      // A started two-node cluster cannot survive the loss of a disk without an operator.
       if (alive.length === clusters.size) endsInOne(nodes);
     });
   }
@@ -231,7 +237,7 @@ const FIRST: FirstMembership = {
   founders: EMPTY.map(({ self: { raftAddress, birthId } }) => ({ raftAddress, birthId })),
 };
 
-/** What node `at` does when the nodes say this. */
+/** Returns the step that node `at` takes for these reports. */
 function stepOf(at: number, reports: readonly (SelfReport | undefined)[]): FirstStep {
   const heard = new Map(reports.map((report, other) => [addressOf(other), report]));
   return nextStep(reports[at] as Undecided, heard, new Set(), () => "blue");

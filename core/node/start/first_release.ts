@@ -1,35 +1,39 @@
 /**
- * A cluster that began with version 0.1 may go back to it, whether node by node or as a whole. So what its nodes store stays as
- * that version makes it: with the same build of SQLite, and with the table of idempotency keys under the name that it knows.
+ * A cluster that started on version 0.1 can be downgraded to it, one node at a time or all together. Its
+ * nodes therefore keep writing data as 0.1 does, with the same SQLite build and the same name for the
+ * idempotency key table.
  */
 import type { Disk, EventSink } from "../../base/ports.ts";
 import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";
 import { readWholeFile, replaceFile } from "../../log/replace_file.ts";
 import { DEFAULT_ENGINE, type EngineName } from "../../sql/engine.ts";
 
-/** The file's presence means: the cluster of this node began with version 0.1. */
+/** This file exists if the node's cluster started on version 0.1. */
 export const FIRST_RELEASE_NOTE_PATH = "data-as-in-0.1";
 
-/** Text of the note, for people. */
+/** The file's contents, which are only for operators to read. */
 const FIRST_RELEASE_NOTE =
   `This cluster began with version 0.1 of walraft, and may go back to it: databases are written as that version
 does. When nobody wants to go back any more, delete this file in the data folders of all nodes, restart them, and run
 REINDEX in large databases with indexes on expressions.
 `;
 
-/** Every later version writes to this file before it serves anything. Where the folder was only locked, it is empty. */
+/**
+ * Every later version writes to this file before it serves requests. The file is empty if the directory was
+ * only locked.
+ */
 const EXECUTORS_PATH = "executors";
 
 export function beganWithFirstRelease(disk: Disk): boolean {
   return disk.exists(FIRST_RELEASE_NOTE_PATH);
 }
 
-/** Notes durably that this node joins such a cluster. */
+/** Durably records that this node's cluster started on version 0.1. */
 export function noteFirstRelease(disk: Disk): Promise<void> {
   return replaceFile(disk, FIRST_RELEASE_NOTE_PATH, new TextEncoder().encode(FIRST_RELEASE_NOTE));
 }
 
-/** To be called before anything is started: recognizes a folder that only version 0.1 has used. */
+/** Detects a data directory that only version 0.1 has used. It must be called before anything else starts. */
 export async function recognizeFirstRelease(disk: Disk, events: EventSink): Promise<void> {
   const isLater = (readWholeFile(disk, EXECUTORS_PATH)?.length ?? 0) > 0;
   if (disk.exists(NODE_IDENTITY_PATH) && !isLater) await noteFirstRelease(disk);
@@ -39,7 +43,10 @@ export async function recognizeFirstRelease(disk: Disk, events: EventSink): Prom
   events.event("way_back_kept", { release: "0.1", reason });
 }
 
-/** The build of SQLite for a node that is not told which. Version 0.1 chose in the same way. */
+/**
+ * Returns the default SQLite build. For a cluster that started on version 0.1, it is the build that 0.1 would
+ * have chosen.
+ */
 export function usualEngine(disk: Disk, speaksDqlite: boolean): EngineName {
   return beganWithFirstRelease(disk) && !speaksDqlite ? "wa-sqlite" : DEFAULT_ENGINE;
 }

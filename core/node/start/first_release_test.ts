@@ -20,7 +20,7 @@ function startExecutors(disk: SimDisk): void {
 
 Deno.test("usualEngine() stays with that of version 0.1 in a folder that comes from it, for good", async () => {
   const engines = (disk: SimDisk) => [usualEngine(disk, false), usualEngine(disk, true)];
-  // A node that is being started has locked the folder.
+  // A starting node has already locked the directory, which creates an empty `executors` file.
   const older = await start("node.json", "executors");
   strictEqual(beganWithFirstRelease(older), true);
   deepStrictEqual(engines(older), ["wa-sqlite", "sqlite-wasm"]);

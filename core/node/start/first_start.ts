@@ -34,36 +34,40 @@ export interface FirstStartOptions {
   readonly random: Random;
   readonly events: EventSink;
   readonly addresses: NewMember;
-  /** Peer addresses of the nodes to ask, as in `OpenNodeOptions`. */
+  /** The peer addresses to contact. See `OpenNodeOptions`. */
   readonly join: readonly string[];
   readonly callOnce: CallOnce;
   readonly onWait?: (reason: string) => void;
 }
 
-/** A node that takes longer to say who it is counts as silent. */
+/** A node that takes longer than this to respond to `who` counts as unreachable. */
 const WHO_MS_MAX = 2_000;
 const JOIN_MS_MAX = 10_000;
-/** Between two rounds of questions. */
+/** The pause between polling rounds. */
 const PAUSE_MS = 200;
 const REPORT_AFTER_MS = 1_000;
-/** A follower names the leader; leadership may move meanwhile. */
+/** A follower redirects to the leader. If leadership moves again, the next round retries. */
 const HOPS_MAX = 2;
-/** Many more than ask during one round. */
+/** Far more callers than one round ever has. */
 const ASKERS_MAX = 64;
 
-/** The part of the identity that makes a node a member. */
+/** The identity fields that a node receives when it becomes a member. */
 type Place = Pick<NodeIdentity, "clusterId" | "nodeId" | "peers">;
 
 /**
- * The first start of a node, until it is a member: it asks the nodes it was told of who they are, answers the same question,
- * and does what `bootstrap.ts` says. It listens all the while, so no cluster gets a member that cannot be reached.
+ * Runs a node's first start until it becomes a member. It polls the `--join` addresses with `who`, responds
+ * to the same call from other nodes, and carries out the steps that `bootstrap.ts` chooses. The node listens
+ * throughout, so a cluster never gains an unreachable member.
  */
 export class FirstStart {
   readonly #options: FirstStartOptions;
   readonly #join: readonly string[];
-  /** What this node answers. Undefined while it changes: others build on what is durable here. */
+  /**
+   * This node's response to `who`. It is undefined during a disk write, because other nodes rely on the
+   * report being durable.
+   */
   #report: SelfReport | undefined;
-  /** Who has asked since this node sent its questions. */
+  /** The nodes that have called since this node began its current round. */
   #askers: Asker[] = [];
   /** See `nextStep`. */
   readonly #savers = new Set<string>();
@@ -74,7 +78,10 @@ export class FirstStart {
     this.#join = [...new Set(options.join)].sort();
   }
 
-  /** Resolves when this node is a member, however long that takes. @param recorded what an earlier attempt has left */
+  /**
+   * Resolves once this node is a member. There is no time limit. @param recorded the identity saved by an
+   * earlier attempt
+   */
   async run(recorded: NodeIdentity | undefined): Promise<NodeIdentity> {
     const { random, clock } = this.#options;
     if (this.#join.length === 0 && recorded?.first === undefined) {
@@ -85,7 +92,7 @@ export class FirstStart {
       );
     }
     const birthId = recorded?.birthId ?? drawId(random);
-    // Written again: what an earlier process wrote may not be durable.
+    // Save again, because an earlier process may not have synced its write.
     let own = await this.#save(birthId, recorded?.first);
     for (;;) {
       const reports = await this.#askAll(own);
@@ -140,14 +147,14 @@ export class FirstStart {
     try {
       return await this.#call(address, "who", asker, WHO_MS_MAX);
     } catch (error) {
-      // Members of version 0.1 do not know the question.
+      // Version 0.1 does not have the `who` method.
       if (error instanceof NodeError && error.code === "not_found") return { kind: "member" };
       mustBePassing(address, error);
       return undefined;
     }
   }
 
-  /** A place in the cluster of these members; undefined when there is none to be had now. */
+  /** Asks these members to add this node. Returns undefined if they cannot do so yet. */
   async #joinThrough(members: readonly string[], self: NewNode): Promise<Place | undefined> {
     for (const member of members) {
       let address: string | undefined = member;
@@ -188,7 +195,10 @@ export class FirstStart {
     return own;
   }
 
-  /** Writes what every founder writes. A crash on the way is repeated: `node.json` still says `joining`. */
+  /**
+   * Writes the initial log, which is the same on every initial node. After a crash this is repeated, because
+   * `node.json` still says `joining`.
+   */
   async #begin(birthId: string, { clusterId, entry, founders }: FirstMembership): Promise<Place> {
     const { disk, events } = this.#options;
     await beginGroup({ clusterId, disk, events }, new TextEncoder().encode(entry));
@@ -198,7 +208,10 @@ export class FirstStart {
     return { clusterId, nodeId, peers: members.filter(({ id }) => id !== nodeId) };
   }
 
-  /** Before a founding is forgotten: a crash in `#begin` may have left the first entry of that cluster, and nothing else. */
+  /**
+   * Removes the log before a bootstrap is abandoned. A crash in `#begin` may have left that cluster's first
+   * entry, but nothing else.
+   */
   #removeLog(): void {
     const { disk } = this.#options;
     for (const name of disk.list(LOG_DIRECTORY)) disk.remove(`${LOG_DIRECTORY}/${name}`);
@@ -212,7 +225,7 @@ export class FirstStart {
     return identity;
   }
 
-  /** What passes by itself is not worth a line in the log. */
+  /** Reports why the node is waiting. The reason goes to the server log only if it persists. */
   #notify(reason: string): void {
     const { clock, events, onWait } = this.#options;
     if (reason !== this.#waiting.reason) {
@@ -225,13 +238,13 @@ export class FirstStart {
   }
 }
 
-/** Whether the cluster of a member began with version 0.1. */
+/** Whether the report comes from a member of a cluster that started on version 0.1. */
 function isOfFirstRelease(report: SelfReport | undefined): boolean {
   return report?.kind === "member" &&
     (report.clusterId === undefined || report.beganWithFirstRelease === true);
 }
 
-/** Throws what asking again does not mend, such as a wrong secret. */
+/** Returns the error if it is transient. Throws if a retry cannot help, as with a wrong secret. */
 function mustBePassing(address: string, error: unknown): NodeError {
   if (!(error instanceof NodeError)) throw error;
   if (error.retry !== "never") return error;

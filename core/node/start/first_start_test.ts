@@ -10,7 +10,10 @@ import { servePeerCall } from "../calls/peer_calls.ts";
 const OWN = "127.0.0.1:7001";
 const OTHER = "127.0.0.1:7002";
 
-/** Starts the first of two founders. The other one, played by the test, has this birth id and saves what the first decides. */
+/**
+ * Starts the first of two initial nodes. The test plays the second, which has this birth id and saves the
+ * first node's decision.
+ */
 async function found(disk: SimDisk, birthId: string): Promise<NodeIdentity> {
   const clock = new ManualClock();
   const self = { raftAddress: OTHER, httpAddress: "127.0.0.1:4002", birthId };
@@ -43,7 +46,7 @@ async function found(disk: SimDisk, birthId: string): Promise<NodeIdentity> {
 Deno.test("FirstStart: a founding that was broken off at its end is forgotten when the only other founder lost its disk", async () => {
   const disk = new SimDisk({ seed: 1 });
   const first = await found(disk, "disk");
-  // As a crash leaves it between the log and `node.json`.
+  // Recreate the state after a crash between writing the log and updating `node.json`.
   const { birthId, clusterId } = first;
   ok(birthId !== undefined);
   const founders = [{ raftAddress: OWN, birthId }, { raftAddress: OTHER, birthId: "disk" }];

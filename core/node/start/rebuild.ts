@@ -1,7 +1,7 @@
 /**
- * A node whose log is damaged where it was durable has forgotten what it acknowledged. It takes no part in the cluster
- * until it holds that again (promise 6): the damaged entries from any member, or, where nobody has them any more, the
- * databases at an index behind them, with a new log from there on.
+ * If the durable part of a node's log is corrupt, the node has lost entries that it acknowledged. It stays
+ * out of the cluster until it has them again (promise 6). It fetches the corrupt entries from any member. If
+ * no member still has them, it fetches a snapshot at a later index and starts a new log from there.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
@@ -27,9 +27,9 @@ export interface RebuildOptions {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly addresses: Pick<NewMember, "raftAddress">;
-  /** Peer addresses of the other members. */
+  /** The peer addresses of the other members. */
   readonly peers: readonly string[];
-  /** Further addresses where members may be: whoever answers there has to belong to this cluster. */
+  /** Additional addresses to try. A node at one of them is used only if it belongs to this cluster. */
   readonly join: readonly string[];
   readonly callOnce: CallOnce;
 }
@@ -37,7 +37,7 @@ export interface RebuildOptions {
 const CALL_MS_MAX = 10_000;
 const RETRY_MS = 500;
 
-/** Tries until a member can help: without one this node can do nothing. The caller opens the log again. */
+/** Retries until some member can help, because the node cannot run otherwise. The caller then reopens the log. */
 export async function rebuild(
   options: RebuildOptions,
   hardState: HardStateFile,
@@ -71,7 +71,7 @@ export async function rebuild(
   }
 }
 
-/** Throws NodeError for a stranger. */
+/** Throws a NodeError unless the node at the address belongs to this cluster. */
 async function mustBeOfCluster(
   { callOnce, clusterId, addresses: { raftAddress } }: RebuildOptions,
   address: string,
@@ -85,7 +85,7 @@ async function mustBeOfCluster(
   );
 }
 
-/** An entry as the member at this address has it: nobody has to lead for that. */
+/** Fetches an entry from the member at this address. This does not require a leader. */
 async function askForEntry({ callOnce }: RebuildOptions, address: string, index: LogIndex) {
   const request = encodeRequest<"log_entry">({ index }, CALL_MS_MAX);
   return decodeResponse<"log_entry">(await callOnce(address, "log_entry", request, CALL_MS_MAX));
@@ -111,7 +111,10 @@ function fetchFrom(options: RebuildOptions, address: string, atLeast: number): P
   return snapshot.fetch(atLeast, true);
 }
 
-/** The pages of the `.db` file, sound or not: digests decide. */
+/**
+ * Returns the pages of the local `.db` file. They may be corrupt, so the snapshot transfer compares their
+ * digests.
+ */
 function filePages(disk: Disk, own: StoredCheckpoint | undefined, pageSize: number): OwnPages | undefined {
   if (own === undefined || own.pageSize !== pageSize || !disk.exists(databaseFile(own.name))) {
     return undefined;

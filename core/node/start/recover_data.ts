@@ -1,6 +1,7 @@
 /**
- * `walraft recover`: when too many members are lost, one stopped node becomes a cluster of its own, with everything that
- * its data folder holds. README.md, "A lost majority", says what keeps the other members away from it.
+ * Implements `walraft recover`. After a majority is lost, it turns one stopped node into a single-node
+ * cluster with everything in its data directory. The cluster gets a new id, which keeps the former members
+ * from connecting to it.
  */
 import { drawSuccessorId } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
@@ -37,34 +38,41 @@ import { DiskReserve } from "../../group/storage/disk_reserve.ts";
 import { explainFork, readForkReport } from "../../group/health/fork_report.ts";
 import { MANIFEST_PATH } from "../../group/storage/snapshot_files.ts";
 
-/** The state that the new cluster would begin with, and what is lost. */
+/** Describes the new cluster's initial state and what is lost. */
 export interface RecoveryPlan {
   readonly nodeId: NodeId;
   readonly role: MemberRole | undefined;
-  /** The last entry that has left a trace. Of several folders, that with the highest term, then index, holds most. */
+  /**
+   * The last entry known to have existed. Among several data directories, the one with the highest term, then
+   * index, has the most data.
+   */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** Known here to be committed. Entries behind it are kept: clients may have been told that they were. */
+  /**
+   * The last index that this node knows to be committed. Later entries are kept too, because they may have
+   * been acknowledged to clients.
+   */
   readonly commitIndex: LogIndex;
-  /** Entries that cannot be read. */
+  /** The entries that cannot be read. */
   readonly damaged: readonly CorruptRange[];
   readonly databases: readonly RecoveredDatabase[];
-  /** Members that do not belong to the new cluster. */
+  /** The members that are excluded from the new cluster. */
   readonly cutOff: readonly Member[];
 }
 
 export interface RecoveredDatabase {
   readonly name: string;
-  /** Its last change that is kept. */
+  /** The index of the last change that is kept. */
   readonly index: LogIndex;
   /**
-   * `cut`: later changes are lost, or may be. `torn`: its file holds a part of them, so SQLite may find it malformed. `lost`: a branch
-   * that was not copied yet, whose source is cut before it.
+   * - `cut`: later changes are or may be lost.
+   * - `torn`: the file contains part of the later changes, so SQLite may find it malformed.
+   * - `lost`: a branch that had not been copied yet, and whose source is cut before the branch point.
    */
   readonly state: "complete" | "cut" | "torn" | "lost";
 }
 
-/** The data folder of a stopped node, read. */
+/** The contents of a stopped node's data directory. */
 export interface Remains {
   readonly plan: RecoveryPlan;
   readonly identity: NodeIdentity;
@@ -72,14 +80,14 @@ export interface Remains {
   readonly store: PageStore;
   readonly catalog: readonly CatalogDatabase[];
   readonly segments: readonly SegmentInfo[];
-  /** Branches that cannot be copied. */
+  /** The branches that cannot be copied. */
   readonly lost: ReadonlySet<Database>;
 }
 
 /**
- * Finds out what the data folder holds. Changes nothing but what every start completes.
+ * Reads the data directory. It changes nothing, except to finish interrupted operations as any start would.
  *
- * @throws NodeError when the folder must not be recovered, or need not be
+ * @throws NodeError if the directory cannot be recovered or does not need to be
  */
 export async function readRemains(disk: Disk): Promise<Remains> {
   const identity = mustBeMember(disk);
@@ -125,7 +133,7 @@ export async function readRemains(disk: Disk): Promise<Remains> {
 }
 
 /**
- * Makes the cluster. May be repeated when it was interrupted; until it is complete the node does not start.
+ * Creates the new cluster. If this is interrupted, the node does not start until it has been run again.
  *
  * @returns the id of the new cluster
  */
@@ -134,11 +142,12 @@ export async function recoverData(disk: Disk, remains: Remains, random: Random):
   const clusterId = drawSuccessorId(remains.identity.clusterId, random);
   const identity = { ...remains.identity, clusterId, peers: [] };
   DiskReserve.remove(disk);
-  // First of all: what is copied below may never have been committed, and must not meet the old cluster.
+  // Change the identity first. The data copied below may be uncommitted and must never reach the old cluster.
   await writeNodeIdentity(disk, { ...identity, state: "recovering" });
   const log = new SegmentReader(disk, segments);
   try {
-    // Oldest first, and before their sources move on. One that was dropped may be the source of a later one.
+    // Copy branches oldest first, before their sources are checkpointed. A dropped branch may be the source
+    // of a later one.
     for (const [branch, { source }] of [...store.uncopied]) {
       if (source === undefined || branch.isStaged || remains.lost.has(branch)) continue;
       const order = orderBranch(branch, source);
@@ -161,7 +170,7 @@ export async function recoverData(disk: Disk, remains: Remains, random: Random):
   return clusterId;
 }
 
-/** Everything is in the `.db` files: the log begins anew behind it, with this node as the only member. */
+/** Starts a new log with this node as the only member, once all data is in the `.db` files. */
 async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Remains): Promise<void> {
   const { lastIndex: index, lastTerm } = plan;
   const { nodeId: id, peers } = identity;
@@ -174,7 +183,7 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
     ...(membership.removedCertificates === undefined
       ? {}
       : { removedCertificates: membership.removedCertificates }),
-    // Ids are never given twice: an old member that still has one must not pass for a new one.
+    // Node ids are never reused, so that a former member cannot be mistaken for a new one.
     nextNodeId: peers.reduce(
       (next, peer) => Math.max(next, peer.id + 1),
       Math.max(membership.nextNodeId, id + 1),
@@ -190,7 +199,7 @@ async function beginLog(disk: Disk, { plan, identity, membership, catalog }: Rem
   await disk.syncDirectory(LOG_DIRECTORY);
 }
 
-/** Says line by line what will be there, what is lost, and what to do about it. */
+/** Returns the lines that tell the operator what is kept, what is lost, and what to do next. */
 export function explainRecovery(plan: RecoveryPlan): string[] {
   const { nodeId, role, lastIndex, lastTerm, commitIndex, damaged, databases, cutOff } = plan;
   const unsure = damaged.length === 0 && commitIndex < lastIndex;
@@ -234,12 +243,12 @@ const DATABASE_STATES: Record<RecoveredDatabase["state"], string> = {
   lost: "is lost: this node had not copied the branch, and cannot read its source as of",
 };
 
-/** Follows the sound entries of a log in which others are missing. */
+/** Replays the readable entries of a log that has gaps. */
 class Salvage {
   membership: Membership;
   lastTerm: Term;
   readonly #store: PageStore;
-  /** Branches without files whose first pages cannot be had. */
+  /** The branches that have no files and whose initial pages are unavailable. */
   readonly lost = new Set<Database>();
   readonly #breaks: readonly CorruptRange[];
 
@@ -250,7 +259,10 @@ class Salvage {
     this.lastTerm = base?.term ?? 0;
   }
 
-  /** Only the entry that has staged a database tells whether it is a branch. */
+  /**
+   * Marks a database without files as lost if the entry that staged it is missing, because only that entry
+   * shows whether it is a branch.
+   */
   doubt({ id, visibleFrom }: CatalogDatabase): void {
     const database = this.#store.get(id);
     if (database?.checkpoint.index === 0 && visibleFrom !== id && lacks(this.#breaks, id - 1, id)) {
@@ -267,7 +279,7 @@ class Salvage {
     }
     const body = decodeEntryBody(data);
     const database = "databaseId" in body ? this.#store.get(body.databaseId) : undefined;
-    // What builds on a change that is missing would make a database that never was.
+    // Applying an entry on top of a missing change would produce a state that never existed.
     const needsPages = body.kind === "rollback" ? database?.visibleFrom === undefined : body.kind !== "drop";
     if (database !== undefined && needsPages && lacks(this.#breaks, inFile(database), index)) return;
     this.#store.append({ index, body: data, bodyPosition });
@@ -280,12 +292,12 @@ class Salvage {
   }
 }
 
-/** Up to here nothing but the `.db` file is needed. */
+/** Returns the index up to which the database needs only its `.db` file. */
 function inFile({ id, checkpoint }: Database): LogIndex {
   return Math.max(id, checkpoint.index);
 }
 
-/** Whether one of the entries behind `after`, up to `through`, is missing. */
+/** Whether any entry after `after`, up to and including `through`, is missing. */
 function lacks(missing: readonly CorruptRange[], after: LogIndex, through: LogIndex): boolean {
   return missing.some(({ fromIndex, toIndex }) => toIndex > after && fromIndex <= through);
 }
@@ -297,7 +309,7 @@ function describe(database: Database, damaged: readonly CorruptRange[]): Recover
   return { name, index: published, state: isTorn ? "torn" : isCut ? "cut" : "complete" };
 }
 
-/** @param known what the `.db` files hold: a log that ends before has lost its end without a trace */
+/** @param known the newest index in the `.db` files. A log that ends earlier has silently lost its tail. */
 function corruptIn(report: RecoveryReport, base: LogIndex, known: LogIndex): readonly CorruptRange[] {
   const { damaged, lastIndex } = report;
   if (damaged.length > 0 || Math.max(lastIndex, base) >= known) return damaged;
@@ -309,7 +321,10 @@ function corruptIn(report: RecoveryReport, base: LogIndex, known: LogIndex): rea
   }];
 }
 
-/** A file whose database was created by an entry that cannot be read: nobody else will ever say what it is. */
+/**
+ * Builds a catalog record for a file whose creating entry is unreadable, and which would otherwise be
+ * orphaned.
+ */
 function adopt(
   { databaseId: id, name: file, pageSize }: StoredCheckpoint,
   store: PageStore,
@@ -343,7 +358,10 @@ function mustBeMember(disk: Disk): NodeIdentity {
   return identity;
 }
 
-/** Undefined when it cannot be read: a vote binds nobody in a new cluster. */
+/**
+ * Returns undefined if the hard state is unreadable. That is safe, because old votes do not apply to a new
+ * cluster.
+ */
 function readState(disk: Disk) {
   try {
     const bytes = readWholeFile(disk, HARD_STATE_PATH);

@@ -11,12 +11,12 @@ import { readRemains, recoverData, type RecoveryPlan } from "./recover_data.ts";
 
 const INSERT = "INSERT INTO t (bytes) VALUES (randomblob(3000))";
 
-/** Names and checksums of all files below a folder. */
+/** Returns the names and checksums of the files in a directory. */
 function filesIn(disk: SimDisk, directory: string): [string, number][] {
   return disk.list(directory).map((name) => [name, crc32(disk.contentOf(`${directory}/${name}`))]);
 }
 
-/** Three members with 30 rows, ten of them in the log only, whose processes have ended. */
+/** Returns three crashed nodes with 30 rows, ten of which are only in the Raft log. */
 async function lostCluster(): Promise<NodeCluster> {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));
@@ -54,7 +54,7 @@ Deno.test("recoverData() makes a cluster of one member that has lost the others,
   const { members } = await cluster.finish(cluster.node(2).cluster());
   deepStrictEqual(members.map(({ id, raftAddress }) => [id, raftAddress]), [[2, "127.0.0.1:7002"]]);
   await rejects(readRemains(disk), /it needs no other member/);
-  // A member of the old cluster whose log is damaged asks without a word on its cluster.
+  // A former member with a corrupt log requests a snapshot without identifying its cluster.
   const request = encodeRequest<"snapshot_begin">({ member: 3, atLeast: 1, hasForgotten: true }, 1_000);
   await rejects(cluster.node(2).member.onCall({ id: 0 }, "snapshot_begin", request), {
     code: "member_not_found",
@@ -62,7 +62,10 @@ Deno.test("recoverData() makes a cluster of one member that has lost the others,
   await cluster.finish(cluster.node(2).stop());
 });
 
-/** One member alone with a damaged log. @param damage gets the newest segment and the bytes of it in use */
+/**
+ * Recovers a single node with a corrupt log. @param corruption receives the newest segment's path and used
+ * size
+ */
 async function recoveredAlone(
   corruption: (disk: SimDisk, path: string, used: number) => void,
 ): Promise<{ plan: RecoveryPlan; rows: unknown[][] }> {
@@ -116,7 +119,7 @@ Deno.test("recoverData() takes the files of databases whose creation cannot be r
 Deno.test("recoverData() may be interrupted anywhere: the node does not start, and a repetition completes it", async () => {
   const cluster = await lostCluster();
   const { disk } = cluster.member(2);
-  // Large, and copied with the disk each time.
+  // The reserve file is large, and would be copied with every clone of the disk.
   disk.remove("reserve");
   const whole = disk.clone(1);
   await recoverData(whole, await readRemains(whole), new SeededRandom(1));
@@ -129,7 +132,7 @@ Deno.test("recoverData() may be interrupted anywhere: the node does not start, a
     copy.crash();
     const { state, clusterId } = readNodeIdentity(copy) as NodeIdentity;
     if (state === "member" && clusterId === readNodeIdentity(disk)?.clusterId) {
-      // It may still go on in its old cluster.
+      // Recovery has changed nothing yet, so the node can still rejoin its old cluster.
       for (const directory of ["db", "raft/log"]) {
         deepStrictEqual(filesIn(copy, directory), filesIn(disk, directory));
       }

@@ -3,7 +3,7 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { verifyData } from "./verify_data.ts";
 
-/** The disk of a node that has stopped in good order, with a checkpoint and a log. */
+/** Returns the disk of a cleanly stopped node, with a checkpoint and a log. */
 async function stoppedDisk(): Promise<SimDisk> {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));

@@ -2,7 +2,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { DatabaseTraffic } from "../../service/cluster.ts";
 
-/** What is said of a database is its mean over so long. */
+/** A database's rates are averaged over this window. */
 const WINDOW_MS = 60_000;
 
 interface Counts {
@@ -11,8 +11,8 @@ interface Counts {
 }
 
 /**
- * Calls of each database that was used in the last two minutes. Counts of the minute before fade out while the present one fills, so
- * that no step shows. Databases that nobody uses cost nothing.
+ * Counts calls for each database that was used in the last two minutes. The previous minute's counts fade out
+ * as the current minute fills, so the rates change smoothly. Idle databases use no memory.
  */
 export class BusyDatabases {
   readonly #exists: (name: string) => boolean;
@@ -21,7 +21,7 @@ export class BusyDatabases {
   #sinceMs: Milliseconds;
   readonly #startMs: Milliseconds;
 
-  /** @param exists clients may read from databases that are not there, under any number of names */
+  /** @param exists filters out missing databases, which clients can query under any number of names */
   constructor(nowMs: Milliseconds, exists: (name: string) => boolean) {
     this.#sinceMs = this.#startMs = nowMs;
     this.#exists = exists;
@@ -36,7 +36,7 @@ export class BusyDatabases {
     counts[kind]++;
   }
 
-  /** To be called every few seconds. */
+  /** Advances the window. It must be called every few seconds. */
   sweep(nowMs: Milliseconds): void {
     const elapsedMs = nowMs - this.#sinceMs;
     if (elapsedMs < WINDOW_MS) return;
@@ -45,7 +45,7 @@ export class BusyDatabases {
     this.#sinceMs = nowMs;
   }
 
-  /** The busiest first. */
+  /** Returns the rates, busiest database first. */
   list(nowMs: Milliseconds): readonly DatabaseTraffic[] {
     const fading = Math.max(0, 1 - (nowMs - this.#sinceMs) / WINDOW_MS);
     const seconds = Math.min(WINDOW_MS, Math.max(1_000, nowMs - this.#startMs)) / 1_000;

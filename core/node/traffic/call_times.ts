@@ -1,23 +1,23 @@
 import type { Milliseconds } from "../../base/ids.ts";
 
-/** Each bucket ends 19 % above the one before it, so a percentile is wrong by a tenth at most. */
+/** Each bucket's upper bound is 19% above the previous one, so a percentile is accurate to within 10%. */
 const BUCKETS_PER_DOUBLING = 4;
 const SHORTEST_MS = 0.01;
-/** Up to 40 minutes; no call lasts as long. */
+/** The buckets cover up to 40 minutes, which is longer than any call. */
 const BUCKET_COUNT = 28 * BUCKETS_PER_DOUBLING;
 
 export interface CallSummary {
   readonly count: number;
-  /** Null: no call was timed. */
+  /** Null if no call was timed. */
   readonly medianMs: Milliseconds | null;
   readonly p99Ms: Milliseconds | null;
 }
 
-/** How many calls there were since it was last asked, and how long they took. */
+/** The call count and latency histogram since the last `take`. */
 export class CallTimes {
   readonly #buckets = new Uint32Array(BUCKET_COUNT);
   #timedCount = 0;
-  /** How many calls there were, also those that nobody timed. */
+  /** The number of calls, including those that were not timed. */
   count = 0;
 
   time(ms: Milliseconds): void {
@@ -27,7 +27,7 @@ export class CallTimes {
     this.#timedCount++;
   }
 
-  /** Begins anew. */
+  /** Returns the summary and resets the counts. */
   take(): CallSummary {
     const summary = { count: this.count, medianMs: this.#percentile(0.5), p99Ms: this.#percentile(0.99) };
     this.#buckets.fill(0);

@@ -3,7 +3,7 @@ import { replacing } from "../../base/replacing.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionAccess } from "../../service/sql.ts";
 
-/** What a client has done, and how long that took is known. */
+/** Records one completed call, given its start time. */
 export type Count = (startMs: Milliseconds) => void;
 
 export interface Counts {
@@ -12,7 +12,10 @@ export interface Counts {
   readonly write: Count;
 }
 
-/** Its queries count as reads; its commit counts as one write if it had the writer. */
+/**
+ * Wraps a transaction so that each query counts as a read. The commit counts as one write if the transaction
+ * held the write lock.
+ */
 export function countedTransaction(
   transaction: Transaction,
   access: TransactionAccess,
@@ -36,7 +39,7 @@ export function countedTransaction(
   });
 }
 
-/** Each commit counts as a write. */
+/** Wraps a page writer so that each commit counts as a write. */
 export function countedPageWriter(writer: PageWriter, counts: Counts): PageWriter {
   return replacing(writer, {
     async commit(base, pages, timeoutMs) {

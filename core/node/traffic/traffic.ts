@@ -25,9 +25,9 @@ export interface TrafficDeps
 }
 
 const STEP_MS = 5_000;
-/** A member that is well answers in milliseconds. */
+/** A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
-/** To look at the clock twice takes 2 % as long as a short query: of many, one in so many is timed. */
+/** Two clock reads add 2% to an inline query, so under load only one read in this many is timed. */
 const TIMED_EACH = 8;
 const ALL_TIMED_MAX = 100;
 
@@ -38,7 +38,7 @@ interface Step {
 
 const ASLEEP = { count: 0, medianMs: null, p99Ms: null, rate: null };
 
-/** Counts what clients ask of this node, whatever protocol they speak, and tells of all members. */
+/** Counts this node's client requests across all protocols, and collects the counts from the other nodes. */
 export class Traffic {
   readonly #deps: TrafficDeps;
   readonly #reads = new CallTimes();
@@ -53,7 +53,7 @@ export class Traffic {
     this.#databases = new BusyDatabases(nowMs, (name) => deps.store.find(name) !== undefined);
   }
 
-  /** @returns for `countRead`; undefined when this one is not timed */
+  /** @returns the start time to pass to `countRead`, or undefined if this read is not sampled */
   startRead(): Milliseconds | undefined {
     const { count } = this.#reads;
     const isTimed = count < ALL_TIMED_MAX || count % TIMED_EACH === 0;
@@ -61,7 +61,7 @@ export class Traffic {
   }
 
   countRead(database: string, startMs: Milliseconds | undefined): void {
-    // Nodes read their settings themselves.
+    // Reads of the settings database are internal traffic.
     if (database === SETTINGS_DATABASE) return;
     this.#reads.count++;
     if (startMs !== undefined) this.#reads.time(this.#deps.clock.nowMs() - startMs);
@@ -91,12 +91,12 @@ export class Traffic {
     };
   }
 
-  /** With every tick. */
+  /** Called on every tick. */
   sweep(): void {
     const nowMs = this.#deps.clock.nowMs();
     const elapsedMs = nowMs - this.#stepStartMs;
     if (elapsedMs < STEP_MS) return;
-    // The machine has slept, or the thread was busy: curves show a gap.
+    // Steps that were missed because the machine slept or the thread was blocked appear as a gap.
     const missed = Math.min(LIMITS.trafficStepsMax, Math.floor(elapsedMs / STEP_MS) - 1);
     for (let count = 0; count < missed; count++) this.#steps.push({ reads: ASLEEP, writes: ASLEEP });
     const summary = (times: CallTimes) => {
@@ -109,7 +109,7 @@ export class Traffic {
     this.#databases.sweep(nowMs);
   }
 
-  /** How busy this member is. */
+  /** Returns this node's traffic. */
   here(): OwnTraffic {
     const { clock, store, log, disk, memoryBytes, known, reads: { age } } = this.#deps;
     const nowMs = clock.nowMs();

@@ -17,14 +17,14 @@ async function withCluster(body: (cluster: NodeCluster) => Promise<void>): Promi
 const report = (cluster: NodeCluster, id: number): Promise<TrafficReport> =>
   cluster.finish(cluster.node(id).traffic());
 
-/** How many calls there were in the last two steps. */
+/** Returns the number of calls in the last two steps. */
 function callsIn({ rates }: CallSeries, stepMs: number): number {
   return Math.round(rates.slice(-2).reduce<number>((sum, rate) => sum + (rate ?? 0), 0) * stepMs / 1_000);
 }
 
 Deno.test("Node.traffic() counts a call at the member that its client asked, whatever its protocol", async () => {
   await withCluster(async (cluster) => {
-    // The second member passes its writes on to the leader.
+    // Node 2 forwards its writes to the leader.
     for (let count = 0; count < 3; count++) {
       await cluster.finish(cluster.write(2, "INSERT INTO t VALUES (1)"));
     }

@@ -37,7 +37,7 @@ function one({ activities }: ActivityReport, kind: Activity["kind"]): Activity {
   return found[0] as Activity;
 }
 
-Deno.test("Node.activity(): a query on a follower is seen and cancelled from another member", async () => {
+Deno.test("a query on a follower can be listed and cancelled from another node", async () => {
   await withCluster(3, async (cluster) => {
     const { readerGate } = cluster.member(3);
     readerGate.hold();
@@ -64,7 +64,7 @@ Deno.test("Node.activity(): a query on a follower is seen and cancelled from ano
   });
 });
 
-Deno.test("Node.activity() says who waits for whom; without the holder of the writer the others go on", async () => {
+Deno.test("Node.activity() shows what each statement waits for, and cancelling the lock holder unblocks the others", async () => {
   await withCluster(3, async (cluster) => {
     const holder = await cluster.finish(
       cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 5_000 }),
@@ -93,7 +93,7 @@ Deno.test("Node.activity() says who waits for whom; without the holder of the wr
   });
 });
 
-Deno.test("Node.cancel() stops a write that runs, and those that run with it still get their answer", async () => {
+Deno.test("Node.cancel() stops a running write without affecting the rest of its batch", async () => {
   await withCluster(1, async (cluster) => {
     const { writerGate } = cluster.member(1);
     writerGate.hold();
@@ -115,7 +115,7 @@ Deno.test("Node.cancel() stops a write that runs, and those that run with it sti
   });
 });
 
-Deno.test("Node.cancel() does not take back what is in the log, and says so (promise 5)", async () => {
+Deno.test("Node.cancel() reports that a write in the Raft log cannot be cancelled (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     cluster.network.partition([1], [2, 3]);
     const write = cluster.write(1, "INSERT INTO t (name) VALUES ('a')");
@@ -131,7 +131,7 @@ Deno.test("Node.cancel() does not take back what is in the log, and says so (pro
   });
 });
 
-Deno.test("Node.cancel() stops a write that runs again while another one of its batch waits for a majority", async () => {
+Deno.test("Node.cancel() stops a retried write while another write from its batch waits for a majority", async () => {
   await withCluster(3, async (cluster) => {
     const { writerGate } = cluster.member(1);
     /** Releases the waiting batch and blocks the next one. */
@@ -167,7 +167,7 @@ Deno.test("Node.cancel() stops a write that runs again while another one of its 
   });
 });
 
-Deno.test("Node.cancel() of a write that runs holds when its leader is lost: the next one does not run it (promise 5)", async () => {
+Deno.test("a cancelled write is not run by the next leader after a leadership change (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     cluster.member(1).writerGate.hold();
     const write = rejects(cluster.write(2, "INSERT INTO t (name) VALUES ('a')"), { code: "cancelled" });
@@ -181,7 +181,7 @@ Deno.test("Node.cancel() of a write that runs holds when its leader is lost: the
   });
 });
 
-Deno.test("A statement that took long is in the log without its values, and not more than ten are in ten seconds", async () => {
+Deno.test("slow statements are logged without their values, at most ten in ten seconds", async () => {
   await withCluster(1, async (cluster) => {
     const holder = await cluster.finish(
       cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 5_000 }),

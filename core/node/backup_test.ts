@@ -38,7 +38,7 @@ function countIn(bytes: Uint8Array): unknown {
   return n;
 }
 
-Deno.test("Node: a file whose header has an old page count is restored whole, and can be written to", async () => {
+Deno.test("a file whose header has a stale page count is restored completely and is writable", async () => {
   await withCluster(2, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     for (let i = 0; i < 5; i++) await cluster.finish(cluster.write(1, insert("x".repeat(9_000))));
@@ -59,7 +59,7 @@ Deno.test("Node: a file whose header has an old page count is restored whole, an
   });
 });
 
-Deno.test("Node: a backup shows any moment of the window, on any node, by index and by time", async () => {
+Deno.test("any node can back up any point in the retention window, by index or by time", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const pointsInTime: { index: number; wallMs: number }[] = [];
@@ -93,7 +93,7 @@ Deno.test("Node: a backup shows any moment of the window, on any node, by index 
   }, { retainMs: 60_000 });
 });
 
-Deno.test("Node: a description names the oldest moment that can be read on the node asked", async () => {
+Deno.test("a database description gives the oldest point in time that the node can read", async () => {
   await withCluster(2, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     for (let count = 0; count < 3; count++) {
@@ -120,7 +120,7 @@ Deno.test("Node: a description names the oldest moment that can be read on the n
   }, { retainMs: 60_000 });
 });
 
-Deno.test("Node: the backup of an empty database is a database, which can be restored", async () => {
+Deno.test("the backup of an empty database is a valid database that can be restored", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.finish(cluster.node(1).createDatabase("main", true, 10_000));
     const backup = await cluster.finish(cluster.node(1).backup("main", 10_000));
@@ -131,7 +131,7 @@ Deno.test("Node: the backup of an empty database is a database, which can be res
   });
 });
 
-Deno.test("Node: an upload replaces nothing that others have written since the index it names", async () => {
+Deno.test("a conditional upload fails if the database changed after the given index", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { chunks, index } = await cluster.finish(cluster.node(1).backup("main", 10_000));
@@ -154,7 +154,7 @@ Deno.test("Node: an upload replaces nothing that others have written since the i
   });
 });
 
-Deno.test("Node: an upload with a condition changes nothing when the leader has an older version, which would not look", async () => {
+Deno.test("a conditional upload changes nothing if the leader is too old to check the condition", async () => {
   await withCluster(2, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { chunks, index } = await cluster.finish(cluster.node(1).backup("main", 10_000));

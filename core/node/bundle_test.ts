@@ -34,7 +34,7 @@ function textOf(response: BundledResponse): string {
 
 const INSERTED = /^"changes":1,"last_insert_rowid":\d+$/;
 
-Deno.test("a bundle of writes is one write to the main thread, and each of its requests has its own answer (promise 5)", async () => {
+Deno.test("a bundle is one write to the main thread, and each request in it gets its own response (promise 5)", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY)"));
   const writes = metric(cluster.node(1), "writes_total");
@@ -58,7 +58,7 @@ Deno.test("a bundle of writes is one write to the main thread, and each of its r
   await cluster.close();
 });
 
-Deno.test("a bundle whose statement ends the SQLite instance names it, and sends the others back (promise 7)", async () => {
+Deno.test("a bundled request that crashes SQLite fails, and the others are returned for resending (promise 7)", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY)"));
   // An expression that becomes too deep only through views is not rejected, and overflows the instance's

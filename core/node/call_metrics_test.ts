@@ -10,7 +10,7 @@ const SHOP = moduleText(
   ["look"],
 );
 
-Deno.test("metrics count each call of a procedure, and what is committed of jobs", async () => {
+Deno.test("metrics count every procedure call, but only committed job changes", async () => {
   const cluster = await NodeCluster.start(2);
   const statementOf = (name: string, input: object = {}) => ({
     sql: `CALL ${name}(?)`,

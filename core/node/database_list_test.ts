@@ -3,7 +3,7 @@ import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { LIMITS } from "../base/limits.ts";
 import { inRange, type NameRange } from "../base/name_range.ts";
 
-Deno.test("A list of databases has the range asked for, while they come and go, on a spare too", async () => {
+Deno.test("the database list honors the requested range as databases are created and dropped, including on a spare", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.add(2, { role: "spare" });
   await cluster.until(() => cluster.node(2).member.group.known.isSpare);
@@ -32,7 +32,7 @@ Deno.test("A list of databases has the range asked for, while they come and go, 
   await cluster.close();
 });
 
-Deno.test("A page looks at its databases only, and a long list at some with each turn", async () => {
+Deno.test("listing a page visits only that page's databases, and a long list yields between chunks", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const names = Array.from({ length: LIMITS.databasesListedPerTurn + 5 }, (_, i) => `tenant-${i}`).sort();

@@ -53,7 +53,7 @@ async function withCluster(
   await cluster.close();
 }
 
-Deno.test("Deferred transaction: it sees one moment, holds up no writer, and adds nothing to the log", () =>
+Deno.test("a deferred transaction reads one point in time, blocks no writer, and logs nothing", () =>
   withCluster(1, async (cluster, write) => {
     const reader = await Client.begin(cluster);
     deepStrictEqual(await reader.run(SUM), [[10]]);
@@ -69,7 +69,7 @@ Deno.test("Deferred transaction: it sees one moment, holds up no writer, and add
     strictEqual(metric(cluster.node(1), "log_tip_index"), tip);
   }));
 
-Deno.test("Transaction that only reads: a follower serves it, also when nobody leads any more", () =>
+Deno.test("a follower serves a read-only transaction, even after the leader is lost", () =>
   withCluster(3, async (cluster) => {
     const reader = await Client.begin(cluster, 2, "read");
     deepStrictEqual(await reader.run(SUM), [[10]]);
@@ -83,7 +83,7 @@ Deno.test("Transaction that only reads: a follower serves it, also when nobody l
     await cluster.boot(3);
   }));
 
-Deno.test("Deferred transaction: a client of a follower may write, too", () =>
+Deno.test("a follower's client can write in a deferred transaction", () =>
   withCluster(3, async (cluster, write) => {
     const client = await Client.begin(cluster, 2);
     deepStrictEqual(await client.run(SUM), [[10]]);
@@ -97,7 +97,7 @@ Deno.test("Deferred transaction: a client of a follower may write, too", () =>
     await late.rollback();
   }));
 
-Deno.test("Deferred transaction: it goes on with the writer when what it has read still holds", () =>
+Deno.test("a deferred transaction acquires the write lock if the data it read is unchanged", () =>
   withCluster(1, async (cluster, write) => {
     const client = await Client.begin(cluster);
     deepStrictEqual(await client.run(SUM), [[10]]);
@@ -114,7 +114,7 @@ Deno.test("Deferred transaction: it goes on with the writer when what it has rea
     deepStrictEqual(await cluster.rows(1, "SELECT n FROM account ORDER BY n"), [[5], [10]]);
   }));
 
-Deno.test("Deferred transaction: a change of what it has read refuses its first write, and costs nobody else", () =>
+Deno.test("a deferred transaction's first write fails if the data it read has changed, without blocking others", () =>
   withCluster(1, async (cluster, write) => {
     const both = [await Client.begin(cluster), await Client.begin(cluster)] as const;
     for (const client of both) deepStrictEqual(await client.run(SUM), [[10]]);
@@ -132,7 +132,7 @@ Deno.test("Deferred transaction: a change of what it has read refuses its first 
     deepStrictEqual(await cluster.rows(1, "SELECT * FROM account"), [["ann", 11]]);
   }));
 
-Deno.test("Deferred transaction: errors, columns and whole databases that it saw count, too", () =>
+Deno.test("a deferred transaction also detects conflicts in errors, column names and recreated databases", () =>
   withCluster(1, async (cluster, write) => {
     for (
       const [seen, change] of [
@@ -155,7 +155,7 @@ Deno.test("Deferred transaction: errors, columns and whole databases that it saw
     await client.rollback();
   }));
 
-Deno.test("Deferred transaction: what was too much to read again counts as changed", () =>
+Deno.test("a deferred transaction treats reads that are too large to repeat as changed", () =>
   withCluster(1, async (cluster, write) => {
     const large = `SELECT length(?), zeroblob(${LIMITS.transactionAnswersBytesMax})`;
     for (
@@ -174,7 +174,7 @@ Deno.test("Deferred transaction: what was too much to read again counts as chang
     }
   }));
 
-Deno.test("Deferred transaction: its view ends at the time limit, and when the log is full", () =>
+Deno.test("a deferred transaction's view expires at the time limit or when the log is full", () =>
   withCluster(1, async (cluster, write) => {
     const idle = await Client.begin(cluster);
     await idle.run(SUM);
@@ -198,7 +198,7 @@ Deno.test("Deferred transaction: its view ends at the time limit, and when the l
     await reader.rollback();
   }, { logBytesMax: 1024 * 1024 }));
 
-Deno.test("Deferred transaction: one that is given up while it waits in line leaves the writer to others", () =>
+Deno.test("a deferred transaction that is rolled back while waiting does not keep the write lock", () =>
   withCluster(1, async (cluster, write) => {
     const holder = await cluster.finish(
       cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 5_000 }),
@@ -217,7 +217,7 @@ Deno.test("Deferred transaction: one that is given up while it waits in line lea
     deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM account"), [[3]]);
   }));
 
-Deno.test("Deferred transaction: a snapshot that comes meanwhile ends its view, and harms nobody else", () =>
+Deno.test("installing a snapshot expires a deferred transaction's view without affecting other readers", () =>
   withCluster(3, async (cluster, write) => {
     const reader = await Client.begin(cluster, 3, "read");
     await reader.run(SUM);

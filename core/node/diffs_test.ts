@@ -12,7 +12,7 @@ const viewCount = (cluster: NodeCluster): number =>
   cluster.members.flatMap(({ node }) => node.member.group.options.store.list())
     .reduce((sum, { viewCount }) => sum + viewCount, 0);
 
-Deno.test("Database.diff() compares two databases, and every kind of value arrives as it is", () =>
+Deno.test("Database.diff() compares two databases and preserves every type of value", () =>
   ClientCluster.with(2, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)", async ({ db, cluster }) => {
     const { database: test } = await db.branch("test");
     deepStrictEqual(rowsOf(await test.diff({ from: "main" })), []);
@@ -66,7 +66,7 @@ Deno.test("Database.diff() finds each side in the log or in the archive, and lea
   await cluster.close();
 });
 
-Deno.test("Database.diffAll() lists every row of two moments, whatever is written meanwhile", () =>
+Deno.test("Database.diffAll() lists every changed row, regardless of concurrent writes", () =>
   ClientCluster.with(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)", async ({ db, cluster }) => {
     await db.branch("empty");
     // These rows do not fit in one response.
@@ -84,7 +84,7 @@ Deno.test("Database.diffAll() lists every row of two moments, whatever is writte
     strictEqual(viewCount(cluster), 0);
   }));
 
-Deno.test("Node.diff() holds both sides until its rest is ended, even before the first piece", () =>
+Deno.test("Node.diff() holds both sides until its iterator is closed, even before the first chunk", () =>
   ClientCluster.with(1, "CREATE TABLE t (a)", async ({ cluster }) => {
     const { rest } = await cluster.node(1).diff("main", { rowsMax: 0, format: "msgpack", timeoutMs: 10_000 });
     ok(viewCount(cluster) > 0);

@@ -196,7 +196,7 @@ Deno.test("a keyed drop works when the disk has no space for its key", async () 
   await cluster.close();
 });
 
-Deno.test("stored keys of format 1 stay readable", async () => {
+Deno.test("keys stored in format 1 remain readable", async () => {
   const bench = await RollbackCluster.start(1);
   const { cluster } = bench;
   const script = await Deno.readTextFile(new URL("../../tests/formats/request_keys/1.sql", import.meta.url));

@@ -26,7 +26,7 @@ async function timeOf(cluster: NodeCluster, action: () => Promise<unknown>): Pro
   return clock.nowMs() - startMs;
 }
 
-Deno.test("Leases: reads through any member need no round while there is one", async () => {
+Deno.test("reads through any node need no quorum round trip while the leader holds a lease", async () => {
   await withLease(async (cluster) => {
     const leader = cluster.node(1);
     const before = metric(leader, "lease_reads_total");
@@ -44,7 +44,7 @@ Deno.test("Leases: reads through any member need no round while there is one", a
   });
 });
 
-Deno.test("Leases: the followers of a leader that died elect another one when their promises end", async () => {
+Deno.test("followers elect a new leader as soon as a crashed leader's lease expires", async () => {
   await withLease(async (cluster) => {
     cluster.crash(1);
     const leads = () => [2, 3].some((id) => metric(cluster.node(id), "is_leader") === 1);
@@ -57,7 +57,7 @@ Deno.test("Leases: the followers of a leader that died elect another one when th
   });
 });
 
-Deno.test("Leases: after a start a member waits half a second, and an election that needs it no longer", async () => {
+Deno.test("a restarted node delays an election that needs its vote by only half a second", async () => {
   await withLease(async (cluster) => {
     await cluster.restart(3);
     await cluster.until(() => cluster.node(3).isReady());
@@ -69,7 +69,7 @@ Deno.test("Leases: after a start a member waits half a second, and an election t
   });
 });
 
-Deno.test("Leases: a leader whose connections close goes on reading, and nobody else is elected before it has stopped", async () => {
+Deno.test("a disconnected leader keeps serving reads, and no other leader is elected until its lease expires", async () => {
   await withLease(async (cluster) => {
     const { network } = cluster;
     network.partition([1], [2, 3]);
@@ -88,7 +88,7 @@ Deno.test("Leases: a leader whose connections close goes on reading, and nobody 
   });
 });
 
-Deno.test("Leases: leadership is handed over when the promises are over, also by a node that stops", async () => {
+Deno.test("a leadership transfer waits for the lease to expire, including during shutdown", async () => {
   await withLease(async (cluster) => {
     const ms = await timeOf(cluster, () => cluster.finish(cluster.node(1).transferLeadership(2, 5_000)));
     ok(ms > LEASE_MS / 2 && ms < 2 * LEASE_MS, `${ms} ms`);
@@ -99,7 +99,7 @@ Deno.test("Leases: leadership is handed over when the promises are over, also by
   });
 });
 
-Deno.test("noteLeases(): once there were leases a later life hears of them, whatever its own option is", async () => {
+Deno.test("noteLeases() remembers across restarts that leases were enabled, regardless of the current option", async () => {
   const disk = new SimDisk({ seed: 1 });
   disk.makeDirectory("raft");
   await disk.syncDirectory("");

@@ -146,7 +146,7 @@ class History {
   }
 }
 
-Deno.test("Nodes under power failures, cuts and moving leadership keep what they acknowledged, once (promises 1, 4, 5)", async () => {
+Deno.test("acknowledged writes apply exactly once despite power failures, partitions and leadership transfers (promises 1, 4, 5)", async () => {
   const only = Deno.env.get("WALRAFT_TEST_SEED");
   const seeds = only === undefined ? [1, 2, 3, 4, 5, 6] : [Number(only)];
   for (const seed of seeds) {

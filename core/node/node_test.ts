@@ -37,7 +37,7 @@ async function depose(cluster: NodeCluster, id: number, others: readonly number[
   return cluster.leader!.id;
 }
 
-Deno.test("Node: a write through any member is read back through every member", async () => {
+Deno.test("a write through any node can be read through every node", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(3, TABLE));
     await cluster.finish(cluster.write(2, insert("a")));
@@ -45,7 +45,7 @@ Deno.test("Node: a write through any member is read back through every member", 
   });
 });
 
-Deno.test("Node: followers of an idle cluster hear of a commit long before the next heartbeat", async () => {
+Deno.test("followers in an idle cluster learn of a commit well before the next heartbeat", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const heartbeatMs = 100;
@@ -61,7 +61,7 @@ Deno.test("Node: followers of an idle cluster hear of a commit long before the n
   });
 });
 
-Deno.test("Node: what the executor made for a lost leadership never answers a write of the next one (promise 5)", async () => {
+Deno.test("an executor result from a previous leadership is never returned for a new write (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { writerGate } = cluster.member(1);
@@ -83,7 +83,7 @@ Deno.test("Node: what the executor made for a lost leadership never answers a wr
   });
 });
 
-Deno.test("Node: a write whose fate is not known in time says so, also when nothing else happens (promise 5)", async () => {
+Deno.test("a write whose outcome is unknown at its deadline fails with commit_unknown, even on an idle node (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { writerGate } = cluster.member(1);
@@ -99,7 +99,7 @@ Deno.test("Node: a write whose fate is not known in time says so, also when noth
   });
 });
 
-Deno.test("Node: a leader that was replaced unawares answers nothing from its old state, through writes neither", async () => {
+Deno.test("a leader that does not know it was replaced returns no stale data, even through the write path", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     cluster.network.partition([1], [2, 3]);
@@ -125,7 +125,7 @@ Deno.test("Node: a leader that was replaced unawares answers nothing from its ol
   });
 });
 
-Deno.test("Node: databases dropped and made again under one name while views, writes and checkpoints run (promises 2, 3)", async () => {
+Deno.test("a database can be dropped and recreated during reads, writes and checkpoints (promises 2, 3)", async () => {
   await withCluster(3, async (cluster) => {
     for (let round = 1; round <= 6; round++) {
       await cluster.finish(cluster.write(2, TABLE));
@@ -153,7 +153,7 @@ Deno.test("Node: databases dropped and made again under one name while views, wr
   }, { checkpointBytes: 1 });
 });
 
-Deno.test("Node: a first write that fails leaves no database behind, unless somebody else wants it", async () => {
+Deno.test("a failed first write leaves no database, unless another request needs it", async () => {
   await withCluster(3, async (cluster) => {
     const write = (database: string, sql: string, id = 1) => cluster.write(id, sql, { database });
     const fails = (database: string, id = 1) =>
@@ -190,7 +190,7 @@ Deno.test("Node: a first write that fails leaves no database behind, unless some
   });
 });
 
-Deno.test("Node: an upload that a leader change catches changes nothing and leaves nothing behind", async () => {
+Deno.test("an upload interrupted by a leader change changes nothing and leaves no files", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     await cluster.finish(cluster.write(1, insert("kept")));
@@ -218,7 +218,7 @@ Deno.test("Node: an upload that a leader change catches changes nothing and leav
   });
 });
 
-Deno.test("Node: a restarted follower is ready only when it has what was committed before it came back", async () => {
+Deno.test("a restarted follower is ready only after it has caught up", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     cluster.crash(3);
@@ -230,7 +230,7 @@ Deno.test("Node: a restarted follower is ready only when it has what was committ
   });
 });
 
-Deno.test("Node: a member that hears its leader and lacks entries is not ready, and its data is as old as it is", async () => {
+Deno.test("a follower that has a leader but lacks entries is not ready, and reports its true staleness", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     await cluster.advance(2_000);
@@ -249,7 +249,7 @@ Deno.test("Node: a member that hears its leader and lacks entries is not ready, 
   });
 });
 
-Deno.test("Node: a node that never heard a leader serves stale reads, but none that limits the age", async () => {
+Deno.test("a node that has never reached a leader serves stale reads, but only without a maximum age", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     cluster.network.partition([3], [1, 2]);
@@ -265,7 +265,7 @@ Deno.test("Node: a node that never heard a leader serves stale reads, but none t
   });
 });
 
-Deno.test("Node: a backup that is given up before its first chunk releases its view", async () => {
+Deno.test("a backup abandoned before its first chunk releases its view", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const backup = await cluster.finish(cluster.node(1).backup("main", 10_000));
@@ -280,7 +280,7 @@ Deno.test("Node: a backup that is given up before its first chunk releases its v
   }, { checkpointBytes: 1 });
 });
 
-Deno.test("Node.stop() waits for neither a query nor the check of an upload, answers everybody and leaves no timer", async () => {
+Deno.test("Node.stop() fails pending requests without waiting for them, and leaves no timers", async () => {
   const cluster = await NodeCluster.start(1, { checkpointBytes: 1 });
   await cluster.finish(cluster.write(1, TABLE));
   const { readerGate, writerGate, node, disk } = cluster.member(1);
@@ -307,7 +307,7 @@ Deno.test("Node.stop() waits for neither a query nor the check of an upload, ans
   strictEqual(cluster.network.clock.timerCount, 0);
 });
 
-Deno.test("Node: a write that a stopping leader refused is served by the next one", async () => {
+Deno.test("a write rejected by a stopping leader is served by the next leader", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     cluster.member(1).writerGate.hold();
@@ -321,7 +321,7 @@ Deno.test("Node: a write that a stopping leader refused is served by the next on
   });
 });
 
-Deno.test("Node: the power fails at every member in turn, and what was acknowledged is there (promises 1, 3)", async () => {
+Deno.test("acknowledged writes survive a power failure on each node in turn (promises 1, 3)", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     for (let i = 1; i <= 9; i++) {
@@ -336,7 +336,7 @@ Deno.test("Node: the power fails at every member in turn, and what was acknowled
   }, { checkpointBytes: 20_000 });
 });
 
-Deno.test("Node: the record of a dropped database is gone for good before its file is touched (promise 3)", async () => {
+Deno.test("a dropped database's metadata is durably removed before its data file (promise 3)", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { disk } = cluster.member(1);
@@ -353,7 +353,7 @@ Deno.test("Node: the record of a dropped database is gone for good before its fi
   }, { checkpointBytes: 1 });
 });
 
-Deno.test("Node: pages of an upload that come out of order are refused, not misplaced", async () => {
+Deno.test("upload pages that arrive out of order are rejected", async () => {
   await withCluster(1, async (cluster) => {
     const call = async <M extends "import_begin" | "import_pages">(
       method: M,
@@ -380,7 +380,7 @@ Deno.test("Node: pages of an upload that come out of order are refused, not misp
   });
 });
 
-Deno.test("Node: a write asked for in the moment of a drop is not acknowledged into the dropped database", async () => {
+Deno.test("a write that races with a drop is not acknowledged", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const outcome = (promise: Promise<unknown>) =>
@@ -401,7 +401,7 @@ Deno.test("Node: a write asked for in the moment of a drop is not acknowledged i
   }, { createDatabases: false });
 });
 
-Deno.test("Node: the worst a caller may ask of time limits: none left, or all there is", async () => {
+Deno.test("requests handle zero, fractional and huge time limits", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE, { timeoutMs: 1e12 }));
     deepStrictEqual(await cluster.rows(1, COUNT, { timeoutMs: 1e12 }), []);
@@ -412,7 +412,7 @@ Deno.test("Node: the worst a caller may ask of time limits: none left, or all th
   });
 });
 
-Deno.test("Node: a leader hands over only itself, and says so to those who ask another", async () => {
+Deno.test("only the leader transfers leadership, and an unknown target is rejected", async () => {
   await withCluster(3, async (cluster) => {
     const asked = cluster.node(2).member.onCall({ id: 3 }, "transfer", encodeRequest<"transfer">({}, 1_000));
     await rejects(cluster.finish(asked), { code: "not_leader" });
@@ -473,7 +473,7 @@ function makeFile(rows: number): Uint8Array {
   }
 }
 
-Deno.test("Node: the stages of a write have the times it spent there, and nothing is left out", async () => {
+Deno.test("the write stage metrics attribute time correctly and add up to the total latency", async () => {
   await withCluster(3, async (cluster) => {
     const leader = cluster.node(1);
     await cluster.finish(cluster.write(1, TABLE));
@@ -510,7 +510,7 @@ Deno.test("Node: the stages of a write have the times it spent there, and nothin
   });
 });
 
-Deno.test("Node: a write that was passed on is timed by the leader only, whose clock means nothing elsewhere", async () => {
+Deno.test("a forwarded write is timed only on the leader, because clocks differ between nodes", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const before = metric(cluster.node(1), "writes_total");
@@ -523,7 +523,7 @@ Deno.test("Node: a write that was passed on is timed by the leader only, whose c
   });
 });
 
-Deno.test("Node: a write that was on its way when leadership was lost is not timed", async () => {
+Deno.test("a write in flight when leadership is lost is not timed", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const before = metric(cluster.node(1), "writes_total");
@@ -545,7 +545,7 @@ function stages(node: NodeCluster["members"][number]["node"]): Record<string, nu
   return Object.fromEntries([["writes", metric(node, "writes_total")], ...times]);
 }
 
-Deno.test("Node: a client's message is answered by the member it is for, or by whoever leads", async () => {
+Deno.test("a forwarded message is handled by the addressed node or by the leader", async () => {
   const cluster = await NodeCluster.start(3);
   for (const { id, node } of cluster.members) {
     node.handleForwarded("echo", (body) => {
@@ -565,7 +565,7 @@ Deno.test("Node: a client's message is answered by the member it is for, or by w
   await cluster.close();
 });
 
-Deno.test("Node: a leader of version 0.1 refuses writes whose answers it cannot give, before they cost it anything", async () => {
+Deno.test("a version 0.1 leader rejects writes with unsupported result formats before running them", async () => {
   await withCluster(2, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const handlers = cluster.node(1).member.handlers as Partial<PeerHandlers>;
@@ -577,7 +577,7 @@ Deno.test("Node: a leader of version 0.1 refuses writes whose answers it cannot 
   });
 });
 
-Deno.test("Node: a dry run is done on the leader, and refused by one that would write", async () => {
+Deno.test("a dry run executes on the leader, and an older leader rejects it instead of writing", async () => {
   await withCluster(2, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { member: leader } = cluster.node(1);

@@ -23,7 +23,7 @@ async function commit(cluster: NodeCluster, writer: PageWriter, sql: string, id:
   return index;
 }
 
-Deno.test("PageWriter: its commits are writes like others, for readers, the past, backups, checkpoints and keys", async () => {
+Deno.test("PageWriter commits work like other writes with reads, history, checkpoints and idempotency keys", async () => {
   const cluster = await NodeCluster.start(3, { retainMs: 600_000 });
   const keyed = { idempotencyKey: "once" };
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
@@ -51,7 +51,7 @@ Deno.test("PageWriter: its commits are writes like others, for readers, the past
   await cluster.close();
 });
 
-Deno.test("PageWriter: whoever lost leadership commits nothing beside the writes of the next leader (promises 2, 5)", async () => {
+Deno.test("a PageWriter on a deposed leader cannot commit over the next leader's writes (promises 2, 5)", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const writer = await cluster.finish(cluster.node(1).openPageWriter("main", OPTIONS));
@@ -78,7 +78,7 @@ Deno.test("PageWriter: whoever lost leadership commits nothing beside the writes
   await cluster.close();
 });
 
-Deno.test("PageWriter: its newest commit has one name, and its bytes are the same everywhere, also after a snapshot, a checkpoint and a restart (promise 4)", async () => {
+Deno.test("a PageWriter commit has the same index and bytes on every node after a snapshot, checkpoint and restart (promise 4)", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: 2 * 1024 * 1024, checkpointBytes: 100_000 });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const writer = await cluster.finish(cluster.node(1).openPageWriter("main", OPTIONS));
@@ -101,7 +101,7 @@ Deno.test("PageWriter: its newest commit has one name, and its bytes are the sam
   await cluster.close();
 });
 
-Deno.test("PageWriter: short statements, whose sessions stay open, go on where it ended", async () => {
+Deno.test("inline sessions that stay open see a PageWriter's commits", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a INTEGER PRIMARY KEY, b)"));
   const insert = "INSERT INTO t (b) VALUES (1)";

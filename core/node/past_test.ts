@@ -72,7 +72,7 @@ class Bench {
   }
 }
 
-Deno.test("Node.restoreAsOf() takes the log where it reaches back, and else the archive", async () => {
+Deno.test("Node.restoreAsOf() uses the Raft log if it reaches back far enough, and otherwise the archive", async () => {
   const bench = await Bench.start();
   const { moments: [, second, third] } = bench;
   const fromLog = await bench.restore("logged", { from: "main", asOf: { wallMs: third!.wallMs } });
@@ -93,7 +93,7 @@ Deno.test("Node.restoreAsOf() takes the log where it reaches back, and else the 
   await bench.cluster.close();
 });
 
-Deno.test("Node.restoreAsOf() brings back a database that was dropped, and replaces none unless it is told to", async () => {
+Deno.test("Node.restoreAsOf() restores a dropped database, and replaces an existing one only on request", async () => {
   const bench = await Bench.start();
   const { moments: [first], cluster } = bench;
   const asOf = { wallMs: first!.wallMs };
@@ -109,7 +109,7 @@ Deno.test("Node.restoreAsOf() brings back a database that was dropped, and repla
   await cluster.close();
 });
 
-Deno.test("Node.restoreAsOf() holds no history when its upload is refused", async () => {
+Deno.test("Node.restoreAsOf() releases its view when its upload is rejected", async () => {
   const bench = await Bench.start(false);
   const { cluster, moments: [first] } = bench;
   await bench.write(CREATE_QUOTAS, SETTINGS_DATABASE);
@@ -124,7 +124,7 @@ Deno.test("Node.restoreAsOf() holds no history when its upload is refused", asyn
   await cluster.close();
 });
 
-Deno.test("Node.restoreAsOf() names the moment asked for and those that there are", async () => {
+Deno.test("Node.restoreAsOf() errors give the requested time and the available range", async () => {
   const [archived, alone] = [await Bench.start(), await Bench.start(false)];
   const asOf: AsOf = { wallMs: 86_400_000 };
   for (const bench of [archived, alone]) await bench.forget();
@@ -155,7 +155,7 @@ Deno.test("Node.restoreAsOf() names the moment asked for and those that there ar
   for (const { cluster } of [archived, alone]) await cluster.close();
 });
 
-Deno.test("Node.backup() as of a moment that the log has forgotten comes from the archive, and leaves nothing behind", async () => {
+Deno.test("Node.backup() uses the archive for a time that the log no longer has, and leaves no temporary files", async () => {
   const bench = await Bench.start();
   const { moments: [, second], cluster } = bench;
   const before = await bench.backup("main", { wallMs: second!.wallMs });
@@ -169,7 +169,7 @@ Deno.test("Node.backup() as of a moment that the log has forgotten comes from th
   await cluster.close();
 });
 
-Deno.test("Node.changes() tells from log and archive when a database has changed", async () => {
+Deno.test("Node.changes() lists changes from both the Raft log and the archive", async () => {
   const bench = await Bench.start();
   const { moments, cluster } = bench;
   const changesOf = async (name = "main", untilMs?: number) =>
@@ -188,7 +188,7 @@ Deno.test("Node.changes() tells from log and archive when a database has changed
   await cluster.close();
 });
 
-Deno.test("a moment that the archive has not reached is refused, unless the database has not changed since", async () => {
+Deno.test("a time that the archive has not reached is rejected, unless the database has not changed since", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader } = archiving;
   for (const name of ["main", "idle"]) await archiving.write(TABLE, name);
@@ -214,7 +214,7 @@ Deno.test("a moment that the archive has not reached is refused, unless the data
   await restore("idle", lacking);
 });
 
-Deno.test("a node fetches few moments from the archive at once, and refuses more", async () => {
+Deno.test("a node limits concurrent fetches from the archive", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader, store } = archiving;
   await archiving.write(TABLE);
@@ -236,7 +236,7 @@ Deno.test("a node fetches few moments from the archive at once, and refuses more
   await cluster.finish(restore("one-more"));
 });
 
-Deno.test("the indexes of another cluster's archive do not vouch for a moment that it has not reached", async () => {
+Deno.test("another cluster's archive indexes do not count as proof that the archive is current", async () => {
   await using first = await ArchivingCluster.start(1);
   await first.write(TABLE);
   for (let count = 0; count < 10; count++) await first.write(addRows(1));
@@ -253,7 +253,7 @@ Deno.test("the indexes of another cluster's archive do not vouch for a moment th
   await rejects(cluster.finish(restored), { code: "view_expired", message: /lacks the changes since/ });
 });
 
-Deno.test("a branch of the present that has to be restored never comes from the archive", async () => {
+Deno.test("a branch of the current state never comes from the archive, even when it falls back to a restore", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader } = archiving;
   const { reads, featureGate } = leader.member.group;

@@ -6,7 +6,7 @@ import type { AsOf } from "../service/sql.ts";
 
 const DIFF = { rowsMax: 10, format: "json", timeoutMs: 10_000 } as const;
 
-Deno.test("a state of the past has the time of its own last change, also after a restart", async () => {
+Deno.test("a past state reports the time of its own last change, even after a restart", async () => {
   const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
   const { clock } = cluster.network;
   const write = (sql: string, database = "main") => cluster.finish(cluster.write(1, sql, { database }));
@@ -32,7 +32,7 @@ Deno.test("a state of the past has the time of its own last change, also after a
   await cluster.close();
 });
 
-Deno.test("a diff from before a database existed names its creation, from which a diff works without history", async () => {
+Deno.test("a diff from before a database existed reports the creation index, which works without history", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const diff = (fromAsOf: AsOf) => cluster.finish(node.diff("main", { ...DIFF, fromAsOf }));

@@ -51,7 +51,7 @@ async function rejection(
 
 const fill = (bytes: number): string => `INSERT INTO t VALUES (zeroblob(${bytes}))`;
 
-Deno.test("a database at its size quota refuses what makes it larger; DELETE and VACUUM go on, and so do its neighbours", async () => {
+Deno.test("a database at its size quota rejects growth but allows DELETE and VACUUM, and other databases are unaffected", async () => {
   const cluster = await NodeCluster.start(3);
   for (const name of ["full", "other"]) await run(cluster, name, "CREATE TABLE t (v)");
   await setQuota(cluster, "*", { size: MIB });
@@ -80,7 +80,7 @@ Deno.test("a database at its size quota refuses what makes it larger; DELETE and
   await cluster.close();
 });
 
-Deno.test("a transaction over several requests and an upload cannot make a database larger than its quota either (promise 5)", async () => {
+Deno.test("the size quota also applies to interactive transactions and uploads (promise 5)", async () => {
   const cluster = await NodeCluster.start(1);
   await run(cluster, "full", "CREATE TABLE t (v)");
   await run(cluster, "large", "CREATE TABLE t (v)");
@@ -113,7 +113,7 @@ Deno.test("a transaction over several requests and an upload cannot make a datab
   await cluster.close();
 });
 
-Deno.test("a branch has to fit the quota of its own name", async () => {
+Deno.test("a branch must fit the quota of its own name", async () => {
   const cluster = await NodeCluster.start(1);
   await run(cluster, "main", "CREATE TABLE t AS SELECT randomblob(20000)");
   await setQuota(cluster, "small", { size: 8_192 });
@@ -125,7 +125,7 @@ Deno.test("a branch has to fit the quota of its own name", async () => {
   await cluster.close();
 });
 
-Deno.test("a database with a rate of writes has no more, whoever leads; a neighbour has, and a new rate holds at once (promise 5)", async () => {
+Deno.test("a write rate quota holds across leader changes, affects only its database, and updates immediately (promise 5)", async () => {
   const cluster = await NodeCluster.start(3);
   for (const name of ["busy", "other"]) await run(cluster, name, "CREATE TABLE t (v)");
   await setQuota(cluster, "busy", { writes: 2 });
@@ -159,7 +159,7 @@ Deno.test("a database with a rate of writes has no more, whoever leads; a neighb
   await cluster.close();
 });
 
-Deno.test("quotas hold after a restart", async () => {
+Deno.test("quotas apply after a restart", async () => {
   const cluster = await NodeCluster.start(1);
   await run(cluster, "busy", "CREATE TABLE t (v)");
   await setQuota(cluster, "*", { writes: 1 });
@@ -171,7 +171,7 @@ Deno.test("quotas hold after a restart", async () => {
   await cluster.close();
 });
 
-Deno.test("a larger quota holds although the first attempt to read it failed, and nobody else writes", async () => {
+Deno.test("a raised quota takes effect on an idle node even if the first attempt to read it failed", async () => {
   const cluster = await NodeCluster.start(1);
   await setQuota(cluster, "full", { size: MIB / 4 });
   await run(cluster, "full", "CREATE TABLE t (v)");

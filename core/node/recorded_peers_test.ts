@@ -3,7 +3,7 @@ import { SimDisk } from "../../tests/support/sim_disk.ts";
 import { type NodeIdentity, readNodeIdentity } from "../log/node_identity.ts";
 import { RecordedPeers } from "./recorded_peers.ts";
 
-Deno.test("RecordedPeers: node.json follows the members, and is written only when something has changed", async () => {
+Deno.test("RecordedPeers writes node.json only when the addresses change", async () => {
   const disk = new SimDisk({ seed: 1 });
   const identity: NodeIdentity = { state: "member", clusterId: "blue", nodeId: 4, peers: [] };
   const addresses = { raftAddress: "127.0.0.1:4", httpAddress: "" };

@@ -1,7 +1,7 @@
 import { deepStrictEqual, match } from "node:assert/strict";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 
-Deno.test("Node: a member that was removed while it was away ends itself; one that is only cut off does not", async () => {
+Deno.test("a node that was removed while unreachable exits, but a node that is only partitioned does not", async () => {
   const cluster = await NodeCluster.start(4);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (x)"));
   cluster.network.partition([4], [1, 2, 3]);
@@ -17,7 +17,7 @@ Deno.test("Node: a member that was removed while it was away ends itself; one th
   await cluster.close();
 });
 
-Deno.test("Node: a removed member ends itself although it has never heard of the one that leads now", async () => {
+Deno.test("a removed node exits even if it has never known the current leader", async () => {
   const cluster = await NodeCluster.start(4);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (x)"));
   cluster.network.partition([4], [1, 2, 3]);

@@ -28,7 +28,7 @@ async function settle(cluster: NodeCluster): Promise<void> {
   await cluster.advance(2_000);
 }
 
-Deno.test("Node: a spare receives nothing, and answers from the leader", async () => {
+Deno.test("a spare replicates nothing and forwards requests to the leader", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, TABLE));
   await cluster.add(4, { role: "spare", weight: 4, failureDomain: 2 });
@@ -61,7 +61,7 @@ Deno.test("Node: a spare receives nothing, and answers from the leader", async (
   await cluster.close();
 });
 
-Deno.test("Node: a spare without a leader refuses at every level, and finds the next one", async () => {
+Deno.test("a spare without a leader rejects reads at every level, and finds the next leader", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, TABLE));
   await cluster.add(4, { role: "spare" });
@@ -80,7 +80,7 @@ Deno.test("Node: a spare without a leader refuses at every level, and finds the 
   await cluster.close();
 });
 
-Deno.test("Node: two voters out of three go on when the third is made a spare, which comes back as a voter", async () => {
+Deno.test("two voters continue after the third becomes a spare, and the spare can become a voter again", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, TABLE));
   await change(cluster, 2, 3, { role: "spare" });
@@ -103,7 +103,7 @@ Deno.test("Node: two voters out of three go on when the third is made a spare, w
   await cluster.close();
 });
 
-Deno.test("Node: the log is not kept for a spare; with another role it gets a snapshot", async () => {
+Deno.test("the Raft log is not retained for a spare, which gets a snapshot when its role changes", async () => {
   // The log stays well below three quarters of its limit, above which it is compacted regardless of
   // followers.
   const cluster = await NodeCluster.start(2, { logBytesMax: 4 * 1024 * 1024, checkpointBytes: 64 * 1024 });
@@ -130,7 +130,7 @@ Deno.test("Node: the log is not kept for a spare; with another role it gets a sn
   await cluster.close();
 });
 
-Deno.test("Node: a stand-by has the log and no vote until it is given one", async () => {
+Deno.test("a stand-by replicates the log but does not vote until it is promoted", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, TABLE));
   await cluster.add(2, { role: "stand_by" });
@@ -149,7 +149,7 @@ Deno.test("Node: a stand-by has the log and no vote until it is given one", asyn
   await cluster.close();
 });
 
-Deno.test("Node: a leader that is to lose its vote hands over first; the last voter keeps it", async () => {
+Deno.test("a leader transfers leadership before it is demoted, and the last voter cannot be demoted", async () => {
   const cluster = await NodeCluster.start(2);
   await change(cluster, 1, 1, { role: "stand_by" });
   deepStrictEqual(await rolesSeenBy(cluster, 1), ["stand_by", "1 stand_by", "2 leader"]);
@@ -167,7 +167,7 @@ Deno.test("Node: a leader that is to lose its vote hands over first; the last vo
   await cluster.close();
 });
 
-Deno.test("Node: a voter that was away while it was made a spare is told; one that was removed then ends itself", async () => {
+Deno.test("a voter that became a spare while unreachable learns its new role, and exits when it is removed", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, TABLE));
   cluster.network.partition([3], [1, 2]);
@@ -191,7 +191,7 @@ Deno.test("Node: a voter that was away while it was made a spare is told; one th
   await cluster.close();
 });
 
-Deno.test("Node: the lightest voter takes over, whether the leader hands over or is gone", async () => {
+Deno.test("the voter with the lowest weight becomes leader after a transfer or a crash", async () => {
   const cluster = await NodeCluster.start(4);
   await change(cluster, 3, 1, { weight: 9 });
   await change(cluster, 3, 2, { weight: 3, failureDomain: 2 });
@@ -213,7 +213,7 @@ Deno.test("Node: the lightest voter takes over, whether the leader hands over or
   await cluster.close();
 });
 
-Deno.test("Node: leadership returns to the lightest voter once it has kept up for a while, not into a transaction", async () => {
+Deno.test("leadership returns to the lowest-weight voter once it has kept up, but not during a transaction", async () => {
   const cluster = await NodeCluster.start(3, { leadershipReturnMs: 2_000 });
   const leads = () => cluster.leader?.id;
   for (const id of [1, 3]) await change(cluster, 1, id, { weight: id });
@@ -239,7 +239,7 @@ Deno.test("Node: leadership returns to the lightest voter once it has kept up fo
   await cluster.close();
 });
 
-Deno.test("Node: what a member is started with is announced, and a machine without its disk comes back as what it was", async () => {
+Deno.test("startup traits are announced, and a node that lost its disk rejoins with its former role and traits", async () => {
   const cluster = await NodeCluster.start(3);
   cluster.wanted.set(2, { failureDomain: 7 });
   await cluster.restart(2);
@@ -267,7 +267,7 @@ Deno.test("Node: what a member is started with is announced, and a machine witho
   await cluster.close();
 });
 
-Deno.test("Node: a new member with the address of a living one does not put it out", async () => {
+Deno.test("a new member cannot displace a live member with the same address", async () => {
   const cluster = await NodeCluster.start(3);
   for (const id of [1, 2]) {
     const twin = { raftAddress: `127.0.0.1:700${id}`, httpAddress: "127.0.0.1:1" };
@@ -281,7 +281,7 @@ Deno.test("Node: a new member with the address of a living one does not put it o
   await cluster.close();
 });
 
-Deno.test("Node: no member loses its vote while the others have no majority without it", async () => {
+Deno.test("a voter cannot be removed or demoted if the rest would have no majority", async () => {
   const cluster = await NodeCluster.start(3);
   cluster.network.partition([2], [1, 3]);
   await cluster.advance(5_000);
@@ -310,7 +310,7 @@ async function afterElection(cluster: NodeCluster): Promise<{ leader: number; ot
 
 const NO_MAJORITY = { code: "membership_change_refused", message: /would have no majority/ };
 
-Deno.test("Node: a new leader does not count on a dead voter when it takes a vote", async () => {
+Deno.test("a new leader does not count a dead voter toward the majority when it removes a voter", async () => {
   for (const whose of ["leader", "other"] as const) {
     const cluster = await NodeCluster.start(3);
     const members = await afterElection(cluster);
@@ -325,7 +325,7 @@ Deno.test("Node: a new leader does not count on a dead voter when it takes a vot
   }
 });
 
-Deno.test("Node: a leader does not count on a voter that has just died when it takes a vote", async () => {
+Deno.test("a leader does not count a voter that has just crashed toward the majority when it removes a voter", async () => {
   const cluster = await NodeCluster.start(3);
   cluster.crash(2);
   await rejects(cluster.finish(cluster.node(1).removeMember(3, 100)), { code: "timeout" });
@@ -335,7 +335,7 @@ Deno.test("Node: a leader does not count on a voter that has just died when it t
   await cluster.close();
 });
 
-Deno.test("Node: of two removals at once, the second one is refused when only one leaves a majority", async () => {
+Deno.test("the second of two concurrent removals is rejected if it would leave no majority", async () => {
   const cluster = await NodeCluster.start(4);
   cluster.crash(2);
   await cluster.advance(2_000);
@@ -349,7 +349,7 @@ Deno.test("Node: of two removals at once, the second one is refused when only on
   await cluster.close();
 });
 
-Deno.test("Node: a new leader does not hand over to a dead voter, however light that is", async () => {
+Deno.test("a new leader does not transfer leadership to a dead voter, even one with the lowest weight", async () => {
   const cluster = await NodeCluster.start(3);
   for (const id of [2, 3]) await change(cluster, 1, id, { weight: 1 });
   const { leader, other } = await afterElection(cluster);
@@ -359,7 +359,7 @@ Deno.test("Node: a new leader does not hand over to a dead voter, however light 
   await cluster.close();
 });
 
-Deno.test("Node: the cluster remembers the certificate that a new member has shown, not the one it names", async () => {
+Deno.test("the cluster records the certificate that a new member presented, not the name that it claimed", async () => {
   const cluster = await NodeCluster.start(1);
   const newcomer = { raftAddress: "127.0.0.1:1", httpAddress: "127.0.0.1:2", certificateName: "said" };
   const request = encodeRequest<"join">(newcomer, 5_000);

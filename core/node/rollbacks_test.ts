@@ -14,7 +14,7 @@ const UNDO = { target: { database: "undone" } };
 const SMALL_LOG = { logBytesMax: 2 * 1024 * 1024 };
 const RUN = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
 
-Deno.test("a rollback gives the name to the past, keeps the present without a copy, and can be undone", async () => {
+Deno.test("a rollback gives the name to the past state, keeps the current state without copying it, and can be undone", async () => {
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   const idOf = async (name: string) => (await cluster.finish(cluster.node(3).describeDatabase(name))).id;
@@ -35,7 +35,7 @@ Deno.test("a rollback gives the name to the past, keeps the present without a co
   await cluster.close();
 });
 
-Deno.test("the past of a name is what had the name then, also after a restart without the entry", async () => {
+Deno.test("a name's history follows the database that had the name at the time, even after compaction and a restart", async () => {
   const bench = await RollbackCluster.start(1, { ...SMALL_LOG, retainMs: 3_600_000 });
   const { cluster } = bench;
   // Fill a log segment, so that everything read below is in a later segment.
@@ -69,7 +69,7 @@ Deno.test("the past of a name is what had the name then, also after a restart wi
   await cluster.close();
 });
 
-Deno.test("a rollback to a database that is dropped meanwhile says so, and changes nothing", async () => {
+Deno.test("a rollback to a database that is dropped concurrently fails and changes nothing", async () => {
   const bench = await RollbackCluster.start(1);
   const { cluster } = bench;
   await bench.write("CREATE TABLE t (a)", "other");
@@ -86,7 +86,7 @@ Deno.test("a rollback to a database that is dropped meanwhile says so, and chang
   await cluster.close();
 });
 
-Deno.test("a rollback that cannot be says why, and copies nothing", async () => {
+Deno.test("an invalid rollback fails with a clear error before copying anything", async () => {
   const bench = await RollbackCluster.start(2);
   await bench.write("CREATE TABLE t (a)", "other");
   const tip = bench.cluster.node(1).member.group.options.log.lastIndex();
@@ -107,7 +107,7 @@ Deno.test("a rollback that cannot be says why, and copies nothing", async () => 
   await bench.cluster.close();
 });
 
-Deno.test("every write during a rollback is refused, or is in the database that had the name at its index (promise 5)", async () => {
+Deno.test("each write during a rollback is rejected or goes to the database that had the name at its index (promise 5)", async () => {
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   const written: { value: number; index: number }[] = [];
@@ -134,7 +134,7 @@ Deno.test("every write during a rollback is refused, or is in the database that 
   await cluster.close();
 });
 
-Deno.test("transactions and mounts from before a rollback write to neither database", async () => {
+Deno.test("transactions and mounts opened before a rollback cannot write to either database", async () => {
   const bench = await RollbackCluster.start(2);
   const { cluster } = bench;
   const begin = (access: "write" | "deferred") =>
@@ -164,7 +164,7 @@ Deno.test("transactions and mounts from before a rollback write to neither datab
   await cluster.close();
 });
 
-Deno.test("a rollback whose entry no majority has is taken back, and nobody has seen it (promise 2)", async () => {
+Deno.test("an uncommitted rollback is reverted and is never visible (promise 2)", async () => {
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   await bench.rollBack();
@@ -192,7 +192,7 @@ Deno.test("a rollback whose entry no majority has is taken back, and nobody has 
   await cluster.close();
 });
 
-Deno.test("a leader that dies at any entry of a rollback leaves all of it, or nothing", async () => {
+Deno.test("a rollback is atomic if the leader crashes at any of its entries", async () => {
   const outcomes = new Set<number>();
   for (let entries = 1; entries <= 3; entries++) {
     const bench = await RollbackCluster.start(3);
@@ -216,7 +216,7 @@ Deno.test("a leader that dies at any entry of a rollback leaves all of it, or no
   strictEqual(outcomes.size, 2);
 });
 
-Deno.test("databases keep their own files through crashes, and the files get their names when the node stops", async () => {
+Deno.test("databases keep their files across crashes, and the files are renamed when the node stops", async () => {
   const bench = await RollbackCluster.start(1, SMALL_LOG);
   const { cluster } = bench;
   await bench.rollBack();
@@ -237,7 +237,7 @@ Deno.test("databases keep their own files through crashes, and the files get the
   await cluster.close();
 });
 
-Deno.test("the files of a database are safe from its successor after its first name is forgotten", async () => {
+Deno.test("a database's files are not overwritten by its successor after its original name is forgotten", async () => {
   const bench = await RollbackCluster.start(1);
   await bench.rollBack();
   await bench.insert(3, "undone");
@@ -250,7 +250,7 @@ Deno.test("the files of a database are safe from its successor after its first n
   await bench.cluster.close();
 });
 
-Deno.test("a member that has missed a rollback gets both databases with a snapshot", async () => {
+Deno.test("a node that missed a rollback gets both databases from a snapshot", async () => {
   for (const hasEntry of [false, true]) {
     const bench = await RollbackCluster.start(3, SMALL_LOG);
     const { cluster } = bench;
@@ -272,7 +272,7 @@ Deno.test("a member that has missed a rollback gets both databases with a snapsh
   }
 });
 
-Deno.test("recover keeps both databases of a rollback", async () => {
+Deno.test("recovery keeps both databases of a rollback", async () => {
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   await bench.rollBack();
@@ -286,7 +286,7 @@ Deno.test("recover keeps both databases of a rollback", async () => {
   deepStrictEqual([bench.files(2), bench.isMarked(2)], [["main.db", "undone.db"], false]);
 });
 
-Deno.test("timers run in the database that has the name, and not in the one that is undone", async () => {
+Deno.test("timers run in the database that has the name, not in the rolled-back one", async () => {
   const bench = await RollbackCluster.start(2);
   const { cluster } = bench;
   const module = deployment("shop", `beat: () => ask("INSERT INTO t VALUES (0)")`, [], {
@@ -314,7 +314,7 @@ Deno.test("timers run in the database that has the name, and not in the one that
   await cluster.close();
 });
 
-Deno.test("the archive has each state under the name that it had", async () => {
+Deno.test("the archive stores each state under the name that it had at the time", async () => {
   const archive = {
     store: new MemoryObjectStore(),
     everyMs: 1_000,
@@ -355,7 +355,7 @@ Deno.test("the archive has each state under the name that it had", async () => {
   await cluster.close();
 });
 
-Deno.test("a database that is uploaded as undone keeps the mark on every node, also without the log", async () => {
+Deno.test("a database uploaded as undone keeps that flag on every node, even after compaction", async () => {
   const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
   const { cluster } = bench;
   bench.crash(3);

@@ -6,7 +6,7 @@ import { NodeCluster } from "../../tests/support/node_cluster.ts";
 const BOTH = "SELECT * FROM t WHERE id = 1 UNION ALL SELECT * FROM wide WHERE id = 1";
 const ROWS = [[1, "t", 7], [1, "wide", 8]];
 
-Deno.test("all members, on executors and on the main thread, compile with the schema as it is", async () => {
+Deno.test("every node compiles against the current schema, both in executors and inline", async () => {
   const cluster = await NodeCluster.start(3);
   const write = (id: number, sql: string) => cluster.finish(cluster.write(id, sql));
   await write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, name)");

@@ -43,7 +43,7 @@ async function warm(
   await cluster.untilShort(1, "reads", () => read(sql, parameters));
 }
 
-Deno.test("a short query that was run twice runs on the main thread, and sees every write", async () => {
+Deno.test("a short query runs inline after two runs, and sees every write", async () => {
   await withRows(async (cluster, read) => {
     await warm(cluster, read, BY_ID, [7]);
     for (let round = 1; round <= 20; round++) {
@@ -55,7 +55,7 @@ Deno.test("a short query that was run twice runs on the main thread, and sees ev
   });
 });
 
-Deno.test("what does too much for the main thread is answered by an executor, and its text is not short any more", async () => {
+Deno.test("a query that does too much work falls back to an executor and no longer runs inline", async () => {
   await withRows(async (cluster, read) => {
     const range = "SELECT SUM(id) FROM t WHERE id <= ?";
     await warm(cluster, read, range, [10]);
@@ -86,7 +86,7 @@ Deno.test("large values, many rows and large parameters go to an executor", asyn
   });
 });
 
-Deno.test("a text is short for one schema: a view that has become expensive does not run on the main thread", async () => {
+Deno.test("a query no longer runs inline after a schema change makes its view expensive", async () => {
   await withRows(async (cluster, read) => {
     await cluster.finish(cluster.write(1, "CREATE VIEW w AS SELECT id, v FROM t"));
     const sql = "SELECT v FROM w WHERE id = ?";
@@ -100,7 +100,7 @@ Deno.test("a text is short for one schema: a view that has become expensive does
   });
 });
 
-Deno.test("a schema of hundreds of tables is loaded on the main thread, and loaded anew when it changes", async () => {
+Deno.test("the main thread loads a schema with hundreds of tables, and reloads it after a change", async () => {
   await withRows(async (cluster, read) => {
     const create = (from: number) => {
       const statements = Array.from({ length: 200 }, (_, i) => ({
@@ -118,7 +118,7 @@ Deno.test("a schema of hundreds of tables is loaded on the main thread, and load
   });
 });
 
-Deno.test("a query that fails for its parameters stays short", async () => {
+Deno.test("a query still runs inline after a parameter mismatch", async () => {
   await withRows(async (cluster, read) => {
     await read(BY_ID, [1]);
     await rejects(read(BY_ID, []), { code: "parameter_mismatch" });
@@ -130,7 +130,7 @@ Deno.test("a query that fails for its parameters stays short", async () => {
   });
 });
 
-Deno.test("functions and statements that write never run on the main thread", async () => {
+Deno.test("queries that call functions or write never run inline", async () => {
   await withRows(async (cluster, read) => {
     for (let run = 0; run < RUNS; run++) {
       deepStrictEqual(await read("SELECT upper(v) FROM t WHERE id = ?", [2]), [["V2"]]);
@@ -141,7 +141,7 @@ Deno.test("functions and statements that write never run on the main thread", as
   });
 });
 
-Deno.test("what is not committed is not shown on the main thread either (promise 2)", async () => {
+Deno.test("inline queries do not see uncommitted data (promise 2)", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)"));
   await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (1, 'old')"));
@@ -159,7 +159,7 @@ Deno.test("what is not committed is not shown on the main thread either (promise
   await cluster.close();
 });
 
-Deno.test("a damaged page met on the main thread costs its instance and one query (promises 6 and 7)", async () => {
+Deno.test("a corrupt page read inline fails only one query (promises 6 and 7)", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)"));
   for (let row = 0; row < 40; row++) {
@@ -185,7 +185,7 @@ Deno.test("a damaged page met on the main thread costs its instance and one quer
   await cluster.close();
 });
 
-Deno.test("the past is shown by executors, the present beside it by the main thread", async () => {
+Deno.test("point-in-time queries run in executors while current queries still run inline", async () => {
   await withRows(async (cluster, read) => {
     await warm(cluster, read, BY_ID, [5]);
     const index = metric(cluster.node(1), "commit_index");
@@ -198,7 +198,7 @@ Deno.test("the past is shown by executors, the present beside it by the main thr
   }, { retainMs: 600_000 });
 });
 
-Deno.test("checkpoints, and a database that is dropped and made anew, do not confuse the main thread", async () => {
+Deno.test("inline queries stay correct across checkpoints and after the database is recreated", async () => {
   await withRows(async (cluster, read) => {
     await warm(cluster, read, BY_ID, [5]);
     await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
@@ -212,7 +212,7 @@ Deno.test("checkpoints, and a database that is dropped and made anew, do not con
   });
 });
 
-Deno.test("four databases have a place on the main thread, and one a second may take the place of another", async () => {
+Deno.test("the main thread keeps four databases open for reading, and replaces at most one per second", async () => {
   await withRows(async (cluster, read) => {
     const names = ["a", "b", "c", "d", "e"];
     for (const database of names) {
@@ -260,7 +260,7 @@ function rowsNow(cluster: NodeCluster, options: Partial<QueryRequest>): unknown[
   return JSON.parse(`{${new TextDecoder().decode(response.fields.bytes)}}`).rows;
 }
 
-Deno.test("a short query that has nothing to wait for is answered in the same turn", async () => {
+Deno.test("an inline query with nothing to wait for returns synchronously", async () => {
   await withRows(async (cluster, read) => {
     strictEqual(rowsNow(cluster, {}), undefined);
     await warm(cluster, read, BY_ID, [1]);
@@ -283,7 +283,7 @@ Deno.test("a short query that has nothing to wait for is answered in the same tu
   });
 });
 
-Deno.test("the same turn shows nothing linearizable that a majority has not confirmed (promise 2)", async () => {
+Deno.test("a linearizable read never returns synchronously without confirmation from a majority (promise 2)", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)"));
   await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (1, 'old')"));

@@ -43,7 +43,7 @@ function warm(cluster: NodeCluster, run: Run, prefix = "warm"): Promise<number> 
   return cluster.untilShort(1, "writes", (round) => run(INSERT, [`${prefix} ${round}`]));
 }
 
-Deno.test("short writes that were run twice run on the main thread, and every node has them", async () => {
+Deno.test("short writes run inline after two runs, and replicate to every node", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     for (let row = rows + 1; row <= rows + 50; row++) {
@@ -60,7 +60,7 @@ Deno.test("short writes that were run twice run on the main thread, and every no
   }, { size: 3 });
 });
 
-Deno.test("updates, deletes, upserts, RETURNING and batches are short, too", async () => {
+Deno.test("updates, deletes, upserts, RETURNING and batches also run inline", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     const texts: [string, (number | string)[]][] = [
@@ -79,7 +79,7 @@ Deno.test("updates, deletes, upserts, RETURNING and batches are short, too", asy
   });
 });
 
-Deno.test("a constraint that fails, and parameters that do not fit, are answers of the main thread", async () => {
+Deno.test("constraint failures and parameter mismatches are returned without falling back to an executor", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     const twice = () => rejects(run(INSERT, ["warm 1"]), { code: "constraint_failed" });
@@ -91,7 +91,7 @@ Deno.test("a constraint that fails, and parameters that do not fit, are answers 
   });
 });
 
-Deno.test("what does too much for the main thread has changed nothing, and the executor does it once (promise 5)", async () => {
+Deno.test("a write that does too much work inline is undone and runs once in an executor (promise 5)", async () => {
   await withTable(async (cluster, run) => {
     await run(
       "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO t SELECT i, i FROM n",
@@ -111,7 +111,7 @@ Deno.test("what does too much for the main thread has changed nothing, and the e
   });
 });
 
-Deno.test("large parameters, functions, triggers and statements with keys never run on the main thread", async () => {
+Deno.test("writes with large parameters, functions, triggers or idempotency keys never run inline", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     ok(!await isShort(cluster, () => run(INSERT, ["x".repeat(20_000)])));
@@ -128,7 +128,7 @@ Deno.test("large parameters, functions, triggers and statements with keys never 
   });
 });
 
-Deno.test("a text is short for one schema", async () => {
+Deno.test("a write qualifies to run inline under only one schema version", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     const other = "DELETE FROM t WHERE id = ?";
@@ -143,7 +143,7 @@ Deno.test("a text is short for one schema", async () => {
   });
 });
 
-Deno.test("transactions over several requests take the session to the executor, and it comes back", async () => {
+Deno.test("an interactive transaction moves the session to an executor, and it later moves back", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     const transaction = await cluster.finish(
@@ -161,7 +161,7 @@ Deno.test("transactions over several requests take the session to the executor, 
   });
 });
 
-Deno.test("a session on the main thread goes on over checkpoints, and holds no log back", async () => {
+Deno.test("an inline session survives checkpoints and does not block log compaction", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     for (let round = 0; round < 5; round++) {
@@ -174,7 +174,7 @@ Deno.test("a session on the main thread goes on over checkpoints, and holds no l
   });
 });
 
-Deno.test("writes on the main thread of a leader that is cut off are lost with it, and nobody sees them (promises 2 and 5)", async () => {
+Deno.test("inline writes on a partitioned leader are discarded and never visible (promises 2 and 5)", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     cluster.network.partition([1], [2, 3]);
@@ -202,7 +202,7 @@ Deno.test("writes on the main thread of a leader that is cut off are lost with i
   }, { size: 3 });
 });
 
-Deno.test("a damaged page met by a write on the main thread is found by the executor, repaired, and written (promise 6)", async () => {
+Deno.test("an inline write that reads a corrupt page falls back to an executor and succeeds after the repair (promise 6)", async () => {
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
     for (let row = 0; row < 40; row++) await run("INSERT INTO large (v) VALUES (hex(randomblob(1500)))");
@@ -223,7 +223,7 @@ Deno.test("a damaged page met by a write on the main thread is found by the exec
   }, { size: 3 });
 });
 
-Deno.test("four databases have their writer on the main thread, and one a second may take the place of another", async () => {
+Deno.test("the main thread keeps four writer sessions, and replaces at most one per second", async () => {
   await withTable(async (cluster) => {
     const insert = (database: string) => {
       const statements = [{ sql: "INSERT INTO t VALUES (?)", parameters: [1] }];
@@ -257,7 +257,7 @@ Deno.test("four databases have their writer on the main thread, and one a second
   });
 });
 
-Deno.test("long writes between short ones take the session along, and it stays away for ten seconds", async () => {
+Deno.test("a slow write moves the session to an executor for ten seconds", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     let short = 0;
@@ -271,7 +271,7 @@ Deno.test("long writes between short ones take the session along, and it stays a
   });
 });
 
-Deno.test("a write that found no room in the log is not missing when the session moves meanwhile (promises 1 and 5)", async () => {
+Deno.test("a write delayed by a full disk is not lost when its session moves (promises 1 and 5)", async () => {
   for (const isWarm of [true, false]) {
     await withTable(async (cluster, run) => {
       const add = "UPDATE t SET v = v + 1 WHERE id = 1";
@@ -307,7 +307,7 @@ Deno.test("a write that found no room in the log is not missing when the session
   }
 });
 
-Deno.test("a value of many pages that is replaced or deleted does not hold up the main thread", async () => {
+Deno.test("replacing or deleting a value that spans many pages does not run inline", async () => {
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
     for (const id of [1, 2]) await run("INSERT INTO large VALUES (?, randomblob(2000000))", [id]);
@@ -324,7 +324,7 @@ Deno.test("a value of many pages that is replaced or deleted does not hold up th
   });
 });
 
-Deno.test("writes that wait together are done in their order, whichever of them is long", async () => {
+Deno.test("queued writes keep their order when one of them is too slow to run inline", async () => {
   await withTable(async (cluster, run) => {
     await run(
       "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO t SELECT i, i FROM n",
@@ -341,7 +341,7 @@ Deno.test("writes that wait together are done in their order, whichever of them 
   });
 });
 
-Deno.test("a database with thousands of new pages is learned in pieces, and read and written on the main thread", async () => {
+Deno.test("the main thread catches up on thousands of new pages in chunks, then reads and writes inline", async () => {
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE large (v)");
     for (let row = 0; row < 3; row++) await run("INSERT INTO large VALUES (zeroblob(10000000))");

@@ -26,7 +26,7 @@ const executorsLost = (cluster: NodeCluster): number =>
 const rejectedAt = (cluster: NodeCluster): number[] =>
   cluster.members.map(({ node }) => metric(node, "refused_statements"));
 
-Deno.test("a query that has ended two executors, of any members, is refused by all of them, and status says so", async () => {
+Deno.test("a query that crashed two executors on any nodes is rejected by all nodes and shown in the status", async () => {
   const cluster = await started();
   const query = (id: number, value: number) =>
     cluster.rows(id, "SELECT v + ? FROM t", { parameters: [value], level: "stale" });
@@ -56,7 +56,7 @@ Deno.test("a query that has ended two executors, of any members, is refused by a
   await cluster.close();
 });
 
-Deno.test("a write that ends executors takes no other one along, and is refused after the second time, with any key", async () => {
+Deno.test("a write that crashes executors does not fail other writes, and is rejected after two crashes regardless of its key", async () => {
   const cluster = await started();
   const outcomes = await Promise.all(
     [1, 2, 3, DEADLY, 4, 5, 6].map((value) =>
@@ -74,7 +74,7 @@ Deno.test("a write that ends executors takes no other one along, and is refused 
   await cluster.close();
 });
 
-Deno.test("a statement of a transaction counts like any other; a refused one leaves the transaction open", async () => {
+Deno.test("a statement in a transaction is quarantined too, and its rejection leaves the transaction open", async () => {
   const cluster = await started();
   const statement: Statement = { sql: INSERT, parameters: [DEADLY] };
   const response = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
@@ -94,7 +94,7 @@ Deno.test("a statement of a transaction counts like any other; a refused one lea
   await cluster.close();
 });
 
-Deno.test("a member that was away learns which statements the others refuse", async () => {
+Deno.test("a node that was down learns which statements are quarantined", async () => {
   const cluster = await started();
   cluster.crash(3);
   for (let times = 0; times < 2; times++) {

@@ -2,7 +2,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { Ticker } from "./ticker.ts";
 
-Deno.test("Sweeper looks after time limits while something waits, and leaves the clock alone otherwise", () => {
+Deno.test("Ticker checks time limits while requests are waiting, and otherwise sets no timer", () => {
   const clock = new ManualClock();
   const seen: number[] = [];
   let waiting = 1;

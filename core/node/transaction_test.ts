@@ -53,7 +53,7 @@ async function mustBeFree(cluster: NodeCluster, id = 1): Promise<void> {
   await cluster.finish(cluster.write(id, "DELETE FROM t WHERE name = 'nobody'", { timeoutMs: 2_000 }));
 }
 
-Deno.test("Transaction: several requests see their own changes and nobody else does before the commit", async () => {
+Deno.test("a transaction sees its own changes, which are invisible to others until it commits", async () => {
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     deepStrictEqual(await run(cluster, transaction, insert("a")), { changes: 1, last_insert_rowid: 1 });
@@ -70,7 +70,7 @@ Deno.test("Transaction: several requests see their own changes and nobody else d
   });
 });
 
-Deno.test("Transaction: writes and transactions that come meanwhile wait, in order, and then run", async () => {
+Deno.test("writes and transactions wait for an open transaction and then run in order", async () => {
   await withCluster(3, async (cluster) => {
     const first = await begin(cluster);
     await run(cluster, first, insert("1"));
@@ -91,7 +91,7 @@ Deno.test("Transaction: writes and transactions that come meanwhile wait, in ord
   });
 });
 
-Deno.test("Transaction: other databases go on meanwhile", async () => {
+Deno.test("an open transaction does not block other databases", async () => {
   await withCluster(1, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("a"));
@@ -105,7 +105,7 @@ Deno.test("Transaction: other databases go on meanwhile", async () => {
   });
 });
 
-Deno.test("Transaction.rollback() takes everything back, changes of the schema included, and frees the writer", async () => {
+Deno.test("Transaction.rollback() undoes all changes, including schema changes, and releases the write lock", async () => {
   await withCluster(3, async (cluster) => {
     const before = metric(cluster.node(1), "log_tip_index");
     const transaction = await begin(cluster);
@@ -121,7 +121,7 @@ Deno.test("Transaction.rollback() takes everything back, changes of the schema i
   });
 });
 
-Deno.test("Transaction: an error of SQLite leaves it open, and savepoints work in it", async () => {
+Deno.test("an SQL error leaves the transaction open, and savepoints work", async () => {
   await withCluster(1, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, "INSERT INTO t VALUES (1, 'a')");
@@ -143,7 +143,7 @@ Deno.test("Transaction: an error of SQLite leaves it open, and savepoints work i
   });
 });
 
-Deno.test("Transaction: deferred foreign keys fail at the commit, and it stays open", async () => {
+Deno.test("deferred foreign keys fail at commit, and the transaction stays open", async () => {
   await withCluster(3, async (cluster) => {
     const reference = "p INTEGER REFERENCES t(id) DEFERRABLE INITIALLY DEFERRED";
     await cluster.finish(cluster.write(1, `CREATE TABLE child (${reference})`));
@@ -157,7 +157,7 @@ Deno.test("Transaction: deferred foreign keys fail at the commit, and it stays o
   });
 });
 
-Deno.test("Transaction: a statement that runs out of time rolls it back, as SQLite does, and it says so", async () => {
+Deno.test("a statement timeout rolls the transaction back, as in SQLite", async () => {
   await withCluster(1, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("a"));
@@ -172,7 +172,7 @@ Deno.test("Transaction: a statement that runs out of time rolls it back, as SQLi
   });
 });
 
-Deno.test("Transaction: one that only reads commits without an entry", async () => {
+Deno.test("a transaction that only reads commits without a log entry", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, insert("a")));
     const before = metric(cluster.node(1), "log_tip_index");
@@ -186,7 +186,7 @@ Deno.test("Transaction: one that only reads commits without an entry", async () 
   });
 });
 
-Deno.test("Transaction: idle for too long, or open for too long, it is rolled back and says which limit it met", async () => {
+Deno.test("a transaction that is idle or open too long is rolled back with an error that names the limit", async () => {
   await withCluster(3, async (cluster) => {
     const idle = await begin(cluster);
     await run(cluster, idle, insert("idle"));
@@ -215,7 +215,7 @@ Deno.test("Transaction: idle for too long, or open for too long, it is rolled ba
   });
 });
 
-Deno.test("Transaction: refused past its time in the queue, and for a name that no database can have", async () => {
+Deno.test("beginning a transaction fails after a queue timeout or for an invalid database name", async () => {
   await withCluster(3, async (cluster) => {
     for (const id of [1, 2]) await rejects(begin(cluster, id, "no/name"), { code: "bad_request" });
     const transaction = await begin(cluster);
@@ -230,7 +230,7 @@ Deno.test("Transaction: refused past its time in the queue, and for a name that 
   });
 });
 
-Deno.test("Transaction: one statement at a time", async () => {
+Deno.test("a transaction runs one statement at a time", async () => {
   await withCluster(1, async (cluster) => {
     const transaction = await begin(cluster);
     const first = run(cluster, transaction, insert("a"));
@@ -241,7 +241,7 @@ Deno.test("Transaction: one statement at a time", async () => {
   });
 });
 
-Deno.test("Transaction: a change of leaders in the middle ends it, and nothing of it is there (promise 5)", async () => {
+Deno.test("a leader change aborts an open transaction completely (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("gone"));
@@ -261,7 +261,7 @@ Deno.test("Transaction: a change of leaders in the middle ends it, and nothing o
   });
 });
 
-Deno.test("Transaction: a leader that is replaced right after COMMIT answers with the true fate (promise 5)", async () => {
+Deno.test("a leader that is replaced right after COMMIT reports the true outcome (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     const lost = await begin(cluster);
     await run(cluster, lost, insert("lost"));
@@ -276,7 +276,7 @@ Deno.test("Transaction: a leader that is replaced right after COMMIT answers wit
   });
 });
 
-Deno.test("Transaction: a commit whose fate is not known in time says so (promise 5)", async () => {
+Deno.test("a commit whose outcome is unknown at its deadline fails with commit_unknown (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("maybe"));
@@ -287,7 +287,7 @@ Deno.test("Transaction: a commit whose fate is not known in time says so (promis
   });
 });
 
-Deno.test("Transaction: a leader that was replaced unawares shows nothing inside a transaction", async () => {
+Deno.test("a transaction on a partitioned leader returns no data", async () => {
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     cluster.network.partition([1], [2, 3]);
@@ -300,7 +300,7 @@ Deno.test("Transaction: a leader that was replaced unawares shows nothing inside
   });
 });
 
-Deno.test("Transaction: the loss of its session ends it, and the next write finds a new one (promise 7)", async () => {
+Deno.test("a session crash ends the transaction, and the next write gets a new session (promise 7)", async () => {
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("gone"));
@@ -323,7 +323,7 @@ Deno.test("Transaction: the loss of its session ends it, and the next write find
   });
 });
 
-Deno.test("Transaction: a large one spans several entries and is there as a whole", async () => {
+Deno.test("a large transaction spans several entries and commits atomically", async () => {
   await withCluster(3, async (cluster) => {
     const before = metric(cluster.node(1), "log_tip_index");
     const transaction = await begin(cluster);
@@ -339,7 +339,7 @@ Deno.test("Transaction: a large one spans several entries and is there as a whol
   });
 });
 
-Deno.test("Transaction: a large one that is given up leaves nothing behind, neither pages nor a broken executor", async () => {
+Deno.test("an aborted large transaction leaves no pages and does not break its executor", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, insert("a")));
     for (const end of ["rollback", "transfer"]) {
@@ -360,7 +360,7 @@ Deno.test("Transaction: a large one that is given up leaves nothing behind, neit
   });
 });
 
-Deno.test("Transaction: checkpoints meanwhile do no harm", async () => {
+Deno.test("a checkpoint does not affect an open transaction", async () => {
   await withCluster(3, async (cluster) => {
     await cluster.finish(cluster.write(1, insert("before")));
     const transaction = await begin(cluster);
@@ -373,7 +373,7 @@ Deno.test("Transaction: checkpoints meanwhile do no harm", async () => {
   });
 });
 
-Deno.test("Transaction: dropping its database, or stopping the node, ends it", async () => {
+Deno.test("dropping the database or stopping the node ends a transaction", async () => {
   await withCluster(1, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("a"));
@@ -389,7 +389,7 @@ Deno.test("Transaction: dropping its database, or stopping the node, ends it", a
   });
 });
 
-Deno.test("Transaction: one of a client at another member is held by the leader", async () => {
+Deno.test("the leader holds the transaction of a follower's client", async () => {
   await withCluster(3, async (cluster) => {
     const options = { access: "write", timeoutMs: 10_000 } as const;
     const begun = () => cluster.finish(cluster.node(2).beginTransaction("main", options));
@@ -419,7 +419,7 @@ Deno.test("Transaction: one of a client at another member is held by the leader"
   });
 });
 
-Deno.test("Transaction: one whose holder was started again never goes on in that of somebody else (promise 5)", async () => {
+Deno.test("after the leader restarts, an old transaction id never matches another client's transaction (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     const begun = (id: number) =>
       cluster.finish(cluster.node(id).beginTransaction("main", { access: "write", timeoutMs: 10_000 }));
@@ -439,7 +439,7 @@ Deno.test("Transaction: one whose holder was started again never goes on in that
   });
 });
 
-Deno.test("Transaction: a client at another member hears that a COMMIT may count when its leader dies (promise 5)", async () => {
+Deno.test("a follower's client gets commit_unknown if the leader crashes during COMMIT (promise 5)", async () => {
   await withCluster(3, async (cluster) => {
     const options = { access: "write", timeoutMs: 10_000 } as const;
     const transaction = await cluster.finish(cluster.node(2).beginTransaction("main", options));
@@ -454,7 +454,7 @@ Deno.test("Transaction: a client at another member hears that a COMMIT may count
   });
 });
 
-Deno.test("Transaction: one that has waited for a leader goes on where its own member was elected", async () => {
+Deno.test("a transaction that waited for an election works if its own node became the leader", async () => {
   await withCluster(3, async (cluster) => {
     cluster.crash(1);
     const options = { access: "deferred", timeoutMs: 10_000 } as const;
@@ -470,7 +470,7 @@ Deno.test("Transaction: one that has waited for a leader goes on where its own m
   });
 });
 
-Deno.test("Transaction: one of a client whose member is gone holds nobody up", async () => {
+Deno.test("a transaction does not block other writes after its client's node crashes", async () => {
   await withCluster(3, async (cluster) => {
     const options = { access: "write", timeoutMs: 10_000 } as const;
     const lost = await cluster.finish(cluster.node(2).beginTransaction("main", options));

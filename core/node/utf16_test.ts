@@ -11,7 +11,7 @@ async function* chunksOf(file: Uint8Array): AsyncGenerator<Uint8Array> {
   yield await Promise.resolve(file);
 }
 
-Deno.test("a database in UTF-16 is read and written by every member, in short statements too", async () => {
+Deno.test("every node can read and write a UTF-16 database, including inline", async () => {
   const cluster = await NodeCluster.start(3);
   const write = (sql: string) => cluster.finish(cluster.write(1, sql, { database: DATABASE }));
   const count = (id: number) => cluster.rows(id, COUNT, { database: DATABASE });

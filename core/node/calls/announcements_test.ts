@@ -48,7 +48,7 @@ class Bench {
   }
 }
 
-Deno.test("a member repeats its addresses while leaders drop them, and never its traits", async () => {
+Deno.test("a node re-announces addresses that the leader dropped, but announces its traits only once", async () => {
   const membership = membershipOf([1]);
   const bench = new Bench(membership);
   const knownAs = (self: Membership["members"][number]) => {
@@ -65,7 +65,7 @@ Deno.test("a member repeats its addresses while leaders drop them, and never its
   deepStrictEqual(await toLeader(), [{ id: 1, ...ADDRESSES }]);
 });
 
-Deno.test("once a second a leader tells spares who belongs, and members of older versions where it is reached", async () => {
+Deno.test("once a second, a leader sends the membership to spares and its address to older nodes", async () => {
   const bench = new Bench(membershipOf([1, 2, 3], [], [], [4]));
   bench.versions.heard(2, 3);
   bench.versions.heard(3, 4);

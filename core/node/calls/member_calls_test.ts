@@ -51,7 +51,7 @@ function respondWith(leaderId: number): PeerHandlers {
   return { transfer: () => Promise.resolve({ leaderId }) } as unknown as PeerHandlers;
 }
 
-Deno.test("MemberCalls.atLeader() runs here on the leader and passes on once elsewhere", async () => {
+Deno.test("MemberCalls.atLeader() runs locally on the leader and forwards from a follower", async () => {
   const bench = new Bench();
   bench.driver.leader = 2;
   strictEqual(await bench.run(), 2);
@@ -59,7 +59,7 @@ Deno.test("MemberCalls.atLeader() runs here on the leader and passes on once els
   strictEqual(await bench.run(), 1);
 });
 
-Deno.test("MemberCalls.atLeader() tries again while nothing happened, and follows a leader change", async () => {
+Deno.test("MemberCalls.atLeader() retries a call that had no effect, and follows a leader change", async () => {
   const bench = new Bench();
   bench.driver.leader = 2;
   bench.remoteError = new NodeError("not_leader", "not me");
@@ -71,7 +71,7 @@ Deno.test("MemberCalls.atLeader() tries again while nothing happened, and follow
   deepStrictEqual(bench.asked, [2, 3]);
 });
 
-Deno.test("MemberCalls.atLeader() never repeats what may have happened (promise 5), and names the leader", async () => {
+Deno.test("MemberCalls.atLeader() does not retry a call with an unknown outcome, and reports the leader (promise 5)", async () => {
   const bench = new Bench();
   bench.driver.leader = 2;
   bench.remoteError = new NodeError("commit_unknown", "connection lost");
@@ -79,7 +79,7 @@ Deno.test("MemberCalls.atLeader() never repeats what may have happened (promise 
   strictEqual(bench.asked.length, 1);
 });
 
-Deno.test("MemberCalls.atLeader() repeats what does no harm when done twice: reads, and writes with a key", async () => {
+Deno.test("MemberCalls.atLeader() retries reads and writes with an idempotency key", async () => {
   const write = {
     database: "main",
     kind: "execute",
@@ -98,7 +98,7 @@ Deno.test("MemberCalls.atLeader() repeats what does no harm when done twice: rea
   deepStrictEqual(asked.map((count) => count > 1), [true, true, false]);
 });
 
-Deno.test("MemberCalls.atLeader() says that a write may have happened, whatever comes of its repetition (promise 5)", async () => {
+Deno.test("MemberCalls.atLeader() still reports an unknown outcome if the retry fails safely (promise 5)", async () => {
   const write = { idempotencyKey: "k", statements: [] } as unknown as Parameters<PeerHandlers["write"]>[0];
   const ends: ((bench: Bench) => void)[] = [
     (bench) => bench.driver.leader = 0,
@@ -122,18 +122,18 @@ Deno.test("MemberCalls.atLeader() says that a write may have happened, whatever 
   await rejects(bench.calls.atLeader("write", write, 100), { code: "constraint_failed" });
 });
 
-Deno.test("MemberCalls.onLeader() doubts the leader before: nobody waits for a machine that is dead", () => {
+Deno.test("MemberCalls.onLeader() checks the connection to the previous leader", () => {
   const bench = new Bench();
   for (const leader of [2, 2, 3, 1]) bench.calls.onLeader(leader);
   deepStrictEqual(bench.doubted, [2, 3]);
 });
 
-Deno.test("MemberCalls.atLeader() gives up at the deadline when nobody leads", async () => {
+Deno.test("MemberCalls.atLeader() fails at the deadline if there is no leader", async () => {
   const bench = new Bench();
   await rejects(bench.run(), { code: "no_leader" });
 });
 
-Deno.test("MemberCalls.atLeader() asks the next leader when the one asked is stopping", async () => {
+Deno.test("MemberCalls.atLeader() calls the next leader if the current one is stopping", async () => {
   const bench = new Bench();
   bench.driver.leader = 2;
   bench.remoteError = new NodeError("stopping", "nothing was logged");
@@ -144,7 +144,7 @@ Deno.test("MemberCalls.atLeader() asks the next leader when the one asked is sto
   strictEqual(await bench.run(), 3);
 });
 
-Deno.test("MemberCalls.stop() ends every wait for a leader", async () => {
+Deno.test("MemberCalls.stop() fails calls that are waiting for a leader", async () => {
   const bench = new Bench();
   const waiting = bench.run();
   bench.calls.stop();
@@ -152,7 +152,7 @@ Deno.test("MemberCalls.stop() ends every wait for a leader", async () => {
   strictEqual(bench.now <= 20, true, "at once, not at the deadline");
 });
 
-Deno.test("MemberCalls.atLeader() gives up as soon as nobody can lead", async () => {
+Deno.test("MemberCalls.atLeader() fails as soon as quorum is lost", async () => {
   const bench = new Bench();
   bench.onSleep = () => {
     if (bench.now >= 100) bench.quorum.loss = new NodeError("no_quorum", "2 and 3 are silent");
@@ -161,7 +161,7 @@ Deno.test("MemberCalls.atLeader() gives up as soon as nobody can lead", async ()
   strictEqual(bench.now, 100);
 });
 
-Deno.test("RemoteCalls waits for the word of a member that gives up at the time limit", async () => {
+Deno.test("RemoteCalls waits for the response of a node that stops at the time limit", async () => {
   const clock = new ManualClock();
   const call = (_to: number, _method: string, _body: Uint8Array, timeoutMs: number): Promise<never> =>
     new Promise((_, reject) => {

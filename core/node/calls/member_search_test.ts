@@ -45,7 +45,7 @@ for (const [title, { to, informed }] of Object.entries(MOVES)) {
   });
 }
 
-Deno.test("MemberSearch takes nobody of another cluster for a member, and prefers who answers to hearsay", async () => {
+Deno.test("MemberSearch ignores nodes of other clusters, and prefers a direct response to another node's report", async () => {
   const responses: Record<string, SelfReport> = {
     "a:2": { kind: "member", clusterId: "red", nodeId: 2, reached: [{ id: 3, raftAddress: "a:3" }] },
     "b:2": { kind: "member", clusterId: "blue", nodeId: 2 },

@@ -9,7 +9,7 @@ import {
   servePeerCall,
 } from "./peer_calls.ts";
 
-Deno.test("servePeerCall() carries every kind of parameter and answer unchanged", async () => {
+Deno.test("servePeerCall() preserves every type of parameter and response", async () => {
   const integers = [1, -1, 2 ** 40, 2 ** 53 - 1, 9_223_372_036_854_775_807n];
   const others = [0.1, "a\0b", null, true, { real: 3 }, Uint8Array.of(0, 255)];
   const statements = [integers, others, [-0, ...integers, ...others], { ":a": -0, ":b": 1 }].map(
@@ -32,7 +32,7 @@ Deno.test("servePeerCall() carries every kind of parameter and answer unchanged"
   deepStrictEqual(decodeResponse<"write">(bytes) as unknown, { received: request });
 });
 
-Deno.test("servePeerCall() refuses a method it lacks, also one every object has", async () => {
+Deno.test("servePeerCall() rejects unknown methods, including inherited object properties", async () => {
   for (const method of ["nonsense", "toString", "__proto__"]) {
     await rejects(servePeerCall({} as PeerHandlers, { id: 3 }, method, new Uint8Array(0)), {
       code: "not_found",

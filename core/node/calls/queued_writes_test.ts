@@ -33,7 +33,7 @@ function slowWriter() {
   return { ends, raft, queued: new QueuedWrites({ clock: new ManualClock(), raft, writes }) };
 }
 
-Deno.test("QueuedWrites refuses what comes faster than it is written, until there is room again", async () => {
+Deno.test("QueuedWrites rejects writes while the queue is full, and accepts them again once it drains", async () => {
   const { ends, queued } = slowWriter();
   const large = "x".repeat(LIMITS.statementBytesMax);
   const countMax = Math.floor(LIMITS.queuedWritesBytesMax / large.length);
@@ -49,7 +49,7 @@ Deno.test("QueuedWrites refuses what comes faster than it is written, until ther
   await queued.add(request("next", large), 1);
 });
 
-Deno.test("QueuedWrites tells why a write failed, until one with the same key succeeds", async () => {
+Deno.test("QueuedWrites reports a write's error until a write with the same key succeeds", async () => {
   const { ends, queued } = slowWriter();
   const settled = () => new Promise((resolve) => setTimeout(resolve, 0));
   await queued.add(request("k"), 1);
@@ -64,7 +64,7 @@ Deno.test("QueuedWrites tells why a write failed, until one with the same key su
   strictEqual((await queued.stateOf("main", "k", 1)).error, undefined);
 });
 
-Deno.test("QueuedWrites hands what was not logged to the next leader", async () => {
+Deno.test("QueuedWrites hands unlogged writes to the next leader", async () => {
   const { ends, queued } = slowWriter();
   const passed: unknown[] = [];
   queued.calls = {
@@ -81,7 +81,7 @@ Deno.test("QueuedWrites hands what was not logged to the next leader", async () 
   deepStrictEqual(await queued.stateOf("main", "k", 1), { isWaiting: false, error: undefined });
 });
 
-Deno.test("QueuedWrites takes over from the leader before only, and nothing that was reported as not done", async () => {
+Deno.test("QueuedWrites accepts handovers only from the previous leader, and never for writes reported as not done", async () => {
   const { raft, queued } = slowWriter();
   const handOver = (key: string, fromTerm: number) => queued.add({ ...request(key), fromTerm }, 1);
   const rejected = { message: /may have heard that it is not done/ };
@@ -148,7 +148,7 @@ Deno.test("a write that may still be committed is never reported as failed or no
   await cluster.close();
 });
 
-Deno.test("a leader that is stopped hands its queue over", async () => {
+Deno.test("a stopping leader hands over its queue", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t(x)"));
   const { writerGate } = cluster.member(1);

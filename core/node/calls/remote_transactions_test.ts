@@ -36,7 +36,7 @@ function makeOlder(cluster: NodeCluster, id: number): void {
   };
 }
 
-Deno.test("RemoteTransaction: BEGIN takes no journey to the leader, nor does COMMIT after reads alone", () =>
+Deno.test("RemoteTransaction needs no round trip for BEGIN, or for COMMIT after only reads", () =>
   withFollower(async (cluster) => {
     const { clock } = cluster.network;
     const delayMs = 200;
@@ -71,7 +71,7 @@ Deno.test("RemoteTransaction: BEGIN takes no journey to the leader, nor does COM
     deepStrictEqual(await cluster.rows(1, "SELECT a FROM t"), [[2], [2], [2], [2]]);
   }));
 
-Deno.test("RemoteTransaction: whoever waits for the writer can give up", () =>
+Deno.test("RemoteTransaction can be cancelled while it waits for the write lock", () =>
   withFollower(async (cluster) => {
     const options = { access: "write", timeoutMs: 5_000 } as const;
     const holder = await cluster.finish(cluster.node(1).beginTransaction("main", options));
@@ -84,7 +84,7 @@ Deno.test("RemoteTransaction: whoever waits for the writer can give up", () =>
     await cluster.finish(holder.rollback());
   }));
 
-Deno.test("RemoteTransaction: its first statement can be stopped, and given up", () =>
+Deno.test("RemoteTransaction can be cancelled or rolled back during its first statement", () =>
   withFollower(async (cluster) => {
     const stopped = await begin(cluster, 2);
     const caller = new AbortController();
@@ -106,7 +106,7 @@ Deno.test("RemoteTransaction: its first statement can be stopped, and given up",
     deepStrictEqual(await cluster.rows(1, COUNT), [[2]]);
   }));
 
-Deno.test("HeldTransactions: one token gets at most half of the transactions that the leader holds", () =>
+Deno.test("HeldTransactions gives one token at most half of the leader's capacity", () =>
   withFollower(async (cluster) => {
     const { transactions } = cluster.node(1).member;
     const beginWith = (tokenId: string) =>

@@ -199,7 +199,7 @@ function endsInOne(nodes: Nodes, gone?: number): void {
   ok(end.length === 1 && end[0] !== undefined, `${keyOf(nodes)} without ${gone} ends in ${end.join(", ")}`);
 }
 
-Deno.test("nextStep(): whatever the order, and whatever crashes, founders end up in one cluster", () => {
+Deno.test("nextStep() puts all initial nodes in one cluster, for any ordering and any crashes", () => {
   for (const size of [1, 2, 3]) {
     explore({ size, disks: 0, crashes: true }, (nodes, clusters) => {
       ok(clusters.size <= 1, "two clusters");
@@ -208,7 +208,7 @@ Deno.test("nextStep(): whatever the order, and whatever crashes, founders end up
   }
 });
 
-Deno.test("nextStep(): once a cluster of three has begun anywhere, the others get there without any one of them", () => {
+Deno.test("once any of three nodes has started the cluster, any two can finish without the third", () => {
   let begun = 0;
   explore({ size: 3, disks: 0, crashes: false }, (nodes, clusters) => {
     if (clusters.size === 0) return;
@@ -218,7 +218,7 @@ Deno.test("nextStep(): once a cluster of three has begun anywhere, the others ge
   ok(begun > 0);
 });
 
-Deno.test("nextStep(): a founder that loses its disk on the way is let in again, and founds no second cluster", () => {
+Deno.test("an initial node that loses its disk during bootstrap rejoins and does not start a second cluster", () => {
   for (const scope of [{ size: 2, disks: 2, crashes: true }, { size: 3, disks: 1, crashes: false }]) {
     explore(scope, (nodes, clusters) => {
       const alive = [...clusters].filter((cluster) => hasMajority(nodes, cluster, () => true));
@@ -248,7 +248,7 @@ function waitsFor(reason: RegExp, at: number, reports: readonly (SelfReport | un
   match(step.kind === "wait" ? step.reason : step.kind, reason);
 }
 
-Deno.test("nextStep(): the node at the first address decides who founds the cluster; all of them vote", () => {
+Deno.test("the node at the first address chooses the initial membership, in which all nodes vote", () => {
   waitsFor(/^n0 is to found the cluster/, 1, EMPTY);
   const step = stepOf(0, EMPTY);
   ok(step.kind === "save" && step.first !== undefined);
@@ -261,7 +261,7 @@ Deno.test("nextStep(): the node at the first address decides who founds the clus
   ], 4]);
 });
 
-Deno.test("nextStep(): a node that announces another address than the list has is known by its birth id", () => {
+Deno.test("a node that advertises an address other than the listed one is recognized by its birth id", () => {
   const [own, other] = EMPTY.map((report): SelfReport & { kind: "empty" } => ({
     ...report,
     self: { ...report.self, raftAddress: `10.0.0.${report.self.birthId}` },
@@ -271,7 +271,7 @@ Deno.test("nextStep(): a node that announces another address than the list has i
   deepEqual(step.first?.founders.map(({ raftAddress }) => raftAddress), ["10.0.0.0.0", "10.0.0.1.0"]);
 });
 
-Deno.test("nextStep() says what a founding waits for", () => {
+Deno.test("nextStep() explains what the bootstrap is waiting for", () => {
   const [a, b, c] = EMPTY as [typeof EMPTY[0], typeof EMPTY[0], typeof EMPTY[0]];
   waitsFor(/no answer from n1, n2$/, 0, [a, undefined, undefined]);
   const local: SelfReport = { ...a, self: { ...a.self, raftAddress: "127.0.0.1:7001" } };
@@ -304,7 +304,7 @@ Deno.test("nextStep() says what a founding waits for", () => {
   }, founding[2]]);
 });
 
-Deno.test("nextStep(): one member among the addresses is enough to join, whoever is silent", () => {
+Deno.test("one responding member is enough to join, even if other nodes are unreachable", () => {
   deepEqual(stepOf(0, [EMPTY[0], undefined, { kind: "member", clusterId: "blue" }]), {
     kind: "join",
     addresses: ["n2"],

@@ -18,7 +18,7 @@ function startExecutors(disk: SimDisk): void {
   file.close();
 }
 
-Deno.test("usualEngine() stays with that of version 0.1 in a folder that comes from it, for good", async () => {
+Deno.test("usualEngine() permanently keeps the version 0.1 engine in a data directory created by that version", async () => {
   const engines = (disk: SimDisk) => [usualEngine(disk, false), usualEngine(disk, true)];
   // A starting node has already locked the directory, which creates an empty `executors` file.
   const older = await start("node.json", "executors");

@@ -43,7 +43,7 @@ async function found(disk: SimDisk, birthId: string): Promise<NodeIdentity> {
   return identity;
 }
 
-Deno.test("FirstStart: a founding that was broken off at its end is forgotten when the only other founder lost its disk", async () => {
+Deno.test("FirstStart abandons an interrupted bootstrap if the only other initial node lost its disk", async () => {
   const disk = new SimDisk({ seed: 1 });
   const first = await found(disk, "disk");
   // Recreate the state after a crash between writing the log and updating `node.json`.
@@ -66,7 +66,7 @@ Deno.test("FirstStart: a founding that was broken off at its end is forgotten wh
   deepEqual([second.nodeId, second.birthId, second.peers], [1, birthId, [{ id: 2, raftAddress: OTHER }]]);
 });
 
-Deno.test("FirstStart: a node that knows of no cluster is refused, and writes nothing", async () => {
+Deno.test("FirstStart fails without writing anything if no cluster is specified", async () => {
   const disk = new SimDisk({ seed: 1 });
   const firstStart = new FirstStart({
     disk,

@@ -28,7 +28,7 @@ async function lostCluster(): Promise<NodeCluster> {
   return cluster;
 }
 
-Deno.test("recoverData() makes a cluster of one member that has lost the others, with all it acknowledged (promise 5)", async () => {
+Deno.test("recoverData() turns a surviving node into a single-node cluster with all acknowledged writes (promise 5)", async () => {
   const cluster = await lostCluster();
   const { disk } = cluster.member(2);
   const before = readNodeIdentity(disk);
@@ -90,14 +90,14 @@ async function recoveredAlone(
   return { plan: remains.plan, rows };
 }
 
-Deno.test("recoverData() loses nothing where the damage lies before the last checkpoint", async () => {
+Deno.test("recoverData() loses nothing if the corruption precedes the last checkpoint", async () => {
   const { plan, rows } = await recoveredAlone((disk, path, used) => disk.flipBit(path, used >> 2, 0));
   strictEqual(plan.damaged.length, 1);
   deepStrictEqual(plan.databases.map(({ state }) => state), ["complete"]);
   deepStrictEqual(rows, [[40]]);
 });
 
-Deno.test("recoverData() keeps a database as it was before the first change that cannot be read", async () => {
+Deno.test("recoverData() keeps a database as it was before the first unreadable change", async () => {
   const { plan, rows } = await recoveredAlone((disk, path, used) =>
     disk.flipBit(path, used - (used >> 2), 0)
   );
@@ -106,7 +106,7 @@ Deno.test("recoverData() keeps a database as it was before the first change that
   ok(count > 20 && count < 40, `${count} rows`);
 });
 
-Deno.test("recoverData() takes the files of databases whose creation cannot be read", async () => {
+Deno.test("recoverData() keeps the files of databases whose creating entry is unreadable", async () => {
   const { plan, rows } = await recoveredAlone((disk) => {
     for (const name of disk.list("raft/log").slice(0, -1)) disk.remove(`raft/log/${name}`);
     const path = `raft/log/${disk.list("raft/log")[0]}`;
@@ -116,7 +116,7 @@ Deno.test("recoverData() takes the files of databases whose creation cannot be r
   deepStrictEqual(rows, [[20]]);
 });
 
-Deno.test("recoverData() may be interrupted anywhere: the node does not start, and a repetition completes it", async () => {
+Deno.test("after an interruption at any point, the node does not start until recoverData() is run again", async () => {
   const cluster = await lostCluster();
   const { disk } = cluster.member(2);
   // The reserve file is large, and would be copied with every clone of the disk.

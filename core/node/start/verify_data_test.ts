@@ -15,7 +15,7 @@ async function stoppedDisk(): Promise<SimDisk> {
   return disk;
 }
 
-Deno.test("verifyData() finds a stopped node's folder sound, and changes nothing", async () => {
+Deno.test("verifyData() reports a stopped node's data directory as intact and changes nothing", async () => {
   const disk = await stoppedDisk();
   const before = disk.operationCount;
   const findings = await verifyData(disk);
@@ -24,7 +24,7 @@ Deno.test("verifyData() finds a stopped node's folder sound, and changes nothing
   deepStrictEqual(disk.operationCount, before);
 });
 
-Deno.test("verifyData() names what is damaged", async () => {
+Deno.test("verifyData() identifies each corrupt file", async () => {
   const cases: [string, (disk: SimDisk) => void][] = [
     ["node.json", (disk) => disk.flipBit("node.json", 1, 3)],
     ["raft/state", (disk) => disk.flipBit("raft/state", 14, 3)],

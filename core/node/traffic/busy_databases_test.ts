@@ -4,7 +4,7 @@ import { BusyDatabases } from "./busy_databases.ts";
 const round = (databases: ReturnType<BusyDatabases["list"]>) =>
   databases.map(({ name, reads, writes }) => [name, Math.round(reads), Math.round(writes)]);
 
-Deno.test("BusyDatabases gives the rates of the last minute, the busiest first, and forgets who is quiet", () => {
+Deno.test("BusyDatabases reports the last minute's rates, busiest first, and forgets idle databases", () => {
   const databases = new BusyDatabases(0, (name) => name !== "none");
   let nowMs = 0;
   const pass = (seconds: number, act: () => void): void => {
@@ -25,7 +25,7 @@ Deno.test("BusyDatabases gives the rates of the last minute, the busiest first, 
   deepStrictEqual(databases.list(nowMs), []);
 });
 
-Deno.test("BusyDatabases does not spread the first calls over a minute that has not passed", () => {
+Deno.test("BusyDatabases averages over the elapsed time during its first minute", () => {
   const databases = new BusyDatabases(0, () => true);
   for (let count = 0; count < 20; count++) databases.count("shop", "reads");
   deepStrictEqual(databases.list(10_000), [{ name: "shop", reads: 2, writes: 0 }]);

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { CallTimes } from "./call_times.ts";
 
-Deno.test("CallTimes gives percentiles that are wrong by a tenth at most, and begins anew", () => {
+Deno.test("CallTimes reports percentiles within 10% and resets after take()", () => {
   for (const scale of [0.02, 1, 1_000]) {
     const times = new CallTimes();
     for (let ms = 1; ms <= 1_000; ms++) times.time(ms * scale);
@@ -13,7 +13,7 @@ Deno.test("CallTimes gives percentiles that are wrong by a tenth at most, and be
   }
 });
 
-Deno.test("CallTimes takes the shortest and the longest", () => {
+Deno.test("CallTimes accepts extremely short and long durations", () => {
   const times = new CallTimes();
   for (const ms of [0, 1e12, 1e12]) times.time(ms);
   const { medianMs } = times.take();

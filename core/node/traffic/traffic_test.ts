@@ -22,7 +22,7 @@ function callsIn({ rates }: CallSeries, stepMs: number): number {
   return Math.round(rates.slice(-2).reduce<number>((sum, rate) => sum + (rate ?? 0), 0) * stepMs / 1_000);
 }
 
-Deno.test("Node.traffic() counts a call at the member that its client asked, whatever its protocol", async () => {
+Deno.test("Node.traffic() counts each call on the node that received it from the client", async () => {
   await withCluster(async (cluster) => {
     // Node 2 forwards its writes to the leader.
     for (let count = 0; count < 3; count++) {
@@ -49,7 +49,7 @@ Deno.test("Node.traffic() counts a call at the member that its client asked, wha
   });
 });
 
-Deno.test("Node.traffic() names members that are silent", async () => {
+Deno.test("Node.traffic() lists unreachable nodes", async () => {
   await withCluster(async (cluster) => {
     cluster.crash(3);
     const { members, silent } = await report(cluster, 1);
@@ -57,7 +57,7 @@ Deno.test("Node.traffic() names members that are silent", async () => {
   });
 });
 
-Deno.test("Traffic keeps a quarter of an hour, with a gap where the machine slept", () => {
+Deno.test("Traffic keeps 15 minutes of history, with a gap where the machine slept", () => {
   const clock = new ManualClock();
   const parts = { clock, log: { bytes: 0 }, disk: { freeBytes: () => Infinity } };
   const store = { find: () => ({}), *visible() {} };

@@ -71,7 +71,7 @@ export class Activities {
     if (found !== undefined) return found.cancel();
     throw new NodeError(
       "not_found",
-      `Cannot cancel ${id} on database ${database}: it has ended, or never was`,
+      `Cannot cancel ${id} on database ${database}: it has already finished or never existed`,
     );
   }
 
@@ -118,7 +118,9 @@ export class Activities {
       if (silent < 0) throw rejections[0];
       throw new NodeError(
         "timeout",
-        `Cannot cancel ${id}: no member has it, but for ${members[silent]}, which does not answer; try again`,
+        `Cannot cancel ${id}: member ${
+          members[silent]
+        } is not responding, and no other member has the statement; try again`,
       );
     }
   }

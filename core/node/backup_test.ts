@@ -48,7 +48,7 @@ Deno.test("a file whose header has a stale page count is restored completely and
     for (const [pageCount, versionValidFor] of [[2, 1], [0, header.getUint32(24)]]) {
       header.setUint32(28, pageCount!);
       header.setUint32(92, versionValidFor!);
-      strictEqual(countIn(file), 5, "SQLite takes it");
+      strictEqual(countIn(file), 5, "SQLite accepts the file");
       await cluster.finish(cluster.node(1).restore("old", chunksOf(file), 10_000));
       await cluster.finish(cluster.write(1, insert("new"), { database: "old" }));
       for (const id of [1, 2]) {
@@ -113,7 +113,7 @@ Deno.test("a database description gives the oldest point in time that the node c
         return file.length <= 4_096 ? 0 : Number(countIn(file));
       };
       oldest.push(await countAsOf({ index }));
-      ok(await countAsOf({ wallMs }) >= oldest.at(-1)!, "a time that can be read");
+      ok(await countAsOf({ wallMs }) >= oldest.at(-1)!, "the reported time is readable");
       await rejects(countAsOf({ index: index - 1 }), NodeError);
     }
     deepStrictEqual(oldest, [3, 0]);
@@ -139,7 +139,7 @@ Deno.test("a conditional upload fails if the database changed after the given in
     const upload = (name: string, since: number) =>
       cluster.finish(cluster.node(2).restore(name, chunksOf(file), 10_000, since));
     await upload("main", index);
-    await rejects(upload("main", index), { code: "database_exists" }, "the upload was a change, too");
+    await rejects(upload("main", index), { code: "database_exists" }, "the upload itself counts as a change");
     await upload("new", 0);
     await rejects(upload("new", 0), { code: "database_exists" });
 

@@ -49,7 +49,7 @@ Deno.test("a bundle is one write to the main thread, and each request in it gets
   ok([0, 2].every((i) => INSERTED.test(texts[i]!)), texts.join("; "));
   deepStrictEqual([texts[1], texts[3]], ["constraint_failed", "timeout"]);
   ok(texts[4]?.includes('"rows":[[1],[2]]'), texts[4]);
-  strictEqual(metric(cluster.node(1), "writes_total") - writes, 3, "those that succeeded");
+  strictEqual(metric(cluster.node(1), "writes_total") - writes, 3, "only successful writes are counted");
   for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, "SELECT id FROM t"), [[1], [2]]);
 
   const [again, other] = (await send(cluster, [insert(2, { idempotencyKey: "two" }), insert(4)])).responses;

@@ -106,7 +106,11 @@ Deno.test("a deferred transaction acquires the write lock if the data it read is
     await cluster.advance(1_000);
     await write("UPDATE account SET n = 21 WHERE owner = 'bob'");
     await client.run("INSERT INTO account VALUES ('ann', 5)");
-    deepStrictEqual(await client.run("SELECT n FROM account ORDER BY n"), [[5], [10], [21]], "the new state");
+    deepStrictEqual(
+      await client.run("SELECT n FROM account ORDER BY n"),
+      [[5], [10], [21]],
+      "the transaction now sees the latest state",
+    );
     const waiting = cluster.write(1, "DELETE FROM account WHERE owner = 'bob'");
     await cluster.advance(500);
     await client.commit();
@@ -185,7 +189,7 @@ Deno.test("a deferred transaction's view expires at the time limit or when the l
     const last = idle.run(SUM);
     await cluster.advance(2_000);
     readerGate.release();
-    deepStrictEqual(await last, [[10]], "a query that runs has its view");
+    deepStrictEqual(await last, [[10]], "a running query keeps its view");
     await rejects(idle.run(SUM), { code: "view_expired", message: /begin again/ });
     await rejects(idle.run("DELETE FROM account"), CONFLICT);
     await idle.commit();

@@ -23,7 +23,7 @@ async function addGroup({ node: { member }, groupDisks }: Member, groupId: numbe
     await beginGroup({ ...shared, ...CLUSTER, disk }, encodeMembership(membershipOf([1])));
   }
   groupDisks.set(groupId, disk);
-  const rebuild = () => Promise.reject(new Error("The log is damaged"));
+  const rebuild = () => Promise.reject(new Error("The log is corrupt"));
   const files = await openGroupFiles({
     ...shared,
     ...CLUSTER,
@@ -70,7 +70,7 @@ Deno.test("a node with two groups writes and reads in both, each with its own lo
   const expected = ["a", "b"].map((letter) => Array.from({ length: 20 }, (_, round) => `${letter}${round}`));
   deepStrictEqual(await both((group) => names(group)), expected);
   const [one, other] = groups.map(database);
-  strictEqual(one?.id, other?.id, "both databases have the same id: only their groups tell them apart");
+  strictEqual(one?.id, other?.id, "the databases have the same id and differ only in their group");
 
   // Inline queries run on the main thread, which must also find the right group's files.
   const { pool } = machine.node.member;
@@ -93,6 +93,6 @@ Deno.test("a node with two groups writes and reads in both, each with its own lo
   await cluster.boot(1);
   const again = await cluster.finish(addGroup(machine, 1));
   await cluster.until(() => again.driver.role === "leader");
-  deepStrictEqual(await cluster.finish(names(again)), expected[1], "the group goes on from its files");
+  deepStrictEqual(await cluster.finish(names(again)), expected[1], "the group resumes from its files");
   await cluster.close();
 });

@@ -153,7 +153,7 @@ export class KeyedChanges {
     const id = this.#deps.random.bytes(PLAN_ID_BYTES).toHex();
     const plan = { id, call, facts, before, afterId: stagedId(call) };
     if (call.method === "create_database" && before !== undefined) {
-      throw new NodeError("database_exists", `Cannot create database ${name}: it exists`);
+      throw new NodeError("database_exists", `Cannot create database ${name}: it already exists`);
     }
     if (call.method === "import_finish" || call.method === "import_finish_unchanged") return plan;
     if (call.method === "create_database" || plan.afterId !== undefined) return plan;

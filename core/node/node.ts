@@ -172,8 +172,8 @@ export class Node implements NodeService {
     } catch (error) {
       if (!isUnknownCall(error)) throw explainCall(error, request.statements);
       const message =
-        "Cannot run the write: the leader has an older version of walraft, which does not know its options; " +
-        "upgrade that member, or let one of this version lead";
+        "Cannot run the write: the leader runs an older version of walraft that does not support its options; " +
+        "upgrade that node, or transfer leadership to an upgraded one";
       throw new NodeError("statement_refused", message, {}, { cause: error });
     }
   }
@@ -315,7 +315,7 @@ export class Node implements NodeService {
 
   async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
     mustBeName(name);
-    this.#mustHaveDatabases("restore from the past");
+    this.#mustHaveDatabases("restore to a point in time");
     const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
     return await this.#keyed.run(
       { database: name, idempotencyKey, request: ["restore", from, pointInTimeOf(asOf), replace], timeoutMs },
@@ -330,13 +330,13 @@ export class Node implements NodeService {
   }
 
   async rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
-    this.#mustHaveDatabases("roll a database back");
+    this.#mustHaveDatabases("roll back a database");
     const { calls, past, options: { clock } } = this.member;
     return await rollBack({ clock, calls, past, keyed: this.#keyed }, name, options);
   }
 
   async changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]> {
-    this.#mustHaveDatabases("tell when a database has changed");
+    this.#mustHaveDatabases("list a database's changes");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return await pastChanges(
       { ...this.member.options, ...this.#group.options, duty: this.#group.archive },
@@ -384,7 +384,7 @@ export class Node implements NodeService {
 
   async checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer> {
     const { reads, storage: { checkpoints } } = this.#group;
-    this.#mustHaveDatabases("bring a file up to date");
+    this.#mustHaveDatabases("run a checkpoint");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return await checkpoints.checkpoint(reads.find(name), mode, this.#deadline(timeoutMs));
   }
@@ -492,7 +492,8 @@ export class Node implements NodeService {
     const { known, driver } = this.#group;
     if (!known.isSpare) return;
     const leader = known.httpAddressOf(driver.leader);
-    const message = `Cannot ${action}: this member is a spare and holds no databases; ask the leader`;
+    const message =
+      `Cannot ${action}: this node is a spare and holds no databases; send the request to the leader`;
     throw new NodeError("not_leader", message, leader === undefined ? {} : { leader });
   }
 }

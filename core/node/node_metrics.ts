@@ -6,12 +6,12 @@ import type { Metric } from "../service/cluster.ts";
 
 /** The consecutive stages of a write. `net/server/http/metrics.ts` measures the stages before and after these. */
 const STAGES: readonly (readonly [name: string, total: keyof StageTotals, help: string])[] = [
-  ["queue", "queueMs", "in the queue of their database until their batch starts"],
-  ["sqlite", "sqliteMs", "their batch at the executor, the way there and back included"],
-  ["sqlite_executor", "executorMs", "their batch in the executor; a part of sqlite"],
-  ["log", "logMs", "from the results of the batch until it is in the file of the log"],
-  ["fsync", "fsyncMs", "from there until this node's own sync, or a majority without it, made it durable"],
-  ["network", "networkMs", "from there until a majority has it"],
+  ["queue", "queueMs", "waiting in the database's queue for a batch to start"],
+  ["sqlite", "sqliteMs", "running the batch, including the round trip to the executor"],
+  ["sqlite_executor", "executorMs", "running the batch inside the executor (part of the sqlite stage)"],
+  ["log", "logMs", "appending the batch's results to the Raft log"],
+  ["fsync", "fsyncMs", "waiting for the local fsync, or for a majority if that comes first"],
+  ["network", "networkMs", "waiting for a majority after the local fsync"],
 ];
 
 const gauge = (name: string, help: string, value: number): Metric => ({ name, kind: "gauge", help, value });
@@ -30,59 +30,59 @@ export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): 
   const { driver, known: { current: membership }, writes, options: { raft, log, store } } = group;
   const { reserve, transport: { traffic } } = options;
   return [
-    gauge("is_leader", "1 when this node leads, else 0", driver.role === "leader" ? 1 : 0),
+    gauge("is_leader", "1 if this node is the leader, otherwise 0", driver.role === "leader" ? 1 : 0),
     gauge("raft_term", "Raft term", driver.term),
-    gauge("log_tip_index", "Last index in this node's log", raft.lastIndex),
-    gauge("log_first_index", "First index in this node's log", log.firstIndex()),
+    gauge("log_tip_index", "Last index in this node's Raft log", raft.lastIndex),
+    gauge("log_first_index", "First index in this node's Raft log", log.firstIndex()),
     gauge("log_synced_index", "Last index that is durable on this node", log.syncedIndex),
-    gauge("log_bytes", "Size of the log on disk", log.bytes),
+    gauge("log_bytes", "Size of the Raft log on disk", log.bytes),
     gauge(
       "branches_uncopied",
-      "Branches that this node has not copied yet; they hold its log",
+      "Branches that this node has not copied yet, which prevent log compaction",
       store.uncopied.size,
     ),
     gauge(
       "disk_full",
-      "1 while new writes are refused because the disk has no room",
+      "1 while writes are rejected because the disk is full",
       reserve.isFull ? 1 : 0,
     ),
     gauge("commit_index", "Last published index", store.publishedIndex),
     gauge("voters", "Voting members", membership.voters.length),
-    gauge("learners", "Members that do not vote yet", membership.learners.length),
-    gauge("stand_bys", "Members that stay without a vote", membership.standBys.length),
-    gauge("spares", "Members that receive nothing", membership.spares.length),
+    gauge("learners", "Members that are catching up to become voters", membership.learners.length),
+    gauge("stand_bys", "Members that replicate the Raft log but do not vote", membership.standBys.length),
+    gauge("spares", "Members that neither replicate the Raft log nor vote", membership.spares.length),
     gauge(
       "member_silence_seconds",
-      "On the leader: since it last heard the quietest member",
+      "Longest time since the leader's last contact with any member; 0 on other nodes",
       silence(group),
     ),
     gauge("databases", "Databases", store.databaseCount),
-    gauge("waiting_writes", "Writes that wait to run or to be committed", writes.waitingCount),
+    gauge("waiting_writes", "Writes waiting to run or commit", writes.waitingCount),
     ...ageMetrics(group),
     gauge(
       "lease_seconds",
-      "What is left of the lease of this node as the leader; 0 when there is none",
+      "Time remaining on this node's leader lease; 0 without a lease",
       Math.min(raft.leaseLeftMs / 1_000, 1e9),
     ),
     counter(
       "lease_reads_total",
-      "Linearizable reads answered under a lease, without a round",
+      "Linearizable reads served under a lease, without a quorum round trip",
       raft.leaseReadCount,
     ),
-    counter("log_bytes_total", "Bytes written to the log since the start", log.writtenBytes),
-    counter("log_syncs_total", "Syncs of the log since the start", log.syncCount),
+    counter("log_bytes_total", "Bytes written to the Raft log", log.writtenBytes),
+    counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
     ...storageMetrics(group),
     ...poolMetrics(pool),
     gauge(
       "refused_statements",
-      "Statements that are refused for now because each has ended executors",
+      "Statements that are temporarily rejected because they crashed executors",
       quarantine.refused().length,
     ),
     ...callMetrics(pool),
     ...timerMetrics(group),
     ...archiveMetrics(group),
-    counter("peer_sent_bytes_total", "Bytes sent to other members", traffic.sentBytes),
-    counter("peer_received_bytes_total", "Bytes received from other members", traffic.receivedBytes),
+    counter("peer_sent_bytes_total", "Bytes sent to other nodes", traffic.sentBytes),
+    counter("peer_received_bytes_total", "Bytes received from other nodes", traffic.receivedBytes),
     ...writeMetrics(writes.commits.totals),
   ].flatMap(withFormerName);
 }
@@ -103,22 +103,22 @@ function withFormerName(metric: Metric): Metric[] {
 
 function storageMetrics({ storage }: Group): Metric[] {
   return [
-    counter("checkpoints_total", "Checkpoints since the start", storage.checkpoints.count),
-    counter("log_trims_total", "Times the log was shortened at its front", storage.retention.trimCount),
+    counter("checkpoints_total", "Checkpoints completed", storage.checkpoints.count),
+    counter("log_trims_total", "Compactions of the Raft log", storage.retention.trimCount),
     counter(
       "snapshots_installed_total",
-      "Times this node took whole databases from the leader",
+      "Snapshots installed from the leader",
       storage.install.count,
     ),
-    counter("scrubbed_bytes_total", "Bytes the scrubber has checked", storage.scrubber.checkedBytes),
+    counter("scrubbed_bytes_total", "Bytes checked by the scrubber", storage.scrubber.checkedBytes),
     counter(
       "damage_repaired_total",
-      "Damaged pages and entries brought back",
+      "Corrupt pages and log entries repaired",
       storage.repair.repairedCount,
     ),
     counter(
       "damage_not_repaired_total",
-      "Attempts to repair that found no member to help",
+      "Repair attempts for which no other node had a good copy",
       storage.repair.failedCount,
     ),
   ];
@@ -128,12 +128,12 @@ function ageMetrics({ reads, quorum }: Group): Metric[] {
   return [
     gauge(
       "data_age_seconds",
-      "How old the data of this node may be at most",
+      "Upper bound on the staleness of this node's data",
       Math.min(reads.age.ms / 1_000, 1e9),
     ),
     gauge(
       "leader_age_seconds",
-      "Time since a leader was heard; 0 on the leader",
+      "Time since the last contact with a leader; 0 on the leader",
       quorum.leaderSilenceMs / 1_000,
     ),
   ];
@@ -141,41 +141,45 @@ function ageMetrics({ reads, quorum }: Group): Metric[] {
 
 function callMetrics({ calls }: SqlPool): Metric[] {
   return [
-    counter("procedure_calls_total", "Calls of procedures of modules run on this node", calls.get("calls")),
-    counter("procedure_calls_failed_total", "Those of them that have failed", calls.get("failedCalls")),
+    counter("procedure_calls_total", "Procedure calls run on this node", calls.get("calls")),
+    counter(
+      "procedure_calls_failed_total",
+      "Procedure calls that failed on this node",
+      calls.get("failedCalls"),
+    ),
     counter(
       "procedure_seconds_total",
-      "Time of these calls, with their statements",
+      "Time spent in procedure calls, including their statements",
       calls.get("callMs") / 1_000,
     ),
-    counter("jobs_added_total", "Jobs added while this node led", calls.get("addedJobs")),
-    counter("jobs_taken_total", "Jobs given to workers", calls.get("takenJobs")),
+    counter("jobs_added_total", "Jobs added while this node was the leader", calls.get("addedJobs")),
+    counter("jobs_taken_total", "Jobs taken by workers", calls.get("takenJobs")),
     counter(
       "job_wait_seconds_total",
-      "Time from when these were due until then",
+      "Time that due jobs waited before a worker took them",
       calls.get("jobWaitMs") / 1_000,
     ),
-    counter("jobs_done_total", "Jobs that workers have done", calls.get("doneJobs")),
+    counter("jobs_done_total", "Jobs completed by workers", calls.get("doneJobs")),
     counter(
       "jobs_failed_total",
-      "Attempts that have failed, or whose worker was lost",
+      "Job attempts that failed or lost their worker",
       calls.get("failedJobs"),
     ),
-    counter("jobs_given_up_total", "Jobs whose last attempt has failed", calls.get("givenUpJobs")),
+    counter("jobs_given_up_total", "Jobs that failed their last attempt", calls.get("givenUpJobs")),
   ];
 }
 
 function timerMetrics({ timers }: Group): Metric[] {
   return [
-    counter("module_timers_total", "Timers of modules run while this node led", timers.due.count),
+    counter("module_timers_total", "Module timers run while this node was the leader", timers.due.count),
     counter(
       "module_timers_failed_total",
-      "Timers of modules whose procedure has failed",
+      "Module timers whose procedure failed",
       timers.due.failedCount,
     ),
     gauge(
       "module_timer_late_seconds",
-      "On the leader: since when the timer of a module is due that has waited for longest",
+      "Delay of the most overdue module timer, on the leader",
       timers.lateMs / 1_000,
     ),
   ];
@@ -185,11 +189,15 @@ function archiveMetrics({ archive: { status, archiver } }: Group): Metric[] {
   if (status === undefined) return [];
   const { count = 0, writtenBytes = 0 } = archiver?.requests ?? {};
   return [
-    gauge("archive_behind_seconds", "The archive has every change that is older", status.behindMs / 1_000),
-    gauge("archive_interval_seconds", "How often a busy database is archived", status.intervalMs / 1_000),
+    gauge("archive_behind_seconds", "Archive lag; all older changes are archived", status.behindMs / 1_000),
+    gauge(
+      "archive_interval_seconds",
+      "Current archiving interval for a busy database",
+      status.intervalMs / 1_000,
+    ),
     gauge(
       "archive_waiting_databases",
-      "Databases that are being archived, or wait for that",
+      "Databases that are being archived or waiting to be archived",
       status.waitingCount,
     ),
     gauge("archive_failing", "1 while changes cannot be archived", status.problem === undefined ? 0 : 1),
@@ -200,16 +208,16 @@ function archiveMetrics({ archive: { status, archiver } }: Group): Metric[] {
     ),
     gauge(
       "archive_flawed",
-      "1 when the last check of the archive found something wrong",
+      "1 if the last archive verification failed",
       status.flaw === undefined ? 0 : 1,
     ),
     gauge(
       "archive_proven_timestamp_seconds",
-      "When the last check began that restored all it was to restore; 0: none has",
+      "Start time of the last successful archive verification; 0 if there was none",
       (status.provenMs ?? 0) / 1_000,
     ),
-    counter("archive_requests_total", "Requests to write and check the archive, without repetitions", count),
-    counter("archive_bytes_total", "Bytes that this node has written to the archive", writtenBytes),
+    counter("archive_requests_total", "Requests to write and verify the archive, excluding retries", count),
+    counter("archive_bytes_total", "Bytes written to the archive by this node", writtenBytes),
   ];
 }
 
@@ -221,10 +229,14 @@ function silence({ admin, driver }: Group): number {
 
 function poolMetrics(pool: SqlPool): Metric[] {
   return [
-    gauge("waiting_reads", "Queries that wait for a reader", pool.waitingReadCount),
+    gauge("waiting_reads", "Queries waiting for an executor", pool.waitingReadCount),
     counter("short_reads_total", "Queries run on the main thread", pool.shortReadCount),
     counter("short_writes_total", "Writes run on the main thread", pool.shortWriteCount),
-    counter("executors_replaced_total", "executors that died or hung", pool.replacedExecutorCount),
+    counter(
+      "executors_replaced_total",
+      "Executors replaced after they crashed or hung",
+      pool.replacedExecutorCount,
+    ),
   ];
 }
 
@@ -232,11 +244,11 @@ function writeMetrics(stages: StageTotals): Metric[] {
   return [
     counter(
       "writes_total",
-      "Writes committed while this node led, of which the stages are told",
+      "Writes committed while this node was the leader; the write stage times cover these writes",
       stages.writes,
     ),
     ...STAGES.map(([name, total, help]) =>
-      counter(`write_${name}_seconds_total`, `Time of writes: ${help}`, stages[total] / 1_000)
+      counter(`write_${name}_seconds_total`, `Time that writes spent ${help}`, stages[total] / 1_000)
     ),
   ];
 }

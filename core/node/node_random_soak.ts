@@ -99,10 +99,10 @@ class History {
       const [[value]] = await this.#cluster.rows(id, READ, { timeoutMs: 2_000 }) as [[number]];
       ok(
         value >= least,
-        `a linearizable read shows ${value}, but ${least} additions were acknowledged before`,
+        `a linearizable read returned ${value}, but ${least} increments had been acknowledged`,
       );
       const most = before + asked + this.#done + this.#unknown;
-      ok(value <= most, `a read shows ${value}, but only ${most} additions were asked for`);
+      ok(value <= most, `a read returned ${value}, but only ${most} increments were requested`);
       this.#count("read");
     } catch (error) {
       if (!(error instanceof NodeError)) throw error;
@@ -156,7 +156,7 @@ Deno.test("acknowledged writes apply exactly once despite power failures, partit
       if (only !== undefined) console.log(counts);
       await cluster.close();
     } catch (error) {
-      throw new Error(`Seed ${seed} (set WALRAFT_TEST_SEED to repeat it)`, { cause: error });
+      throw new Error(`Seed ${seed} (set WALRAFT_TEST_SEED to reproduce)`, { cause: error });
     }
   }
 });

@@ -77,7 +77,7 @@ Deno.test("an executor result from a previous leadership is never returned for a
     const response = await cluster.finish(after);
     ok(
       new TextDecoder().decode(response.fields.bytes).includes("77"),
-      "the answer is that of the write itself",
+      "the response belongs to this write",
     );
     for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, COUNT), [["after", 1], ["before", 1]]);
   });
@@ -120,7 +120,7 @@ Deno.test("a leader that does not know it was replaced returns no stale data, ev
     await cluster.advance(100);
     strictEqual(responded, 0);
     cluster.network.partition([1], [2, 3], false);
-    ok((await cluster.finish(stale[0]!)).includes("[[1]]"), "asked again at the new leader");
+    ok((await cluster.finish(stale[0]!)).includes("[[1]]"), "the request was retried on the new leader");
     await rejects(cluster.finish(stale[1]!), { code: "sql_error" });
   });
 });
@@ -139,7 +139,7 @@ Deno.test("a database can be dropped and recreated during reads, writes and chec
       ok(["done", "database_not_found", "sql_error"].includes(await cluster.finish(late)));
       await cluster.advance(30 * (round % 3));
       const file = await collect(cluster, backup.chunks);
-      deepStrictEqual(openFile(file), [[`round ${round}`, 3]], "a backup is of its moment");
+      deepStrictEqual(openFile(file), [[`round ${round}`, 3]], "the backup shows the state at its start");
       await cluster.finish(cluster.node(1).dropDatabase("main", 10_000)).catch(() => {});
     }
     await cluster.finish(cluster.write(1, TABLE));
@@ -205,7 +205,10 @@ Deno.test("an upload interrupted by a leader change changes nothing and leaves n
     await cluster.until(() => metric(cluster.node(1), "databases") === 2);
     await depose(cluster, 1, [2, 3]);
     await cluster.finish(
-      restore.then(() => ok(false, "it was caught"), (error) => ok(error.code, String(error))),
+      restore.then(
+        () => ok(false, "the upload should have been interrupted"),
+        (error) => ok(error.code, String(error)),
+      ),
     );
     await cluster.until(() => cluster.members.every(({ node }) => metric(node, "databases") === 1));
     for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, COUNT), [["kept", 1]]);
@@ -272,7 +275,7 @@ Deno.test("a backup abandoned before its first chunk releases its view", async (
     await cluster.finish(cluster.write(1, insert("a")));
     await cluster.advance(300);
     const before = await cluster.finish(cluster.node(1).describeDatabase("main"));
-    ok(before.checkpointIndex < before.index, "the view holds the checkpoint back");
+    ok(before.checkpointIndex < before.index, "the view blocks the checkpoint");
     await backup.chunks.return!();
     await cluster.advance(300);
     const after = await cluster.finish(cluster.node(1).describeDatabase("main"));
@@ -299,7 +302,7 @@ Deno.test("Node.stop() fails pending requests without waiting for them, and leav
   deepStrictEqual(
     disk.list("db"),
     ["main.db", "main.meta", "main.sum"],
-    "the last checkpoint was made all the same",
+    "the final checkpoint still ran",
   );
   await rejects(cluster.rows(1, COUNT), { code: "stopping" });
   await rejects(cluster.rows(1, COUNT, { level: "stale" }), { code: "stopping" });
@@ -494,15 +497,15 @@ Deno.test("the write stage metrics attribute time correctly and add up to the to
     const spent = stages(leader);
     for (const [name, value] of Object.entries(before)) spent[name] = spent[name]! - value;
     strictEqual(spent["writes"], 2);
-    ok(spent["queue"]! >= 40 && spent["queue"]! < 60, `only the second one waited: ${spent["queue"]}`);
+    ok(spent["queue"]! >= 40 && spent["queue"]! < 60, `only the second write waited: ${spent["queue"]}`);
     ok(
       spent["sqlite"]! >= 60 && spent["sqlite"]! < 80,
-      `only the first one had its batch held: ${spent["sqlite"]}`,
+      `only the first write's batch was blocked: ${spent["sqlite"]}`,
     );
     for (const name of ["log", "fsync"]) {
-      ok(spent[name]! >= 0 && spent[name]! < 2 * 20, `nothing held up the ${name}: ${spent[name]}`);
+      ok(spent[name]! >= 0 && spent[name]! < 2 * 20, `the ${name} stage was not delayed: ${spent[name]}`);
     }
-    ok(spent["network"]! >= 2 * 90, `both waited for the others: ${spent["network"]}`);
+    ok(spent["network"]! >= 2 * 90, `both writes waited for the followers: ${spent["network"]}`);
     const waitedMs = responses.reduce((sum, { committedMs }) => sum + committedMs!, 0) - startMs -
       (startMs + 20);
     const inAll = ["queue", "sqlite", "log", "fsync", "network"].reduce((sum, name) => sum + spent[name]!, 0);

@@ -36,7 +36,7 @@ Deno.test("PageWriter commits work like other writes with reads, history, checkp
     deepStrictEqual(await cluster.rows(id, ROWS, { level: "as_of", asOf: { index: before } }), [[1]]);
     await cluster.finish(node.checkpoint("main", "full", 10_000));
     const view = await cluster.finish(node.openPages("main", undefined, 10_000));
-    equal(view.index, index, "a checkpoint does not move the moment");
+    equal(view.index, index, "a checkpoint does not change the view's index");
     view.close();
   }
   await commit(cluster, writer, "DELETE FROM t WHERE a = 2; INSERT INTO u VALUES (3)", 2);
@@ -60,7 +60,11 @@ Deno.test("a PageWriter on a deposed leader cannot commit over the next leader's
   cluster.network.partition([1], [2, 3]);
   // Node 1 does not know yet that it is partitioned.
   const { index, term, committed } = await writer.commit(base, lost, 10_000);
-  deepStrictEqual(await cluster.rows(1, ROWS, { level: "stale" }), [], "no majority has it");
+  deepStrictEqual(
+    await cluster.rows(1, ROWS, { level: "stale" }),
+    [],
+    "the commit has not reached a majority",
+  );
   await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== 1);
   const next = cluster.leader!.id;
   await cluster.finish(cluster.write(next, "INSERT INTO t VALUES ('next')"));
@@ -70,7 +74,7 @@ Deno.test("a PageWriter on a deposed leader cannot commit over the next leader's
   await rejects(async () => await writer.commit(base, lost, 10_000));
 
   const again = await cluster.finish(cluster.node(next).openPageWriter("main", OPTIONS));
-  notEqual(again.index, base, "somebody else has written");
+  notEqual(again.index, base, "another client has written");
   notEqual(`${again.index} ${again.term}`, `${index} ${term}`);
   await rejects(async () => await again.commit(base, lost, 10_000), /made at index/);
   await commit(cluster, again, "INSERT INTO t VALUES ('own')", 1);

@@ -190,7 +190,7 @@ export class Past {
     if (!replace && store.find(name) !== undefined) {
       throw new NodeError(
         "database_exists",
-        `Cannot restore database ${name}: it exists, and \`replace\` is not set`,
+        `Cannot restore database ${name}: it already exists, and \`replace\` is not set`,
       );
     }
     await reads.copied(from, deadlineMs);
@@ -229,7 +229,7 @@ export class Past {
     if (!("index" in asOf) || asOf.index <= publishedIndex) return;
     throw new NodeError(
       "bad_request",
-      `Cannot go back to index ${asOf.index}: the log ends at ${publishedIndex}. A number is a log index; ` +
+      `Cannot use index ${asOf.index}: the log ends at ${publishedIndex}. A number is a log index; ` +
         "write a time as 2026-11-21T10:00:00Z",
     );
   }
@@ -316,10 +316,8 @@ export class Past {
     ) return;
     throw new NodeError(
       "view_expired",
-      `Cannot restore ${name}: ${status.url} lacks the changes since ${
-        timeText(reachedMs)
-      }; walraft status says why, ` +
-        "and an earlier time can be restored",
+      `Cannot restore ${name}: ${status.url} lacks the changes since ${timeText(reachedMs)}; ` +
+        "restore an earlier time, or run walraft status to see why",
     );
   }
 }
@@ -327,7 +325,7 @@ export class Past {
 function tooManyFetches(database: string, count: number): NodeError {
   const value = LIMITS.archiveFetchesMax;
   const message =
-    `Cannot restore ${database}: this node fetches ${count} states from the archive already; try again later`;
+    `Cannot restore ${database}: this node is already fetching ${count} databases from the archive; try again later`;
   return new NodeError("queue_full", message, { limit: { name: "archiveFetchesMax", value } });
 }
 

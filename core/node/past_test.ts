@@ -99,7 +99,7 @@ Deno.test("Node.restoreAsOf() restores a dropped database, and replaces an exist
   const asOf = { wallMs: first!.wallMs };
   await rejects(bench.restore("main", { asOf }), {
     code: "database_exists",
-    message: "Cannot restore database main: it exists, and `replace` is not set",
+    message: "Cannot restore database main: it already exists, and `replace` is not set",
   });
   strictEqual(await bench.count("main"), 5);
   await cluster.finish(cluster.node(1).dropDatabase("main", 10_000));

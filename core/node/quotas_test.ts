@@ -46,7 +46,7 @@ async function rejection(
     ok(error instanceof NodeError, String(error));
     return { code: error.code, limit: error.details.limit, error };
   }
-  throw new Error("It was not refused");
+  throw new Error("The request was not rejected");
 }
 
 const fill = (bytes: number): string => `INSERT INTO t VALUES (zeroblob(${bytes}))`;

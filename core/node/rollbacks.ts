@@ -50,6 +50,6 @@ async function swap(
 function explainOlderLeader(error: unknown, name: string): never {
   if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
   const message =
-    `Cannot roll back ${name}: the leader has an older version of walraft, which has no rollbacks; upgrade that member`;
+    `Cannot roll back ${name}: the leader runs an older version of walraft without rollbacks; upgrade that node`;
   throw new NodeError("statement_refused", message, error.details, { cause: error });
 }

@@ -68,7 +68,7 @@ class Shuffle {
 }
 
 for (let seed = 1; seed <= SEED_COUNT; seed++) {
-  Deno.test(`every member has each database under its name, seed ${seed}`, async () => {
+  Deno.test(`every node has each database under the right name, seed ${seed}`, async () => {
     const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024, foldsCase: seed % 2 === 1 });
     const shuffle = new Shuffle(bench, new SeededRandom(seed));
     for (let step = 0; step < STEP_COUNT; step++) {

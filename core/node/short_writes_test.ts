@@ -106,7 +106,7 @@ Deno.test("a write that does too much work inline is undone and runs once in an 
       [13_000],
       [3001],
     ]);
-    ok(!await isShort(cluster, () => run(add, [1])), "its text is not short any more");
+    ok(!await isShort(cluster, () => run(add, [1])), "the statement no longer runs inline");
     deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id = 2"), [[before + 10_000]]);
   });
 });
@@ -336,7 +336,7 @@ Deno.test("queued writes keep their order when one of them is too slow to run in
     const writes = [write("a", 1), write("b", 3000), write("c", 1), write("d", 1)];
     const indexes = (await cluster.finish(Promise.all(writes))).map(({ index }) => index);
     deepStrictEqual(indexes, indexes.toSorted((a, b) => a - b));
-    ok(indexes[1]! > indexes[0]!, "the first one was done on the main thread");
+    ok(indexes[1]! > indexes[0]!, "the first write ran inline");
     deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id <= 2"), [["d1"], ["b2"]]);
   });
 });

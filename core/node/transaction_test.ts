@@ -62,7 +62,10 @@ Deno.test("a transaction sees its own changes, which are invisible to others unt
     await mustShow(cluster, []);
     const { index } = await cluster.finish(transaction.commit(5_000));
     strictEqual(transaction.isOpen, false);
-    ok(index <= metric(cluster.node(1), "commit_index"), "committed when it is answered");
+    ok(
+      index <= metric(cluster.node(1), "commit_index"),
+      "the transaction is committed when commit() resolves",
+    );
     await mustShow(cluster, ["a", "b"]);
     await rejects(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS), /it was committed/);
     await transaction.rollback();
@@ -293,7 +296,11 @@ Deno.test("a transaction on a partitioned leader returns no data", async () => {
     cluster.network.partition([1], [2, 3]);
     const read = transaction.run({ sql: NAMES, parameters: [] }, { ...OPTIONS, timeoutMs: 200 });
     await rejects(cluster.finish(read), (error: NodeError) => !error.mayHaveCommitted);
-    strictEqual(transaction.isOpen, false, "what was not confirmed is rolled back");
+    strictEqual(
+      transaction.isOpen,
+      false,
+      "the transaction is rolled back when leadership cannot be confirmed",
+    );
     cluster.network.partition([1], [2, 3], false);
     await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
     await mustBeFree(cluster, cluster.leader!.id);
@@ -397,7 +404,7 @@ Deno.test("the leader holds the transaction of a follower's client", async () =>
     deepStrictEqual((await run(cluster, transaction, NAMES)).rows, []);
     deepStrictEqual(await run(cluster, transaction, insert("a")), { changes: 1, last_insert_rowid: 1 });
     await rejects(run(cluster, transaction, "SELEC"), { code: "sql_error" });
-    ok(transaction.isOpen, "an error of SQLite leaves it open");
+    ok(transaction.isOpen, "an SQL error leaves the transaction open");
     await cluster.finish(transaction.commit(5_000));
     strictEqual(transaction.isOpen, false);
     await mustShow(cluster, ["a"]);

@@ -35,7 +35,7 @@ class Bench {
         atLeader: (_method: string, request: unknown) => Promise.resolve(this.#said.push(request)),
         to: (member: number, _method: string, request: unknown) => {
           this.#said.push([member, request]);
-          return Promise.reject(new Error("nobody answers"));
+          return Promise.reject(new Error("no response"));
         },
       } as unknown as MemberCalls,
     });

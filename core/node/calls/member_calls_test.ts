@@ -149,7 +149,7 @@ Deno.test("MemberCalls.stop() fails calls that are waiting for a leader", async 
   const waiting = bench.run();
   bench.calls.stop();
   await rejects(waiting, { code: "stopping" });
-  strictEqual(bench.now <= 20, true, "at once, not at the deadline");
+  strictEqual(bench.now <= 20, true, "the call fails immediately, not at the deadline");
 });
 
 Deno.test("MemberCalls.atLeader() fails as soon as quorum is lost", async () => {

@@ -8,17 +8,17 @@ import { MemberSearch } from "./member_search.ts";
 
 /** Node `n` originally has address `n`. Higher numbers are new addresses. */
 const MOVES: Record<string, { to: readonly number[]; informed: readonly number[] }> = {
-  "all of them, and each knows the new addresses": { to: [11, 12, 13], informed: [1, 2, 3] },
-  "all of them, and only the first knows": { to: [11, 12, 13], informed: [1] },
-  "all of them, and only the last knows": { to: [11, 12, 13], informed: [3] },
-  "two of them, and only one of these knows": { to: [11, 12, 3], informed: [2] },
-  "two of them, and only who stayed knows": { to: [11, 12, 3], informed: [3] },
-  "each to the address of the next": { to: [2, 3, 1], informed: [1, 2, 3] },
-  "each to the address of the next, and nobody is told": { to: [2, 3, 1], informed: [] },
+  "all move, and all know the new addresses": { to: [11, 12, 13], informed: [1, 2, 3] },
+  "all move, and only the first knows the new addresses": { to: [11, 12, 13], informed: [1] },
+  "all move, and only the last knows the new addresses": { to: [11, 12, 13], informed: [3] },
+  "two move, and only one of them knows the new addresses": { to: [11, 12, 3], informed: [2] },
+  "two move, and only the third knows the new addresses": { to: [11, 12, 3], informed: [3] },
+  "addresses rotate, and all know them": { to: [2, 3, 1], informed: [1, 2, 3] },
+  "addresses rotate, and no node is told": { to: [2, 3, 1], informed: [] },
 };
 
 for (const [title, { to, informed }] of Object.entries(MOVES)) {
-  Deno.test(`members find each other when they come back elsewhere: ${title}`, async () => {
+  Deno.test(`nodes find each other after their addresses change: ${title}`, async () => {
     const cluster = await NodeCluster.start(3);
     await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
     const addresses = to.map(addressOf);

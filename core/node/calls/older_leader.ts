@@ -21,6 +21,6 @@ export function explainCall(error: unknown, statements: readonly Statement[]): u
     /near "CALL": syntax error/i.test(error.message) && statements.some(({ sql }) => isCall(sql));
   if (!isUnknown) return error;
   const message =
-    "Cannot call a procedure: the leader has an older version of walraft, which has none; upgrade that member";
+    "Cannot call a procedure: the leader runs an older version of walraft without procedures; upgrade that node";
   return new NodeError("statement_refused", message, error.details, { cause: error });
 }

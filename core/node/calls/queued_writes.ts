@@ -97,7 +97,7 @@ export class QueuedWrites {
     if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isAnnounced)) return;
     throw new NodeError(
       "timeout",
-      "Cannot take the queued write over: its client may have heard that it is not done",
+      "Cannot take over the queued write: it may already have been reported as not done",
     );
   }
 
@@ -113,7 +113,7 @@ export class QueuedWrites {
     if (fits && isWithinFairShare(countMax, this.#count, own.count)) return;
     throw new NodeError(
       "queue_full",
-      `Cannot queue the write: ${this.#count} others with ${this.#bytes} bytes are under way; send fewer, or try again later`,
+      `Cannot queue the write: ${this.#count} writes (${this.#bytes} bytes) are already in progress; try again later`,
       { limit: { name: "queuedWritesBytesMax", value: bytesMax } },
     );
   }

@@ -123,7 +123,7 @@ export class HeldTransactions {
       const limit = { name: "remoteTransactionsMax", value };
       throw new NodeError(
         "queue_full",
-        `Cannot begin a transaction: the leader holds ${size} for clients of other members`,
+        `Cannot begin a transaction: the leader already holds ${size} transactions for clients of other nodes`,
         { limit },
       );
     }
@@ -326,21 +326,23 @@ export class RemoteTransaction implements Transaction {
  * limits end it.
  */
 function notBegun(cause: NodeError): NodeError {
-  const message = "Cannot begin a transaction: the leader did not answer; nothing was logged, try again";
+  const message = "Cannot begin a transaction: the leader did not respond; nothing was logged; try again";
   return new NodeError("timeout", message, cause.details, { cause });
 }
 
 function lost(holder: NodeId, mayHaveCommitted: boolean, cause: unknown): NodeError {
-  const gone = `Cannot go on with the transaction: member ${holder}, which held it, does not answer`;
+  const gone = `Cannot continue the transaction: member ${holder}, which held it, is not responding`;
   return mayHaveCommitted
-    ? new NodeError("commit_unknown", `${gone}; whether it was committed is not known`, {}, { cause })
-    : new NodeError("no_leader", `${gone}; nothing of it was committed: begin again`, {}, { cause });
+    ? new NodeError("commit_unknown", `${gone}; the transaction may or may not have been committed`, {}, {
+      cause,
+    })
+    : new NodeError("no_leader", `${gone}; nothing was committed; begin again`, {}, { cause });
 }
 
 function rolledBack(): NodeError {
   return new NodeError(
     "sql_error",
-    "Cannot go on with the transaction: the leader has rolled it back; nothing of it was committed: begin again",
+    "Cannot continue the transaction: the leader rolled it back; nothing was committed; begin again",
     { sqlite_code: SQLITE_ABORT_ROLLBACK },
   );
 }

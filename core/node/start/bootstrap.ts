@@ -86,7 +86,9 @@ export function nextStep(
   const first = saved.find(({ founders }) => founders.some((initialNode) => initialNode.birthId === birthId));
   if (first !== undefined) return { kind: "save", first };
   if (saved[0] !== undefined) {
-    return wait(`${addresses(saved[0].founders)} found a cluster, which this node joins afterwards`);
+    return wait(
+      `${addresses(saved[0].founders)} are bootstrapping a cluster, which this node will then join`,
+    );
   }
   return stepOfEmpty(own.join, own.self, reports, drawClusterId);
 }
@@ -106,8 +108,8 @@ function stepOfEmpty(
     const isListed = [...reports.values()].some((report) =>
       report?.kind === "empty" && report.self.birthId === birthId
     );
-    const hint = isListed ? "" : `; none of them is this node, which the others find at ${raftAddress}`;
-    return wait(`no answer from ${unresponsive.join(", ")}${hint}`);
+    const hint = isListed ? "" : `; this node's own address, ${raftAddress}, is not in the list`;
+    return wait(`no response from ${unresponsive.join(", ")}${hint}`);
   }
   const nodes: NewNode[] = [];
   for (const [address, report] of reports) {
@@ -115,23 +117,27 @@ function stepOfEmpty(
     const { self } = report;
     const [theirs, ours] = [report.join, join].map((list) => `--join ${list.join(" ")}`);
     if (theirs !== ours) {
-      return wait(`${address} was started with ${theirs} and this node with ${ours}; give all the same list`);
+      return wait(
+        `${address} was started with ${theirs} and this node with ${ours}; use the same list on every node`,
+      );
     }
     if (self.role !== undefined && self.role !== "voter") {
       return wait(
-        `${address} was started with --role ${self.role}, but the first members vote; leave it out`,
+        `${address} was started with --role ${self.role}, but the initial nodes must be voters; omit --role`,
       );
     }
     if (nodes.some(({ raftAddress }) => raftAddress === self.raftAddress)) {
-      return wait(`${self.raftAddress} is announced at two addresses of --join; name each node once`);
+      return wait(`two --join addresses lead to ${self.raftAddress}; list each node once`);
     }
     const { certificateName: name } = self;
     if (name !== undefined && nodes.some(({ certificateName }) => certificateName === name)) {
-      return wait(`two nodes have a certificate of the name ${name}; make one for each`);
+      return wait(`two nodes have a certificate named ${name}; create a separate certificate for each node`);
     }
     nodes.push(self);
   }
-  if (nodes[0]?.birthId !== birthId) return wait(`${[...reports.keys()][0]} is to found the cluster`);
+  if (nodes[0]?.birthId !== birthId) {
+    return wait(`${[...reports.keys()][0]} has not bootstrapped the cluster yet`);
+  }
   return { kind: "save", first: firstMembership(drawClusterId(), nodes) };
 }
 
@@ -154,25 +160,25 @@ function bootstrapStep(
   }
   const unresponsive = others.filter(({ report }) => report === undefined);
   const unknown = unresponsive.filter((initialNode) => !savers.has(initialNode.birthId));
-  if (unknown.length > 0) return wait(`no answer from ${addresses(unknown)}`);
+  if (unknown.length > 0) return wait(`no response from ${addresses(unknown)}`);
   // A node that responds with a different birth id has lost its disk. It joins after the cluster has started.
   const present = others.filter(({ birthId, report }) =>
     report !== undefined && report.kind !== "member" && report.self.birthId === birthId
   );
   const behind = present.filter(({ report }) => report?.kind === "empty");
-  if (behind.length > 0) return wait(`${addresses(behind)} has to save who founds the cluster`);
+  if (behind.length > 0) return wait(`the initial membership has not been saved yet by ${addresses(behind)}`);
   const agree = present.filter(({ report }) =>
     report?.kind === "founding" && report.first.clusterId === clusterId
   );
   if (agree.length === present.length && 2 * (agree.length + 1) > founders.length) {
     return { kind: "begin", first };
   }
-  if (unresponsive.length > 0) return wait(`no answer from ${addresses(unresponsive)}`);
+  if (unresponsive.length > 0) return wait(`no response from ${addresses(unresponsive)}`);
   // In a two-node cluster, the other node cannot have started without this one, so it is safe to start over.
   if (founders.length === 2 && present.length === 0) return { kind: "save", first: undefined };
   return wait(
-    `most of the nodes that were to found cluster ${clusterId} with this one have lost their disks; ` +
-      "nothing is stored here yet: start this node with an empty data folder",
+    `most of the initial nodes of cluster ${clusterId} have lost their disks; ` +
+      "this node holds no data yet, so restart it with an empty data directory",
   );
 }
 

@@ -278,7 +278,7 @@ Deno.test("nextStep() explains what the bootstrap is waiting for", () => {
   const unlisted = nextStep(local, new Map([["n1", undefined]]), new Set(), () => "blue");
   deepEqual(unlisted, {
     kind: "wait",
-    reason: "no answer from n1; none of them is this node, which the others find at 127.0.0.1:7001",
+    reason: "no response from n1; this node's own address, 127.0.0.1:7001, is not in the list",
   });
   waitsFor(/n2 was started with --join n2 and this node with --join n0 n1 n2/, 0, [a, b, {
     ...c,

@@ -39,7 +39,7 @@ export async function recognizeFirstRelease(disk: Disk, events: EventSink): Prom
   if (disk.exists(NODE_IDENTITY_PATH) && !isLater) await noteFirstRelease(disk);
   if (!beganWithFirstRelease(disk)) return;
   const reason =
-    "this cluster began with version 0.1: databases stay as that version writes them, so that it can go back";
+    "this cluster started on version 0.1, so databases stay in that version's format to allow a downgrade";
   events.event("way_back_kept", { release: "0.1", reason });
 }
 

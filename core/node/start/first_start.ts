@@ -87,8 +87,8 @@ export class FirstStart {
     if (this.#join.length === 0 && recorded?.first === undefined) {
       throw new NodeError(
         "bad_request",
-        "Cannot start with an empty data folder: it does not say which cluster this node belongs to; name the members with " +
-          "--join, or found a new cluster with --bootstrap",
+        "Cannot start: the data directory is empty and no cluster was specified; join an existing cluster with " +
+          "--join, or create a new one with --bootstrap",
       );
     }
     const birthId = recorded?.birthId ?? drawId(random);
@@ -165,7 +165,7 @@ export class FirstStart {
         } catch (error) {
           const { message, details } = mustBePassing(address, error);
           address = details.leader;
-          if (address === undefined) this.#notify(`the members give this node no place yet: ${message}`);
+          if (address === undefined) this.#notify(`the cluster cannot add this node yet: ${message}`);
         }
       }
     }

@@ -39,7 +39,7 @@ async function found(disk: SimDisk, birthId: string): Promise<NodeIdentity> {
     clock.advance(50);
     await new Promise((resolve) => setTimeout(resolve, 0));
   }
-  ok(identity !== undefined, "It founds nothing");
+  ok(identity !== undefined, "the cluster was not bootstrapped");
   return identity;
 }
 
@@ -75,7 +75,7 @@ Deno.test("FirstStart fails without writing anything if no cluster is specified"
     events: { event: () => {} },
     addresses: { raftAddress: OWN, httpAddress: "127.0.0.1:4001" },
     join: [],
-    callOnce: () => Promise.reject(new Error("It has nobody to call")),
+    callOnce: () => Promise.reject(new Error("No call was expected")),
   });
   await rejects(
     firstStart.run(undefined),

@@ -81,7 +81,7 @@ async function mustBeOfCluster(
   if (report.kind === "member" && report.clusterId === clusterId) return;
   throw new NodeError(
     "no_leader",
-    `Cannot repair the log from ${address}: it is no member of cluster ${clusterId}`,
+    `Cannot repair the log from ${address}: it is not a member of cluster ${clusterId}`,
   );
 }
 

@@ -204,17 +204,19 @@ export function explainRecovery(plan: RecoveryPlan): string[] {
   const { nodeId, role, lastIndex, lastTerm, commitIndex, damaged, databases, cutOff } = plan;
   const unsure = damaged.length === 0 && commitIndex < lastIndex;
   return [
-    `This makes a new cluster of node ${nodeId} alone. Do it only when the other members are lost for good, and copy the`,
-    "folder first: there is no way back. What only the others had is lost. Of several folders that are left, recover the",
-    "one whose last entry has the highest term, and among these the highest number.",
+    `This creates a new cluster with node ${nodeId} as its only member. It cannot be undone: do it only if the other nodes are`,
+    "permanently lost, and copy the data directory first. Changes that only the other nodes had are lost. If several data",
+    "directories survive, recover the one whose last entry has the highest term, and among those the highest index.",
     "",
     `last entry  ${lastIndex} of term ${lastTerm}`,
     ...unsure
       ? [
-        `kept        ${entries(commitIndex + 1, lastIndex)}, not known to be committed: clients may think so`,
+        `kept        ${
+          entries(commitIndex + 1, lastIndex)
+        }, not known to be committed but possibly acknowledged to clients`,
       ]
       : [],
-    ...role === "spare" ? ["spare       this node was a spare: what it holds is old, or missing"] : [],
+    ...role === "spare" ? ["spare       this node was a spare, so its data is outdated or missing"] : [],
     ...damaged.map(({ segment, fromIndex, toIndex, why }) =>
       `unreadable  ${entries(fromIndex, toIndex)} in ${segment}: ${why}`
     ),
@@ -223,8 +225,8 @@ export function explainRecovery(plan: RecoveryPlan): string[] {
     ),
     ...cutOff.map(({ id, raftAddress }) => `cut off     member ${id} at ${raftAddress}`),
     "",
-    "The new cluster refuses members that are cut off. To bring one of these machines back, start it with an empty data",
-    "folder and --join.",
+    "The new cluster rejects members that are cut off. To add one of those machines again, start it with an empty data",
+    "directory and --join.",
     "",
     "If you start this node with the old cluster's --archive, it takes over that archive unless the old cluster is still",
     "writing to it. The old cluster then stops archiving until you run walraft take-archive on it. For a rehearsal or a",
@@ -238,9 +240,9 @@ function entries(from: LogIndex, to: LogIndex): string {
 
 const DATABASE_STATES: Record<RecoveredDatabase["state"], string> = {
   complete: "complete, last changed by",
-  cut: "later changes are lost, or may be; it is as of",
-  torn: "its file holds a part of later changes and may be malformed (PRAGMA integrity_check tells); as of",
-  lost: "is lost: this node had not copied the branch, and cannot read its source as of",
+  cut: "later changes may be lost; kept up to",
+  torn: "contains part of later changes and may be malformed (run PRAGMA integrity_check); kept up to",
+  lost: "lost, because this node had not copied the branch and cannot read its source at",
 };
 
 /** Replays the readable entries of a log that has gaps. */
@@ -337,7 +339,7 @@ function mustNeedOthers({ nodeId, state }: NodeIdentity, { voters }: Membership)
   if (state === "recovering" || voters.join() !== String(nodeId)) return;
   throw new NodeError(
     "bad_request",
-    `Cannot recover node ${nodeId}: it needs no other member, and its log is sound; start it with walraft serve`,
+    `Cannot recover node ${nodeId}: it needs no other member, and its log is intact; start it with walraft serve`,
   );
 }
 
@@ -346,13 +348,13 @@ function mustBeMember(disk: Disk): NodeIdentity {
   if (fork !== undefined) throw new NodeError("internal", `Cannot recover: ${explainFork(fork)}`);
   const identity = readNodeIdentity(disk);
   if (identity === undefined || identity.state === "joining") {
-    throw new NodeError("not_found", "Cannot recover: this folder was never that of a member of a cluster");
+    throw new NodeError("not_found", "Cannot recover: this data directory has never belonged to a cluster");
   }
   if (disk.exists(MANIFEST_PATH)) {
     throw new NodeError(
       "bad_request",
-      "Cannot recover: a snapshot of the databases is half in place; start the node once with walraft serve, which " +
-        "completes it, stop it and try again",
+      "Cannot recover: a snapshot is partially installed; start the node once with walraft serve to " +
+        "finish the installation, then stop it and try again",
     );
   }
   return identity;

@@ -40,7 +40,7 @@ Deno.test("recoverData() turns a surviving node into a single-node cluster with 
   deepStrictEqual(remains.plan.cutOff.map(({ id }) => id), [1, 3]);
   const clusterId = await recoverData(disk, remains, new SeededRandom(1));
   notStrictEqual(clusterId, before?.clusterId);
-  ok(isSuccessor(clusterId, before!.clusterId), "it may continue the archive");
+  ok(isSuccessor(clusterId, before!.clusterId), "the new cluster may continue the archive");
   const { birthId: _, ...identity } = mustHave(readNodeIdentity(disk), "identity");
   const { raftAddress } = mustHave(before, "identity before");
   deepStrictEqual(identity, { clusterId, nodeId: 2, state: "member", peers: [], raftAddress });

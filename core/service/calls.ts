@@ -1,40 +1,50 @@
 /**
- * The calls of a node as data, for those who make them in another process (`node_channel.ts`). Names, requests and answers are those
- * of the methods. All that travels is plain data, except in the places that these tables name.
+ * Describes the node's methods as data, so that another process can call them (`node_channel.ts`). Calls use
+ * the methods' own names, arguments and results. All values are sent as plain data, except at the places that
+ * these tables list.
  */
 import type { NodeService } from "./node_service.ts";
 import type { PageView, PageWriter } from "./pages.ts";
 import type { Transaction, TransactionAccess } from "./sql.ts";
 
 export interface Call {
-  /** Something may have changed although no answer came. */
+  /** Set if the call may have changed something even when no response arrives. */
   readonly changes?: true;
-  /** The argument that stays with the caller. */
+  /** The argument that stays in the calling process. */
   readonly takes?: Place;
-  /** The answer, or a part of it, that stays with the node. */
+  /** The result, or the part of it, that stays in the node's process. */
   readonly gives?: Place;
 }
 
-/** Place of an object that does not travel. The other process gets its id, and an object that passes calls on to it. */
+/**
+ * The location of an object that cannot be serialized. The other process receives an id and wraps it in a
+ * proxy.
+ */
 export interface Place {
-  /** Position of the argument, or name of the part. Undefined: the whole. */
+  /** The argument's position or the property's name. If undefined, the whole value is meant. */
   readonly at?: number | string;
   readonly kind: ObjectKind;
 }
 
-/** A method that says at once what is so, for each of its arguments. */
+/** A synchronous getter with one argument. Its result is sent in advance for each value in `of`. */
 export interface Facts {
   readonly of: readonly string[];
 }
 
-/** An interface as data. Properties and facts are told to the other process before it asks, and again when they have changed. */
+/**
+ * Describes an interface as data. Properties and facts (synchronous getters) are pushed to the other process
+ * in advance and after each change.
+ */
 export interface ObjectKind {
   readonly members: { readonly [name: string]: "property" | "fact" | Facts | Call };
-  /** The call that gives the object up. It needs no answer, and is made for a process that has died. */
+  /**
+   * The call that releases the object. Its result is ignored, and it is made automatically if the other
+   * process dies.
+   */
   readonly end?: string;
-  /** Whether a call has ended the object. @param answer undefined: the call has failed */
+  /** Whether a call has ended the object. @param answer undefined if the call failed */
   readonly isOver?: (object: never, answer: never) => boolean;
-  /** For a value that is not used by its methods. */
+  /** Adapts a value that is not used through methods, such as a function or a promise. */
   readonly toObject?: (value: never) => object;
   readonly fromObject?: (object: never) => unknown;
 }
@@ -64,14 +74,14 @@ const PAGE_VIEW: Members<PageView> = {
   close: ASKS,
 };
 
-/** An answer that comes after the first one. */
+/** A promise inside a result, which settles after the result itself is returned. */
 const LATER: ObjectKind = {
   members: { answer: CHANGES },
   isOver: () => true,
   toObject: (answer: Promise<unknown>) => ({ answer: () => answer }),
   fromObject({ answer }: { answer: () => Promise<unknown> }) {
     const later = answer();
-    // The caller may not wait for it.
+    // The caller might never await the promise.
     later.catch(() => {});
     return later;
   },
@@ -87,7 +97,7 @@ const PAGE_WRITER: Members<PageWriter> = {
   close: ASKS,
 };
 
-/** A stream of answers, or an upload. Each piece is sent when the receiver asks for it. */
+/** A result stream or an upload. Each chunk is sent only when the receiver requests it. */
 const STREAM: ObjectKind = {
   members: { next: ASKS, return: ASKS },
   end: "return",

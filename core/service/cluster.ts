@@ -2,68 +2,75 @@ import type { RefusedStatement } from "../executor/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
 import type { MemberAddresses, MemberPreferences, MemberTraits } from "../raft/membership.ts";
 
-/** This node and the other members. */
+/** Cluster status and administration. */
 export interface Cluster {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   isReady(): boolean;
-  /** `HOST:PORT` at which clients reach the present members, as far as this node knows; asks nobody. */
+  /** Returns the client addresses (`HOST:PORT`) of the current members, from local state. */
   httpAddresses(): readonly string[];
-  /** Weight and failure domain of this node, as far as it knows; asks nobody. */
+  /** Returns this node's weight and failure domain, from local state. */
   traits(): Required<MemberPreferences>;
   metrics(): Metric[] | Promise<Metric[]>;
   cluster(): Promise<ClusterStatus>;
-  /** How busy all members are, and were in the last quarter of an hour. */
+  /** Returns the load on every node over the last 15 minutes. */
   traffic(): Promise<TrafficReport>;
-  /** Adds a member in the role it names. Members normally add themselves (`serve --join`). */
+  /** Adds a member with the given role. Nodes normally add themselves (`serve --join`). */
   addMember(member: NewMember, timeoutMs: Milliseconds): Promise<{ id: NodeId }>;
   removeMember(id: NodeId, timeoutMs: Milliseconds): Promise<void>;
   /**
-   * Resolves when it is committed; for role `voter` when the member has caught up and has its vote. When that takes too long:
-   * `commit_unknown`; it is a learner then and gets its vote as soon as it has. Asking for what is already so does nothing.
+   * Resolves when the change is committed. A promotion to `voter` resolves once the member has caught up and
+   * can vote. If that times out, the call fails with `commit_unknown`, and the member remains a learner until
+   * it catches up. A change that is already in effect does nothing.
    */
   changeMember(id: NodeId, change: MemberChange, timeoutMs: Milliseconds): Promise<void>;
-  /** Hands leadership over; without `to`, to a voter chosen by weight and failure domain (`succession.ts`). */
+  /** Transfers leadership. Without `to`, a voter is chosen by weight and failure domain (`succession.ts`). */
   transferLeadership(to: NodeId | undefined, timeoutMs: Milliseconds): Promise<{ leaderId: NodeId }>;
   /**
-   * Makes the cluster the owner of its archive, if that is the one from which it was restored. May be repeated.
+   * Makes the cluster the owner of its archive, provided that it was restored from that archive. The call is
+   * idempotent.
    *
-   * @param fingerprint of the archive that was restored (`core/archive/owners.ts`). If it is undefined, the cluster takes its own
-   * archive back from a copy or a later owner.
+   * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). If it is
+   * undefined, the cluster takes its own archive back from a copy or a later owner.
    */
   takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover>;
   /**
-   * Has a client's message answered by the member that holds the client's state, or by whoever leads; here, when that is this
-   * node. An answerer that refuses with `not_leader` has done nothing: the next leader is asked.
+   * Forwards a client's message to the node that holds the client's state, or to the leader. The target may
+   * be this node. A handler that fails with `not_leader` must have done nothing, because the message is then
+   * sent to the next leader.
    */
   forward(to: NodeId | "leader", message: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array>;
-  /** Answers what members pass on, for one protocol. */
+  /** Registers the handler for one protocol's forwarded messages. */
   handleForwarded(protocol: string, response: ForwardedHandler): void | Promise<void>;
 }
 
 export interface MemberStatus extends MemberAddresses {
   readonly id: NodeId;
-  /** A learner is on its way to a vote; stand-bys and spares stay what they are. */
+  /** A learner becomes a voter when it has caught up. Stand-bys and spares keep their roles. */
   readonly role: "leader" | "voter" | "learner" | "stand_by" | "spare";
   readonly weight: Unsigned64;
   readonly failureDomain: Unsigned64;
-  /** Last index known to be durable there; undefined when the answering node has not heard it from the leader. */
+  /**
+   * The last index known to be durable on the member. Undefined if the responding node did not get it from
+   * the leader.
+   */
   readonly matchIndex: LogIndex | undefined;
-  /** Undefined for spares as well, which are sent no entries. Entries behind the leader's tip. */
+  /** The number of entries by which the member trails the leader. Undefined if `matchIndex` is, and for spares. */
   readonly lag: number | undefined;
-  /** For how long the leader has not heard from it; at most for how long it has led. */
+  /** The time since the leader's last contact with the member, capped at the time since it became leader. */
   readonly lastContactMs: Milliseconds | undefined;
   /**
-   * Why it takes no part, where the answering node or the leader knows: its cluster secret is another one, it stopped because
-   * a majority contradicts its log, or its version cannot read the next entry.
+   * Why the member is not participating, if the responding node or the leader knows: it has a different
+   * cluster secret, it stopped because a majority contradicts its log, or its version cannot read the next
+   * entry.
    */
   readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
 
 export interface ArchiveTakeover {
-  /** Name of the cluster's archive; undefined: it has none. */
+  /** The name of the cluster's archive, if it has one. */
   readonly archive: string | undefined;
-  /** It is the restored one, and the cluster continues it. */
+  /** Whether this is the archive that was restored, and the cluster now continues it. */
   readonly isContinued: boolean;
 }
 
@@ -76,57 +83,63 @@ export interface ClusterStatus {
   readonly leaderHttpAddress: string | undefined;
   readonly tip: LogIndex;
   readonly commitIndex: LogIndex;
-  /** A change of members is under way. */
+  /** Whether a membership change is in progress. */
   readonly changing: boolean;
-  /** The node that answers refuses writes, because its disk has no room. */
+  /** Whether the responding node rejects writes because its disk is full. */
   readonly diskFull: boolean;
-  /** How old the data of the node that answers may be; undefined when it has not caught up since its start, and on spares. */
+  /**
+   * An upper bound on the staleness of the responding node's data. Undefined on spares and until the node has
+   * first caught up.
+   */
   readonly ageMs: Milliseconds | undefined;
-  /** The time for which the node that answers keeps the past, as far as its log has room. Missing in tests of protocols. */
+  /** How long the responding node keeps history, if its log has the space. Omitted only in protocol tests. */
   readonly retainMs?: Milliseconds;
-  /** Statements that no member runs for now, because each has ended executors. Missing in tests of protocols. */
+  /** The statements that are quarantined because they crashed executors. Omitted only in protocol tests. */
   readonly refusedStatements?: readonly RefusedStatement[];
-  /** Missing where there is none. */
+  /** Omitted if archiving is disabled. */
   readonly archive?: ArchiveStatus | undefined;
   readonly members: readonly MemberStatus[];
 }
 
-/** As the leader has it, or has told it a second ago. */
+/** The leader's archive status. A follower's copy may be a second old. */
 export interface ArchiveStatus {
-  /** As in `--archive`. */
+  /** The value of `--archive`. */
   readonly url: string;
-  /** The archive has every change that is older. */
+  /** The archive's lag. All older changes are archived. */
   readonly behindMs: Milliseconds;
-  /** Databases that are being written, or wait for that. */
+  /** The number of databases that are being archived or waiting to be archived. */
   readonly waitingCount: number;
-  /** As in `--archive-every`. */
+  /** The value of `--archive-every`. */
   readonly everyMs: Milliseconds;
-  /** How often a busy database is written. Longer than `everyMs` where the budget of requests, or the store, allows no more. */
+  /**
+   * The actual archiving interval for a busy database. It exceeds `everyMs` if the request budget or the
+   * object store is the bottleneck.
+   */
   readonly intervalMs: Milliseconds;
-  /** Time of day at which the last check began that restored all it was to restore; undefined while there is none. */
+  /** The wall-clock start time of the last successful verification, if any. */
   readonly provenMs: Milliseconds | undefined;
-  /** Why changes are not archived. */
+  /** The reason that changes are not being archived, if any. */
   readonly problem: string | undefined;
-  /** Archiving has stopped because a copy of the cluster, or a later owner, wrote to the archive. */
+  /** Whether archiving has stopped because a copy of the cluster, or a later owner, wrote to the archive. */
   readonly hasConflict?: boolean;
-  /** What the last check found wrong, or which files were deleted. */
+  /** The problem that the last verification found, or the files that were deleted. */
   readonly flaw: string | undefined;
 }
 
-/** A voter gets its vote when it has caught up. */
+/** A member that asks to be a `voter` can vote only once it has caught up. */
 export type WantedRole = "voter" | "stand_by" | "spare";
 
 export interface NewMember extends MemberAddresses, MemberTraits {
-  /** Missing: the role of the earlier life it replaces, else voter. */
+  /** Defaults to the role of the former member that this one replaces, or otherwise to `voter`. */
   readonly role?: WantedRole;
 }
 
-/** New role and traits of a member. Fields that are left out stay as they are. */
+/** A member's new role and traits. Omitted fields are unchanged. */
 export interface MemberChange extends MemberPreferences {
   readonly role?: WantedRole;
 }
 
-/** All counters of the node since its start, and gauges; names are Prometheus names without the prefix `walraft_`. */
+/** A gauge, or a counter since the node started. The name is the Prometheus name without the `walraft_` prefix. */
 export interface Metric {
   readonly name: string;
   readonly kind: "counter" | "gauge";
@@ -134,37 +147,43 @@ export interface Metric {
   readonly value: number;
 }
 
-/** Calls that clients have made to a member, in steps of equal length, the oldest first. Null: no call, or the member was not awake. */
+/**
+ * A time series of client calls to one node, in equal steps, oldest first. Null means that there were no
+ * calls or that the node was suspended.
+ */
 export interface CallSeries {
-  /** Calls a second, without those that failed. */
+  /** Successful calls per second. */
   readonly rates: readonly (number | null)[];
   readonly medianMs: readonly (Milliseconds | null)[];
-  /** 1 call of 100 took longer. */
+  /** The 99th percentile latency. */
   readonly p99Ms: readonly (Milliseconds | null)[];
 }
 
-/** How busy a member is. Counted is who a client asked, whether that member answered or had the leader answer. */
+/** One node's load. A call counts on the node that received it from the client, even if that node forwarded it. */
 export interface MemberTraffic {
   readonly id: NodeId;
-  /** Since the end of the newest step. */
+  /** The time since the newest step ended. */
   readonly ageMs: Milliseconds;
-  /** Queries, those of transactions included. */
+  /** Queries, including those in transactions. */
   readonly reads: CallSeries;
-  /** A statement, a batch and the commit of a transaction count as one each. */
+  /** A statement, a batch and a transaction commit each count as one write. */
   readonly writes: CallSeries;
-  /** Size of the log and all databases. */
+  /** The total size of the Raft log and all databases. */
   readonly dataBytes: number;
-  /** Room on the disk; undefined when the system does not tell. */
+  /** Free disk space, or undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
-  /** Memory of the main process, without its executors. */
+  /** The main process's memory usage, excluding executors. */
   readonly memoryBytes: number | undefined;
-  /** How old its data may be; undefined when it has not caught up since its start, and on spares. */
+  /**
+   * An upper bound on the staleness of the node's data. Undefined on spares and until the node has first
+   * caught up.
+   */
   readonly dataAgeMs: Milliseconds | undefined;
 }
 
 export interface DatabaseTraffic {
   readonly name: string;
-  /** A second, over the last minute. */
+  /** Calls per second, averaged over the last minute. */
   readonly reads: number;
   readonly writes: number;
 }
@@ -172,15 +191,15 @@ export interface DatabaseTraffic {
 export interface TrafficReport {
   readonly stepMs: Milliseconds;
   readonly members: readonly MemberTraffic[];
-  /** The busiest first, on all members together. Unused ones are missing. */
+  /** The databases in use, summed over all nodes, busiest first. */
   readonly databases: readonly DatabaseTraffic[];
-  /** Members that did not answer in time, or are too old to. */
+  /** The nodes that did not respond in time or are too old to support the call. */
   readonly silent: readonly NodeId[];
 }
 
-/** A message that a client sent to one member and another one has to answer. */
+/** A client's message that one node forwards to another. */
 export interface PassedMessage {
-  /** As given to `handleForwarded`. */
+  /** The name that was passed to `handleForwarded`. */
   readonly protocol: string;
   readonly body: Uint8Array;
 }

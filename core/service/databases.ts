@@ -4,24 +4,26 @@ import type { CancelSignal } from "../base/ports.ts";
 import type { EncodedFields, ResultFormat } from "../sql/values.ts";
 import type { AsOf } from "./sql.ts";
 
-/** Databases as a whole: which there are, and their files. */
+/** Operations on whole databases and their files. */
 export interface Databases {
   /**
-   * Index of the newest change of a database that this node shows; 0 for one that it does not have. Asks no other member: what
-   * was read from it holds until this changes.
+   * Returns the index of the database's newest change that is visible on this node, or 0 if the node has no
+   * such database. It uses only local state. Data read from the database stays valid until this index
+   * changes.
    */
   changeIndex(name: string): LogIndex | Promise<LogIndex>;
   /**
-   * In the order of their names.
+   * Lists databases in name order.
    *
-   * @param level `stale`: those this node knows, which needs no leader
+   * @param level `stale` returns this node's local list and needs no leader
    */
   listDatabases(level?: BackupLevel, range?: NameRange): Promise<DatabaseDescription[]>;
   describeDatabase(name: string): Promise<DatabaseDescription>;
   /**
-   * `created` is false when it existed and `mustBeNew` was not set.
+   * Creates a database. `created` is false if it already existed and `mustBeNew` was not set.
    *
-   * @param idempotencyKey here and below: a retry with the same key returns the first result and changes nothing
+   * @param idempotencyKey as in the methods below, a retry with the same key returns the first result and
+   * changes nothing
    */
   createDatabase(
     name: string,
@@ -31,11 +33,11 @@ export interface Databases {
   ): Promise<{ index: LogIndex; created: boolean }>;
   dropDatabase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<{ index: LogIndex }>;
   /**
-   * A consistent `.db` file, in chunks. Ending the iteration early releases the view.
+   * Returns a consistent `.db` file in chunks. Ending the iteration early releases the view.
    *
-   * @param level `stale`: what this node has, which needs no leader
-   * @param asOf the moment that the file shows: from the history of this node where it reaches back so far, else from the archive;
-   * `view_expired` when neither has it
+   * @param level `stale` returns this node's local copy and needs no leader
+   * @param asOf the point in time to back up, taken from this node's history or else from the archive; the
+   * call fails with `view_expired` if neither has it
    */
   backup(
     name: string,
@@ -44,9 +46,9 @@ export interface Databases {
     asOf?: AsOf,
   ): Promise<{ index: LogIndex; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }>;
   /**
-   * Replaces or creates a database from the bytes of a `.db` file, atomically, after checking it.
+   * Validates a `.db` file and atomically creates or replaces a database with it.
    *
-   * @param unchangedSince an index; when the database has changed after it, nothing is replaced
+   * @param unchangedSince the restore fails if the database changed after this index
    * @param isUndone marks the database as one that a rollback kept
    */
   restore(
@@ -57,46 +59,53 @@ export interface Databases {
     idempotencyKey?: string,
     isUndone?: boolean,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }>;
-  /** Makes a database of what one was at a moment of the past, in one step: as `backup` and `restore`, without a way over the client. */
+  /**
+   * Restores a database to a point in time. It is equivalent to `backup` followed by `restore`, but the data
+   * does not pass through the client.
+   */
   restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer>;
-  /** Makes a writable copy of a database, in one step; `database_exists` when the new name is taken. */
+  /** Atomically creates a writable copy of a database. Fails with `database_exists` if the new name is taken. */
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
   /**
-   * Gives the name of a database to what it was at a moment, or to another database. In the same step the database as it is gets
-   * another name, with every write that was acknowledged.
+   * Gives a database's name to one of its past states or to another database. In the same atomic step, the
+   * current database is renamed and keeps every acknowledged write.
    */
   rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer>;
   /**
-   * When a database has changed, the oldest change first. The longer ago, the fewer changes are told apart: some 300 in all.
+   * Lists when a database changed, oldest first. Older changes are merged more coarsely, so the list has at
+   * most about 300 items.
    *
-   * @param untilMs time of day up to which it is asked for; left out: now
+   * @param untilMs the wall-clock time at which the list ends; defaults to now
    * @param tokenCreatedMs see `AsOf`
    */
   changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]>;
-  /** What has changed from another database, or another moment, to this one: the schema, and rows by their keys. */
+  /**
+   * Returns the schema and row changes from another database or point in time to this one. Rows are matched
+   * by key.
+   */
   diff(name: string, options: DiffOptions): Promise<DiffResponse>;
-  /** Brings the `.db` file of this node up to date. */
+  /** Copies committed changes into this node's `.db` file. */
   checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer>;
 }
 
 export type BackupLevel = "linearizable" | "stale";
 
 export interface RestoreAsOfOptions {
-  /** The database whose past is meant, which may have been dropped; that of the new name where it is left out. */
+  /** The source database, which may have been dropped. Defaults to the target's name. */
   readonly from?: string | undefined;
   readonly asOf: AsOf;
-  /** Without it, `database_exists` is the answer where there is a database of the new name. */
+  /** If false, the call fails with `database_exists` when the target exists. */
   readonly replace: boolean;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
-  /** For each step, as with `restore`. */
+  /** The time limit for each step, as in `restore`. */
   readonly timeoutMs: Milliseconds;
 }
 
 export interface BranchOptions {
-  /** Of the copy. */
+  /** The name of the new branch. */
   readonly name: string;
-  /** Left out: the present. */
+  /** Defaults to the current state. */
   readonly asOf?: AsOf | undefined;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
@@ -105,19 +114,22 @@ export interface BranchOptions {
 
 export interface RollbackOptions {
   readonly target: AsOf | { readonly database: string };
-  /** For the database as it is. `database_exists` when the name is taken, unless by the target. */
+  /**
+   * The new name of the current database. The call fails with `database_exists` if a database other than the
+   * target has this name.
+   */
   readonly keepAs: string;
-  /** The client did not choose `keepAs`, so a retry may have another one. */
+  /** Whether `keepAs` was generated, in which case a retry may have a different value. */
   readonly isNameGenerated?: boolean | undefined;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
-  /** For each step, as with `restore`. */
+  /** The time limit for each step, as in `restore`. */
   readonly timeoutMs: Milliseconds;
 }
 
 export interface RollbackAnswer {
   readonly index: LogIndex;
-  /** The moment that was found; missing where the target is a database. */
+  /** The point in time that was restored. Omitted if the target is a database. */
   readonly shows?: PastMoment;
   /** Differs from `keepAs` if that was generated and the request is a retry. */
   readonly keptAs?: string | undefined;
@@ -127,23 +139,23 @@ export interface RestoreAsOfAnswer {
   readonly index: LogIndex;
   readonly pages: number;
   readonly pageSize: number;
-  /** The moment that was found: the last change before the one asked for. */
+  /** The point in time that was restored, which is the last change before the requested time. */
   readonly shows: PastMoment;
 }
 
 export interface DiffOptions {
-  /** The database on the side before; left out: that of the same name. */
+  /** The database on the "before" side. Defaults to the same database. */
   readonly from?: string | undefined;
-  /** Moments of both sides, as with `backup`; left out: the present. */
+  /** The point in time of each side, as in `backup`. Both default to the current state. */
   readonly fromAsOf?: AsOf | undefined;
   readonly asOf?: AsOf | undefined;
-  /** Left out: all that users have made. */
+  /** Defaults to all user tables. */
   readonly table?: string | undefined;
-  /** Of each table, in `fields`. */
+  /** Maximum number of rows per table in `fields`. */
   readonly rowsMax: number;
   /** `json` or `msgpack`. */
   readonly format: ResultFormat;
-  /** Until the answer, and again for each piece of the rest. */
+  /** The time limit for the response, and separately for each chunk of `rest`. */
   readonly timeoutMs: Milliseconds;
   readonly signal?: CancelSignal | undefined;
   readonly tokenId?: string | undefined;
@@ -154,25 +166,28 @@ export interface DiffResponse {
   readonly to: PastMoment;
   /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */
   readonly fields: EncodedFields;
-  /** The rows that `fields` only counts, in pieces with `table` and `rows`. Both moments are held until the iteration ends or is ended. */
+  /**
+   * The rows that `fields` counts but omits, in chunks with `table` and `rows`. Both states are held until
+   * the iteration finishes or is closed.
+   */
   readonly rest: AsyncIterableIterator<EncodedFields>;
 }
 
-/** A state that a database was in. */
+/** Identifies a past state of a database. */
 export interface PastMoment {
-  /** Time of the last change that the state contains. Undefined: the node no longer knows it. */
+  /** The time of the last change in the state, or undefined if the node no longer knows it. */
   readonly wallMs: Milliseconds | undefined;
-  /** 0 where another program has archived it. */
+  /** The log index, or 0 if another program archived the state. */
   readonly index: LogIndex;
   readonly source: "log" | "archive";
-  /** Files of the archive that were damaged or gone: with them, the state could be a later one. */
+  /** The archive files that were corrupt or missing. With them, a later state might have been available. */
   readonly damaged: readonly string[];
 }
 
-/** A change, and what came shortly before it. */
+/** A change, merged with any changes shortly before it. */
 export interface PastChange extends Pick<PastMoment, "index" | "source"> {
   readonly wallMs: Milliseconds;
-  /** What was written: whole pages in the log, packed ones in the archive. */
+  /** The amount written: whole pages for the log, and compressed pages for the archive. */
   readonly bytes: number;
 }
 
@@ -182,29 +197,31 @@ export interface DatabaseDescription {
   readonly pageSize: number;
   readonly pages: number;
   readonly bytes: number;
-  /** Log index of the newest published change. */
+  /** The log index of the newest published change. */
   readonly index: LogIndex;
-  /** Last index appended for it, committed or not. */
+  /** The last index appended for this database, whether or not it is committed. */
   readonly tip: LogIndex;
-  /** Everything up to here is in the `.db` file. */
+  /** The `.db` file contains every change up to this index. */
   readonly checkpointIndex: LogIndex;
-  /** Log index at which it came as a whole, by an upload or a restore. Missing when it began empty. */
+  /** The log index of the upload or restore that created the database. Omitted if it was created empty. */
   readonly uploadedIndex?: LogIndex;
   /** Set if a rollback kept this database when it gave its name to another one. */
   readonly isUndone?: true;
-  /** How far back reads of the past reach on the node that answers. Missing where a member of an older version does. */
+  /** The oldest point in time that the responding node can read. Older versions omit it. */
   readonly history?: { readonly index: LogIndex; readonly wallMs: Milliseconds | undefined };
 }
 
 /**
- * - `passive`: copies what no open view and no retention window still needs in the log; never waits for either.
- * - `full`: copies everything published; waits for older views to close and gives up the history before it.
+ * - `passive`: copies only what open views and the retention window no longer need in the log, and never
+ * waits.
+ * - `full`: copies everything that is published, waits for older views to close, and discards the earlier
+ * history.
  */
 export type CheckpointMode = "passive" | "full";
 
 export interface CheckpointAnswer {
-  /** Everything up to here is in the `.db` file of this node. */
+  /** This node's `.db` file contains every change up to this index. */
   readonly index: LogIndex;
-  /** Nothing published is left out. */
+  /** Whether the file contains every published change. */
   readonly complete: boolean;
 }

@@ -1,6 +1,7 @@
 /**
- * A node used from another process. Each call is a message with an answer. What cannot travel, such as a transaction or an upload, stays
- * where it is and is called by its id, in either direction. To stop a call is a message, too.
+ * Lets another process use a node. Each call, response and cancellation is a message. An object that cannot
+ * be serialized, such as a transaction or an upload, stays in its own process and is called by id. Calls go
+ * in both directions.
  */
 import { type ErrorRecord, fromErrorRecord, NodeError, toErrorRecord } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -9,7 +10,7 @@ import { type Call, NODE_KIND, type ObjectKind, type Place } from "./calls.ts";
 import type { NodeService } from "./node_service.ts";
 
 type Message =
-  /** Sent first, and when the state of the node has changed. */
+  /** Sent first, and again whenever the node's state changes. */
   | { readonly kind: "node"; readonly node: Reference }
   | CallMessage
   | { readonly kind: "stop"; readonly id: number }
@@ -21,7 +22,7 @@ interface CallMessage {
   readonly object: number;
   readonly name: string;
   readonly given: unknown;
-  /** Position of the argument whose `signal` stops the call; -1 for none. */
+  /** The position of the argument whose `signal` cancels the call, or -1 for none. */
   readonly stoppedBy: number;
 }
 
@@ -33,10 +34,10 @@ interface ResponseMessage {
   readonly state?: State | undefined;
 }
 
-/** Properties and facts of an object. */
+/** The current values of an object's properties and facts. */
 type State = Readonly<Record<string, unknown>>;
 
-/** An object of the other process. */
+/** A reference to an object in the other process. */
 interface Reference {
   readonly id: number;
   readonly state: State;
@@ -53,7 +54,10 @@ interface Remote {
   readonly id: number;
   readonly kind: ObjectKind;
   state: State;
-  /** The error with which the object has ended. The object is gone, and would say the same again. */
+  /**
+   * The error that ended the object. The object no longer exists, so later calls fail locally with the same
+   * error.
+   */
   end?: NodeError;
 }
 
@@ -63,14 +67,14 @@ interface Waiting {
   readonly call: Call;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: NodeError) => void;
-  /** Ends what the call needed until its answer. */
+  /** Releases the resources that the call held while it waited for its response. */
   readonly release: () => void;
 }
 
-/** How old what a node says of itself may be in another process. */
+/** Maximum staleness of the node's state in the other process. */
 const STATE_MS = 100;
 
-/** Lets the process at the other end of the pipe use a node, until that process ends. */
+/** Serves a node to the process at the other end of the pipe, until that process exits. */
 export function serveNode(node: NodeService, pipe: MessagePipe, clock: Pick<Clock, "after">): void {
   const channel = new ObjectChannel(pipe, () => {});
   const held = { object: node as unknown as Held["object"], kind: NODE_KIND };
@@ -87,7 +91,7 @@ export function serveNode(node: NodeService, pipe: MessagePipe, clock: Pick<Cloc
   report();
 }
 
-/** The node that the process at the other end of the pipe serves. */
+/** Returns a proxy for the node at the other end of the pipe. */
 export function nodeOver(pipe: MessagePipe): Promise<NodeService> {
   return new Promise((resolve, reject) => {
     new ObjectChannel(pipe, (node) => {
@@ -97,19 +101,19 @@ export function nodeOver(pipe: MessagePipe): Promise<NodeService> {
   });
 }
 
-/** Either end: objects that the other process uses, and calls of its objects. */
+/** One end of the channel. It serves local objects and makes calls to remote ones. */
 class ObjectChannel {
   readonly #pipe: MessagePipe;
-  /** Called when the other end has said which node it has, or has ended; later calls mean nothing. */
+  /** Called when the other end announces its node or exits. Only the first call matters. */
   readonly #onNode: (node: NodeService | undefined) => void;
   #node: Remote | undefined;
-  /** Objects of this process, by id. */
+  /** The local objects that the other process uses, by id. */
   readonly #held = new Map<number, Held>();
   #lastObject = 0;
-  /** Calls that this process has made. */
+  /** The outgoing calls that are waiting for a response. */
   readonly #waiting = new Map<number, Waiting>();
   #lastCall = 0;
-  /** Calls that this process runs, each with what stops it. */
+  /** The incoming calls that are running, with their abort controllers. */
   readonly #running = new Map<number, AbortController | undefined>();
   #isClosed = false;
 
@@ -126,7 +130,7 @@ class ObjectChannel {
   hold(held: Held): Reference {
     const id = ++this.#lastObject;
     this.#held.set(id, held);
-    // The other process has died while the object was being made.
+    // The other process may have died while the object was being created.
     if (this.#isClosed) this.#giveUp(id);
     return { id, state: stateOf(held) };
   }
@@ -148,7 +152,7 @@ class ObjectChannel {
     }
   }
 
-  /** Stands for an object of the other process. */
+  /** Creates a proxy for an object in the other process. */
   #objectOf({ id, state }: Reference, kind: ObjectKind): unknown {
     const remote: Remote = { id, kind, state };
     if (kind === NODE_KIND) this.#node = remote;
@@ -181,7 +185,7 @@ class ObjectChannel {
     const signal = signalOf(given[stoppedBy]);
     const sent = given.map((one, at) => at === stoppedBy ? { ...one as object, signal: undefined } : one);
     const packed = this.#pack(sent, call.takes);
-    // An upload may be refused before anybody has read of it.
+    // An upload may be rejected before it is read, so it is released when the response arrives.
     const upload = call.takes?.kind.end === undefined ? undefined : this.#lastObject;
     const stop = (): void => this.#send({ kind: "stop", id });
     const answer = new Promise((resolve, reject) => {
@@ -210,7 +214,7 @@ class ObjectChannel {
     reject(reason);
   }
 
-  /** Runs a call of the other process. */
+  /** Runs a call from the other process. */
   async #run({ id, object: objectId, name, given, stoppedBy }: CallMessage): Promise<void> {
     const held = this.#held.get(objectId);
     const stop = stoppedBy < 0 ? undefined : new AbortController();
@@ -220,7 +224,7 @@ class ObjectChannel {
       if (name !== kind.end) this.#requireFreeSpace(name, this.#running.size, call.gives);
       this.#running.set(id, stop);
       const taken = (this.#unpack(given, call.takes) as unknown[]).map((one, at) =>
-        // Lists have null in place of undefined. No argument is null.
+        // Serialization turns undefined array elements into null. No argument is ever really null.
         stop !== undefined && at === stoppedBy ? { ...one as object, signal: stop.signal } : one ?? undefined
       );
       const answer = await (object[name] as Method)(...taken);
@@ -267,7 +271,7 @@ class ObjectChannel {
       : replaced(value, place.at, (one) => this.#objectOf(one as Reference, place.kind));
   }
 
-  /** The other process has ended: what it used is given up, and what it was asked is not answered. */
+  /** Handles the other process's exit by failing pending calls and releasing the objects that it used. */
   #close(): void {
     this.#isClosed = true;
     for (const { name, call, reject, release } of this.#waiting.values()) {
@@ -285,7 +289,7 @@ class ObjectChannel {
     this.#held.delete(id);
     if (held?.kind.end === undefined) return;
     const end = held.object[held.kind.end] as (() => unknown) | undefined;
-    // Nobody is left to hear of an error.
+    // No caller is left to receive an error.
     void (async () => await end?.call(held.object))().catch(() => {});
   }
 }
@@ -317,7 +321,7 @@ function signalOf(given: unknown): CancelSignal | undefined {
     : undefined;
 }
 
-/** A copy of the value with one part changed, or all of it. */
+/** Returns a copy of the value with one part replaced. If `at` is undefined, the whole value is replaced. */
 function replaced(value: unknown, at: Place["at"], change: (part: unknown) => unknown): unknown {
   if (at === undefined) return change(value);
   const copy = (Array.isArray(value) ? [...value] : { ...value as object }) as Record<

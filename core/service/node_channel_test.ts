@@ -13,7 +13,7 @@ import type { NodeService } from "./node_service.ts";
 const RESPONSE = { timeoutMs: 5_000, format: "json", rowShape: "arrays" } as const;
 const ONCE = { after: () => () => {} };
 
-/** One end of a pipe within this process. What is sent crosses it as bytes, in a later turn. */
+/** One end of an in-process pipe. Messages are serialized and delivered asynchronously. */
 class PipeEnd implements MessagePipe {
   waitingBytes = 0;
   other: PipeEnd | undefined;
@@ -32,7 +32,7 @@ class PipeEnd implements MessagePipe {
     });
   }
 
-  /** Either process has ended. */
+  /** Simulates the exit of either process. */
   close(): void {
     const { other } = this;
     if (other === undefined) return;
@@ -139,7 +139,7 @@ Deno.test("backups and uploads cross the pipe piece by piece, and end where thei
   const parts: Uint8Array[] = [];
   for await (const chunk of chunks) {
     parts.push(chunk);
-    // None is sent before it is asked for.
+    // No chunk is sent before it is requested.
     equal(sentCount, parts.length);
   }
   ok(parts.length > 4);
@@ -203,7 +203,7 @@ Deno.test("a call from another process is stopped by a message", async () => {
   await cluster.advance(50);
   stop.abort();
   await rejects(cluster.finish(waiting), { code: "cancelled" });
-  // So is one that was given up before it was made.
+  // A call whose signal is already aborted is cancelled, too.
   const late = remote.beginTransaction("main", { access: "write", timeoutMs: 5_000, signal: stop.signal });
   await rejects(cluster.finish(late), { code: "cancelled" });
   await holder.rollback();
@@ -257,7 +257,7 @@ Deno.test("what a process had is given up when it dies, and a process hears that
   const codes = (await outcomes).map((one) => one.status === "rejected" && (one.reason as NodeError).code);
   deepStrictEqual(codes, ["commit_unknown", "stopping", "stopping"]);
   await rejects(async () => await remote.query(query("SELECT 1")), { code: "stopping" });
-  // Nobody holds the writer, not even the transaction that was still waiting for it.
+  // The write lock is free, and the transaction that was waiting for it has not taken it.
   await cluster.finish(node.write(statement("INSERT INTO t VALUES (2)")));
   equal(viewCount(node), views - 1);
   await cluster.close();

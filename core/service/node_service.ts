@@ -3,5 +3,8 @@ import type { Databases } from "./databases.ts";
 import type { Pages } from "./pages.ts";
 import type { Sql } from "./sql.ts";
 
-/** All that a node offers to those who speak to clients: the protocols in `net/`. Who needs one part takes that one. */
+/**
+ * Everything that a node offers to the protocols in `net/`. Code that needs only one part should depend on
+ * that interface.
+ */
 export interface NodeService extends Sql, Databases, Pages, Cluster {}

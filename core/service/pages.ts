@@ -1,12 +1,12 @@
 import type { LogIndex, Milliseconds, PageNumber, Term } from "../base/ids.ts";
 import type { Frame } from "../pages/entry_body.ts";
 
-/** Databases as pages, for a SQLite outside of walraft. */
+/** Page-level access to databases, for a SQLite that runs outside walraft. */
 export interface Pages {
   /**
-   * The pages of a database, for a SQLite outside of walraft; whoever opens them closes them.
+   * Opens a view of a database's pages. The caller must close it.
    *
-   * @param at index of a view that was open before; undefined: everything that is committed now
+   * @param at the index of a previously opened view; defaults to the latest committed state
    */
   openPages(
     name: string,
@@ -14,52 +14,71 @@ export interface Pages {
     timeoutMs: Milliseconds,
     tokenCreatedMs?: Milliseconds,
   ): Promise<PageView>;
-  /** Waits for the writer of the database, as a transaction does, and keeps it. On the leader only: elsewhere `not_leader`. */
+  /**
+   * Acquires the database's write lock, waiting for it as a transaction does. Fails with `not_leader` except
+   * on the leader.
+   */
   openPageWriter(name: string, options: PageWriterOptions): Promise<PageWriter>;
 }
 
-/** A database at one moment, as the pages of a plain `.db` file. Readable until it is closed, or until the log is full. */
+/**
+ * A database at one point in time, as the pages of a plain `.db` file. It is readable until it is closed or
+ * the Raft log fills up.
+ */
 export interface PageView {
-  /** Log index of the newest change that the view shows. The same as long as nothing is written. */
+  /**
+   * The log index of the newest change in the view. New views have the same index until the database is
+   * written.
+   */
   readonly index: LogIndex;
   readonly pageSize: number;
   readonly pageCount: number;
-  /** `count` pages one after the other, all within the file. @throws NodeError `view_expired`, `data_damaged` */
+  /**
+   * Reads `count` consecutive pages, all of which must be within the file. @throws NodeError `view_expired`,
+   * `data_damaged`
+   */
   read(first: PageNumber, count: number): Promise<Uint8Array>;
   close(): void;
 }
 
-/** The writer of a database for a SQLite outside of walraft, which sends the pages of its transactions. Others are refused meanwhile. */
+/**
+ * Holds a database's write lock for an external SQLite, which commits transactions by sending pages. Other
+ * writes are rejected meanwhile.
+ */
 export interface PageWriter {
-  /** False after `close`, its time limit, the loss of leadership, or a commit whose outcome is unknown. */
+  /** False after `close`, a timeout, the loss of leadership, or a commit with an unknown outcome. */
   readonly isOpen: boolean;
-  /** The newest commit, as `PageView` names it, and the term of its entry; 0 where nobody knows it any more. */
+  /**
+   * The index of the newest commit, as in `PageView`, and the term of its entry. The term is 0 if it is no
+   * longer known.
+   */
   readonly index: LogIndex;
   readonly term: Term;
   readonly pageSize: number;
   /**
-   * Makes one transaction of the pages, and resolves when the leader has logged it. Errors as of a write.
+   * Commits the pages as one transaction, and resolves once the leader has logged it. It fails with the same
+   * errors as a write.
    *
-   * @param base the index that the transaction has read; refused unless it is `index`
+   * @param base the index that the transaction read from, which must equal `index`
    */
   commit(base: LogIndex, pages: readonly Frame[], timeoutMs: Milliseconds): PageCommit | Promise<PageCommit>;
-  /** Keeps the writer for so long from now on. Once the writer has ended, this fails with the reason. */
+  /** Extends the lock to `holdMs` from now. If the writer has closed, this fails with the reason. */
   renew(holdMs: Milliseconds): void | Promise<void>;
   close(): void;
 }
 
 export interface PageCommit {
-  /** Index and term of its entry. By these the next leader can tell whether it was committed. */
+  /** The entry's index and term, from which a later leader can determine whether it was committed. */
   readonly index: LogIndex;
   readonly term: Term;
-  /** Resolves when a majority has it. */
+  /** Resolves when a majority has the entry. */
   readonly committed: Promise<unknown>;
 }
 
 export interface PageWriterOptions {
-  /** Name of the program, for errors of other clients. */
+  /** The program's name, which appears in the errors that other clients receive. */
   readonly holder: string;
-  /** The writer closes by itself after so long without `renew`. */
+  /** The writer closes automatically after this long without `renew`. */
   readonly holdMs: Milliseconds;
   readonly timeoutMs: Milliseconds;
 }

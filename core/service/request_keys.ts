@@ -7,14 +7,14 @@ import type { Statement } from "../sql/values.ts";
 import type { Databases } from "./databases.ts";
 import type { Sql } from "./sql.ts";
 
-/** A request other than a SQL write that has an idempotency key. */
+/** A request with an idempotency key, other than a SQL write. */
 export interface KeyedRequest {
   /** The database that the request changes, or "" for the cluster. Each has its own keys. */
   readonly database: string;
   readonly key: string;
-  /** The operation and its arguments. It is stored, and a retry must have the same string. */
+  /** The operation and its arguments. It is stored with the key, and a retry must have the same string. */
   readonly request: string;
-  /** For each read and write of the key. */
+  /** The time limit for each read and write of the key. */
   readonly timeoutMs: Milliseconds;
 }
 
@@ -25,7 +25,7 @@ export interface StoredRequest {
   readonly response: string | null;
 }
 
-/** The name has the format version. Older releases replicate the table without reading it. */
+/** The table name includes the format version. Older releases replicate the table without reading it. */
 const TABLE = "request_keys_1";
 const CREATE: readonly Statement[] = [
   `CREATE TABLE IF NOT EXISTS ${TABLE} (database TEXT NOT NULL, key TEXT NOT NULL, request TEXT NOT NULL,
@@ -41,12 +41,15 @@ const REMOVE_EXPIRED = `DELETE FROM ${TABLE} WHERE rowid IN
 const REMOVE_EXCESS = `DELETE FROM ${TABLE} WHERE rowid IN
   (SELECT rowid FROM ${TABLE} WHERE database = ? ORDER BY rowid DESC LIMIT -1 OFFSET ${LIMITS.requestKeysMax})`;
 const KEPT_MS = LIMITS.idempotencyKeyHours * 3_600_000;
-/** Long enough for an election. A node that has removed itself from the cluster waits this long in vain. */
+/**
+ * The time limit for storing a response, which is long enough for an election. A node that has just removed
+ * itself from the cluster waits for all of it.
+ */
 const RECORD_MS_MAX = 5_000;
 
 /**
- * Idempotency keys of requests that drop or replace a database or change the cluster. They are rows of the settings database,
- * because the keys of SQL writes disappear with the database that stores them.
+ * Stores the idempotency keys of requests that drop or replace a database or change the cluster. They are
+ * rows in the settings database, because a key stored in the affected database would disappear with it.
  */
 export class RequestKeys {
   readonly #node: Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">;
@@ -57,13 +60,19 @@ export class RequestKeys {
     this.#clock = clock;
   }
 
-  /** Returns the first response. `run` may be called again if a node fails before its result is stored, which must be harmless. */
+  /**
+   * Runs a request once and returns the first response. `run` must be safe to repeat, in case a node fails
+   * before the result is stored.
+   */
   async once<Response>(request: KeyedRequest, run: () => Promise<Response>): Promise<Response> {
     const response = (await this.find(request))?.response ?? null;
     return response === null ? await this.record(request, await run()) : JSON.parse(response);
   }
 
-  /** Stores the response in one transaction with a change of the settings, unless the key is in use. Returns the first response. */
+  /**
+   * Runs the settings statements and stores the response in one transaction, unless the key is already in
+   * use. Returns the first response.
+   */
   async writeOnce<Response>(
     request: KeyedRequest,
     response: Response,
@@ -105,7 +114,10 @@ export class RequestKeys {
     return (await this.find(request))?.plan === plan;
   }
 
-  /** Notes that a second attempt is about to run the plan. @returns false if the plan is finished or gone */
+  /**
+   * Records that a second attempt is about to run the plan. @returns false if the plan has finished or was
+   * removed
+   */
   async share(request: KeyedRequest, plan: string): Promise<boolean> {
     const sql = `UPDATE ${TABLE} SET is_shared = 1 WHERE ${THIS_KEY} AND plan = ?3`;
     await this.#write([{ sql, parameters: [request.database, request.key, plan] }], request.timeoutMs);
@@ -113,7 +125,7 @@ export class RequestKeys {
     return stored?.plan === plan && stored.response === null;
   }
 
-  /** Frees the key of a plan that failed. @returns whether the plan is gone */
+  /** Frees the key of a failed plan. @returns whether the plan was removed */
   async release(request: KeyedRequest, plan: string, which: "any" | "unshared"): Promise<boolean> {
     const sql =
       `DELETE FROM ${TABLE} WHERE ${THIS_KEY} AND plan = ?3 AND response IS NULL AND is_shared <= ?4`;

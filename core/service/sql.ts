@@ -13,34 +13,44 @@ import type {
 
 export type { ActivityState, CancelOutcome };
 
-/** Statements and transactions on databases. */
+/** Runs statements and transactions. */
 export interface Sql {
-  /** Answers in the same turn where there is nothing to wait for: the query is short, and its state is here and confirmed. */
+  /**
+   * Runs a query. It returns synchronously if the query runs inline and this node's state already satisfies
+   * the read level.
+   */
   query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer>;
   write(request: WriteRequest): Promise<WriteResponse>;
-  /** What became of the write with an idempotency key. Any member says it. */
+  /** Returns the outcome of the write with an idempotency key. It works on any node. */
   writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome>;
-  /** Begins a transaction where its access needs it, whichever member is asked. Whoever begins one ends it: `commit` or `rollback`. */
+  /**
+   * Begins a transaction on this node or on the leader, as its access requires. The caller must end it with
+   * `commit` or `rollback`.
+   */
   beginTransaction(database: string, options: TransactionOptions): Promise<Transaction>;
   /**
-   * Whether this node would run such a transaction itself, as far as it knows: `write` on the leader, `read` on all members but spares.
-   * For protocols that pass on more than a statement, or send their clients to the leader.
+   * Whether this node would run such a transaction itself, according to local state. `write` runs on the
+   * leader, and `read` on any node except a spare. Protocols use this to decide whether to forward a whole
+   * session or redirect the client.
    */
   runsHere(access: TransactionAccess): boolean;
   /**
-   * Statements that run, or wait for an executor, the writer or a majority, on all members. Left out are statements that are answered
-   * at once, that wait for a leader, or that belong to a backup.
+   * Lists the statements on all nodes that are running or waiting for an executor, the write lock or a
+   * majority. It omits inline queries, statements that are waiting for a leader, and backups.
    */
   activity(database: string): Promise<ActivityReport>;
-  /** Stops a statement on any member. Its client gets `cancelled`; a transaction is rolled back. @throws NodeError not_found */
+  /**
+   * Cancels a statement on any node. Its client receives `cancelled`, and a transaction is rolled back.
+   * @throws NodeError not_found
+   */
   cancel(database: string, id: string): Promise<CancelOutcome>;
 }
 
 export type ReadLevel = "linearizable" | "index" | "stale" | "as_of";
 
-/** A moment of the retained history: a log index, or a time, which means the last change made until then. */
+/** A point in the retained history: a log index, or a time, which selects the last change at or before it. */
 export type AsOf = ({ readonly index: LogIndex } | { readonly wallMs: Milliseconds }) & {
-  /** Set for clients that are not admins: databases that were dropped up to this time are hidden. */
+  /** Set for non-admin clients. Databases that were dropped at or before this time are hidden. */
   readonly tokenCreatedMs?: Milliseconds;
 };
 
@@ -49,54 +59,69 @@ export interface QueryRequest {
   readonly sql: string;
   readonly parameters: SqlParameters;
   readonly level: ReadLevel;
-  /** Level `index`: serve at this index or later. */
+  /** For level `index`, the minimum index that the result must reflect. */
   readonly index?: LogIndex | undefined;
-  /** Level `stale`: refuse when something that was committed longer ago may be missing. */
+  /** For level `stale`, the query fails if the node may lack commits that are older than this. */
   readonly maxAgeMs?: Milliseconds | undefined;
-  /** Level `as_of`: the moment whose state is shown. `view_expired` when the history does not reach back to it. */
+  /**
+   * For level `as_of`, the point in time to read. The query fails with `view_expired` if the history does not
+   * reach back to it.
+   */
   readonly asOf?: AsOf | undefined;
-  /** For waiting and running together. */
+  /** The time limit, which covers both waiting and running. */
   readonly timeoutMs: Milliseconds;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
   readonly signal?: CancelSignal | undefined;
-  /** Id of the client's token, for `activity`. */
+  /** The id of the client's token, for `activity`. */
   readonly tokenId?: string | undefined;
-  /** A database that does not exist yet is read as an empty one: programs look for tables before they make them. */
+  /** Reads a missing database as an empty one, because programs check for tables before they create them. */
   readonly mayBeMissing?: boolean | undefined;
-  /** Say what the statement takes and gives, without running it (`core/sql/statement_description.ts`); it may write. */
+  /**
+   * Returns the statement's parameters and columns without running it (`core/sql/statement_description.ts`).
+   * The statement may be a write.
+   */
   readonly isDescribed?: boolean | undefined;
 }
 
 export interface QueryAnswer {
-  /** `columns`, `types`, `rows`. */
+  /** The encoded `columns`, `types` and `rows`. */
   readonly fields: EncodedFields;
-  /** State the rows show; at level `as_of` the moment that was chosen. */
+  /**
+   * The log index that the rows reflect. For level `as_of`, it is the index that the point in time resolved
+   * to.
+   */
   readonly index: LogIndex;
-  /** Nothing is missing that was committed so long before the query ran; Infinity when that is not known yet. */
+  /**
+   * The result includes everything committed at least this long before the query ran. Infinity if that is not
+   * known yet.
+   */
   readonly ageMs: Milliseconds;
 }
 
 export interface WriteRequest {
   readonly database: string;
-  /** `execute` has one statement, `batch` any number in one transaction. */
+  /** `execute` has one statement. `batch` has any number, which run in one transaction. */
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
   /**
-   * Run it on the leader's writer, and take everything back. The answer is that of the real one; in the formats of the API with
-   * `would_change`, the rows by table, where the engine can tell.
+   * Runs the write on the leader and then rolls it back. The response is the same as for a real write. In the
+   * API formats it also has `would_change`, the changed rows per table, if the engine can report them.
    */
   readonly isDry?: boolean | undefined;
   /**
-   * Answer when the write is in the queue of the leader, with no fields. It needs an idempotency key: `writeOutcome` tells by it what
-   * became of the write.
+   * Responds without fields as soon as the write is in the leader's queue. It requires an idempotency key,
+   * which `writeOutcome` uses to look up the result.
    */
   readonly isQueued?: boolean | undefined;
   readonly client?: ClientState | undefined;
-  /** The id by which `activity` shows the write and `cancel` finds it, unique in the cluster. Left out: the node chooses one. */
+  /**
+   * The cluster-wide unique id that `activity` shows and `cancel` accepts. If it is omitted, the node
+   * generates one.
+   */
   readonly activityId?: string | undefined;
-  /** Id of the client's token, for `activity`. */
+  /** The id of the client's token, for `activity`. */
   readonly tokenId?: string | undefined;
   readonly timeoutMs: Milliseconds;
   readonly format: ResultFormat;
@@ -104,12 +129,18 @@ export interface WriteRequest {
 }
 
 export interface WriteResponse {
-  /** `execute`: `changes`, `last_insert_rowid` and, with RETURNING, `columns`, `types`, `rows`. `batch`: `results`. */
+  /**
+   * For `execute`, `changes` and `last_insert_rowid`, plus `columns`, `types` and `rows` with RETURNING. For
+   * `batch`, `results`.
+   */
   readonly fields: EncodedFields;
   readonly index: LogIndex;
-  /** The idempotency key was known: this is the first answer, nothing was written now. */
+  /** True if the idempotency key was already known, so this is the stored response and nothing was written. */
   readonly replayed: boolean;
-  /** On the clock of this node, for what it counts; undefined when another member led, or nothing was changed. */
+  /**
+   * The commit time on this node's clock, for metrics. Undefined if another node was the leader or nothing
+   * changed.
+   */
   readonly committedMs?: Milliseconds | undefined;
 }
 
@@ -119,10 +150,10 @@ export interface WriteOutcomeRequest
 }
 
 /**
- * - `committed`: with the first answer.
- * - `failed`: why it was not done, as long as the leader is the same and remembers it.
- * - `waiting`: in the queue, or in the log of the leader and not on a majority yet.
- * - `not_done`: it has changed nothing, and never will unless it is sent again.
+ * - `committed`: includes the original response.
+ * - `failed`: includes the error. It is available only while the same leader still remembers it.
+ * - `waiting`: the write is queued, or is in the leader's log but not yet on a majority.
+ * - `not_done`: the write changed nothing and never will, unless it is resent.
  */
 export type WriteOutcome =
   | { readonly state: "committed"; readonly fields: EncodedFields; readonly index: LogIndex }
@@ -130,82 +161,97 @@ export type WriteOutcome =
   | { readonly state: "waiting" | "not_done" };
 
 /**
- * What a transaction may do, which also tells where it runs:
- * - `read`: queries alone. Any member with databases serves it from its own copy; what writes is refused with `read_only`.
- * - `deferred`: writes as well, and takes the writer only then (`core/group/writes/deferred_transaction.ts`). At the leader.
- * - `write`: waits for the writer, and keeps it from its beginning. At the leader.
+ * What a transaction may do, which also determines where it runs:
+ * - `read`: only queries. Any node except a spare serves it from its own copy. Writes fail with `read_only`.
+ * - `deferred`: takes the write lock at its first write (`core/group/writes/deferred_transaction.ts`). It
+ * runs on the leader.
+ * - `write`: takes the write lock when it begins. It runs on the leader.
  */
 export type TransactionAccess = "read" | "deferred" | "write";
 
 export interface TransactionOptions {
   readonly access: TransactionAccess;
-  /** Bounds the wait for the writer, and for a leader. */
+  /** Maximum time to wait for a leader and for the write lock. */
   readonly timeoutMs: Milliseconds;
   readonly client?: ClientState | undefined;
-  /** The same as `QueryRequest.mayBeMissing`. */
+  /** See `QueryRequest.mayBeMissing`. */
   readonly mayBeMissing?: boolean | undefined;
-  /** The same as `WriteRequest.activityId`. */
+  /** See `WriteRequest.activityId`. */
   readonly activityId?: string | undefined;
   readonly tokenId?: string | undefined;
-  /** Ends the wait for the writer with `cancelled`. */
+  /** Aborts the wait for the write lock with `cancelled`. */
   readonly signal?: CancelSignal | undefined;
 }
 
 export interface TransactionRunOptions {
-  /** The statement writes, or asks for what only the writer's connection can say. A deferred transaction takes the writer for it. */
+  /**
+   * Set if the statement writes or reads state that only the writer's connection has. A deferred transaction
+   * then takes the write lock.
+   */
   readonly needsWriter?: boolean | undefined;
-  /** The same as `QueryRequest.isDescribed`. */
+  /** See `QueryRequest.isDescribed`. */
   readonly isDescribed?: boolean | undefined;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
   readonly timeoutMs: Milliseconds;
-  /** Stops the statement with `cancelled`. SQLite then rolls the transaction back if the statement had begun to write. */
+  /**
+   * Stops the statement with `cancelled`. If the statement had started to write, SQLite rolls the transaction
+   * back.
+   */
   readonly signal?: CancelSignal | undefined;
 }
 
-/** A transaction over several requests. From its beginning, or its first write, it has the writer of its database: others wait. */
+/**
+ * An interactive transaction. It holds its database's write lock from its start or from its first write, and
+ * other writers wait.
+ */
 export interface Transaction {
   /**
-   * Runs one statement in it. With the writer, fields as those of an `execute`, with rows also for a plain query; before, those of
-   * a query. A NodeError leaves the transaction open as SQLite does, unless `isOpen` is false afterwards.
+   * Runs one statement. While the transaction holds the write lock, the fields are as for `execute`, and
+   * include rows for a plain query. Before that, they are as for a query. After a NodeError, check `isOpen`:
+   * as in SQLite, most errors leave the transaction open.
    */
   run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields>;
-  /** False from `commit`, `rollback`, a time limit, or the loss of the writer or of leadership on. */
+  /** False after `commit`, `rollback`, a timeout, or the loss of the writer session or of leadership. */
   readonly isOpen: boolean;
-  /** The state that its queries have shown; undefined before the first, and from its first write on. */
+  /**
+   * The log index that the transaction's queries have read. Undefined before the first query and after the
+   * first write.
+   */
   readonly shownIndex?: LogIndex | undefined;
-  /** The access is `read`, because the client said so or may do no more. */
+  /** Whether the access is `read`, either by request or because the client has no write permission. */
   readonly isReadOnly?: boolean | undefined;
   /**
-   * Resolves when it is committed on a majority. Errors as of a write (`commit_unknown`, `not_leader`, …). With a foreign
-   * key that still fails the transaction stays open, as in SQLite.
+   * Resolves once a majority has committed the transaction. It fails with the same errors as a write, such as
+   * `commit_unknown` and `not_leader`. If a deferred foreign key is violated, the transaction stays open, as
+   * in SQLite.
    */
   commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }>;
-  /** Does nothing when it is not open any more. */
+  /** Rolls back. It does nothing if the transaction has already ended. */
   rollback(): Promise<void>;
 }
 
-/** A statement or a transaction that runs or waits. */
+/** A running or waiting statement or transaction. */
 export interface Activity {
-  /** The `activityId` that its protocol has chosen, else `MEMBER-NUMBER`. */
+  /** The `activityId` that the protocol assigned, or otherwise `MEMBER-NUMBER`. */
   readonly id: string;
   readonly kind: ActiveStatement["kind"];
   readonly state: ActivityState;
-  /** The id of the statement that holds the writer. Of several writes that run together, it is the first. */
+  /** The id of the statement that holds the write lock. For a batch of writes, it is the first write's id. */
   readonly waitsFor?: string | undefined;
-  /** Id of its client's token. Undefined for the admin of `--token`, and where clients need no token. */
+  /** The id of the client's token. Undefined for the `--token` admin and when authentication is disabled. */
   readonly tokenId?: string | undefined;
-  /** Time since it arrived. */
+  /** The time since the statement arrived. */
   readonly ms: Milliseconds;
-  /** Time in its present state. */
+  /** The time spent in the current state. */
   readonly stateMs: Milliseconds;
-  /** Beginning of the statement, with `?` for each value; of an idle transaction, the last one. */
+  /** The start of the SQL, with `?` in place of each value. For an idle transaction, it is the last statement. */
   readonly sql: string;
 }
 
 export interface ActivityReport {
-  /** Longest first, so many of each member at most (`LIMITS.activitiesMax`). */
+  /** The statements, longest-running first, with at most `LIMITS.activitiesMax` per node. */
   readonly activities: readonly Activity[];
-  /** Members that did not answer in time, or are too old to. */
+  /** The nodes that did not respond in time or are too old to support the call. */
   readonly silent: readonly NodeId[];
 }

@@ -73,7 +73,7 @@ function query(sql: string, level: "linearizable" | "stale" = "linearizable") {
   return { ...RESPONSE, database: "main", sql, parameters: [], level } as const;
 }
 
-Deno.test("a node in another process reads, writes and holds transactions as here", async () => {
+Deno.test("reads, writes and transactions work through a node channel", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote } = await usedFromElsewhere(cluster.node(1));
   const finish = <T>(response: T | Promise<T>) => cluster.finish(response);
@@ -102,7 +102,7 @@ Deno.test("a node in another process reads, writes and holds transactions as her
   await cluster.close();
 });
 
-Deno.test("a transaction that the node has ended says why, as often as its client asks", async () => {
+Deno.test("a transaction that the node ended fails with the same error on every call", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote } = await usedFromElsewhere(cluster.node(1));
   await cluster.finish(remote.write(statement("CREATE TABLE t (a)")));
@@ -123,7 +123,7 @@ Deno.test("a transaction that the node has ended says why, as often as its clien
   await cluster.close();
 });
 
-Deno.test("backups and uploads cross the pipe piece by piece, and end where their reader stops", async () => {
+Deno.test("backups and uploads cross the pipe in chunks, and end when the reader stops", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote, served } = await usedFromElsewhere(cluster.node(1));
   const fill = "WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 3000) " +
@@ -177,7 +177,7 @@ Deno.test("backups and uploads cross the pipe piece by piece, and end where thei
   await cluster.close();
 });
 
-Deno.test("an upload that a node refuses unread is given up", async () => {
+Deno.test("an upload that the node rejects without reading is released", async () => {
   const node = new FakeNodeService();
   const { remote } = await usedFromElsewhere(node);
   node.failure = new NodeError("forbidden", "Not you");
@@ -191,7 +191,7 @@ Deno.test("an upload that a node refuses unread is given up", async () => {
   await ended.promise;
 });
 
-Deno.test("a call from another process is stopped by a message", async () => {
+Deno.test("a call from another process can be cancelled", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote } = await usedFromElsewhere(cluster.node(1));
   await cluster.finish(remote.write(statement("CREATE TABLE t (a)")));
@@ -210,7 +210,7 @@ Deno.test("a call from another process is stopped by a message", async () => {
   await cluster.close();
 });
 
-Deno.test("who uses a node from another process answers what members pass on", async () => {
+Deno.test("another process can handle forwarded messages", async () => {
   const cluster = await NodeCluster.start(2);
   const { remote } = await usedFromElsewhere(cluster.node(1));
   await remote.handleForwarded("echo", (body) => Promise.resolve(body.map((byte) => byte + 1)));
@@ -220,7 +220,7 @@ Deno.test("who uses a node from another process answers what members pass on", a
   await cluster.close();
 });
 
-Deno.test("pages are read and written from another process, and a commit is answered twice", async () => {
+Deno.test("another process can read and write pages, and a commit reports both logging and commitment", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote } = await usedFromElsewhere(cluster.node(1));
   await cluster.finish(remote.write(statement("CREATE TABLE t (a)")));
@@ -240,7 +240,7 @@ Deno.test("pages are read and written from another process, and a commit is answ
   await cluster.close();
 });
 
-Deno.test("what a process had is given up when it dies, and a process hears that its node has died", async () => {
+Deno.test("when the pipe closes, the node releases the client's objects and the client's calls fail", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const { remote, end } = await usedFromElsewhere(node);
@@ -263,7 +263,7 @@ Deno.test("what a process had is given up when it dies, and a process hears that
   await cluster.close();
 });
 
-Deno.test("a node refuses another process that asks too much at once, or does not read", async () => {
+Deno.test("a channel rejects calls if too many are in progress or the other process is not reading", async () => {
   const node = new FakeNodeService();
   node.onQuery = () => new Promise(() => {});
   const { remote, served } = await usedFromElsewhere(node);

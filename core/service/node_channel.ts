@@ -95,8 +95,9 @@ export function serveNode(node: NodeService, pipe: MessagePipe, clock: Pick<Cloc
 export function nodeOver(pipe: MessagePipe): Promise<NodeService> {
   return new Promise((resolve, reject) => {
     new ObjectChannel(pipe, (node) => {
-      if (node === undefined) reject(new NodeError("stopping", "Cannot use the node: its process has ended"));
-      else resolve(node);
+      if (node === undefined) {
+        reject(new NodeError("stopping", "Cannot use the node: its process has exited"));
+      } else resolve(node);
     });
   });
 }
@@ -178,7 +179,7 @@ class ObjectChannel {
 
   async #ask(remote: Remote, name: string, call: Call, given: readonly unknown[]): Promise<unknown> {
     if (remote.end !== undefined) throw remote.end;
-    if (this.#isClosed) throw new NodeError("stopping", `Cannot call ${name}: the other process has ended`);
+    if (this.#isClosed) throw new NodeError("stopping", `Cannot call ${name}: the other process has exited`);
     if (name !== remote.kind.end) this.#requireFreeSpace(name, this.#waiting.size, call.takes);
     const id = ++this.#lastCall;
     const stoppedBy = given.findIndex((one) => signalOf(one) !== undefined);
@@ -248,12 +249,12 @@ class ObjectChannel {
     const fail = (what: string): never => {
       throw new NodeError("queue_full", `Cannot call ${name}: ${what}; try again later`);
     };
-    if (callCount >= LIMITS.channelCallsMax) fail(`${callCount} calls are under way`);
+    if (callCount >= LIMITS.channelCallsMax) fail(`${callCount} calls are in progress`);
     if (this.#pipe.waitingBytes > LIMITS.channelBytesMax) {
-      fail(`the other process has not taken ${this.#pipe.waitingBytes} bytes yet`);
+      fail(`${this.#pipe.waitingBytes} bytes are waiting for the other process to read them`);
     }
     if (place !== undefined && this.#held.size >= LIMITS.channelObjectsMax) {
-      fail(`the other process uses ${this.#held.size} transactions, views and streams`);
+      fail(`the other process has ${this.#held.size} open transactions, views and streams`);
     }
   }
 
@@ -298,7 +299,7 @@ class ObjectChannel {
 function callOf(held: Held | undefined, name: string): Held & { readonly call: Call } {
   const call = held !== undefined && Object.hasOwn(held.kind.members, name) && held.kind.members[name];
   if (held !== undefined && typeof call === "object" && !("of" in call)) return { ...held, call };
-  throw new NodeError("not_found", `Cannot call ${name}: the object has ended, or has no such call`);
+  throw new NodeError("not_found", `Cannot call ${name}: the object is closed or has no such method`);
 }
 
 function stateOf({ object, kind }: Held): State {
@@ -334,6 +335,6 @@ function replaced(value: unknown, at: Place["at"], change: (part: unknown) => un
 
 function lost(name: string, { changes }: Call): NodeError {
   return changes === true
-    ? new NodeError("commit_unknown", `The answer to ${name} is lost: the process that was asked has ended`)
-    : new NodeError("stopping", `Cannot answer ${name}: the process that was asked has ended`);
+    ? new NodeError("commit_unknown", `The response to ${name} was lost: the other process has exited`)
+    : new NodeError("stopping", `Cannot complete ${name}: the other process has exited`);
 }

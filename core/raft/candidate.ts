@@ -1,4 +1,4 @@
-/** Campaigns: the pre-vote and the vote (paper, 5.2; thesis, 9.6). */
+/** The kinds of election campaign (paper, 5.2; thesis, 9.6). */
 import type { NodeId, Term } from "../base/ids.ts";
 import { Leader } from "./leader.ts";
 import type { VoteReply } from "./message.ts";
@@ -6,16 +6,16 @@ import { voteOutcome } from "./quorum.ts";
 import type { RaftState } from "./state.ts";
 
 export type Campaign =
-  /** Asks whether an election could be won; changes nothing here or there. */
+  /** Checks whether an election could be won, without changing any node's term or vote. */
   | "pre_vote"
   | "vote"
-  /** A vote on behalf of the leader, which hands over: nobody refuses because the leader is alive. */
+  /** An election that the leader requested. Voters participate even though they have a live leader. */
   | "transfer";
 
 /** The votes of one campaign. */
 export interface Candidacy {
   readonly campaign: Campaign;
-  /** The term the votes are for. */
+  /** The term that the votes are requested for. */
   readonly term: Term;
   readonly votes: Map<NodeId, boolean>;
 }
@@ -29,7 +29,7 @@ export function startCampaign(state: RaftState, campaign: Campaign): void {
   state.candidacy = { campaign, term, votes: new Map() };
   if (preVote) {
     state.role = "pre_candidate";
-    // Costs no promise, so it need not reach the disk. The vote proper is counted in `onPersisted`.
+    // A pre-vote is not binding, so it need not be persisted. The real vote is counted in `onVotePersisted`.
     state.candidacy.votes.set(state.id, true);
   } else {
     state.role = "candidate";
@@ -57,14 +57,17 @@ function askForVotes(state: RaftState, candidacy: Candidacy): void {
       lastTerm: state.log.lastTerm,
       transfer: candidacy.campaign === "transfer",
     } as const;
-    // A candidate that asked, won and crashed before its own term was on disk could win the same term once more
-    // with another log. So the question waits for the disk, too.
+    // Vote requests must wait for the sync. Otherwise a candidate could win, crash before its term is
+    // durable, and win the same term again with a different log.
     if (preVote) state.outbox.sendNow(message);
     else state.outbox.sendAfterSync(message);
   }
 }
 
-/** Who is bound by a promise says nothing, and may be free by now: with leases a pre-vote is asked for again. */
+/**
+ * Resends pre-vote requests if leases are enabled. A node ignores them while it is bound by a lease, which
+ * may have expired by now.
+ */
 export function askAgain(state: RaftState): void {
   const { candidacy, options } = state;
   if (candidacy?.campaign === "pre_vote" && options.lease !== undefined && options.lease.ms > 0) {
@@ -75,13 +78,13 @@ export function askAgain(state: RaftState): void {
 export function onVoteReply(state: RaftState, message: VoteReply): void {
   const candidacy = state.candidacy;
   if (candidacy === undefined || message.preVote !== (candidacy.campaign === "pre_vote")) return;
-  // A grant names the term asked for; a refusal of a pre-vote has the term of the one who refuses.
+  // A grant carries the requested term, whereas a rejected pre-vote carries the voter's term.
   if (message.granted && message.term !== candidacy.term) return;
   if (!candidacy.votes.has(message.from)) candidacy.votes.set(message.from, message.granted);
   countVotes(state);
 }
 
-/** The own vote counts once it is on disk, like anybody's. */
+/** Counts the candidate's own vote once it is durable, as for any other voter. */
 export function onVotePersisted(state: RaftState): void {
   const { candidacy, durability } = state;
   if (candidacy === undefined || candidacy.campaign === "pre_vote") return;

@@ -6,20 +6,20 @@ interface Outstanding {
   readonly term: Term;
   readonly vote: NodeId;
   readonly takenTick: number;
-  /** Entries up to here are in the log as this output left it, and have not been replaced since. */
+  /** The last entry that this output covers and that has not been replaced since. */
   lastIndex: LogIndex;
 }
 
 /**
- * What of this node's log, term and vote is on disk. Outputs are numbered and each remembers where the log ended. An
- * entry that is replaced lowers that mark in all outputs before, so an old sync that completes late can never vouch
- * for the new entry at the same index (the ABA race of asynchronous appends).
+ * Tracks how much of this node's log, term and vote is durable. Each numbered output records where the log
+ * ended. Replacing an entry lowers that index in all earlier outputs, so a late sync can never mark a
+ * different entry at the same index as durable (the ABA problem of asynchronous appends).
  */
 export class Durability {
   #outstanding: Outstanding[] = [];
   #sequence = 0;
   #persisted = 0;
-  /** The prefix of the current log that is on disk. */
+  /** The last durable index of the current log. */
   durableIndex: LogIndex;
   durableTerm: Term;
   durableVote: NodeId;
@@ -30,14 +30,14 @@ export class Durability {
     this.durableVote = vote;
   }
 
-  /** An output leaves; returns its number. */
+  /** Records an output that was handed to the driver, and returns its sequence number. */
   taken(lastIndex: LogIndex, term: Term, vote: NodeId, tick: number): number {
     this.#sequence++;
     this.#outstanding.push({ sequence: this.#sequence, term, vote, takenTick: tick, lastIndex });
     return this.#sequence;
   }
 
-  /** Entries from `index` on are replaced. */
+  /** Records that the entries from `index` onward were replaced. */
   truncated(index: LogIndex): void {
     if (this.durableIndex >= index) this.durableIndex = index - 1;
     for (const output of this.#outstanding) {
@@ -45,7 +45,7 @@ export class Durability {
     }
   }
 
-  /** Every output up to `sequence` is on disk. */
+  /** Records that all outputs up to `sequence` are durable. */
   persisted(sequence: number): void {
     assert(
       sequence > this.#persisted && sequence <= this.#sequence,
@@ -64,13 +64,13 @@ export class Durability {
     this.#outstanding.splice(0, done);
   }
 
-  /** The log was replaced by a durable snapshot that ends at `index`. */
+  /** Records that a durable snapshot ending at `index` replaced the log. */
   installed(index: LogIndex): void {
     this.durableIndex = index;
     for (const output of this.#outstanding) output.lastIndex = Math.min(output.lastIndex, index);
   }
 
-  /** Ticks the oldest output has waited for its sync; 0 when none waits. */
+  /** Returns how many ticks the oldest pending output has waited for its sync, or 0 if none is pending. */
   waitingTicks(tick: number): number {
     const oldest = this.#outstanding[0];
     return oldest === undefined ? 0 : tick - oldest.takenTick;

@@ -1,8 +1,8 @@
-/** Who may vote for whom, and which messages of other terms count (paper, 5.1, 5.2, 5.4.1; thesis, 4.2.3, 9.6). */
+/** Voting rules and the handling of messages from other terms (paper, 5.1, 5.2, 5.4.1; thesis, 4.2.3, 9.6). */
 import type { Message, VoteMessage } from "./message.ts";
 import type { RaftState } from "./state.ts";
 
-/** Applies the rules on terms. Returns whether the message is to be handled by the role. */
+/** Applies the term rules to a message, and returns whether the current role should handle it. */
 export function admit(state: RaftState, message: Message): boolean {
   if (message.term > state.term) return admitNewer(state, message);
   if (message.term < state.term) {
@@ -15,9 +15,9 @@ export function admit(state: RaftState, message: Message): boolean {
 function admitNewer(state: RaftState, message: Message): boolean {
   switch (message.kind) {
     case "vote":
-      // Whoever may hold a lease relies on it, also when leadership is handed over.
+      // A lease promise applies even to a leadership transfer, because the lease holder relies on it.
       if (state.promise.isBinding || (!message.transfer && hadRecentLeaderContact(state))) return false;
-      // A dry run promises nothing, so it raises no term.
+      // A pre-vote never raises the term.
       if (!message.preVote) state.becomeFollower(message.term, 0);
       return true;
     case "vote_reply":
@@ -34,15 +34,15 @@ function admitNewer(state: RaftState, message: Message): boolean {
 }
 
 /**
- * A removed or half-connected node must not depose a leader that the others hear (thesis, 4.2.3). A leader relies on
- * its own check of the quorum instead.
+ * Leader stickiness: a removed or partly connected node must not depose a leader that the others can reach
+ * (thesis, 4.2.3). The leader itself relies on its quorum check instead.
  */
 function hadRecentLeaderContact(state: RaftState): boolean {
   if (state.role === "leader") return true;
   return state.leaderId !== 0 && state.electionElapsed < state.options.electionTicks;
 }
 
-/** Some senders of an older term must learn of ours, or they would be stuck. */
+/** Responds to those messages from an older term whose sender would otherwise be stuck. */
 function handleOlder(state: RaftState, message: Message): void {
   const { id, term, outbox } = state;
   const to = message.from;
@@ -50,8 +50,9 @@ function handleOlder(state: RaftState, message: Message): void {
     case "append":
     case "heartbeat":
     case "snapshot":
-      // This node is ahead and hears no leader of its term: the old leader has to stand down so that one election
-      // brings everybody together. With pre-votes this node could neither win nor rejoin otherwise.
+      // This node has a higher term but no leader. Its response makes the old leader step down, so that one
+      // election reunites the cluster. Otherwise pre-vote would prevent this node from either winning or
+      // rejoining.
       outbox.sendAfterSync({
         kind: "append_reply",
         from: id,
@@ -81,7 +82,10 @@ function handleOlder(state: RaftState, message: Message): void {
   }
 }
 
-/** Learners vote when asked: the one who asks may know of a promotion this node has not heard of. */
+/**
+ * Handles a vote request. Learners vote too, because the candidate may know of a promotion that this node has
+ * not yet received.
+ */
 export function onVote(state: RaftState, message: VoteMessage): void {
   const free = state.vote === message.from ||
     (state.vote === 0 && state.leaderId === 0) ||
@@ -95,22 +99,25 @@ export function onVote(state: RaftState, message: VoteMessage): void {
     kind: "vote_reply",
     from: state.id,
     to: message.from,
-    // A grant belongs to the term asked for, or the candidate would take it for an old one.
+    // A grant must carry the requested term, or the candidate would discard it as stale.
     term: granted ? message.term : state.term,
     preVote: message.preVote,
     granted,
   });
 }
 
-/** Paper, 5.4.1: the later last term wins, then the longer log. */
+/**
+ * Whether the candidate's log is at least as up to date as ours, by last term and then by length (paper,
+ * 5.4.1).
+ */
 function isUpToDate(state: RaftState, message: VoteMessage): boolean {
   const { lastTerm, lastIndex } = state.log;
   return message.lastTerm > lastTerm || (message.lastTerm === lastTerm && message.lastIndex >= lastIndex);
 }
 
 /**
- * A message only a leader sends, of the present term. Returns false when it must be ignored: two leaders of one term
- * mean that a node id is used twice.
+ * Accepts the sender as the leader of the current term. Returns false if the term already has another leader,
+ * which means that two nodes share an ID. The message must then be ignored.
  */
 export function acceptLeader(state: RaftState, from: number): boolean {
   const other = state.role === "leader" ? state.id : state.leaderId;

@@ -26,7 +26,7 @@ const heartbeat = (from: number, term: number): Message => ({
   leaseMs: 0,
 });
 
-/** What node 1 in term 4 answers: `[granted, term]`, or undefined for no answer. */
+/** Returns the response of node 1 in term 4 as `[granted, term]`, or undefined if it does not respond. */
 function respond(message: VoteMessage, start: BenchStart = {}, before: Message[] = []): unknown {
   const bench = new RaftFixture({ term: 4, ...start });
   for (const each of before) bench.receive(each);
@@ -62,7 +62,7 @@ Deno.test("onVote() of a pre-vote promises nothing: neither term nor vote change
   const bench = new RaftFixture({ term: 4, vote: 3 });
   bench.receive(asks({ preVote: true }));
   bench.receive(asks({ preVote: true, from: 3, term: 9 }));
-  // A grant names the term asked for.
+  // A grant carries the requested term.
   deepStrictEqual(bench.sent("vote_reply").map(({ granted, term }) => [granted, term]), [[true, 5], [
     true,
     9,
@@ -191,13 +191,13 @@ Deno.test("onVoteReply() counts only answers to the question that is open", () =
   reply(3, 2, true);
   bench.sync();
   deepStrictEqual([bench.status.role, bench.status.term], ["candidate", 2]);
-  // The votes are lost; grants of the first pre-vote that come now do not answer the second one.
+  // The vote requests are lost. Late grants from the first pre-vote must not count toward the second.
   bench.tick(5);
   strictEqual(bench.status.role, "pre_candidate");
   reply(4, 2, true);
   reply(5, 2, true);
   deepStrictEqual([bench.status.role, bench.status.term], ["pre_candidate", 2]);
-  // As many refusals as leave no majority end the attempt.
+  // The campaign ends once the rejections make a majority impossible.
   for (const from of [2, 3, 4]) reply(from, 2, true, false);
   strictEqual(bench.status.role, "follower");
 });

@@ -1,4 +1,4 @@
-/** What a follower does with the messages of its leader (paper, 5.3; figure 2). */
+/** How a follower handles messages from its leader (paper, 5.3; figure 2). */
 import { mustHave } from "../base/assert.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
 import { acceptLeader } from "./election.ts";
@@ -16,7 +16,7 @@ import type { RaftState } from "./state.ts";
 
 export function onAppend(state: RaftState, message: AppendMessage): void {
   if (!acceptLeader(state, message.from)) return;
-  // The log is about to be replaced. The leader asks again after a heartbeat.
+  // A snapshot is about to replace the log. The leader retries after the next heartbeat.
   if (state.installing !== undefined) return;
   if (!isWellFormed(message)) {
     state.outbox.event("append_malformed", { from: message.from, previousIndex: message.previousIndex });
@@ -44,7 +44,10 @@ function isWellFormed(message: AppendMessage): boolean {
   return term <= message.term;
 }
 
-/** Does the log have the entry before the new ones? Below the first index everything is committed, hence the same. */
+/**
+ * Checks that the log contains the entry that precedes the new ones. Compacted entries are committed, so they
+ * always match.
+ */
 function checkPrevious(state: RaftState, message: AppendMessage): "matches" | "rejected" | "fork" {
   const { log } = state;
   const { previousIndex, previousTerm, previousHash } = message;
@@ -60,7 +63,10 @@ function checkPrevious(state: RaftState, message: AppendMessage): "matches" | "r
   return "fork";
 }
 
-/** Position in `entries` of the first one that is missing here or contradicts ours; their count when none is. */
+/**
+ * Returns the position in `entries` of the first missing or conflicting entry, or their count if there is
+ * none.
+ */
 function firstNewEntry(state: RaftState, message: AppendMessage): number | "fork" {
   const { log } = state;
   const floor = log.firstIndex - 1;
@@ -80,7 +86,7 @@ function firstNewEntry(state: RaftState, message: AppendMessage): number | "fork
   return message.entries.length;
 }
 
-/** All new entries are checked before the first one is taken. */
+/** Verifies the hash chain of all new entries before any of them is appended. */
 function chainHolds(state: RaftState, message: AppendMessage, first: number): boolean {
   const { entries } = message;
   if (first === entries.length) return true;
@@ -99,7 +105,7 @@ function appendFrom(state: RaftState, message: AppendMessage, first: number): vo
   const { entries } = message;
   const entry: Entry | undefined = entries[first];
   if (entry === undefined) return;
-  // Only an entry that contradicts ours may cut the log: a late, shorter message proves nothing about what follows.
+  // Only a conflicting entry truncates the log. A delayed, shorter message does not invalidate later entries.
   if (entry.index <= state.log.lastIndex) state.truncateFrom(entry.index);
   for (let at = first; at < entries.length; at++) state.appendEntry(entries[at]!);
 }
@@ -117,7 +123,10 @@ function acknowledge(state: RaftState, to: number, index: LogIndex): void {
   });
 }
 
-/** The hint skips all entries of terms newer than the leader's previous one: none of them can match. */
+/**
+ * Rejects an append. The hint skips entries with a term above the message's `previousTerm`, because they
+ * cannot match.
+ */
 function reject(state: RaftState, message: AppendMessage): void {
   const { log } = state;
   const hintIndex = log.lastIndexWithTermAtMost(
@@ -140,7 +149,8 @@ export function onHeartbeat(state: RaftState, message: HeartbeatMessage): void {
   if (!acceptLeader(state, message.from)) return;
   const { commitIndex } = message;
   if (commitIndex > state.log.lastIndex) {
-    // The leader names at most what this node has acknowledged as durable.
+    // A heartbeat's commit index never exceeds what this node acknowledged as durable, so the disk has lost
+    // entries.
     reportFork(state, "acknowledged_entries_missing", message.from, commitIndex, undefined, undefined);
     return;
   }
@@ -165,7 +175,8 @@ export function onSnapshot(state: RaftState, message: SnapshotMessage): void {
       reportFork(state, "hash_differs", message.from, snapshot.index, snapshot.term, snapshot.hash);
       return;
     }
-    // The log has all of it, and perhaps acknowledged entries behind it, which must stay.
+    // The log already contains the snapshot's entries. Keep it, because later entries may have been
+    // acknowledged.
     state.commitTo(snapshot.index);
     return acknowledge(state, message.from, snapshot.index);
   }
@@ -174,7 +185,7 @@ export function onSnapshot(state: RaftState, message: SnapshotMessage): void {
   state.outbox.event("snapshot_wanted", { index: snapshot.index, lastIndex: state.log.lastIndex });
 }
 
-/** The driver has put the databases in place and begun a new log behind `metadata`, all of it durable. */
+/** Called after the driver has durably installed the databases and restarted the log after `metadata`. */
 export function onSnapshotInstalled(state: RaftState, metadata: SnapshotMetadata): void {
   state.installing = undefined;
   if (metadata.index > state.commitIndex) {

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../base/ids.ts";
 
-/** Appends under way to one follower: a ring of fixed size, bounded by count and by bytes. */
+/** A ring buffer of the unacknowledged appends to one follower, bounded by count and by bytes. */
 export class InFlight {
   readonly #bytesMax: number;
   readonly #indexes: number[];
@@ -23,12 +23,12 @@ export class InFlight {
     return this.#bytes;
   }
 
-  /** The byte bound may be passed by one message, or a large entry could never be sent. */
+  /** One message may exceed the byte limit, since a large entry could otherwise never be sent. */
   get full(): boolean {
     return this.#count === this.#indexes.length || this.#bytes >= this.#bytesMax;
   }
 
-  /** @param lastIndex of the message; rises from call to call */
+  /** @param lastIndex the last index in the message, which must increase with each call */
   add(lastIndex: LogIndex, bytes: number): void {
     const at = (this.#start + this.#count) % this.#indexes.length;
     this.#indexes[at] = lastIndex;
@@ -37,7 +37,7 @@ export class InFlight {
     this.#bytes += bytes;
   }
 
-  /** An acknowledgement covers every message up to its index, also those whose own answer was lost. */
+  /** Releases all messages up to `index`, including those whose own acknowledgment was lost. */
   freeTo(index: LogIndex): void {
     while (this.#count > 0 && this.#indexes[this.#start]! <= index) {
       this.#bytes -= this.#sizes[this.#start]!;

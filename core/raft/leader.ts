@@ -13,9 +13,9 @@ import { Uncommitted } from "./uncommitted.ts";
 
 export type ProposalRejection =
   | "not_leader"
-  /** Leadership is being handed over. */
+  /** A leadership transfer is in progress. */
   | "transferring"
-  /** Too much waits for a majority. */
+  /** Too much data is waiting to be committed. */
   | "uncommitted_full";
 
 export type ProposedChange =
@@ -25,36 +25,39 @@ export type ProposedChange =
       | ChangeRejection
       | "not_leader"
       | "transferring"
-      /** Nothing of this term is committed yet (Ongaro 2015: single-server changes need it). */
+      /** No entry of this term is committed yet, which single-server membership changes require (Ongaro 2015). */
       | "term_not_committed";
   };
 
 const EMPTY_DATA = new Uint8Array(0);
 const NOBODY: ReadonlySet<NodeId> = new Set();
 
-/** All that exists only while this node leads; made at each election won (paper, figure 2, "Leaders"). */
+/**
+ * The state that exists only while this node is the leader. Each election win creates a new instance (paper,
+ * figure 2, "Leaders").
+ */
 export class Leader {
   readonly #state: RaftState;
   readonly #progress = new Map<NodeId, Progress>();
   readonly #reads = new ReadRounds();
   readonly #uncommitted: Uncommitted;
   readonly #lease: Lease;
-  /** Leadership is handed over when those who have promised are free. */
+  /** Whether a leadership transfer is waiting for the followers' lease promises to expire. */
   #handOverWaits = false;
-  /** A read was answered under the lease since the last output. */
+  /** Whether a read was served under the lease since the last output. */
   #renewalWanted = false;
-  /** As the last read under the lease saw it. */
+  /** Whether the lease was at least half expired at the last lease read. */
   #mayBeDue = false;
   /** Index of the empty entry that began the term. */
   readonly #termStart: LogIndex;
-  /** Of the entry before that one. */
+  /** The term of the last entry before this leader's first. */
   readonly termBefore: Term;
   transferTarget: NodeId = 0;
   #transferElapsed = 0;
   #heartbeatElapsed = 0;
   #quorumElapsed = 0;
   #heartbeatDue = true;
-  /** A read round begins that needs only their answers. */
+  /** The followers to contact for a new read round, if the round does not go to all of them. */
   #asked = NOBODY;
   #standsDown = false;
 
@@ -67,7 +70,7 @@ export class Leader {
     this.termBefore = state.log.lastTerm;
   }
 
-  /** The election is won. */
+  /** Makes the node the leader after it wins an election. */
   static start(state: RaftState): void {
     assert(state.role === "candidate", () => `Cannot lead term ${state.term} as ${state.role}`);
     state.candidacy = undefined;
@@ -76,7 +79,7 @@ export class Leader {
     const leader = new Leader(state);
     state.leading = leader;
     leader.#followMembership();
-    // Commits nothing of older terms by counting, and tells everybody who leads (paper, 5.4.2).
+    // The empty entry announces the leader and lets it commit entries from earlier terms (paper, 5.4.2).
     state.appendOwn(EntryType.empty, EMPTY_DATA);
     state.outbox.event("became_leader", { term: state.term, lastIndex: state.log.lastIndex });
   }
@@ -89,7 +92,7 @@ export class Leader {
     return this.#progress.values();
   }
 
-  /** Nothing that waits on this leadership may be answered any more. */
+  /** Ends this leadership and rejects all pending reads. */
   resign(): void {
     this.#reads.rejectAll((read) => this.#respond(read, 0, true));
     this.#state.outbox.event("stepped_down", { term: this.#state.term });
@@ -125,7 +128,7 @@ export class Leader {
   transferTo(target: NodeId): void {
     const follower = this.#progress.get(target);
     if (follower === undefined || !this.#state.membership.voters.includes(target)) return;
-    // Asking again must not prolong the time in which nothing can be proposed.
+    // A repeated request must not extend the period in which proposals are rejected.
     if (target === this.transferTarget) return;
     this.transferTarget = target;
     this.#transferElapsed = 0;
@@ -144,7 +147,7 @@ export class Leader {
       this.#quorumElapsed = 0;
       if (!this.#quorumIsActive()) return this.#standDown("no_quorum");
     }
-    // A leader that cannot write must not keep its followers from electing one that can.
+    // A leader that cannot write steps down, so that the followers can elect one that can.
     if (this.#state.diskStalled) return this.#standDown("disk_stalled");
     if (this.#heartbeatElapsed >= heartbeatTicks) this.#heartbeatDue = true;
   }
@@ -200,12 +203,18 @@ export class Leader {
     this.read({ context: message.context, from: message.from, count: 1 });
   }
 
-  /** Serves a read once a quorum has shown, after this call, that nobody newer leads (thesis, 6.4). */
+  /**
+   * Serves a read once a quorum has confirmed, after this call, that this node is still the leader (thesis,
+   * 6.4).
+   */
   read(read: WaitingRead): void {
     if (!this.#reads.add(read)) this.#respond(read, 0, true);
   }
 
-  /** An index at which a read may be served at once; undefined without a lease, but for the only voter. */
+  /**
+   * Returns an index at which a read can be served immediately. Returns undefined unless this node holds a
+   * lease or is the only voter.
+   */
   readNow(): LogIndex | undefined {
     const { commitIndex, membership, id } = this.#state;
     this.#mayBeDue = false;
@@ -215,7 +224,7 @@ export class Leader {
     if (leftMs === 0) return undefined;
     this.#state.leaseReadCount++;
     this.#renewalWanted = true;
-    // Most reads look at the clock once.
+    // This flag spares most reads a second clock lookup.
     this.#mayBeDue = leftMs <= this.#lease.lastsMs / 2;
     return commitIndex;
   }
@@ -232,7 +241,7 @@ export class Leader {
     const follower = this.#progress.get(id);
     if (follower?.state !== "replicate") return;
     follower.becomeProbe(follower.match + 1);
-    // A read round may wait for it that the others can confirm.
+    // A read round may be waiting for this follower, so let the others confirm it instead.
     this.#heartbeatDue = true;
   }
 
@@ -240,7 +249,7 @@ export class Leader {
     const follower = this.#progress.get(id);
     if (follower?.state !== "snapshot") return;
     follower.becomeProbe(isInstalled ? follower.snapshotIndex + 1 : follower.match + 1);
-    // The next heartbeat that is answered goes on.
+    // Replication resumes with the next heartbeat response.
     follower.probeOut = true;
   }
 
@@ -248,7 +257,7 @@ export class Leader {
     this.#maybeCommit();
   }
 
-  /** Called before each output: sends what has come up since the last one. */
+  /** Sends everything that became due since the last output. Called before each output. */
   flush(): void {
     const state = this.#state;
     if (state.commitIndex >= this.#termStart) this.#serveReads();
@@ -259,7 +268,7 @@ export class Leader {
       }
       if (follower.state === "spare") continue;
       replicate(state, follower);
-      // What was just sent ends with the entry that made it a spare.
+      // Stop replicating only now, so that a new spare still receives the entry that changed its role.
       if (isSpare(state.membership, follower.id)) follower.becomeSpare();
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
@@ -268,7 +277,10 @@ export class Leader {
     if (this.#standsDown) this.#standDown("removed");
   }
 
-  /** Under a lease at once; else in a round, which asks for the next lease. */
+  /**
+   * Serves pending reads immediately under a lease. Otherwise it starts a read round, which also requests a
+   * new lease.
+   */
   #serveReads(): void {
     const { commitIndex } = this.#state;
     const reads = this.#reads;
@@ -288,7 +300,7 @@ export class Leader {
     this.#confirmReads();
   }
 
-  /** Those who have answered the newest rounds. */
+  /** Returns a minimal quorum of the followers that responded to the most recent rounds. */
   #quickestQuorum(): ReadonlySet<NodeId> {
     const { membership, id } = this.#state;
     const quickest = [...this.#progress.values()].sort((a, b) => b.readRound - a.readRound);
@@ -302,7 +314,8 @@ export class Leader {
       state.membership,
       (id) => id === state.id ? durability.durableIndex : this.#progress.get(id)?.match ?? 0,
     );
-    // Entries of older terms are committed only by one of this term behind them (paper, 5.4.2 and figure 8).
+    // An entry from an earlier term commits only through a later entry of this term (paper, 5.4.2 and figure
+    // 8).
     if (index <= state.commitIndex || index > log.lastIndex || log.termAt(index) !== state.term) return;
     state.commitTo(index);
     this.#uncommitted.committed(index);
@@ -313,7 +326,8 @@ export class Leader {
     const state = this.#state;
     if (state.memberships.latestIndex > state.commitIndex) return;
     if (isJoint(state.membership)) this.#appendMembership(leaveJoint(state.membership));
-    // A removed leader replicates its own removal, then goes; the followers hear of the commit first (thesis, 4.2.2).
+    // A removed leader steps down after its removal commits and it has notified the followers (thesis,
+    // 4.2.2).
     else if (!state.membership.voters.includes(state.id)) {
       this.#standsDown = true;
       this.#heartbeatDue = true;
@@ -331,7 +345,7 @@ export class Leader {
     return index;
   }
 
-  /** One progress for each other member, in the order of the ids so that outputs are reproducible. */
+  /** Keeps one `Progress` for every other member, ordered by ID so that outputs are deterministic. */
   #followMembership(): void {
     const state = this.#state;
     const known = new Map(this.#progress);
@@ -348,8 +362,10 @@ export class Leader {
   }
 
   /**
-   * A lease stands on promises of the quorum in force, whatever the membership was when they were made. A leader counts by
-   * itself: it votes for nobody before it has stood down. One without a vote has no lease: an election may do without it.
+   * Recomputes the lease from the promises of a quorum of the current membership, regardless of the
+   * membership under which they were made. The leader always counts, because it steps down before it votes
+   * for another node. A leader that is not a voter gets no lease, because an election could succeed without
+   * it.
    */
   #countPromises(): void {
     const { membership, id: self } = this.#state;
@@ -402,7 +418,7 @@ export class Leader {
     this.#lease.resume();
   }
 
-  /** Has a majority been heard since the last check (thesis, 6.2)? */
+  /** Whether a quorum has responded since the last check (thesis, 6.2). */
   #quorumIsActive(): boolean {
     const state = this.#state;
     const active = quorumValue(

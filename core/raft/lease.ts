@@ -1,71 +1,80 @@
-/** Leader leases: a confirmed read round that stays good for a while. README.md says why it is safe, and what it costs. */
+/**
+ * Leader leases, which keep a confirmed read round valid for a short time. README.md has the safety argument
+ * and the costs.
+ */
 import type { Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 
 export interface LeaseOptions {
-  /** How long a leader asks its followers to promise; 0: this member neither asks nor promises. */
+  /** The lease duration that a leader requests. With 0, this node neither requests leases nor makes promises. */
   readonly ms: Milliseconds;
-  /** Monotonic. Clocks of members may differ in what they say, not by more than a tenth in how fast they go. */
+  /**
+   * A monotonic clock. The clocks of different nodes may have any offset, but their rates must be within 10%
+   * of each other.
+   */
   readonly nowMs: () => Milliseconds;
-  /** An earlier life of this member may have promised something: it keeps what it does not know of. */
+  /** Whether this node may have made a promise before it restarted, which it must still honor. */
   readonly mayHavePromised: boolean;
 }
 
-/** Of what was promised a leader uses so much: its clock may go slower than those of its followers. */
+/**
+ * The fraction of the promised time that a leader uses, in case its clock runs slower than its followers'
+ * clocks.
+ */
 const SHARE = 0.9;
 
 /**
- * The leader's side. An attempt is a read round whose heartbeats ask for promises; answered by a quorum, it makes a lease
- * that begins when the round began: no promise that counts was made before. At most one attempt is begun in half a lease,
- * so that a lease that is used is renewed in time, and one that nobody grants costs little.
+ * The leader's side of a lease. An attempt is a read round whose heartbeats request promises. If a quorum
+ * grants them, the lease counts from the start of the round, which precedes every such promise. Attempts are
+ * at least half a lease apart, which renews a lease in time and keeps failed attempts cheap.
  */
 export class Lease {
   readonly #options: LeaseOptions | undefined;
-  /** The newest attempt. */
+  /** The read round of the latest attempt. */
   #round = 0;
   #beganMs: Milliseconds = -Infinity;
-  /** When a heartbeat last asked for promises. */
+  /** The time at which a heartbeat last requested promises. */
   #askedMs: Milliseconds = -Infinity;
   #untilMs: Milliseconds = -Infinity;
-  /** Leadership is being handed over. */
+  /** Whether a leadership transfer is in progress. */
   #isSuspended = false;
-  /** Somebody was told to campaign, whatever it has promised: nothing counts any more in this term. */
+  /** Whether a follower was told to campaign despite its promise. No lease is valid for the rest of the term. */
   #isGivenUp = false;
 
   constructor(options: LeaseOptions | undefined) {
     this.#options = options === undefined || options.ms === 0 ? undefined : options;
   }
 
-  /** Nobody else can have been elected by now. */
+  /** Whether the lease is valid, so that no other leader can have been elected. */
   get holds(): boolean {
     return this.#inUse !== undefined && this.leftMs > 0;
   }
 
-  /** 0 when there is none. */
+  /** The remaining lease time, or 0 without a lease. */
   get leftMs(): Milliseconds {
     const options = this.#inUse;
     return options === undefined ? 0 : Math.max(0, this.#untilMs - options.nowMs());
   }
 
-  /** From its beginning; 0 when there is never one. */
+  /** The full duration of a lease, or 0 if leases are disabled. */
   get lastsMs(): Milliseconds {
     return this.#options === undefined ? 0 : lastsMs(this.#options);
   }
 
-  /** A round that begins now is an attempt. */
+  /** Whether a read round that starts now should request a lease. */
   get isAttemptDue(): boolean {
     const options = this.#inUse;
     return options !== undefined && options.nowMs() - this.#beganMs >= lastsMs(options) / 2;
   }
 
-  /** To be called before the first heartbeat of the round leaves. */
+  /** Must be called before the round's first heartbeat is sent. */
   roundBegins(round: number): void {
     if (!this.isAttemptDue) return;
     this.#round = round;
     this.#beganMs = this.#inUse!.nowMs();
   }
 
-  /** What a heartbeat that leaves now asks for; 0: nothing. */
+  /** Returns the lease duration to request in a heartbeat sent now, or 0 to request none. */
   ask(): Milliseconds {
     const options = this.#inUse;
     if (options === undefined) return 0;
@@ -76,14 +85,14 @@ export class Lease {
     return options.ms;
   }
 
-  /** When the promise of an answer counts from; -Infinity when it does not. */
+  /** Returns the time from which the promise in a response counts, or -Infinity if it does not count. */
   countsFromMs(readRound: number, promisedMs: Milliseconds): Milliseconds {
     const options = this.#inUse;
     if (options === undefined || promisedMs < options.ms || readRound < this.#round) return -Infinity;
     return this.#beganMs;
   }
 
-  /** @param fromMs a quorum of the membership in force has promises that count from then */
+  /** @param fromMs the time from which the promises of a current quorum count */
   granted(fromMs: Milliseconds): void {
     if (this.#options !== undefined) this.#untilMs = fromMs + lastsMs(this.#options);
   }
@@ -100,7 +109,7 @@ export class Lease {
     this.#isGivenUp = true;
   }
 
-  /** As far as the leader can tell, nobody is bound any more: the clocks of followers may go slower than its own. */
+  /** Whether all followers' promises have expired, even if their clocks run slower than the leader's. */
   get areOthersFree(): boolean {
     const options = this.#options;
     return options === undefined || options.nowMs() >= this.#askedMs + options.ms / SHARE;
@@ -115,17 +124,17 @@ function lastsMs({ ms }: LeaseOptions): Milliseconds {
   return ms * SHARE;
 }
 
-/** The follower's side: until a promise ends, this member neither votes nor campaigns. */
+/** The follower's side of a lease: a promise neither to vote nor to campaign until it expires. */
 export class LeasePromise {
   readonly #options: LeaseOptions | undefined;
-  /** What an earlier life may have promised, to whomever. */
+  /** The expiry of any promise that this node may have made before it restarted. */
   readonly #earlierUntilMs: Milliseconds;
   #untilMs: Milliseconds = -Infinity;
-  /** The newest promise: to whom, and how long. */
+  /** The recipient and duration of the latest promise. */
   #leader: NodeId = 0;
   #ms: Milliseconds = 0;
 
-  /** @param isOnlyVoter nobody else can be elected without this member, so nobody holds a lease because of it */
+  /** @param isOnlyVoter whether this node is the only voter, in which case no other node can hold a lease */
   constructor(options: LeaseOptions | undefined, isOnlyVoter: boolean) {
     this.#options = options;
     const waits = options !== undefined && options.mayHavePromised && !isOnlyVoter;
@@ -141,7 +150,7 @@ export class LeasePromise {
     return Math.max(0, Math.max(this.#untilMs, this.#earlierUntilMs) - this.#options.nowMs());
   }
 
-  /** The leader asks; it may be a new one. @returns what it is promised, from now on */
+  /** Makes a promise to a leader, which may be a new one, and returns its duration from now. */
   make(leader: NodeId, askedMs: Milliseconds): Milliseconds {
     const options = this.#options;
     if (options === undefined || options.ms === 0 || askedMs === 0) return 0;
@@ -153,14 +162,17 @@ export class LeasePromise {
   }
 
   /**
-   * After so long all who promised what this member did are free, whichever of them heard of it first; 0 when this one is
-   * free now.
+   * The time until all followers that made the same promise are free, whichever received the request first.
+   * It is 0 if this node is already free.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.isBinding ? Math.max(this.leftMs, this.#ms) : 0;
   }
 
-  /** The leader has given up its lease. What an earlier life promised was perhaps promised to another one. */
+  /**
+   * Ends the promise to a leader that gave up its lease. A promise from before a restart remains, since it
+   * may have been made to another leader.
+   */
   release(leader: NodeId): void {
     if (leader === this.#leader) this.#untilMs = -Infinity;
   }

@@ -5,10 +5,10 @@ import type { VoteMessage } from "./message.ts";
 import { checkRaftOptions } from "./options.ts";
 
 const LEASE_MS = 200;
-/** Of a promise of LEASE_MS. */
+/** The part of LEASE_MS that a leader uses. */
 const USED_MS = 180;
 
-/** A node with a clock of its own that stands still. */
+/** A node with a manually advanced clock. */
 class LeaseFixture extends RaftFixture {
   readonly clock: { nowMs: number };
 
@@ -18,7 +18,7 @@ class LeaseFixture extends RaftFixture {
     this.clock = clock;
   }
 
-  /** Leads, and its first entry is committed by node 2, in larger clusters by node 3, too. */
+  /** Returns a leader whose first entry all voters have acknowledged. */
   static leader(start: BenchStart = {}): LeaseFixture {
     const bench = new LeaseFixture(start);
     bench.lead();
@@ -36,7 +36,7 @@ class LeaseFixture extends RaftFixture {
     this.node.run();
   }
 
-  /** A read in a round that these members answer with a promise. */
+  /** Runs a read round in which the given nodes respond with a promise. */
   readInRound(context: number, by: readonly number[] = [2]): void {
     this.read(context);
     const [heartbeat] = this.sent("heartbeat");
@@ -48,20 +48,20 @@ class LeaseFixture extends RaftFixture {
     return this.raft.leaseLeftMs > 0;
   }
 
-  /** What the heartbeats since the last call asked for, and in which round. */
+  /** Returns the round and requested lease duration of each heartbeat since the last call. */
   asked(): [round: number, leaseMs: number][] {
     return this.sent("heartbeat").filter(({ to }) => to === 2).map((
       { readRound, leaseMs },
     ) => [readRound, leaseMs]);
   }
 
-  /** As the follower of node 2. */
+  /** Receives a heartbeat from node 2 as its follower. */
   accept(leaseMs: number, readRound = 1): void {
     const { term } = this.status;
     this.receive({ kind: "heartbeat", from: 2, to: 1, term, commitIndex: 1, readRound, leaseMs });
   }
 
-  /** @returns whether the vote was granted; undefined when nothing was said */
+  /** @returns whether the vote was granted, or undefined if there was no response */
   vote(message: Partial<VoteMessage> = {}): boolean | undefined {
     const term = this.status.term + 1;
     const asks = { preVote: false, transfer: false, lastIndex: 99, lastTerm: 99 };
@@ -76,7 +76,7 @@ Deno.test("Lease: reads are answered at once until nine tenths of what was promi
   strictEqual(bench.raft.readNow(), undefined);
   bench.read(1);
   deepStrictEqual(bench.asked(), [[1, LEASE_MS]]);
-  // The answer takes a while: the lease counts from the beginning of the round.
+  // The response is delayed, but the lease counts from the start of the round.
   bench.pass(50);
   bench.heartbeatReply(2, 1, LEASE_MS);
   strictEqual(bench.raft.leaseLeftMs, USED_MS - 50);
@@ -109,7 +109,7 @@ Deno.test("Lease: who reads renews it before it ends, with one round; without re
   bench.read(4);
   deepStrictEqual(bench.asked(), [[2, LEASE_MS]]);
   deepStrictEqual(bench.reads.map(({ context }) => context), [2, 3, 4]);
-  // Until it is answered, a heartbeat that leaves anyway asks again: the first one may be lost.
+  // Regular heartbeats repeat the request until it is granted, in case the first one was lost.
   bench.tick();
   deepStrictEqual(bench.asked(), [[2, LEASE_MS]]);
   bench.pass(10);
@@ -154,7 +154,7 @@ Deno.test("Lease: it stands on promises of the membership in force, of both majo
     id: 2,
   }]);
   bench.node.run();
-  // Of 1, 3, 4, 5 three are needed; of 1, 2, 3 it has two.
+  // The old voters 1, 2 and 3 have a majority of promises, but the new voters 1, 3, 4 and 5 need three.
   strictEqual(bench.hasLease, false);
   bench.pass(USED_MS);
   bench.readInRound(2, [4, 5]);
@@ -205,18 +205,19 @@ Deno.test("Lease: a leader that hands over uses none, and waits until those who 
   bench.raft.transferLeadership(2);
   bench.node.run();
   strictEqual(bench.raft.readNow(), undefined);
-  // Reads go by rounds now, which ask for nothing.
+  // Reads now use rounds, which request no lease.
   bench.read(2);
   deepStrictEqual(bench.asked(), [[2, 0]]);
   bench.pass(LEASE_MS / 0.9 - 11);
   bench.tick();
   deepStrictEqual(bench.sent("timeout_now"), []);
-  // What another follower says changes nothing about the wait.
+  // A response from another follower does not affect the wait.
   bench.acknowledge(3, bench.raft.lastIndex);
   bench.pass(2);
   bench.tick();
   deepStrictEqual(bench.sent("timeout_now").map(({ to }) => to), [2]);
-  // It may be under way for long: no lease counts any more in this term, whatever comes of the transfer.
+  // The timeout_now message may be delayed indefinitely, so no lease is valid in this term even if the
+  // transfer is aborted.
   bench.tick(20);
   strictEqual(bench.status.transferTarget, 0);
   bench.forget();
@@ -233,7 +234,7 @@ Deno.test("Lease: without promises leadership is handed over at once; given up i
   const bench = LeaseFixture.leader();
   bench.readInRound(1, [2, 3]);
   bench.raft.transferLeadership(2);
-  // Node 2 takes itself out before it was told.
+  // Node 2 stops responding before it is told to campaign.
   bench.raft.tick();
   for (let tick = 0; tick < 5; tick++) {
     bench.tick();
@@ -267,7 +268,7 @@ Deno.test("LeasePromise: no campaign until it ends, then with the next tick", ()
   bench.tick(30);
   strictEqual(bench.status.role, "follower");
   strictEqual(bench.raft.allFreeAfterMs, LEASE_MS);
-  // Others have promised the same a little later.
+  // Other followers may have made the same promise slightly later.
   bench.pass(LEASE_MS - 1);
   strictEqual(bench.raft.allFreeAfterMs, LEASE_MS);
   bench.pass(1);
@@ -318,14 +319,14 @@ Deno.test("LeasePromise: after a start a member waits for what its earlier life 
   strictEqual(bench.vote(), undefined);
   strictEqual(bench.status.term, 3);
   bench.accept(0);
-  // A leader of an older term could send this, too: who was promised something is not known.
+  // This could come from a stale leader, and the node does not know which leader it made a promise to.
   bench.receive({ kind: "timeout_now", from: 2, to: 1, term: 3 });
   bench.tick(30);
   strictEqual(bench.status.role, "follower");
   bench.pass(500);
   bench.tick();
   strictEqual(bench.status.role, "pre_candidate");
-  // Nobody else could be elected without the only voter.
+  // A sole voter need not wait, because no other node can be elected.
   const alone = new LeaseFixture({ membership: membershipOf([1]) }, LEASE_MS, true);
   alone.lead();
   strictEqual(alone.status.role, "leader");

@@ -6,18 +6,18 @@ import type { LogReader } from "./output.ts";
 const NO_ENTRIES: readonly Entry[] = [];
 
 /**
- * The log as the core sees it: what the driver holds, and on top the entries appended since the last output. When
- * these replace a part of the driver's log, that part is hidden at once.
+ * The Raft core's view of the log: the driver's log plus the entries appended since the last output. If those
+ * entries replace part of the driver's log, that part is hidden immediately.
  */
 export class LogTail {
   readonly #log: LogReader;
-  /** The driver's log counts below this index, `#pending` from it on. */
+  /** Entries below this index come from the driver's log, and the rest from `#pending`. */
   #start: LogIndex;
   #pending: Entry[] = [];
   #lastIndex: LogIndex = 0;
   #lastTerm: Term = 0;
   #lastHash = 0;
-  /** Followers mostly need the same range: one array serves all of them. */
+  /** Caches the last range read, because followers usually need the same entries. */
   #shared: { readonly from: LogIndex; readonly bytesMax: number; readonly entries: Entry[] } | undefined;
 
   constructor(log: LogReader) {
@@ -46,7 +46,7 @@ export class LogTail {
     return this.#pending.length > 0;
   }
 
-  /** Undefined above the end, and below the entry before the first one. */
+  /** Returns undefined outside the range from `firstIndex - 1` to `lastIndex`. */
   termAt(index: LogIndex): Term | undefined {
     if (index >= this.#start) return this.#pending[index - this.#start]?.term;
     return this.#log.termAt(index);
@@ -74,7 +74,7 @@ export class LogTail {
     this.#shared = undefined;
   }
 
-  /** Hides everything from `index` on. The caller appends another entry there before the next output. */
+  /** Hides the entries from `index` onward. The caller must append a replacement before the next output. */
   truncateFrom(index: LogIndex): void {
     assert(index <= this.#lastIndex, () => `Cannot cut the log at ${index}: it ends at ${this.#lastIndex}`);
     if (index >= this.#start) {
@@ -87,7 +87,10 @@ export class LogTail {
     this.#setLast(index - 1);
   }
 
-  /** Entries from `from` on, at least one, cut before `bytesMax` bytes of data are passed. */
+  /**
+   * Returns entries starting at `from`, up to `bytesMax` bytes of data. The first entry is returned even if
+   * it is larger.
+   */
   entries(from: LogIndex, bytesMax: number): readonly Entry[] {
     if (from > this.#lastIndex) return NO_ENTRIES;
     const shared = this.#shared;
@@ -100,7 +103,10 @@ export class LogTail {
     return entries;
   }
 
-  /** The largest index at or below `index` whose term is at or below `term`; terms only rise, so halving finds it. */
+  /**
+   * Returns the highest index up to `index` whose term is at most `term`. Terms never decrease, so it uses
+   * binary search.
+   */
   lastIndexWithTermAtMost(index: LogIndex, term: Term): LogIndex {
     const floor = this.firstIndex - 1;
     if (index < floor) return index;
@@ -115,7 +121,7 @@ export class LogTail {
     return low;
   }
 
-  /** Hands the new entries to the driver, which appends them before it calls the core again. */
+  /** Hands the new entries to the driver, which must append them before it calls the core again. */
   take(): readonly Entry[] {
     const driverLast = this.#log.lastIndex();
     if (this.#pending.length === 0) {
@@ -137,7 +143,7 @@ export class LogTail {
     return taken;
   }
 
-  /** The driver replaced its log by a snapshot. */
+  /** Resynchronizes with the driver's log after a snapshot replaced it. */
   reset(): void {
     assert(this.#pending.length === 0, "Cannot replace the log while new entries wait for an output");
     this.#start = this.#log.lastIndex() + 1;

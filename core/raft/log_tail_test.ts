@@ -12,7 +12,7 @@ function newLog(terms: readonly number[]): { driver: MemoryLog; tail: LogTail } 
   return { driver, tail: new LogTail(driver) };
 }
 
-/** As the core makes entries: behind what it sees. */
+/** Returns the next entry for the log, as the Raft core would create it. */
 function entry(tail: LogTail, term: number): Entry {
   const index = tail.lastIndex + 1;
   return { index, term, type: 2, hash: index * 100 + term, data: new Uint8Array(3) };

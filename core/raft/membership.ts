@@ -1,64 +1,70 @@
-/** Who belongs to the cluster and as what, and its bytes. `plan_change.ts` has the rules to change it. */
+/** Cluster membership and its encoding. `plan_change.ts` has the rules for changing it. */
 import { assert } from "../base/assert.ts";
 import type { NodeId, Unsigned64 } from "../base/ids.ts";
 
-/** Names the listener of one protocol. */
+/** The field name for one protocol's address. */
 export type AddressName = `${string}Address`;
 
-/** `HOST:PORT` of each protocol that a member speaks. */
+/** The `HOST:PORT` address of each protocol that a member serves. */
 export interface MemberAddresses {
-  /** For other members. */
+  /** The address for peers. */
   readonly raftAddress: string;
-  /** For clients. */
+  /** The address for HTTP clients. */
   readonly httpAddress: string;
-  /** For clients of further protocols, which choose these names; the core carries them and does not look at them. */
+  /**
+   * Addresses for other client protocols. Each protocol chooses its field name, and the core only stores the
+   * value.
+   */
   readonly [name: AddressName]: string;
 }
 
-/** What the cluster remembers of a member beside its addresses. */
+/** A member's attributes other than its addresses. */
 export interface MemberTraits {
-  /** The lower, the sooner it leads; missing: 0. */
+  /** Members with a lower weight are preferred as leader. Defaults to 0. */
   readonly weight?: Unsigned64;
-  /** What fails together has the same number; missing: 0. */
+  /** Members that are likely to fail together share a failure domain. Defaults to 0. */
   readonly failureDomain?: Unsigned64;
-  /** On the certificate that it shows to other members; missing: it has shown none yet. Never changes, once it is known. */
+  /** The name on the member's peer certificate, absent until it presents one. Once set, it never changes. */
   readonly certificateName?: string;
 }
 
-/** What decides among members that could do the same. */
+/** The attributes that break ties between otherwise equivalent members. */
 export type MemberPreferences = Omit<MemberTraits, "certificateName">;
 
-/** Traits of 0 are left out, so that equal members have equal bytes. */
+/** A cluster member. Traits with the value 0 are omitted, so that equal members have the same encoding. */
 export interface Member extends MemberAddresses, MemberTraits {
   readonly id: NodeId;
 }
 
 /**
- * - `voter`: counts in majorities, may lead.
- * - `learner`: on its way to a vote: receives the log, and the leader promotes it when it has caught up.
- * - `stand_by`: receives the log like a learner, and stays without a vote until it is told otherwise.
- * - `spare`: belongs to the cluster and receives nothing but heartbeats.
+ * - `voter`: counts toward quorums and can become the leader.
+ * - `learner`: receives the log, and is promoted to voter when it has caught up.
+ * - `stand_by`: receives the log, but is not promoted automatically.
+ * - `spare`: receives only heartbeats.
  */
 export type MemberRole = "voter" | "learner" | "stand_by" | "spare";
 
-/** Who belongs to the cluster and who votes. An entry carries a whole one, never a change. All lists of ids are sorted. */
+/**
+ * The cluster's members and their roles. A log entry holds a complete membership, never a delta. All ID lists
+ * are sorted.
+ */
 export interface Membership {
   readonly voters: readonly NodeId[];
-  /** The voters before the change; not empty: joint consensus, both majorities are needed (paper, 6). */
+  /** The previous voters during joint consensus, when both majorities are required (paper, 6). Otherwise empty. */
   readonly votersOutgoing: readonly NodeId[];
-  /** The lists of members without a vote are disjoint from each other and from `voters`; they may overlap `votersOutgoing`. */
+  /** The lists of non-voters are disjoint from each other and from `voters`, but may overlap `votersOutgoing`. */
   readonly learners: readonly NodeId[];
   readonly standBys: readonly NodeId[];
   readonly spares: readonly NodeId[];
-  /** Addresses and traits of all of the above, sorted by id. */
+  /** The addresses and traits of all members, sorted by ID. */
   readonly members: readonly Member[];
-  /** Ids below were given out, to members past and present. */
+  /** The next ID to assign. Lower IDs belong to current or former members. */
   readonly nextNodeId: NodeId;
-  /** Names on certificates of members that were removed, the latest last; missing: none. No present member has one of them. */
+  /** Certificate names of removed members, oldest first. The list never includes the name of a current member. */
   readonly removedCertificates?: readonly string[];
 }
 
-/** What a node knows that has not heard from its cluster yet. It never campaigns with it. */
+/** The membership of a node that has not yet received one from its cluster. Such a node never campaigns. */
 export const EMPTY_MEMBERSHIP: Membership = {
   voters: [],
   votersOutgoing: [],
@@ -73,12 +79,18 @@ export function isVoter(membership: Membership, id: NodeId): boolean {
   return membership.voters.includes(id) || membership.votersOutgoing.includes(id);
 }
 
-/** A spare that still counts in the majority of a joint configuration needs the log until that is left. */
+/**
+ * Whether the member receives only heartbeats. A new spare that is still an outgoing voter needs the log
+ * until joint consensus ends.
+ */
 export function isSpare(membership: Membership, id: NodeId): boolean {
   return membership.spares.includes(id) && !membership.votersOutgoing.includes(id);
 }
 
-/** The role a member has, or will have once a joint configuration is left; undefined for who leaves, and for strangers. */
+/**
+ * Returns the role that a member has, or will have after joint consensus. Returns undefined for departing
+ * members and non-members.
+ */
 export function roleOf(membership: Membership, id: NodeId): MemberRole | undefined {
   if (membership.voters.includes(id)) return "voter";
   if (membership.learners.includes(id)) return "learner";
@@ -90,7 +102,10 @@ export function isJoint(membership: Membership): boolean {
   return membership.votersOutgoing.length > 0;
 }
 
-/** The membership after a joint configuration: only the incoming voters count, who left is forgotten. */
+/**
+ * Returns the membership that follows joint consensus: only the incoming voters count, and departing members
+ * are dropped.
+ */
 export function leaveJoint(membership: Membership): Membership {
   assert(isJoint(membership), "Cannot leave a joint configuration: there is none");
   return {
@@ -100,7 +115,7 @@ export function leaveJoint(membership: Membership): Membership {
   };
 }
 
-/** The addresses alone, out of something that has them, in the same order for equal ones. */
+/** Extracts the address fields, in a canonical order. */
 export function addressesOf({ raftAddress, httpAddress, ...others }: MemberAddresses): MemberAddresses {
   const names = Object.keys(others).filter(isAddressName).sort();
   return { raftAddress, httpAddress, ...Object.fromEntries(names.map((name) => [name, others[name]])) };
@@ -110,12 +125,12 @@ function isAddressName(name: string): name is AddressName {
   return name.endsWith("Address");
 }
 
-/** Whether the member is reached at these addresses and no others. */
+/** Whether the member has exactly these addresses. */
 export function hasAddresses(member: MemberAddresses, addresses: MemberAddresses): boolean {
   return JSON.stringify(addressesOf(member)) === JSON.stringify(addressesOf(addresses));
 }
 
-/** The traits alone, those of 0 left out. */
+/** Extracts the traits, omitting those with the value 0. */
 export function traitsOf({ weight, failureDomain, certificateName }: MemberTraits): MemberTraits {
   return {
     ...(weight === undefined || weight === 0 ? {} : { weight }),
@@ -128,15 +143,18 @@ function sorted(ids: Iterable<NodeId>): NodeId[] {
   return [...ids].sort((a, b) => a - b);
 }
 
-/** 1: members have two addresses. 2: they may have further ones. 3: traits, stand-bys and spares. 4: certificates. */
+/**
+ * Format 1 has two addresses per member. Format 2 adds more addresses, format 3 adds traits, standbys and
+ * spares, and format 4 adds certificates.
+ */
 const FORMATS: readonly unknown[] = [1, 2, 3, 4];
 
 /**
- * JSON in UTF-8: `{"format":1,"membership":{…},"previous":{…}}`. The format is the lowest that has room for everything:
- * members of an older version go on while nobody uses what they do not know.
+ * Encodes a membership as UTF-8 JSON: `{"format":1,"membership":{…},"previous":{…}}`. It uses the lowest
+ * format that can represent the data, so older nodes keep working until a newer feature is used.
  *
- * @param previous in log entries, the membership before it: a node that drops the entry returns to that one, although
- * its log may hold no earlier membership entry
+ * @param previous the preceding membership, included in log entries. A node that truncates the entry reverts
+ * to it, even if its log has no earlier membership entry
  */
 export function encodeMembership(membership: Membership, previous?: Membership): Uint8Array {
   const format = Math.max(formatOf(membership), previous === undefined ? 1 : formatOf(previous));
@@ -170,18 +188,18 @@ function toJson(membership: Membership, format: number): unknown {
   return { voters, votersOutgoing, learners, ...others, members, nextNodeId, removedCertificates };
 }
 
-/** Numbers of JSON end at 2^53: what is larger goes as its decimal digits. */
+/** Encodes values above 2^53 as decimal strings, because JSON numbers would lose precision. */
 function toJsonUnsigned(value: Unsigned64 | undefined): number | string | undefined {
   return typeof value === "bigint" ? String(value) : value;
 }
 
-/** @throws Error when the bytes are not a membership of a format this version knows */
+/** @throws Error if the bytes are not a valid membership in a known format */
 export function decodeMembership(bytes: Uint8Array): Membership {
   const { membership, format } = parse(bytes);
   return checkMembership(membership, format);
 }
 
-/** The membership before the entry; undefined in snapshots. */
+/** Returns the membership that preceded a log entry. Snapshots have none. */
 export function decodePreviousMembership(bytes: Uint8Array): Membership | undefined {
   const { previous, format } = parse(bytes);
   return previous === undefined ? undefined : checkMembership(previous, format);
@@ -210,7 +228,7 @@ function checkMembership(value: unknown, format: number): Membership {
   const voters = idsOf("voters");
   const votersOutgoing = idsOf("votersOutgoing");
   const learners = idsOf("learners");
-  // Before format 3 everybody without a vote was on the way to one.
+  // Before format 3, all non-voters were learners.
   const standBys = format < 3 ? [] : idsOf("standBys");
   const spares = format < 3 ? [] : idsOf("spares");
   const nextNodeId = asId(record["nextNodeId"], "nextNodeId");
@@ -260,7 +278,7 @@ function asMember(value: unknown): Member {
   return { id, ...addressesOf(member as unknown as MemberAddresses), ...traits };
 }
 
-/** Missing: 0. */
+/** Parses an unsigned 64-bit field, which defaults to 0. */
 function asUnsigned(value: unknown, what: string): Unsigned64 {
   if (value === undefined) return 0;
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;

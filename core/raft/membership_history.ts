@@ -9,7 +9,7 @@ import {
 import { EntryType } from "./message.ts";
 import type { LogReader } from "./output.ts";
 
-/** Data bytes read per step while the log is searched at a start. */
+/** Bytes of entry data to read at a time when searching the log. */
 const SCAN_BYTES = 1 << 20;
 
 interface Era {
@@ -18,15 +18,15 @@ interface Era {
 }
 
 /**
- * Memberships are in force from the moment they are appended, so one that is truncated away must give way to the one
- * before. Kept: the newest one at or below the commit index, and all above it.
+ * Tracks recent memberships. A membership takes effect when it is appended, so truncating it must restore the
+ * previous one. The history holds the latest committed membership and all uncommitted ones.
  *
- * After a start only the newest membership is known. The tail of the log is searched when it first matters, which most
- * starts never need: at a truncation, or for a snapshot before anything was committed.
+ * At startup, only the latest membership is known. The uncommitted tail of the log is searched lazily and
+ * rarely: on a truncation, or for a snapshot before the tail commits.
  */
 export class MembershipHistory {
   readonly #log: LogReader;
-  /** Ascending, never empty. */
+  /** Memberships in index order. Never empty. */
   #eras: Era[];
   /** The part of the log that may hold memberships older than `#eras[0]`. */
   #unsearched: { readonly from: LogIndex; readonly to: LogIndex } | undefined;
@@ -42,7 +42,7 @@ export class MembershipHistory {
     return this.#eras[this.#eras.length - 1]!.membership;
   }
 
-  /** Index of the latest membership; while the tail is not searched, the highest index it may have. */
+  /** The index of the latest membership, or an upper bound for it if the tail has not been searched. */
   get latestIndex(): LogIndex {
     return this.#eras[this.#eras.length - 1]!.index;
   }
@@ -52,7 +52,7 @@ export class MembershipHistory {
     this.#eras.push({ index, membership });
   }
 
-  /** To be called while the entries are still there. Returns whether another membership is in force now. */
+  /** Must be called before the entries are removed. Returns whether the current membership changed. */
   truncated(from: LogIndex): boolean {
     if (this.#unsearched !== undefined && from <= this.#unsearched.to) this.#search();
     const before = this.#eras.length;
@@ -64,7 +64,8 @@ export class MembershipHistory {
   committed(commitIndex: LogIndex): void {
     if (this.#unsearched !== undefined) {
       const { to } = this.#unsearched;
-      // What is committed may be compacted any time; each entry in the rest names the membership before it.
+      // Committed entries can be compacted at any time. They are not needed, because each membership entry
+      // includes its predecessor.
       this.#unsearched = commitIndex < to ? { from: commitIndex + 1, to } : undefined;
       if (this.#unsearched !== undefined) return;
     }
@@ -73,7 +74,7 @@ export class MembershipHistory {
     if (obsolete > 0) this.#eras.splice(0, obsolete);
   }
 
-  /** The membership in force at an index at or above the commit index. */
+  /** Returns the membership in effect at `index`, which must not be below the commit index. */
   at(index: LogIndex): Membership {
     if (this.#unsearched !== undefined && index < this.#unsearched.to) this.#search();
     const era = this.#eras.findLast((each) => each.index <= index);

@@ -8,7 +8,7 @@ const A = membershipOf([1]);
 const B = membershipOf([1, 2]);
 const C = membershipOf([1, 2, 3]);
 
-/** Data entries up to `length`, memberships at the places told. */
+/** Returns a log of `length` entries, with memberships at the given indexes and data elsewhere. */
 function logWith(length: number, at: Record<number, [Membership, Membership]>): MemoryLog {
   const log = new MemoryLog();
   for (let index = 1; index <= length; index++) {

@@ -1,15 +1,15 @@
 /**
- * Entries and messages of the Raft module: data only. `net/peer/wire` turns them into bytes. Names follow the Raft paper
- * (Ongaro and Ousterhout 2014) and Ongaro's thesis.
+ * Raft entry and message types, which `net/peer/wire` serializes. Names follow the Raft paper (Ongaro and
+ * Ousterhout 2014) and Ongaro's thesis.
  */
 import type { LogIndex, Milliseconds, NodeId, Term } from "../base/ids.ts";
 
 export const EntryType = {
-  /** First entry of each term: nothing of older terms is committed by counting (paper, 5.4.2). */
+  /** The first entry of each term. Committing it also commits the entries from earlier terms (paper, 5.4.2). */
   empty: 0,
-  /** A whole membership (see membership.ts), in force from the moment it is appended (paper, 6). */
+  /** A complete membership (see membership.ts). It takes effect as soon as it is appended (paper, 6). */
   membership: 1,
-  /** For the state machine; the core does not look inside. */
+  /** Data for the state machine, opaque to Raft. */
   data: 2,
 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
@@ -19,8 +19,8 @@ export interface Entry {
   readonly term: Term;
   readonly type: EntryType;
   /**
-   * Running hash over this entry and all before it, unsigned 32 bits. Two logs that hold the same (index, term) hold
-   * the same hash, or one of them is damaged: a fork (promise 4).
+   * The unsigned 32-bit running hash of this entry and all earlier ones. If two logs have different hashes
+   * for the same index and term, one is corrupt, which is called a fork (promise 4).
    */
   readonly hash: number;
   readonly data: Uint8Array;
@@ -32,7 +32,7 @@ interface MessageBase {
   readonly term: Term;
 }
 
-/** Entries after `previousIndex`; empty ones probe. */
+/** Carries the entries after `previousIndex`. A message without entries is a probe. */
 export interface AppendMessage extends MessageBase {
   readonly kind: "append";
   readonly previousIndex: LogIndex;
@@ -44,38 +44,50 @@ export interface AppendMessage extends MessageBase {
 
 export interface AppendReply extends MessageBase {
   readonly kind: "append_reply";
-  /** Accepted: the last index the follower now shares with the leader, durable. Rejected: the `previousIndex` refused. */
+  /**
+   * If accepted, the last durable index that matches the leader's log. If rejected, the request's
+   * `previousIndex`.
+   */
   readonly index: LogIndex;
   readonly rejected: boolean;
-  /** Rejected: where the logs may still agree, and the follower's term there. Whole terms are skipped. */
+  /**
+   * If rejected, the last index at which the logs may match, and the follower's term there. This lets the
+   * leader skip whole terms.
+   */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
 }
 
 export interface HeartbeatMessage extends MessageBase {
   readonly kind: "heartbeat";
-  /** Never above what the follower is known to hold. */
+  /** The commit index, capped at what the follower is known to have. */
   readonly commitIndex: LogIndex;
-  /** Newest read round this heartbeat confirms, 0 when none; see read_index.ts. */
+  /** The leader's latest read round, or 0 if there is none. See read_index.ts. */
   readonly readRound: number;
-  /** So long, from its receipt, the follower is asked to elect nobody; 0: not asked. See lease.ts. */
+  /**
+   * How long after receipt the follower should refrain from voting, or 0 if no lease is requested. See
+   * lease.ts.
+   */
   readonly leaseMs: Milliseconds;
 }
 
 export interface HeartbeatReply extends MessageBase {
   readonly kind: "heartbeat_reply";
   readonly readRound: number;
-  /** What the follower has promised; 0: nothing. */
+  /** The duration that the follower promised, or 0 for no promise. */
   readonly leaseMs: Milliseconds;
 }
 
 export interface VoteMessage extends MessageBase {
   readonly kind: "vote";
-  /** A dry run that changes no state (thesis, 9.6). Its `term` is the term the candidate would have. */
+  /**
+   * Whether this is a pre-vote, which changes no state (thesis, 9.6). Its `term` is the term that the
+   * candidate would use.
+   */
   readonly preVote: boolean;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** Sent because of a leadership transfer: not subject to leader stickiness. */
+  /** Whether the election is part of a leadership transfer, which overrides leader stickiness. */
   readonly transfer: boolean;
 }
 
@@ -85,12 +97,15 @@ export interface VoteReply extends MessageBase {
   readonly granted: boolean;
 }
 
-/** Leadership transfer: campaign now (thesis, 3.10). */
+/** Tells the target of a leadership transfer to campaign immediately (thesis, 3.10). */
 export interface TimeoutNowMessage extends MessageBase {
   readonly kind: "timeout_now";
 }
 
-/** A follower asks for an index at which it may serve a linearizable read. `context` is fresh for every attempt. */
+/**
+ * A follower's request for an index at which it can serve a linearizable read. Each attempt has a unique
+ * `context`.
+ */
 export interface ReadIndexMessage extends MessageBase {
   readonly kind: "read_index";
   readonly context: number;
@@ -100,22 +115,25 @@ export interface ReadIndexReply extends MessageBase {
   readonly kind: "read_index_reply";
   readonly context: number;
   readonly index: LogIndex;
-  /** The sender does not lead or cannot answer; try again. */
+  /** Whether the sender is not the leader or cannot serve the read. The follower should retry. */
   readonly rejected: boolean;
 }
 
-/** Announces a snapshot: the entries before it are gone. The databases themselves travel outside of Raft. */
+/**
+ * Tells a follower to fetch a snapshot because the entries it needs were compacted. The databases are
+ * transferred outside Raft.
+ */
 export interface SnapshotMessage extends MessageBase {
   readonly kind: "snapshot";
   readonly snapshot: SnapshotMetadata;
 }
 
-/** What a log that begins after `index` must know about everything before it. */
+/** Describes the compacted prefix of a log, up to and including `index`. */
 export interface SnapshotMetadata {
   readonly index: LogIndex;
   readonly term: Term;
   readonly hash: number;
-  /** The encoded membership in force at `index`. */
+  /** The encoded membership in effect at `index`. */
   readonly membership: Uint8Array;
 }
 

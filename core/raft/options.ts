@@ -3,7 +3,7 @@ import { LIMITS } from "../base/limits.ts";
 import type { LeaseOptions } from "./lease.ts";
 import type { EntryType } from "./message.ts";
 
-/** Hash of an entry and, through the hash before it, of the whole log up to it; unsigned 32 bits. */
+/** Computes an entry's unsigned 32-bit running hash, which covers the whole log through `previousHash`. */
 export type ChainHash = (
   previousHash: number,
   term: Term,
@@ -14,22 +14,22 @@ export type ChainHash = (
 
 export interface RaftOptions {
   readonly id: NodeId;
-  /** Least ticks without a leader before an election; each timeout is drawn anew from `[T, 2T - 1]`. */
+  /** The minimum election timeout T, in ticks. Each timeout is chosen at random from `[T, 2T - 1]`. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Data bytes of one append message; one entry is always sent. */
+  /** Maximum entry data per append message. A larger entry is sent alone. */
   readonly appendBytesMax: number;
-  /** Appends with entries under way to one follower. */
+  /** Maximum number of unacknowledged non-empty appends per follower. */
   readonly appendsInFlightMax: number;
   readonly appendBytesInFlightMax: number;
-  /** Data bytes proposed but not committed on the leader. */
+  /** Maximum uncommitted entry data on the leader. */
   readonly uncommittedBytesMax: number;
   readonly chainHash: ChainHash;
-  /** Left out: no leases, and no promises. */
+  /** If omitted, the node neither holds nor grants leases. */
   readonly lease?: LeaseOptions;
 }
 
-/** @throws RangeError for values with which elections or replication could not work */
+/** @throws RangeError if a value would break elections or replication */
 export function checkRaftOptions(options: RaftOptions): RaftOptions {
   const positive = [
     "id",
@@ -45,7 +45,7 @@ export function checkRaftOptions(options: RaftOptions): RaftOptions {
       throw new RangeError(`Cannot start Raft with ${name} = ${options[name]}: use a whole number above 0`);
     }
   }
-  // A heartbeat that comes no earlier than the election timeout lets healthy followers vote the leader away.
+  // Otherwise followers would time out between heartbeats and depose a healthy leader.
   if (options.electionTicks <= options.heartbeatTicks) {
     throw new RangeError(
       `Cannot start Raft with electionTicks = ${options.electionTicks}: must be above heartbeatTicks = ${options.heartbeatTicks}`,

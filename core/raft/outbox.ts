@@ -4,7 +4,7 @@ import type { Fork, RaftEvent, ReadState } from "./output.ts";
 
 const NONE: readonly never[] = [];
 
-/** What the next output will say, besides entries and hard state. */
+/** Collects the contents of the next output, except for entries and hard state. */
 export class Outbox {
   #sendNow: Message[] = [];
   #sendAfterSync: Message[] = [];
@@ -28,7 +28,7 @@ export class Outbox {
     this.#sendAfterSync.push(message);
   }
 
-  /** One acknowledgement stands for all before it, so those that have not left yet are replaced. */
+  /** Queues an acknowledgment. Acknowledgments are cumulative, so it replaces a preceding unsent one. */
   acknowledge(reply: AppendReply): void {
     const last = this.#sendAfterSync.at(-1);
     const covers = last !== undefined && last.kind === "append_reply" && !last.rejected &&
@@ -37,7 +37,7 @@ export class Outbox {
     else this.#sendAfterSync.push(reply);
   }
 
-  /** Acknowledgements of entries that are replaced before they ever reached the disk. */
+  /** Drops the acknowledgments of entries that were replaced before they became durable. */
   dropAcknowledgementsFrom(index: LogIndex): void {
     this.#sendAfterSync = this.#sendAfterSync.filter((message) =>
       message.kind !== "append_reply" || message.rejected || message.index < index

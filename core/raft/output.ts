@@ -2,35 +2,35 @@ import type { LogIndex, NodeId, Term } from "../base/ids.ts";
 import type { Membership } from "./membership.ts";
 import type { Entry, Message, SnapshotMetadata } from "./message.ts";
 
-/** Term and vote: on disk before any message of `sendAfterSync` leaves. */
+/** The term and vote. They must be durable before any `sendAfterSync` message is sent. */
 export interface HardState {
   readonly term: Term;
-  /** 0: no vote in this term. */
+  /** The candidate that this node voted for in this term, or 0 for none. */
   readonly vote: NodeId;
 }
 
-/** What the core needs to read back of the log the driver keeps. All calls are synchronous. */
+/** The core's synchronous read access to the log that the driver stores. */
 export interface LogReader {
-  /** Index of the first entry that is still there; `lastIndex + 1` in an empty log. */
+  /** Returns the index of the first retained entry, or `lastIndex + 1` if the log is empty. */
   firstIndex(): LogIndex;
   lastIndex(): LogIndex;
-  /** Known for `firstIndex - 1 ..= lastIndex`; undefined outside. */
+  /** Returns undefined outside `firstIndex - 1 ..= lastIndex`. */
   termAt(index: LogIndex): Term | undefined;
   hashAt(index: LogIndex): number | undefined;
-  /** Entries `from ..= to`, cut after `bytesMax` bytes of data but never empty. */
+  /** Returns the entries `from ..= to`, limited to `bytesMax` bytes of data, but always at least one. */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[];
 }
 
-/** Two logs disagree where Raft says they cannot. The message that showed it was not acted on (promise 4). */
+/** A log mismatch that Raft's guarantees rule out. The message that revealed it was ignored (promise 4). */
 export interface Fork {
   readonly reason:
-    /** Same index and term, other running hash: one of the two logs is damaged. */
+    /** The same index and term have different running hashes, so one of the logs is corrupt. */
     | "hash_differs"
-    /** An entry does not continue the hash of the entry before it: damaged at the sender or on the way. */
+    /** An entry's hash does not follow from the previous entry's. It was corrupted on the sender or in transit. */
     | "chain_broken"
-    /** The leader has another entry where this node knows one to be committed. */
+    /** The leader's entry conflicts with one that this node knows to be committed. */
     | "committed_entry_differs"
-    /** The leader holds an acknowledgement for entries this node does not have: its disk lost them. */
+    /** This node's disk has lost entries that it acknowledged to the leader. */
     | "acknowledged_entries_missing";
   readonly leader: NodeId;
   readonly index: LogIndex;
@@ -42,45 +42,65 @@ export interface Fork {
 
 export type Role = "follower" | "pre_candidate" | "candidate" | "leader";
 
-/** How a linearizable read ended. */
+/** The outcome of a read index request. */
 export interface ReadState {
   readonly context: number;
-  /** Serve the read when this index is published. */
+  /** The read can be served once this index is published. */
   readonly index: LogIndex;
-  /** Leadership was lost, is unknown, or the message was refused: the read must start over or fail. */
+  /**
+   * Whether the request failed, for example because the leader changed or is unknown. The read must be
+   * retried or fail.
+   */
   readonly rejected: boolean;
 }
 
 /**
- * What the driver must do, in this order: truncate, append and start the sync; persist `hardState`; send `sendNow`;
- * when everything of this output and of all before it is durable, tell the core (`persisted`) and send
- * `sendAfterSync`; publish `commitIndex`; serve `readStates`. Outputs may overlap: the next one may be taken
- * before the sync of this one ends, but syncs complete in order.
+ * Work for the driver, to be done in this order:
+ *
+ * 1. Truncate the log, append `entries` and start a sync.
+ * 2. Persist `hardState`.
+ * 3. Send `sendNow`.
+ * 4. Once this output and all earlier ones are durable, call `persisted` and send `sendAfterSync`.
+ * 5. Publish `commitIndex` and serve `readStates`.
+ *
+ * The driver may take the next output before this one's sync completes, but syncs must complete in order.
  */
 export interface Output {
-  /** From 1, without gaps, for the life of this Raft object; what `persisted` is called with. */
+  /** The number to pass to `persisted`. Each Raft instance numbers its outputs consecutively from 1. */
   readonly sequence: number;
-  /** Present when it changed. */
+  /** Set only if the term or vote changed. */
   readonly hardState: HardState | undefined;
-  /** Consecutive. The first one may lie inside the log: everything from its index on is replaced. */
+  /** Consecutive entries. If the first one's index is already in the log, the log is truncated from there. */
   readonly entries: readonly Entry[];
   readonly sendNow: readonly Message[];
-  /** Promises about what is on this disk: acknowledgements and votes. A type of its own, so that it cannot leave early. */
+  /**
+   * Acknowledgments and votes, which assert that data is durable. They are listed separately so that they
+   * cannot be sent early.
+   */
   readonly sendAfterSync: readonly Message[];
   /** A snapshot to fetch and install before anything else is appended. */
   readonly snapshot: SnapshotMetadata | undefined;
-  /** Committed and durable here: views may show it, a checkpoint may copy it. Never moves back. */
+  /**
+   * The highest index that is both committed and locally durable, so views and checkpoints may use it. It
+   * never decreases.
+   */
   readonly commitIndex: LogIndex;
   readonly readStates: readonly ReadState[];
   readonly role: Role;
   readonly term: Term;
-  /** 0 when unknown. */
+  /** The current leader, or 0 if unknown. */
   readonly leader: NodeId;
-  /** Present when a membership was appended, truncated away or installed: connections must follow. */
+  /**
+   * Set if the membership changed through an append, a truncation or a snapshot. The driver must update its
+   * peer connections.
+   */
   readonly membership: Membership | undefined;
-  /** Facts worth a line in the node's log; tests read them too. */
+  /** Events for the server log and for tests. */
   readonly events: readonly RaftEvent[];
-  /** The node must not go on with this log: stop, say so, repair from a peer. */
+  /**
+   * Set if a fork was detected. The node must stop using this log, report the fork and repair itself from a
+   * peer.
+   */
   readonly fork: Fork | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** The rules to change who belongs to the cluster. */
+/** The rules for membership changes. */
 import type { NodeId } from "../base/ids.ts";
 import {
   addressesOf,
@@ -12,58 +12,68 @@ import {
   traitsOf,
 } from "./membership.ts";
 
-/** Certificates of members removed earlier than so many others have expired by then. */
+/** Maximum number of removed certificate names to remember. Older certificates are assumed to have expired. */
 const REMOVED_CERTIFICATES_MAX = 1_000;
 
-/** What a member can be made in one step. A vote is given by `promote`, to a learner that has caught up. */
+/**
+ * The roles that can be assigned directly. A member becomes a voter only through `promote`, as a learner that
+ * has caught up.
+ */
 export type AssignableRole = Exclude<MemberRole, "voter">;
 
 export type MembershipChange =
-  /** A new member, a learner where no role is given. `replaces` leave at once: earlier lives of the same machine, for example. */
+  /**
+   * Adds a member, by default as a learner. The members in `replaces`, such as earlier incarnations of the
+   * same machine, are removed in the same change.
+   */
   | MemberAddresses & MemberTraits & {
     readonly kind: "add";
     readonly role?: AssignableRole;
     readonly replaces?: readonly NodeId[];
   }
-  /** A learner gets its vote. */
+  /** Makes a learner a voter. */
   | { readonly kind: "promote"; readonly id: NodeId }
-  /** A voter loses its vote, or a member without one gets another role. */
+  /** Demotes a voter, or changes the role of a non-voter. */
   | { readonly kind: "assign"; readonly id: NodeId; readonly role: AssignableRole }
   | { readonly kind: "remove"; readonly id: NodeId }
-  /** The member moved. `gone`: who was there and has left; it has the address that becomes free until it names its own. */
+  /**
+   * Changes a member's addresses. `gone` is a member that has vacated the new address. It is given the old
+   * address until it announces its own.
+   */
   | MemberAddresses & {
     readonly kind: "set_addresses";
     readonly id: NodeId;
     readonly gone?: NodeId | undefined;
   }
-  /** What is left out stays as it is. */
+  /** Changes a member's traits. Omitted traits keep their values. */
   | MemberTraits & { readonly kind: "set_traits"; readonly id: NodeId };
 
 export type ChangeRejection =
-  /** A joint configuration has to be left first. */
+  /** Joint consensus must end first. */
   | "change_pending"
   | "member_not_found"
   | "already_voter"
-  /** Only a learner gets a vote: the leader knows how far it has come. */
+  /** Only a learner can be promoted, because the leader tracks its progress. */
   | "not_a_learner"
   | "no_voter_left"
   | "address_taken"
-  /** Another member has shown a certificate of this name. */
+  /** Another member has a certificate with this name. */
   | "certificate_taken"
   | "nothing_changes";
 
 export type PlannedChange =
   | {
     readonly membership: Membership;
-    /** Ids of new members, in the order of the changes. */
+    /** The IDs of the added members, in the order of the changes. */
     readonly added: readonly NodeId[];
     readonly refused: undefined;
   }
   | { readonly membership: undefined; readonly refused: ChangeRejection };
 
 /**
- * The membership after one or several changes. Sets of voters that differ by one member always share a majority, so
- * such a change is made in one step; a larger one goes through a joint configuration that the leader leaves by itself.
+ * Computes the membership that results from one or more changes. If the voter sets differ by at most one
+ * member, their majorities overlap and the change takes one step. A larger change uses joint consensus, which
+ * the leader ends automatically.
  */
 export function planChange(
   current: Membership,
@@ -118,7 +128,8 @@ class Draft {
       }
       case "set_traits": {
         const { id, kind: _, ...traits } = change;
-        // A member must not get rid of the name under which it will be kept out.
+        // The certificate name is immutable. Otherwise a member could evade the ban on that name after its
+        // removal.
         const { certificateName = traits.certificateName } = member;
         if (this.#isCertificateTaken(certificateName, id)) return "certificate_taken";
         const all = { ...member, ...traits, ...(certificateName === undefined ? {} : { certificateName }) };
@@ -133,7 +144,7 @@ class Draft {
     const entering = voters.filter((id) => !current.voters.includes(id)).length;
     const leaving = current.voters.filter((id) => !voters.includes(id));
     const joint = entering + leaving.length > 1;
-    // Outgoing voters keep receiving the log until the joint configuration is left.
+    // Outgoing voters keep receiving the log until joint consensus ends.
     const members = new Map(this.#members);
     if (joint) {
       for (const id of leaving) {
@@ -157,7 +168,7 @@ class Draft {
     const left = members.filter(({ id }) => !this.#members.has(id)).flatMap((member) =>
       member.certificateName ?? []
     );
-    // The next life of a machine has the certificate of the one before.
+    // A machine that rejoins under a new ID reuses its certificate, so that name must not be banned.
     const names = [...removedCertificates, ...left].filter((name) => !this.#isCertificateTaken(name, 0));
     return names.length === 0 ? {} : { removedCertificates: names.slice(-REMOVED_CERTIFICATES_MAX) };
   }

@@ -42,7 +42,7 @@ Deno.test("planChange() of one voter takes one step, of two a joint configuratio
   const two = plan(current, { kind: "promote", id: 4 }, { kind: "remove", id: 1 });
   deepStrictEqual([two.voters, two.votersOutgoing], [[2, 3, 4], [1, 2, 3]]);
   strictEqual(isJoint(two), true);
-  // Who leaves goes on receiving the log, and counts in its majority, until the joint configuration is left.
+  // A departing voter still receives the log and counts toward the old majority until joint consensus ends.
   strictEqual(two.members.some(({ id }) => id === 1), true);
   strictEqual(isVoter(two, 1), true);
   const left = leaveJoint(two);
@@ -188,11 +188,11 @@ Deno.test("planChange() remembers the certificates of those who left, and lets n
   const two = plan(three, { kind: "remove", id: 3 });
   deepStrictEqual(two.removedCertificates, ["three"]);
   deepStrictEqual(plan(two, { kind: "remove", id: 2 }).removedCertificates, ["three", "two"]);
-  // A machine that has lost its disk has the certificate of its earlier life.
+  // A machine that lost its disk rejoins with the same certificate.
   const again = plan(two, { ...add(1, [2]), certificateName: "two" } as MembershipChange);
   deepStrictEqual(again.removedCertificates, ["three"]);
   deepStrictEqual(decodeMembership(encodeMembership(again)), again);
-  // Until the joint configuration is left, who leaves still takes part.
+  // Departing voters still participate until joint consensus ends.
   const joint = plan(three, { kind: "remove", id: 1 }, { kind: "remove", id: 2 });
   deepStrictEqual([joint.removedCertificates, leaveJoint(joint).removedCertificates], [["one", "two"], [
     "one",

@@ -4,40 +4,44 @@ import { InFlight } from "./in_flight.ts";
 import type { RaftOptions } from "./options.ts";
 
 /**
- * - `probe`: where the logs agree is not known; one append at a time, the next after an answer or a heartbeat answer.
- * - `replicate`: the logs agree up to `match`; appends follow each other without waiting.
- * - `snapshot`: the entries it needs are gone; nothing is appended until the snapshot is installed.
- * - `spare`: it is sent heartbeats only.
+ * - `probe`: the match index is unknown. The leader sends one append and waits for an append or heartbeat
+ * response.
+ * - `replicate`: the logs match up to `match`, and appends are pipelined.
+ * - `snapshot`: the follower needs compacted entries, so appends pause until it has installed a snapshot.
+ * - `spare`: the follower receives only heartbeats.
  */
 export type ProgressState = "probe" | "replicate" | "snapshot" | "spare";
 
-/** One follower as seen by the leader. `match < next` always; `match` never moves back. */
+/** The leader's replication state for one follower. `match` is always below `next` and never decreases. */
 export class Progress {
   readonly id: NodeId;
   readonly inFlight: InFlight;
   state: ProgressState = "probe";
-  /** Highest index known to be durable there and equal to the leader's log. */
+  /** The highest index known to be durable on the follower and to match the leader's log. */
   match: LogIndex = 0;
   /** Next index to send. */
   next: LogIndex;
-  /** State `probe`: one append is out, wait. */
+  /** In the `probe` state, whether an append is awaiting its response. */
   probeOut = false;
-  /** State `replicate`: a heartbeat came back while acknowledgements are missing; ask with an empty append. */
+  /**
+   * In the `replicate` state, whether to send an empty append because a heartbeat response arrived while
+   * acknowledgments are missing.
+   */
   askDue = false;
-  /** State `snapshot`: the index that was announced. */
+  /** In the `snapshot` state, the index of the announced snapshot. */
   snapshotIndex: LogIndex = 0;
   snapshotAnnouncedTick = 0;
-  /** Heard since the last check of the quorum. */
+  /** Whether the follower responded since the last quorum check. */
   recentActive = true;
-  /** Until its first answer: when the leader began to send to it. */
+  /** The tick of the follower's last response. Initially, the tick at which the leader began tracking it. */
   lastContactTick: number;
-  /** How often it has answered this leader. */
+  /** The number of responses to this leader. */
   responseCount = 0;
-  /** Newest read round it answered. */
+  /** The latest read round that the follower confirmed. */
   readRound = 0;
-  /** When its newest promise counts from; see lease.ts. */
+  /** The time from which the follower's latest lease promise counts. See lease.ts. */
   promisedFromMs: Milliseconds = -Infinity;
-  /** Highest commit index a message of ours would have told it. */
+  /** The highest commit index sent to the follower. */
   commitSent: LogIndex = 0;
 
   constructor(id: NodeId, next: LogIndex, tick: number, options: RaftOptions) {
@@ -74,7 +78,10 @@ export class Progress {
     this.snapshotAnnouncedTick = tick;
   }
 
-  /** It is a spare from here on: who keeps up is sent what there is now, its new role included, before `becomeSpare`. */
+  /**
+   * Starts making the follower a spare. If it is replicating, it first receives the remaining entries,
+   * including its new role, and `becomeSpare` follows.
+   */
   dismiss(): void {
     if (this.state !== "replicate") this.becomeSpare();
   }
@@ -85,7 +92,7 @@ export class Progress {
     this.state = "spare";
   }
 
-  /** An append with entries up to `lastIndex` left (`lastIndex = next - 1` for an empty one). */
+  /** Records an append with entries up to `lastIndex`, which is `next - 1` for an empty append. */
   sent(lastIndex: LogIndex, bytes: number): void {
     assert(
       this.state !== "snapshot" && this.state !== "spare",
@@ -102,9 +109,10 @@ export class Progress {
   }
 
   /**
-   * An append up to `index` was accepted. Late and repeated answers change nothing.
+   * Records that the follower accepted entries up to `index`. Stale and duplicate responses have no effect.
    *
-   * @param firstIndex of the leader's log: a snapshot is over when the log can go on from `index`
+   * @param firstIndex the leader's first index; the snapshot state ends once replication can resume from the
+   * log
    */
   accepted(index: LogIndex, firstIndex: LogIndex): void {
     if (index > this.match) this.match = index;
@@ -113,7 +121,7 @@ export class Progress {
       this.inFlight.freeTo(this.match);
       if (this.inFlight.count === 0) this.askDue = false;
     } else if (this.state === "probe") {
-      // An answer to an earlier state's message may be older than the place now probed.
+      // Ignore stale responses from before the current probe.
       if (index >= this.match) this.becomeReplicate();
     } else if (this.state === "snapshot" && this.match + 1 >= firstIndex) {
       this.becomeReplicate();
@@ -121,16 +129,16 @@ export class Progress {
   }
 
   /**
-   * The append after `rejectedIndex` was refused.
+   * Records that the follower rejected the append that follows `rejectedIndex`.
    *
-   * @param retryIndex where the logs may agree according to the follower's hint
-   * @returns false when the refusal is out of date
+   * @param retryIndex the index at which the logs may match, according to the follower's hint
+   * @returns false if the rejection is stale
    */
   rejected(rejectedIndex: LogIndex, retryIndex: LogIndex): boolean {
     if (this.state === "snapshot" || this.state === "spare") return false;
     if (this.state === "replicate") {
       if (rejectedIndex <= this.match) return false;
-      // Something before it was lost on the way; up to `match` the logs are known to agree.
+      // An earlier append was lost. The logs are known to match up to `match`.
       this.becomeProbe(this.match + 1);
       return true;
     }

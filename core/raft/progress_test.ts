@@ -59,7 +59,7 @@ Deno.test("Progress follows a hint while it probes, but only of the append that 
   strictEqual(progress.next, 4);
   strictEqual(progress.rejected(9, 1), false);
   strictEqual(progress.next, 4);
-  // A hint never leads above the place that was refused, or below what is acknowledged.
+  // A hint cannot move `next` above the rejected index or below the acknowledged one.
   strictEqual(progress.rejected(3, 8), true);
   strictEqual(progress.next, 3);
 });

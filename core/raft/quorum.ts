@@ -1,17 +1,17 @@
-/** Majorities and joint majorities: arithmetic only. */
+/** Quorum arithmetic for simple and joint configurations. */
 import type { NodeId } from "../base/ids.ts";
 
 /** The voting part of a membership. */
 export interface Electorate {
   readonly voters: readonly NodeId[];
-  /** Not empty: a second majority is needed, of these. */
+  /** The previous voters during joint consensus, when their majority is also required. Otherwise empty. */
   readonly votersOutgoing: readonly NodeId[];
 }
 
-/** Reused by every call, since the commit index is computed for each acknowledgement. */
+/** A scratch array, reused because the commit index is recomputed for every acknowledgment. */
 const descending: number[] = [];
 
-/** The largest value that a majority has reached; Infinity for an empty set, which asks nobody. */
+/** Returns the largest value that a majority has reached, or Infinity if there are no voters. */
 export function majorityValue(voters: readonly NodeId[], valueOf: (id: NodeId) => number): number {
   const count = voters.length;
   if (count === 0) return Infinity;
@@ -34,7 +34,10 @@ export function quorumValue(electorate: Electorate, valueOf: (id: NodeId) => num
   return Math.min(incoming, majorityValue(electorate.votersOutgoing, valueOf));
 }
 
-/** As many of the candidates, from the first one on, as make a quorum together with `self`; all if they are too few. */
+/**
+ * Returns the voters from the shortest prefix of `candidates` that forms a quorum with `self`, or all of them
+ * if no prefix does.
+ */
 export function quorumWith(electorate: Electorate, self: NodeId, candidates: readonly NodeId[]): Set<NodeId> {
   const chosen = new Set<NodeId>();
   for (const id of candidates) {
@@ -44,7 +47,7 @@ export function quorumWith(electorate: Electorate, self: NodeId, candidates: rea
   return chosen;
 }
 
-/** Nobody else can be elected, and nobody else need be asked. */
+/** Whether `id` is the only voter, and therefore a quorum on its own. */
 export function isOnlyVoter({ voters, votersOutgoing }: Electorate, id: NodeId): boolean {
   return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;
 }
@@ -68,7 +71,7 @@ function majorityOutcome(
   return granted + open >= needed ? "open" : "lost";
 }
 
-/** `voteOf` answers undefined for those who have not voted yet. */
+/** Tallies an election. `voteOf` returns undefined for nodes that have not voted yet. */
 export function voteOutcome(
   electorate: Electorate,
   voteOf: (id: NodeId) => boolean | undefined,

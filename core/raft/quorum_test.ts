@@ -13,7 +13,7 @@ const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
 const values = fc.array(fc.integer({ min: 0, max: 12 }), { minLength: 10, maxLength: 10 });
 const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 10, maxLength: 10 });
 
-/** Slow and plain: the largest value that more than half have reached. */
+/** A naive reference implementation of `majorityValue`. */
 function slowMajority(voters: readonly number[], valueOf: (id: number) => number): number {
   if (voters.length === 0) return Infinity;
   const candidates = voters.map(valueOf).sort((a, b) => b - a);
@@ -63,7 +63,7 @@ Deno.test("quorumWith() takes the first candidates that are needed, and none tha
   }));
 });
 
-/** Plays every way the open votes may go. */
+/** Computes the outcome by enumerating all combinations of the outstanding votes. */
 function slowOutcome({ voters, votersOutgoing }: Electorate, of: (boolean | undefined)[]): string {
   const all = [...new Set([...voters, ...votersOutgoing])];
   const open = all.filter((id) => of[id] === undefined);
@@ -79,7 +79,8 @@ function slowOutcome({ voters, votersOutgoing }: Electorate, of: (boolean | unde
 }
 
 Deno.test("voteOutcome() is decided when, and only when, the open votes cannot change it", () => {
-  // Disjoint sets: with shared voters the two sums may exclude what neither excludes alone.
+  // The sets are disjoint because, with shared voters, the two tallies together can rule out a win that each
+  // allows alone.
   const disjoint = fc.tuple(
     fc.uniqueArray(fc.integer({ min: 1, max: 4 }), { maxLength: 4 }),
     fc.uniqueArray(fc.integer({ min: 5, max: 9 }), { maxLength: 4 }),

@@ -1,4 +1,7 @@
-/** The Raft state machine: inputs in, one output out. README.md says what the driver has to do with it. */
+/**
+ * The Raft state machine. It turns inputs into outputs and performs no I/O. README.md describes the driver's
+ * obligations.
+ */
 import type { LogIndex, Milliseconds, NodeId, Term } from "../base/ids.ts";
 import { askAgain, onVotePersisted, onVoteReply, startCampaign } from "./candidate.ts";
 import { admit, onVote } from "./election.ts";
@@ -17,30 +20,33 @@ export interface ProgressStatus {
   readonly state: ProgressState;
   readonly match: LogIndex;
   readonly next: LogIndex;
-  /** For how long it has been silent at least. A small number does not say that it is there: a new leader begins at 0. */
+  /**
+   * A lower bound on the ticks since the follower last responded. A low value does not prove that it is
+   * reachable, because a new leader starts at 0.
+   */
   readonly ticksSinceContact: number;
-  /** How often it has answered in this term. */
+  /** The number of responses in this term. */
   readonly responseCount: number;
 }
 
 export interface RaftStatus {
   readonly role: Role;
   readonly term: Term;
-  /** 0 when unknown. */
+  /** The current leader, or 0 if unknown. */
   readonly leader: NodeId;
   readonly commitIndex: LogIndex;
-  /** A change of members is under way, as far as this node knows. */
+  /** Whether this node knows of a membership change in progress. */
   readonly membershipPending: boolean;
-  /** 0 when leadership is not being handed over. */
+  /** The target of a leadership transfer in progress, or 0. */
   readonly transferTarget: NodeId;
-  /** Followers as the leader sees them; empty elsewhere. */
+  /** The replication progress of each follower. Empty unless this node is the leader. */
   readonly progress: readonly ProgressStatus[];
 }
 
 export class Raft {
   readonly #state: RaftState;
   #hardState: HardState;
-  /** What the last output said. */
+  /** The values reported in the last output. */
   #commitIndex: LogIndex;
   #role: Role = "follower";
   #term: Term;
@@ -61,7 +67,7 @@ export class Raft {
     return this.#state.term;
   }
 
-  /** Known to be committed; an output names it only when it is durable here, too. */
+  /** The highest index known to be committed. Outputs report it only once it is also locally durable. */
   get commitIndex(): LogIndex {
     return this.#state.commitIndex;
   }
@@ -74,22 +80,25 @@ export class Raft {
     return this.#state.log.lastTerm;
   }
 
-  /** On the leader: no leader between this term and its own has committed anything. */
+  /**
+   * On the leader, the term of the last entry before its own term. No leader of a term in between has
+   * committed anything.
+   */
   get termBefore(): Term {
     return this.#state.leading?.termBefore ?? this.lastTerm;
   }
 
-  /** The one in force. */
+  /** The membership currently in effect. */
   get membership(): Membership {
     return this.#state.membership;
   }
 
-  /** Data bytes in the leader's log that are not committed; 0 elsewhere. */
+  /** The bytes of uncommitted entry data on the leader, or 0 on other nodes. */
   get uncommittedBytes(): number {
     return this.#state.leading?.uncommittedBytes ?? 0;
   }
 
-  /** One step of time. Election and heartbeat timeouts count these. */
+  /** Advances logical time. Election and heartbeat timeouts are measured in ticks. */
   tick(): void {
     const state = this.#state;
     state.tickCount++;
@@ -104,7 +113,10 @@ export class Raft {
     else if (!state.promise.isBinding) startCampaign(state, "pre_vote");
   }
 
-  /** A leader sends its heartbeat with the next output: a member can be reached again, or commits are to be told. */
+  /**
+   * Makes a leader send heartbeats with the next output, for example to a reconnected peer or to announce a
+   * commit.
+   */
   greet(): void {
     this.#state.leading?.greet();
   }
@@ -141,8 +153,9 @@ export class Raft {
   }
 
   /**
-   * Appends entries on the leader, one behind the other: all or none. They are committed when `commitIndex` passes the index, that
-   * of the last one, while that entry has this term.
+   * Appends consecutive entries on the leader, either all or none, and returns the last one's index and term.
+   * They are committed once `commitIndex` reaches that index, provided that the entry there still has that
+   * term.
    */
   propose(
     ...data: readonly Uint8Array[]
@@ -156,10 +169,10 @@ export class Raft {
   }
 
   /**
-   * Asks for an index at which a linearizable read may be served. The answer, which may be a refusal, comes in
-   * `readStates`. `context` must be fresh for every attempt, over restarts, too.
+   * Requests an index at which a linearizable read can be served. The result or rejection arrives in
+   * `readStates`. `context` must be unique for each attempt, even across restarts.
    *
-   * @param count reads that wait for the answer
+   * @param count the number of client reads that share this request
    */
   readIndex(context: number, count = 1): void {
     const state = this.#state;
@@ -176,37 +189,37 @@ export class Raft {
   }
 
   /**
-   * An index at which a linearizable read may be served at once: what `readIndex` would answer with the next output.
-   * Undefined unless this node leads, and holds a lease or is the only voter. If the lease is due for renewal, take an
-   * output after it.
+   * Returns an index at which a linearizable read can be served immediately, without waiting for an output.
+   * Returns undefined unless this node is the leader and either holds a lease or is the only voter. If
+   * `isLeaseRenewalDue` is true afterward, the driver should take an output.
    */
   readNow(): LogIndex | undefined {
     return this.#state.leading?.readNow();
   }
 
-  /** The next output after a read under the lease asks for another one. */
+  /** Whether the next output would renew the lease, following a lease read. */
   get isLeaseRenewalDue(): boolean {
     return this.#state.leading?.isLeaseRenewalDue ?? false;
   }
 
-  /** Of the lease in force; 0 when there is none. */
+  /** The remaining lease time, or 0 without a lease. */
   get leaseLeftMs(): Milliseconds {
     return this.#state.leading?.leaseLeftMs ?? 0;
   }
 
-  /** Reads this node has answered under a lease since its start. */
+  /** The number of reads served under a lease since startup. */
   get leaseReadCount(): number {
     return this.#state.leaseReadCount;
   }
 
-  /** On the leader: hands over to a voter once it has the whole log; given up after an election timeout. */
+  /** Transfers leadership to a voter once it has caught up. The transfer is aborted after an election timeout. */
   transferLeadership(to: NodeId): void {
     this.#state.leading?.transferTo(to);
   }
 
   /**
-   * Campaigns at once, beginning with a pre-vote: for a driver that knows the leader is gone, or for the only voter.
-   * The others grant it only when they do not hear the leader either.
+   * Starts a pre-vote immediately. The driver calls this if it knows that the leader is down, or if this node
+   * is the only voter. Other nodes grant the pre-vote only if they have also lost the leader.
    */
   campaign(): void {
     if (this.#mayCampaign) startCampaign(this.#state, "pre_vote");
@@ -218,14 +231,15 @@ export class Raft {
   }
 
   /**
-   * For a driver that knows the leader is gone: after so long nobody is bound any more by what the followers promised it
-   * together; 0 when nothing binds this one. A campaign of a member that is bound does nothing.
+   * The time until all followers' lease promises have expired, or 0 if this node is not bound by one. A
+   * driver that knows that the leader is down should wait this long, because `campaign` has no effect on a
+   * bound node.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.#state.promise.allFreeAfterMs;
   }
 
-  /** The leader is known to be gone: lets this node vote for another one before the election timeout. */
+  /** Forgets a leader that is known to be down, so that this node can vote before its election timeout. */
   forgetLeader(): void {
     if (this.#state.leading === undefined) this.#state.setLeader(0);
   }
@@ -234,31 +248,31 @@ export class Raft {
     this.#state.leading?.unreachable(id);
   }
 
-  /** On the leader: how sending a snapshot ended. */
+  /** Reports the outcome of a snapshot transfer to the leader. */
   snapshotReported(id: NodeId, isInstalled: boolean): void {
     this.#state.leading?.snapshotReported(id, isInstalled);
   }
 
   /**
-   * The encoded membership of the newest committed change. It may stand for any earlier index behind which the log is
-   * cut: a log that goes on from there holds the changes since, and says before each what it replaced.
+   * Returns the latest committed membership, encoded. It is also valid for compacting the log at any earlier
+   * index, because the remaining log contains the later changes, each with its predecessor.
    */
   committedMembership(): Uint8Array {
     const { memberships, commitIndex } = this.#state;
     return encodeMembership(memberships.at(commitIndex));
   }
 
-  /** The driver has installed the snapshot that an output asked for. */
+  /** Reports that the driver installed the snapshot that an output requested. */
   snapshotInstalled(snapshot: SnapshotMetadata): void {
     onSnapshotInstalled(this.#state, snapshot);
   }
 
-  /** The snapshot could not be fetched; the leader will announce another one. */
+  /** Reports that the snapshot could not be fetched. The leader will announce another one. */
   snapshotFailed(): void {
     this.#state.installing = undefined;
   }
 
-  /** Everything of every output up to this number is durable. */
+  /** Reports that all outputs up to `sequence` are durable. */
   persisted(sequence: number): void {
     const state = this.#state;
     state.durability.persisted(sequence);
@@ -287,7 +301,10 @@ export class Raft {
     };
   }
 
-  /** This node leads, and followers hold entries of which they do not know that they are committed. The next append, or heartbeat, tells them. */
+  /**
+   * Whether this node is the leader and has commits that a follower has not been told about. The next append
+   * or heartbeat announces them.
+   */
   get hasCommitNews(): boolean {
     return this.#state.leading?.hasCommitNews ?? false;
   }
@@ -301,13 +318,13 @@ export class Raft {
     outbox.sendNow({ kind: "read_index_reply", from: id, to, term, context, index: 0, rejected: true });
   }
 
-  /** What is to be done now; undefined when there is nothing. */
+  /** Returns the driver's pending work, or undefined if there is none. */
   takeOutput(): Output | undefined {
     const state = this.#state;
     state.leading?.flush();
     const { outbox, log, durability, term, vote, role, leaderId } = state;
     const hardStateChanged = term !== this.#hardState.term || vote !== this.#hardState.vote;
-    // A commit index may run ahead of this disk; what is published must survive a crash here.
+    // The commit index can be ahead of the local disk, but published entries must survive a local crash.
     const commitIndex = Math.max(this.#commitIndex, Math.min(state.commitIndex, durability.durableIndex));
     const isIdle = !log.hasPending && !hardStateChanged && outbox.isEmpty &&
       commitIndex === this.#commitIndex &&

@@ -1,13 +1,14 @@
 /**
- * Clusters of cores under drawn faults. Every run comes from one seed; a failure names it, and
- * `RAFT_SEED=<seed> deno test -A core/raft/raft_random_test.ts` repeats it. `RAFT_SEEDS=<count>` runs more of them.
+ * Runs clusters of Raft cores under random faults. Each run is determined by a seed, which a failure reports.
+ * `RAFT_SEED=<seed> deno test -A core/raft/raft_random_test.ts` reproduces a run, and `RAFT_SEEDS=<count>`
+ * sets the number of runs.
  */
 import { assert } from "../base/assert.ts";
 import { RaftCluster } from "../../tests/support/raft_cluster.ts";
 
 const STEPS = 1_500;
 
-/** Seeds that show a fault the core once had, or that few seeds would show; each with what it finds. */
+/** Seeds that exercise rare cases or past bugs, each with the property that it checks. */
 const REGRESSIONS: ReadonlyMap<number, string> = new Map([
   [351, "a removed voter whose removal is not committed is needed to win"],
   [5203, "the log is compacted below a tail whose memberships were not searched yet"],
@@ -42,7 +43,7 @@ Deno.test("Raft keeps its promises under drawn faults (promise 1, promise 4, pro
     totals.spares += counts["spare"] ?? 0;
   }
   if (Deno.env.get("RAFT_TOTALS") !== undefined) console.log(totals);
-  // A run in which nothing happens would prove nothing.
+  // Check that the runs did enough work to be meaningful.
   assert(totals.reads > count, () => `Only ${totals.reads} reads were served in ${count} runs`);
   assert(totals.leaseReads > count, () => `Only ${totals.leaseReads} reads under leases in ${count} runs`);
   assert(totals.leaders > 2 * count, () => `Only ${totals.leaders} leaders in ${count} runs`);

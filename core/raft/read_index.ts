@@ -1,11 +1,11 @@
 /** Linearizable reads without a log entry (thesis, 6.4). */
 import type { LogIndex, NodeId } from "../base/ids.ts";
 
-/** A question that waits on the leader; `from` is the leader itself or the follower that asked. */
+/** A read index request pending on the leader. `from` is the requesting follower or the leader itself. */
 export interface WaitingRead {
   readonly context: number;
   readonly from: NodeId;
-  /** Reads of clients that share it, as far as it is known. */
+  /** The number of client reads that share the request, if known. */
   readonly count: number;
 }
 
@@ -15,30 +15,39 @@ interface Round {
   readonly reads: readonly WaitingRead[];
 }
 
-/** Rounds under way at once: one more read need not wait a whole round trip, and heartbeats stay few. */
+/**
+ * Maximum number of concurrent read rounds. Overlapping rounds spare a new read a full round trip, and the
+ * cap limits heartbeat traffic.
+ */
 const ROUNDS_IN_FLIGHT_MAX = 4;
 
-/** With fewer reads waiting a round asks everybody: the first answers count, and there is little to spare. */
+/**
+ * With fewer pending reads than this, a round contacts all followers, because that minimizes latency and
+ * costs little.
+ */
 const READS_WORTH_FEW_QUESTIONS = 4;
 
-/** Reads that may wait on one node. Beyond it a quorum has been silent for long, and callers should hear that. */
+/**
+ * Maximum number of pending reads per node. Reaching it means that a quorum has long been unreachable, so
+ * further reads are rejected.
+ */
 const READS_WAITING_MAX = 65_536;
 
 /**
- * The leader's side. A round is a number carried by heartbeats: a follower that echoes it proves that, after the round
- * began, nobody newer led it. Reads that arrive while rounds are under way gather for the next one; they never join a
- * round that has begun, so a delayed answer cannot confirm a younger read.
+ * The leader's side of read index requests. Heartbeats carry a round number, and a follower that echoes it
+ * confirms that it had no newer leader when the round began. New reads wait for the next round instead of
+ * joining one in progress, so a delayed response can never confirm a later read.
  */
 export class ReadRounds {
   #gathering: WaitingRead[] = [];
   readonly #rounds: Round[] = [];
-  /** Number of the newest round. */
+  /** The number of the latest round. */
   newest = 0;
   #waiting = 0;
-  /** Reads of clients among them. */
+  /** The number of client reads that the pending requests represent. */
   #readCount = 0;
 
-  /** Returns false when too many wait. */
+  /** Queues a read. Returns false if too many are pending. */
   add(read: WaitingRead): boolean {
     if (this.#waiting >= READS_WAITING_MAX) return false;
     this.#gathering.push(read);
@@ -55,12 +64,12 @@ export class ReadRounds {
     return this.#rounds.length < ROUNDS_IN_FLIGHT_MAX;
   }
 
-  /** So many reads wait that a round should cost no more messages than it needs. */
+  /** Whether enough reads are pending that a round should contact only a minimal quorum. */
   get mayAskFew(): boolean {
     return this.#readCount >= READS_WORTH_FEW_QUESTIONS;
   }
 
-  /** The gathered reads need no round. Returns how many there were. */
+  /** Serves the queued reads without a round, and returns their number. */
   respondToGathered(respond: (read: WaitingRead) => void): number {
     const reads = this.#gathering;
     this.#gathering = [];
@@ -69,14 +78,14 @@ export class ReadRounds {
     return reads.length;
   }
 
-  /** The gathered reads, if any, become a round; they may be served at `index`. */
+  /** Starts a round with the queued reads, if any. Once it is confirmed, they can be served at `index`. */
   begin(index: LogIndex): void {
     this.newest++;
     this.#rounds.push({ round: this.newest, index, reads: this.#gathering });
     this.#gathering = [];
   }
 
-  /** A quorum has answered `round` and so every round before it. */
+  /** Serves the reads of `round` and all earlier rounds, which a quorum has now confirmed. */
   confirmed(round: number, respond: (read: WaitingRead, index: LogIndex) => void): void {
     let done = 0;
     for (const each of this.#rounds) {
@@ -88,7 +97,7 @@ export class ReadRounds {
     if (done > 0) this.#rounds.splice(0, done);
   }
 
-  /** Leadership ends: nothing may be confirmed any more. */
+  /** Rejects all pending reads when leadership ends. */
   rejectAll(reject: (read: WaitingRead) => void): void {
     for (const round of this.#rounds) round.reads.forEach(reject);
     this.#gathering.forEach(reject);
@@ -104,24 +113,27 @@ export class ReadRounds {
   }
 }
 
-/** The follower's side: which contexts were sent to the present leader. Answers to any other are out of date. */
+/**
+ * The follower's side: tracks the requests sent to the current leader. Responses to any other request are
+ * stale.
+ */
 export class ForwardedReads {
-  /** Context to the tick at which it was sent; in order of sending. */
+  /** Maps each context to the tick at which it was sent, in send order. */
   readonly #sent = new Map<number, number>();
 
-  /** Returns false when too many wait. */
+  /** Records a request. Returns false if too many are pending. */
   add(context: number, tick: number): boolean {
     if (this.#sent.size >= READS_WAITING_MAX) return false;
     this.#sent.set(context, tick);
     return true;
   }
 
-  /** Returns false for a context that is not waited for. */
+  /** Completes a request. Returns false if it was not pending. */
   responded(context: number): boolean {
     return this.#sent.delete(context);
   }
 
-  /** Question or answer was lost. */
+  /** Rejects old requests, on the assumption that the request or its response was lost. */
   expire(sentBefore: number, reject: (context: number) => void): void {
     for (const [context, tick] of this.#sent) {
       if (tick >= sentBefore) return;

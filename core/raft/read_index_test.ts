@@ -178,7 +178,10 @@ Deno.test("readIndex() of a lone voter needs nobody", () => {
 const to = (bench: RaftFixture) =>
   bench.sent("heartbeat").map((heartbeat) => [heartbeat.to, heartbeat.readRound]);
 
-/** A leader whose followers 2 and 3 keep up; it has just asked one of them on account of many reads. */
+/**
+ * Returns a leader with up-to-date followers 2 and 3. It has just sent a round for many reads to only one of
+ * them.
+ */
 function askedOne(): { bench: RaftFixture; asked: number; other: number } {
   const bench = new RaftFixture();
   bench.lead();
@@ -203,7 +206,7 @@ Deno.test("a round for many reads asks no more members than it needs; heartbeats
   deepStrictEqual(to(bench), [[asked, 2]]);
   bench.tick();
   deepStrictEqual(to(bench), [[2, 2], [3, 2]]);
-  // The one that answers first is asked next.
+  // The next round goes to the follower that responded first.
   bench.heartbeatReply(other, 2);
   strictEqual(bench.reads.length, 2);
   ask(bench, 3, 4);
@@ -246,7 +249,8 @@ Deno.test("Raft: the only voter reads at once, but not before an entry of its te
   strictEqual(bench.raft.readNow(), undefined);
   bench.raft.campaign();
   bench.node.run();
-  // Elected, and its first entry is not on the disk: the one before it may be committed without its knowing.
+  // The node is elected, but its first entry is not durable, so it does not yet know whether earlier entries
+  // are committed.
   strictEqual(bench.raft.readNow(), undefined);
   bench.sync();
   bench.sync();

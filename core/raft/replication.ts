@@ -1,11 +1,14 @@
-/** What the leader sends to whom, and when (paper, 5.3; thesis, 10.2.1). */
+/** The leader's side of log replication (paper, 5.3; thesis, 10.2.1). */
 import { mustHave } from "../base/assert.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Entry } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import type { RaftState } from "./state.ts";
 
-/** Sends a follower everything its window allows. Called once per output, so proposals of one turn share a message. */
+/**
+ * Sends a follower as much as its window allows. It runs once per output, so proposals from one turn share a
+ * message.
+ */
 export function replicate(state: RaftState, follower: Progress): void {
   if (follower.next - 1 < state.log.firstIndex - 1) return announceSnapshot(state, follower);
   switch (follower.state) {
@@ -14,7 +17,8 @@ export function replicate(state: RaftState, follower: Progress): void {
       return;
     case "replicate":
       while (follower.next <= state.log.lastIndex && !follower.inFlight.full) sendEntries(state, follower);
-      // A lost window is found by an empty append that is refused.
+      // If the appends in flight were lost, the follower rejects this empty append, which triggers
+      // retransmission.
       if (follower.askDue) sendAppend(state, follower, []);
       return;
     case "snapshot":
@@ -24,12 +28,12 @@ export function replicate(state: RaftState, follower: Progress): void {
   }
 }
 
-/** No message has told the follower of a commit that it can act on. */
+/** Whether the follower has committed entries that it has not been told about. */
 export function isCommitNews(state: RaftState, follower: Progress): boolean {
   return follower.commitSent < Math.min(state.commitIndex, follower.match);
 }
 
-/** Never names more than the follower is known to hold. */
+/** Sends a heartbeat. Its commit index is capped at what the follower is known to have. */
 export function sendHeartbeat(
   state: RaftState,
   follower: Progress,
@@ -71,7 +75,10 @@ function sendAppend(state: RaftState, follower: Progress, entries: readonly Entr
   follower.sent(lastIndex, sizeOf(entries));
 }
 
-/** Only to a follower that answers: for a dead one the work would be lost. After a failure not before a heartbeat did. */
+/**
+ * Announces a snapshot, but only to a responsive follower, to avoid wasted work. After a failed transfer, it
+ * waits for a heartbeat response.
+ */
 function announceSnapshot(state: RaftState, follower: Progress): void {
   if (!follower.recentActive || follower.probeOut) return;
   const waits = state.tickCount - follower.snapshotAnnouncedTick <= state.options.electionTicks;
@@ -88,7 +95,10 @@ function sizeOf(entries: readonly Entry[]): number {
   return bytes;
 }
 
-/** Where the leader's and a follower's log may agree, given the follower's hint: whole terms are skipped here, too. */
+/**
+ * Returns the last index at which the logs may match, given the follower's hint. Like the follower, the
+ * leader skips whole terms.
+ */
 export function retryIndexFor(state: RaftState, hintIndex: LogIndex, hintTerm: number): LogIndex {
   const index = Math.min(hintIndex, state.log.lastIndex);
   return hintTerm === 0 ? index : state.log.lastIndexWithTermAtMost(index, hintTerm);

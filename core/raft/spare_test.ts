@@ -5,7 +5,7 @@ import type { LogIndex, NodeId } from "../base/ids.ts";
 import { encodeMembership } from "./membership.ts";
 import type { MembershipChange } from "./plan_change.ts";
 
-/** Node 1 leads, its log is durable, and voter 2 has acknowledged it; others when named. */
+/** Makes node 1 the leader, with a durable log that the nodes in `others` have acknowledged. */
 function lead(bench: RaftFixture, others: readonly NodeId[] = [2]): RaftFixture {
   bench.raft.campaign();
   bench.node.run();
@@ -48,7 +48,7 @@ function write(bench: RaftFixture): void {
   bench.node.run();
 }
 
-/** To whom appends and snapshots went since the last look. */
+/** Returns the recipients of appends and snapshots since the last call. */
 function fed(bench: RaftFixture): NodeId[] {
   return [...new Set([...bench.sent("append"), ...bench.sent("snapshot")].map(({ to }) => to))];
 }
@@ -103,7 +103,7 @@ Deno.test("the entry that makes a member a spare is the last one that it is sent
   acknowledge(bench, bench.raft.lastIndex, [2, 3]);
   write(bench);
   deepStrictEqual(fed(bench), [2]);
-  // It hears that its new role is committed, since it has it.
+  // The spare has the entry with its new role, so the heartbeat reports that entry as committed.
   bench.tick();
   const beat = bench.sent("heartbeat").find(({ to }) => to === 3);
   strictEqual(beat?.commitIndex, bench.status.commitIndex);
@@ -120,7 +120,7 @@ Deno.test("a voter that becomes a spare with another change at once is needed un
   const bench = lead(new RaftFixture({ membership: membershipOf([1, 2, 3], [4]) }), [2, 3, 4]);
   change(bench, { kind: "promote", id: 4 }, { kind: "assign", id: 3, role: "spare" });
   fed(bench);
-  // Node 4 replaces 3 in the new majority; in the old one 2 alone is not enough without node 1's disk.
+  // Node 4 replaces node 3 in the new majority, but node 3 still counts toward the old one.
   acknowledge(bench, bench.raft.lastIndex, [3, 4]);
   deepStrictEqual(bench.raft.membership.votersOutgoing, []);
   strictEqual(fed(bench).includes(3), true);

@@ -15,18 +15,21 @@ import type { HardState, LogReader, Role } from "./output.ts";
 import { ForwardedReads } from "./read_index.ts";
 
 export interface RaftStart {
-  /** As read from the disk; zeros for a new node. */
+  /** The stored term and vote, or zeros for a new node. */
   readonly hardState: HardState;
   readonly log: LogReader;
-  /** The latest one in the log, or else that of the snapshot the log begins after; see `EMPTY_MEMBERSHIP`. */
+  /** The latest membership in the log, or else the snapshot's membership. See also `EMPTY_MEMBERSHIP`. */
   readonly membership: Membership;
-  /** Known to be committed: the index of the snapshot or checkpoint. */
+  /** An index known to be committed, taken from the snapshot or checkpoint. */
   readonly commitIndex: LogIndex;
-  /** Uniform in [0, 1); draws the election timeouts. */
+  /** Returns uniform numbers in [0, 1), which randomize election timeouts. */
   readonly random: () => number;
 }
 
-/** What every role shares: term, vote, log, membership, timers. The roles' own state is in `leading` and `candidacy`. */
+/**
+ * The state that all roles share: term, vote, log, membership and timers. Role-specific state is in `leading`
+ * and `candidacy`.
+ */
 export class RaftState {
   readonly id: NodeId;
   readonly options: RaftOptions;
@@ -41,19 +44,19 @@ export class RaftState {
   term: Term;
   vote: NodeId;
   role: Role = "follower";
-  /** 0 when unknown. */
+  /** The current leader, or 0 if unknown. */
   leaderId: NodeId = 0;
   commitIndex: LogIndex;
-  /** Made at each election won, so that nothing of it outlives the term. */
+  /** Leader state. It is recreated for each election win, so that none of it outlives its term. */
   leading: Leader | undefined;
   candidacy: Candidacy | undefined;
-  /** A snapshot was handed to the driver and is not installed yet. */
+  /** The snapshot that the driver is fetching or installing, if any. */
   installing: SnapshotMetadata | undefined;
 
-  /** Reads answered without a round, since the start. */
+  /** The number of reads served under a lease since startup. */
   leaseReadCount = 0;
   tickCount = 0;
-  /** Ticks since the leader was heard, a vote was given, or a campaign began. */
+  /** Ticks since this node last had contact with the leader, granted a vote or started a campaign. */
   electionElapsed = 0;
   electionTimeout = 0;
 
@@ -73,7 +76,8 @@ export class RaftState {
     this.vote = start.hardState.vote;
     this.durability = new Durability(lastIndex, this.term, this.vote);
     if (lastTerm > this.term) {
-      // Entries reached the disk before the term they came with. No vote of that term can have left.
+      // The node crashed after the entries became durable but before their term did. It cannot have sent a
+      // vote in that term.
       this.term = lastTerm;
       this.vote = 0;
     }
@@ -86,14 +90,15 @@ export class RaftState {
     return this.memberships.latest;
   }
 
-  /** A campaign now could be won, and winning would help. */
+  /** Whether this node is currently eligible and able to lead. */
   get promotable(): boolean {
     return this.#mayLead && this.installing === undefined && !this.diskStalled;
   }
 
   /**
-   * Until its removal is committed a voter may be the only one whose log can win: it campaigns, asks the voters without
-   * itself, and goes when it has committed the removal (thesis, 4.2.2).
+   * Whether the membership allows this node to campaign. A voter whose removal is uncommitted may have the
+   * only log that can win. It campaigns without counting its own vote, and steps down after committing the
+   * removal (thesis, 4.2.2).
    */
   get #mayLead(): boolean {
     const { id, memberships, commitIndex } = this;
@@ -101,7 +106,7 @@ export class RaftState {
     return memberships.latestIndex > commitIndex && isVoter(memberships.at(commitIndex), id);
   }
 
-  /** No sync has ended for an election timeout: whoever leads must be able to write. */
+  /** Whether a sync has been pending for an election timeout, which disqualifies this node as leader. */
   get diskStalled(): boolean {
     return this.durability.waitingTicks(this.tickCount) >= this.options.electionTicks;
   }
@@ -115,7 +120,8 @@ export class RaftState {
   becomeFollower(term: Term, leaderId: NodeId): void {
     assert(term >= this.term, () => `Cannot go back from term ${this.term} to ${term}`);
     const changed = term !== this.term || this.role !== "follower" || leaderId !== this.leaderId;
-    // A leader that stands down starts waiting anew; who merely learns of a term goes on waiting for a leader.
+    // A leader that steps down restarts its election timer. Other nodes do not restart theirs just because
+    // the term changed.
     if (this.leading !== undefined) this.electionElapsed = 0;
     this.leading?.resign();
     this.leading = undefined;
@@ -142,7 +148,7 @@ export class RaftState {
     this.rejectForwardedReads();
   }
 
-  /** Each attempt at a read belongs to one leader in one term. */
+  /** Rejects all forwarded reads, because each request is valid for only one leader and term. */
   rejectForwardedReads(): void {
     this.forwardedReads.rejectAll((context) => this.respondToRead(context, 0, true));
   }
@@ -151,7 +157,7 @@ export class RaftState {
     this.outbox.readState({ context, index, rejected });
   }
 
-  /** An entry of this leader's own term. */
+  /** Creates and appends an entry in this leader's term. */
   appendOwn(type: EntryType, data: Uint8Array): Entry {
     const { log, term } = this;
     const index = log.lastIndex + 1;
@@ -162,7 +168,7 @@ export class RaftState {
   }
 
   appendEntry(entry: Entry): void {
-    // Decoded first: bytes that cannot be read must not get into the log half way.
+    // Decode first, so that an invalid membership fails before the log is modified.
     const membership = entry.type === EntryType.membership ? decodeMembership(entry.data) : undefined;
     this.log.append(entry);
     if (membership === undefined) return;
@@ -189,7 +195,7 @@ export class RaftState {
     this.outbox.event("membership_reverted", rolesIn(this.membership));
   }
 
-  /** Moves the commit index forward; never back. */
+  /** Advances the commit index, and ignores lower values. */
   commitTo(index: LogIndex): void {
     if (index <= this.commitIndex) return;
     assert(
@@ -200,7 +206,7 @@ export class RaftState {
     this.memberships.committed(index);
   }
 
-  /** Describes everything up to the commit index: what a follower that lags too far is sent. */
+  /** Returns the metadata of a snapshot at the commit index, for a follower that is too far behind. */
   snapshotMetadata(): SnapshotMetadata {
     const index = this.commitIndex;
     return {
@@ -212,7 +218,7 @@ export class RaftState {
   }
 }
 
-/** For events: seldom used roles only where there are any. */
+/** Returns the roles for an event, omitting standbys and spares if there are none. */
 function rolesIn({ voters, votersOutgoing, learners, standBys, spares }: Membership) {
   return {
     voters,

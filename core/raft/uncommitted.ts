@@ -1,11 +1,14 @@
 import type { LogIndex } from "../base/ids.ts";
 
-/** Data bytes proposed in this term and not committed yet, so that a leader without a quorum does not grow its log. */
+/**
+ * Tracks the size of this term's uncommitted proposals, so that the log of a leader without a quorum stays
+ * bounded.
+ */
 export class Uncommitted {
   readonly #bytesMax: number;
   #indexes: number[] = [];
   #sizes: number[] = [];
-  /** Items before it are released; the arrays are cut when half of them is. */
+  /** The first unreleased item. The arrays are compacted once half of their items are released. */
   #head = 0;
   bytes = 0;
 
@@ -13,7 +16,7 @@ export class Uncommitted {
     this.#bytesMax = bytesMax;
   }
 
-  /** One proposal of any size is allowed when nothing else waits, or it could never be made. */
+  /** If nothing is pending, a proposal of any size is accepted. Otherwise a large one could never succeed. */
   accepts(size: number): boolean {
     return this.bytes === 0 || this.bytes + size <= this.#bytesMax;
   }

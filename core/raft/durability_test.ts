@@ -4,7 +4,7 @@ import { Durability } from "./durability.ts";
 const TERM = 2;
 const NOBODY = 0;
 
-Deno.test("Durability moves when an output is persisted, not when it is taken (promise 1)", () => {
+Deno.test("Durability advances when an output is persisted, not when it is taken (promise 1)", () => {
   const durability = new Durability(3, TERM, NOBODY);
   const first = durability.taken(5, TERM, NOBODY, 0);
   const second = durability.taken(8, 3, 1, 0);
@@ -19,7 +19,7 @@ Deno.test("Durability moves when an output is persisted, not when it is taken (p
   deepStrictEqual([durability.durableIndex, durability.durableTerm, durability.durableVote], [8, 3, 1]);
 });
 
-Deno.test("Durability: one call stands for all outputs before", () => {
+Deno.test("Durability: persisting an output covers all earlier outputs", () => {
   const durability = new Durability(0, 0, NOBODY);
   durability.taken(5, 1, NOBODY, 0);
   const second = durability.taken(5, 1, 2, 0);
@@ -27,7 +27,7 @@ Deno.test("Durability: one call stands for all outputs before", () => {
   deepStrictEqual([durability.durableIndex, durability.durableVote], [5, 2]);
 });
 
-Deno.test("Durability: the sync of replaced entries never vouches for the new ones at their place", () => {
+Deno.test("Durability: a sync of replaced entries does not cover their replacements", () => {
   const durability = new Durability(3, TERM, NOBODY);
   const old = durability.taken(8, TERM, NOBODY, 0);
   durability.truncated(5);
@@ -38,7 +38,7 @@ Deno.test("Durability: the sync of replaced entries never vouches for the new on
   strictEqual(durability.durableIndex, 8);
 });
 
-Deno.test("Durability: back and forth, three writers of one index", () => {
+Deno.test("Durability tracks an index that is replaced repeatedly", () => {
   const durability = new Durability(0, 1, NOBODY);
   const a = durability.taken(2, 1, NOBODY, 0);
   durability.truncated(2);
@@ -53,13 +53,13 @@ Deno.test("Durability: back and forth, three writers of one index", () => {
   strictEqual(durability.durableIndex, 1);
 });
 
-Deno.test("Durability: entries that were durable are not any more when they are replaced", () => {
+Deno.test("Durability: truncation lowers the durable index", () => {
   const durability = new Durability(9, 1, NOBODY);
   durability.truncated(4);
   strictEqual(durability.durableIndex, 3);
 });
 
-Deno.test("Durability: an installed snapshot is durable, outputs before it do not reach behind it", () => {
+Deno.test("Durability: earlier outputs cannot advance the durable index past an installed snapshot", () => {
   const durability = new Durability(3, 1, NOBODY);
   const before = durability.taken(30, 1, NOBODY, 0);
   durability.installed(20);
@@ -68,7 +68,7 @@ Deno.test("Durability: an installed snapshot is durable, outputs before it do no
   strictEqual(durability.durableIndex, 20);
 });
 
-Deno.test("Durability refuses numbers that go back or were never given out", () => {
+Deno.test("Durability rejects repeated and unknown sequence numbers", () => {
   const durability = new Durability(0, 0, NOBODY);
   const first = durability.taken(1, 1, NOBODY, 0);
   throws(() => durability.persisted(first + 1), /Cannot note output/);

@@ -36,7 +36,7 @@ function respond(message: VoteMessage, start: BenchStart = {}, before: Message[]
   return reply && [reply.granted, reply.term];
 }
 
-Deno.test("onVote() grants to a log that is up to date: later last term first, then length", () => {
+Deno.test("onVote() requires an up-to-date log, comparing the last term and then the length", () => {
   const log = { terms: [2, 4] };
   deepStrictEqual(respond(asks({ lastTerm: 4, lastIndex: 3 }), log), [true, 5]);
   deepStrictEqual(respond(asks({ lastTerm: 4, lastIndex: 2 }), log), [false, 5]);
@@ -44,13 +44,13 @@ Deno.test("onVote() grants to a log that is up to date: later last term first, t
   deepStrictEqual(respond(asks({ lastTerm: 3, lastIndex: 99 }), log), [false, 5]);
 });
 
-Deno.test("onVote() gives one vote a term, and the same one again when asked again", () => {
+Deno.test("onVote() grants one vote per term, and repeats it for the same candidate", () => {
   deepStrictEqual(respond(asks({ term: 4 }), { vote: 3 }), [false, 4]);
   deepStrictEqual(respond(asks({ term: 4 }), { vote: 2 }), [true, 4]);
   deepStrictEqual(respond(asks({ term: 4, from: 3 }), {}, [asks({ term: 4 })]), [true, 4]);
 });
 
-Deno.test("onVote() does not give a second vote of the term to another candidate", () => {
+Deno.test("onVote() rejects a second candidate in the same term", () => {
   const bench = new RaftFixture({ term: 4 });
   bench.receive(asks());
   bench.receive(asks({ from: 3 }));
@@ -58,7 +58,7 @@ Deno.test("onVote() does not give a second vote of the term to another candidate
   deepStrictEqual(bench.sent("vote_reply").map(({ to, granted }) => [to, granted]), [[2, true], [3, false]]);
 });
 
-Deno.test("onVote() of a pre-vote promises nothing: neither term nor vote changes", () => {
+Deno.test("onVote() changes neither term nor vote for a pre-vote", () => {
   const bench = new RaftFixture({ term: 4, vote: 3 });
   bench.receive(asks({ preVote: true }));
   bench.receive(asks({ preVote: true, from: 3, term: 9 }));
@@ -71,19 +71,19 @@ Deno.test("onVote() of a pre-vote promises nothing: neither term nor vote change
   strictEqual(bench.status.term, 4);
 });
 
-Deno.test("admit() answers a pre-vote of an older term with the present one, a vote not at all", () => {
+Deno.test("admit() rejects a stale pre-vote with the current term, and ignores a stale vote request", () => {
   deepStrictEqual(respond(asks({ preVote: true, term: 3 })), [false, 4]);
   deepStrictEqual(respond(asks({ term: 3 })), undefined);
 });
 
-Deno.test("admit() ignores candidates while a leader is heard, unless the leader hands over", () => {
+Deno.test("admit() ignores candidates while the leader is active, except during a transfer", () => {
   const heard = [heartbeat(3, 4)];
   deepStrictEqual(respond(asks(), {}, heard), undefined);
   deepStrictEqual(respond(asks({ preVote: true }), {}, heard), undefined);
   deepStrictEqual(respond(asks({ transfer: true }), {}, heard), [true, 5]);
 });
 
-Deno.test("admit() hears candidates again an election timeout after the leader, or when it is forgotten", () => {
+Deno.test("admit() accepts candidates again after an election timeout or forgetLeader()", () => {
   const bench = new RaftFixture({ term: 4 });
   bench.receive(heartbeat(3, 4));
   bench.tick(4);
@@ -94,19 +94,19 @@ Deno.test("admit() hears candidates again an election timeout after the leader, 
   deepStrictEqual(bench.sent("vote_reply").map(({ granted }) => granted), [true]);
 });
 
-Deno.test("admit(): a leader does not stand down for a candidate, it trusts its own check of the quorum", () => {
+Deno.test("admit(): a leader does not step down for a vote request", () => {
   const bench = new RaftFixture({ term: 4 });
   bench.lead();
   bench.receive(asks({ term: 9 }));
   deepStrictEqual([bench.status.role, bench.status.term], ["leader", 5]);
 });
 
-Deno.test("A learner votes: the candidate may know of a promotion it has not heard of", () => {
+Deno.test("A learner votes, because it may have been promoted without knowing", () => {
   const membership = membershipOf([2, 3], [1]);
   deepStrictEqual(respond(asks(), { membership }), [true, 5]);
 });
 
-Deno.test("A message of an older leader is answered with the present term, so that it stands down", () => {
+Deno.test("A stale leader receives the current term, so that it steps down", () => {
   const bench = new RaftFixture({ term: 4 });
   bench.receive(heartbeat(3, 2));
   const [reply] = bench.sent("append_reply");
@@ -114,7 +114,7 @@ Deno.test("A message of an older leader is answered with the present term, so th
   strictEqual(bench.status.leader, 0);
 });
 
-Deno.test("Two leaders of one term are reported and the second one ignored", () => {
+Deno.test("A second leader in the same term is reported and ignored", () => {
   const bench = new RaftFixture({ term: 4 });
   bench.receive(heartbeat(3, 4));
   bench.receive(heartbeat(2, 4));
@@ -122,7 +122,7 @@ Deno.test("Two leaders of one term are reported and the second one ignored", () 
   strictEqual(bench.events.some(({ name }) => name === "two_leaders"), true);
 });
 
-Deno.test("startCampaign(): election timeouts are drawn anew from T to 2T - 1", () => {
+Deno.test("startCampaign(): each election timeout is random between T and 2T - 1", () => {
   const ticksUntilCampaign = (random: () => number) => {
     const bench = new RaftFixture({ random });
     const ticks: number[] = [];
@@ -139,7 +139,7 @@ Deno.test("startCampaign(): election timeouts are drawn anew from T to 2T - 1", 
   deepStrictEqual(ticksUntilCampaign(() => draw++ === 0 ? 0 : 0.5), [5, 12, 19]);
 });
 
-Deno.test("startCampaign(): learners, strangers and nodes without a membership never campaign", () => {
+Deno.test("startCampaign(): learners and non-members never campaign", () => {
   for (const membership of [membershipOf([2, 3], [1]), membershipOf([2, 3])]) {
     const bench = new RaftFixture({ membership });
     bench.tick(20);
@@ -179,7 +179,7 @@ Deno.test("A voter whose removal is not committed still campaigns, without count
   strictEqual(bench.status.role, "leader");
 });
 
-Deno.test("onVoteReply() counts only answers to the question that is open", () => {
+Deno.test("onVoteReply() counts only responses to the current campaign", () => {
   const bench = new RaftFixture({ membership: membershipOf([1, 2, 3, 4, 5]) });
   bench.raft.campaign();
   bench.node.run();
@@ -202,7 +202,7 @@ Deno.test("onVoteReply() counts only answers to the question that is open", () =
   strictEqual(bench.status.role, "follower");
 });
 
-Deno.test("A disk that does not end a sync keeps a node from campaigning", () => {
+Deno.test("A node with a stalled sync does not campaign", () => {
   const bench = new RaftFixture({ term: 4 });
   bench.receive(asks());
   bench.tick(20);

@@ -2,7 +2,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { InFlight } from "./in_flight.ts";
 
-Deno.test("InFlight is full at its count, and at its bytes", () => {
+Deno.test("InFlight is full at either its count limit or its byte limit", () => {
   const byCount = new InFlight(2, 1000);
   byCount.add(1, 10);
   strictEqual(byCount.full, false);
@@ -15,7 +15,7 @@ Deno.test("InFlight is full at its count, and at its bytes", () => {
   strictEqual(byBytes.full, true);
 });
 
-Deno.test("InFlight lets one message pass that is larger than all it may hold", () => {
+Deno.test("InFlight admits one message that exceeds the byte limit", () => {
   const window = new InFlight(10, 15);
   strictEqual(window.full, false);
   window.add(1, 1000);

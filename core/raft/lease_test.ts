@@ -71,7 +71,7 @@ class LeaseFixture extends RaftFixture {
   }
 }
 
-Deno.test("Lease: reads are answered at once until nine tenths of what was promised are over", () => {
+Deno.test("Lease: reads are served immediately for 90% of the promised time", () => {
   const bench = LeaseFixture.leader();
   strictEqual(bench.raft.readNow(), undefined);
   bench.read(1);
@@ -96,7 +96,7 @@ Deno.test("Lease: reads are answered at once until nine tenths of what was promi
   deepStrictEqual(bench.reads, [{ context: 3, index, rejected: false }]);
 });
 
-Deno.test("Lease: who reads renews it before it ends, with one round; without reads there are none", () => {
+Deno.test("Lease: reads renew it with one round before it expires, and an idle leader does not renew it", () => {
   const bench = LeaseFixture.leader();
   bench.readInRound(1);
   bench.tick(3);
@@ -117,7 +117,7 @@ Deno.test("Lease: who reads renews it before it ends, with one round; without re
   strictEqual(bench.raft.leaseLeftMs, USED_MS - 10);
 });
 
-Deno.test("Lease: a promise that is shorter than asked for, or none, confirms a read and gives no lease", () => {
+Deno.test("Lease: a short or missing promise confirms a read but grants no lease", () => {
   const bench = LeaseFixture.leader();
   bench.read(1);
   bench.heartbeatReply(2, 1, 0);
@@ -126,7 +126,7 @@ Deno.test("Lease: a promise that is shorter than asked for, or none, confirms a 
   strictEqual(bench.hasLease, false);
 });
 
-Deno.test("Lease: an answer to an earlier round gives none", () => {
+Deno.test("Lease: a response to an earlier round grants no lease", () => {
   const bench = LeaseFixture.leader();
   bench.readInRound(1);
   bench.pass(USED_MS);
@@ -137,7 +137,7 @@ Deno.test("Lease: an answer to an earlier round gives none", () => {
   strictEqual(bench.hasLease, true);
 });
 
-Deno.test("Lease: two of the others have to promise in a cluster of five, and learners do not count", () => {
+Deno.test("Lease: five voters need promises from two followers, and learners do not count", () => {
   const bench = LeaseFixture.leader({ membership: membershipOf([1, 2, 3, 4, 5], [6, 7]) });
   bench.readInRound(1, [2, 6, 7]);
   strictEqual(bench.hasLease, false);
@@ -145,7 +145,7 @@ Deno.test("Lease: two of the others have to promise in a cluster of five, and le
   strictEqual(bench.hasLease, true);
 });
 
-Deno.test("Lease: it stands on promises of the membership in force, of both majorities while it is joint", () => {
+Deno.test("Lease: it needs a quorum of the current membership, and both majorities during joint consensus", () => {
   const bench = LeaseFixture.leader({ membership: membershipOf([1, 2, 3], [4, 5]) });
   bench.readInRound(1, [2]);
   strictEqual(bench.hasLease, true);
@@ -163,7 +163,7 @@ Deno.test("Lease: it stands on promises of the membership in force, of both majo
   strictEqual(bench.hasLease, true);
 });
 
-Deno.test("Lease: a leader that is removed has none, although a majority has promised", () => {
+Deno.test("Lease: a removed leader has no lease, even with promises from a majority", () => {
   const bench = LeaseFixture.leader();
   bench.readInRound(1, [2, 3]);
   bench.raft.proposeMembership({ kind: "remove", id: 1 });
@@ -172,7 +172,7 @@ Deno.test("Lease: a leader that is removed has none, although a majority has pro
   strictEqual(bench.raft.readNow(), undefined);
 });
 
-Deno.test("Lease: not before an entry of the term is committed, and never in a later term", () => {
+Deno.test("Lease: it requires a committed entry in the term and ends with the term", () => {
   const bench = new LeaseFixture();
   bench.lead();
   bench.read(1);
@@ -193,12 +193,12 @@ Deno.test("Lease: not before an entry of the term is committed, and never in a l
   strictEqual(bench.raft.readNow(), undefined);
 });
 
-Deno.test("Lease: the only voter needs nobody's promise", () => {
+Deno.test("Lease: a sole voter needs no promises", () => {
   const bench = LeaseFixture.leader({ membership: membershipOf([1]) });
   strictEqual(bench.raft.readNow(), bench.raft.commitIndex);
 });
 
-Deno.test("Lease: a leader that hands over uses none, and waits until those who promised are free", () => {
+Deno.test("Lease: a leadership transfer suspends it and waits for the promises to expire", () => {
   const bench = LeaseFixture.leader({ electionTicks: 20 });
   bench.readInRound(1, [2, 3]);
   bench.pass(10);
@@ -225,7 +225,7 @@ Deno.test("Lease: a leader that hands over uses none, and waits until those who 
   strictEqual(bench.hasLease, false);
 });
 
-Deno.test("Lease: without promises leadership is handed over at once; given up in time it costs no lease", () => {
+Deno.test("Lease: a transfer is immediate without promises, and one that is aborted early keeps the lease", () => {
   const direct = LeaseFixture.leader();
   direct.raft.transferLeadership(2);
   direct.node.run();
@@ -245,7 +245,7 @@ Deno.test("Lease: without promises leadership is handed over at once; given up i
   strictEqual(bench.raft.readNow(), bench.raft.commitIndex);
 });
 
-Deno.test("LeasePromise: no vote, pre-vote or vote for a transfer is given, and no term is raised", () => {
+Deno.test("LeasePromise: a bound node grants no vote of any kind and keeps its term", () => {
   const bench = new LeaseFixture({ term: 3 });
   bench.accept(LEASE_MS);
   deepStrictEqual(bench.sent("heartbeat_reply").map(({ leaseMs }) => leaseMs), [LEASE_MS]);
@@ -260,7 +260,7 @@ Deno.test("LeasePromise: no vote, pre-vote or vote for a transfer is given, and 
   strictEqual(bench.vote(), true);
 });
 
-Deno.test("LeasePromise: no campaign until it ends, then with the next tick", () => {
+Deno.test("LeasePromise: a node campaigns only on the first tick after its promise expires", () => {
   const bench = new LeaseFixture({ term: 3 });
   bench.accept(LEASE_MS);
   bench.raft.forgetLeader();
@@ -277,7 +277,7 @@ Deno.test("LeasePromise: no campaign until it ends, then with the next tick", ()
   strictEqual(bench.status.role, "pre_candidate");
 });
 
-Deno.test("LeasePromise: it never ends earlier because a heartbeat asks for less", () => {
+Deno.test("LeasePromise: a shorter request does not shorten an existing promise", () => {
   const bench = new LeaseFixture({ term: 3 });
   bench.accept(LEASE_MS);
   bench.accept(0);
@@ -285,7 +285,7 @@ Deno.test("LeasePromise: it never ends earlier because a heartbeat asks for less
   strictEqual(bench.raft.allFreeAfterMs, LEASE_MS);
 });
 
-Deno.test("LeasePromise: a member without leases promises nothing, one with them 500 ms at most", () => {
+Deno.test("LeasePromise: a promise is capped at 500 ms, and none is made if leases are disabled", () => {
   const off = new LeaseFixture({ term: 3 }, 0);
   off.accept(LEASE_MS);
   const none = new RaftFixture({ term: 3 });
@@ -305,7 +305,7 @@ Deno.test("LeasePromise: a member without leases promises nothing, one with them
   deepStrictEqual([off, none, on].map(({ raft }) => raft.allFreeAfterMs), [0, 0, 500]);
 });
 
-Deno.test("LeasePromise: the leader it was made to frees its successor, nobody else does", () => {
+Deno.test("LeasePromise: only the leader that received the promise can release it", () => {
   const bench = new LeaseFixture({ term: 3 });
   bench.accept(LEASE_MS);
   bench.receive({ kind: "timeout_now", from: 3, to: 1, term: 3 });
@@ -314,7 +314,7 @@ Deno.test("LeasePromise: the leader it was made to frees its successor, nobody e
   strictEqual(bench.status.role, "candidate");
 });
 
-Deno.test("LeasePromise: after a start a member waits for what its earlier life may have promised", () => {
+Deno.test("LeasePromise: a restarted node waits out any promise that it may have made", () => {
   const bench = new LeaseFixture({ term: 3 }, 0, true);
   strictEqual(bench.vote(), undefined);
   strictEqual(bench.status.term, 3);
@@ -332,7 +332,7 @@ Deno.test("LeasePromise: after a start a member waits for what its earlier life 
   strictEqual(alone.status.role, "leader");
 });
 
-Deno.test("LeasePromise: who asks for a pre-vote asks again those who said nothing, since they may be bound", () => {
+Deno.test("LeasePromise: a pre-candidate resends its request to nodes that did not respond", () => {
   const asked = (bench: RaftFixture) => bench.sent("vote").map(({ to, preVote }) => [to, preVote]);
   const bench = new LeaseFixture({ membership: membershipOf([1, 2, 3, 4]) });
   bench.raft.campaign();
@@ -355,7 +355,7 @@ Deno.test("LeasePromise: who asks for a pre-vote asks again those who said nothi
   strictEqual(asked(without).length, 2);
 });
 
-Deno.test("checkRaftOptions() refuses leases that a restart does not wait for", () => {
+Deno.test("checkRaftOptions() rejects a lease that is longer than the wait after a restart", () => {
   const { options } = new LeaseFixture().node;
   const withLease = (ms: number) => ({
     ...options,

@@ -18,7 +18,7 @@ function entry(tail: LogTail, term: number): Entry {
   return { index, term, type: 2, hash: index * 100 + term, data: new Uint8Array(3) };
 }
 
-Deno.test("LogTail shows new entries at once and hands them out once", () => {
+Deno.test("LogTail exposes new entries immediately and hands them to the driver once", () => {
   const { driver, tail } = newLog([1, 1]);
   tail.append(entry(tail, 2));
   deepStrictEqual([tail.lastIndex, tail.lastTerm, tail.termAt(4), tail.hasPending], [4, 2, 2, true]);
@@ -27,7 +27,7 @@ Deno.test("LogTail shows new entries at once and hands them out once", () => {
   deepStrictEqual(tail.take(), []);
 });
 
-Deno.test("LogTail hides what is replaced although the driver still has it", () => {
+Deno.test("LogTail hides replaced entries that the driver still has", () => {
   const { driver, tail } = newLog([1, 1, 1]);
   tail.truncateFrom(3);
   deepStrictEqual([tail.lastIndex, tail.termAt(3), tail.hashAt(4)], [2, undefined, undefined]);
@@ -39,7 +39,7 @@ Deno.test("LogTail hides what is replaced although the driver still has it", () 
   deepStrictEqual(tail.entries(2, BYTES).map(({ term }) => term), [1, 2]);
 });
 
-Deno.test("LogTail.entries() gives one entry of any size, and no stale ones after a replacement", () => {
+Deno.test("LogTail.entries() returns at least one entry, and no stale entries after a replacement", () => {
   const { tail } = newLog([1, 1, 1]);
   strictEqual(tail.entries(2, 1).length, 1);
   strictEqual(tail.entries(2, BYTES).length, 3);
@@ -49,7 +49,7 @@ Deno.test("LogTail.entries() gives one entry of any size, and no stale ones afte
   deepStrictEqual(tail.entries(9, BYTES), []);
 });
 
-Deno.test("LogTail refuses gaps, terms that go back, and a driver that did not append", () => {
+Deno.test("LogTail rejects gaps, decreasing terms and a driver that did not append", () => {
   const { tail } = newLog([3]);
   throws(() => tail.append({ ...entry(tail, 3), index: 9 }), /Cannot append entry 9/);
   throws(() => tail.append(entry(tail, 2)), /term 2/);
@@ -58,7 +58,7 @@ Deno.test("LogTail refuses gaps, terms that go back, and a driver that did not a
   throws(() => tail.take(), /append each output at once/);
 });
 
-Deno.test("LogTail.reset() follows a log that begins behind a snapshot", () => {
+Deno.test("LogTail.reset() adopts a log that restarts after a snapshot", () => {
   const { driver, tail } = newLog([1]);
   driver.restart({ index: 40, term: 7, hash: 99, membership: encodeMembership(membershipOf([1])) });
   tail.reset();
@@ -66,7 +66,7 @@ Deno.test("LogTail.reset() follows a log that begins behind a snapshot", () => {
   deepStrictEqual([tail.termAt(40), tail.termAt(39), tail.termAt(41)], [7, undefined, undefined]);
 });
 
-Deno.test("LogTail.lastIndexWithTermAtMost() finds what walking down finds", () => {
+Deno.test("LogTail.lastIndexWithTermAtMost() agrees with a linear search", () => {
   const steps = fc.array(fc.nat(2), { minLength: 1, maxLength: 12 });
   fc.assert(fc.property(steps, fc.nat(14), fc.nat(20), fc.nat(8), (rises, from, term, compacted) => {
     let last = 1;

@@ -29,7 +29,7 @@ function logWith(length: number, at: Record<number, [Membership, Membership]>): 
   return log;
 }
 
-Deno.test("MembershipHistory goes back to the one before when an appended one is cut off", () => {
+Deno.test("MembershipHistory reverts to the previous membership on truncation", () => {
   const history = new MembershipHistory(logWith(3, {}), A, 3);
   history.appended(4, B);
   history.appended(6, C);
@@ -41,7 +41,7 @@ Deno.test("MembershipHistory goes back to the one before when an appended one is
   deepStrictEqual(history.latest, A);
 });
 
-Deno.test("MembershipHistory forgets what a committed one replaced, and never cuts below it", () => {
+Deno.test("MembershipHistory drops superseded memberships and rejects truncating a committed one", () => {
   const history = new MembershipHistory(logWith(3, {}), A, 3);
   history.appended(4, B);
   history.appended(6, C);
@@ -53,7 +53,7 @@ Deno.test("MembershipHistory forgets what a committed one replaced, and never cu
   deepStrictEqual([other.at(3), other.at(4)], [A, B]);
 });
 
-Deno.test("MembershipHistory searches the tail of a log it started with when that tail is cut", () => {
+Deno.test("MembershipHistory searches the initial log tail when it is truncated", () => {
   const history = new MembershipHistory(logWith(6, { 4: [B, A], 5: [C, B] }), C, 2);
   strictEqual(history.truncated(5), true);
   deepStrictEqual([history.latest, history.latestIndex], [B, 4]);
@@ -68,13 +68,13 @@ Deno.test("MembershipHistory treats an unsearched tail as if its last entry were
   deepStrictEqual([history.latest, history.at(6)], [A, A]);
 });
 
-Deno.test("MembershipHistory keeps the latest when the tail that is cut holds no change", () => {
+Deno.test("MembershipHistory keeps the latest membership if the truncated tail has no change", () => {
   const history = new MembershipHistory(logWith(6, {}), B, 2);
   strictEqual(history.truncated(4), false);
   deepStrictEqual([history.latest, history.latestIndex], [B, 2]);
 });
 
-Deno.test("MembershipHistory needs nothing of the log that is committed: it may be compacted", () => {
+Deno.test("MembershipHistory works after committed entries are compacted", () => {
   const log = logWith(9, { 3: [B, A], 8: [C, B] });
   const history = new MembershipHistory(log, C, 1);
   history.committed(5);
@@ -84,7 +84,7 @@ Deno.test("MembershipHistory needs nothing of the log that is committed: it may 
   deepStrictEqual(history.latest, B);
 });
 
-Deno.test("MembershipHistory begins anew with an installed snapshot", () => {
+Deno.test("MembershipHistory resets when a snapshot is installed", () => {
   const history = new MembershipHistory(logWith(6, { 5: [B, A] }), B, 2);
   history.installed(20, C);
   deepStrictEqual([history.latest, history.latestIndex, history.at(20)], [C, 20, C]);

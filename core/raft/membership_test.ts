@@ -16,7 +16,7 @@ function plan(current: Membership, ...changes: MembershipChange[]): Membership {
   return planned.membership;
 }
 
-Deno.test("encodeMembership() carries the membership before, for a node that drops the entry", () => {
+Deno.test("encodeMembership() includes the previous membership", () => {
   const before = membershipOf([1]);
   const after = plan(before, { kind: "add", raftAddress: "new:1", httpAddress: "new:2" });
   const bytes = encodeMembership(after, before);
@@ -26,7 +26,7 @@ Deno.test("encodeMembership() carries the membership before, for a node that dro
   deepStrictEqual(decodePreviousMembership(encodeMembership(before, EMPTY_MEMBERSHIP)), EMPTY_MEMBERSHIP);
 });
 
-Deno.test("encodeMembership() names format 2 only where a member has further addresses", () => {
+Deno.test("encodeMembership() uses format 2 only if a member has additional addresses", () => {
   const format = (...args: Parameters<typeof encodeMembership>) =>
     (JSON.parse(new TextDecoder().decode(encodeMembership(...args))) as { format: number }).format;
   const plain = membershipOf([1]);
@@ -46,7 +46,7 @@ Deno.test("encodeMembership() names format 2 only where a member has further add
   );
 });
 
-Deno.test("encodeMembership() names format 3 where there are traits, stand-bys or spares, now or before", () => {
+Deno.test("encodeMembership() uses format 3 if either membership has traits, standbys or spares", () => {
   const format = (...args: Parameters<typeof encodeMembership>) =>
     (JSON.parse(new TextDecoder().decode(encodeMembership(...args))) as { format: number }).format;
   const plain = membershipOf([1]);
@@ -66,7 +66,7 @@ Deno.test("encodeMembership() names format 3 where there are traits, stand-bys o
   deepStrictEqual(format(plan(plain, { kind: "set_traits", id: 1, weight: 0 })), 1);
 });
 
-Deno.test("hasAddresses() looks at every address, those that may be missing included", () => {
+Deno.test("hasAddresses() compares all addresses, including optional ones", () => {
   const addresses = { raftAddress: "a:1", httpAddress: "b:2", wireAddress: "c:3" };
   strictEqual(hasAddresses({ wireAddress: "c:3", httpAddress: "b:2", raftAddress: "a:1" }, addresses), true);
   for (const changed of ["raftAddress", "httpAddress", "wireAddress"] as const) {
@@ -77,7 +77,7 @@ Deno.test("hasAddresses() looks at every address, those that may be missing incl
   strictEqual(hasAddresses(addresses, unresponsive), false);
 });
 
-Deno.test("memberships of formats 1 and 2 as they lie in logs stay readable", () => {
+Deno.test("stored memberships in formats 1 and 2 remain readable", () => {
   const bytes = (text: string) => new TextEncoder().encode(text);
   const rest = '"voters":[1],"votersOutgoing":[],"learners":[],"nextNodeId":2';
   const first = '{"id":1,"raftAddress":"a:1","httpAddress":"b:2"}';
@@ -88,7 +88,7 @@ Deno.test("memberships of formats 1 and 2 as they lie in logs stay readable", ()
   deepStrictEqual(current.members, [{ id: 1, raftAddress: "a:1", httpAddress: "b:2", wireAddress: "c:3" }]);
 });
 
-Deno.test("decodeMembership() refuses what it does not understand, or what contradicts itself", () => {
+Deno.test("decodeMembership() rejects unknown formats and inconsistent data", () => {
   const encode = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
   const intact = membershipOf([1, 2], [3]);
   throws(() => decodeMembership(new Uint8Array([1, 2])), /not JSON/);

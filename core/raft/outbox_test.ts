@@ -14,14 +14,14 @@ const reply = (index: number, change: Partial<AppendReply> = {}): AppendReply =>
   ...change,
 });
 
-Deno.test("Outbox.acknowledge() lets one acknowledgement stand for those before it", () => {
+Deno.test("Outbox.acknowledge() coalesces consecutive acknowledgments", () => {
   const outbox = new Outbox();
   outbox.acknowledge(reply(4));
   outbox.acknowledge(reply(7));
   deepStrictEqual(outbox.takeSendAfterSync(), [reply(7)]);
 });
 
-Deno.test("Outbox.acknowledge() replaces none of another leader, another term, or a refusal", () => {
+Deno.test("Outbox.acknowledge() does not coalesce across leaders, terms or rejections", () => {
   const outbox = new Outbox();
   const replies = [reply(4), reply(5, { to: 3 }), reply(6, { term: 4, to: 3 }), reply(2, { to: 3, term: 4 })];
   for (const each of replies) outbox.acknowledge(each);
@@ -39,7 +39,7 @@ Deno.test("Outbox drops acknowledgements of entries that never reach the disk (p
   deepStrictEqual(outbox.takeSendAfterSync(), [reply(4), reply(9, { rejected: true })]);
 });
 
-Deno.test("Outbox gives each thing once and is empty then", () => {
+Deno.test("Outbox returns each item once and is then empty", () => {
   const outbox = new Outbox();
   strictEqual(outbox.isEmpty, true);
   outbox.event("x", {});

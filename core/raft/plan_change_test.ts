@@ -26,7 +26,7 @@ function plan(current: Membership, ...changes: MembershipChange[]): Membership {
   return planned.membership;
 }
 
-Deno.test("planChange() adds a learner with an id that was never given out", () => {
+Deno.test("planChange() adds a learner with a new ID", () => {
   const planned = planChange(membershipOf([1, 2, 3]), add(1));
   deepStrictEqual(planned.refused, undefined);
   deepStrictEqual(planned.membership?.learners, [4]);
@@ -35,7 +35,7 @@ Deno.test("planChange() adds a learner with an id that was never given out", () 
   deepStrictEqual(plan(removed, add(1)).learners, [5]);
 });
 
-Deno.test("planChange() of one voter takes one step, of two a joint configuration", () => {
+Deno.test("planChange() changes one voter directly and two voters through joint consensus", () => {
   const current = membershipOf([1, 2, 3], [4, 5]);
   const one = plan(current, { kind: "promote", id: 4 });
   deepStrictEqual([one.voters, one.votersOutgoing], [[1, 2, 3, 4], []]);
@@ -64,14 +64,14 @@ Deno.test("planChange() demotes in a joint configuration: a learner may still be
   deepStrictEqual(decodeMembership(encodeMembership(joint)), joint);
 });
 
-Deno.test("planChange() replaces an earlier life of a machine at the same address in one step", () => {
+Deno.test("planChange() replaces a member at the same address in one step", () => {
   const current = membershipOf([1, 2, 3]);
   const address = current.members[2]!;
   const again = plan(current, { ...add(0, [3]), raftAddress: address.raftAddress } as MembershipChange);
   deepStrictEqual([again.voters, again.learners], [[1, 2], [4]]);
 });
 
-Deno.test("planChange() says why it refuses", () => {
+Deno.test("planChange() returns the reason for a rejection", () => {
   const current = membershipOf([1, 2], [3]);
   const rejection = (change: MembershipChange | MembershipChange[], of = current) =>
     planChange(of, change).refused;
@@ -130,7 +130,7 @@ Deno.test("planChange(): majorities before and after always share a voter, or th
   }));
 });
 
-Deno.test("planChange(): every member has one role, and every role leads to every other", () => {
+Deno.test("planChange(): every member has one role and can be assigned any non-voting role", () => {
   const current = membershipOf([1, 2, 3], [4], [5], [6]);
   deepStrictEqual([1, 4, 5, 6, 7].map((id) => roleOf(current, id)), [
     "voter",
@@ -151,7 +151,7 @@ Deno.test("planChange(): every member has one role, and every role leads to ever
   deepStrictEqual([added.spares, added.members.at(-1)?.weight], [[6, 7], 3]);
 });
 
-Deno.test("planChange(): who becomes a spare in a joint configuration is none until that is left", () => {
+Deno.test("planChange(): a voter becomes a spare only when joint consensus ends", () => {
   const joint = plan(membershipOf([1, 2, 3], [4]), { kind: "promote", id: 4 }, {
     kind: "assign",
     id: 3,
@@ -161,7 +161,7 @@ Deno.test("planChange(): who becomes a spare in a joint configuration is none un
   deepStrictEqual([isSpare(leaveJoint(joint), 3), isVoter(leaveJoint(joint), 3)], [true, false]);
 });
 
-Deno.test("planChange() keeps traits when a member moves, and changes only those that are named", () => {
+Deno.test("planChange() keeps traits when a member moves, and changes only the specified ones", () => {
   const named = plan(membershipOf([1]), { kind: "set_traits", id: 1, weight: 7, failureDomain: 2n ** 63n });
   const moved = plan(named, { kind: "set_addresses", id: 1, raftAddress: "c:3", httpAddress: "d:4" });
   deepStrictEqual(moved.members, [
@@ -173,7 +173,7 @@ Deno.test("planChange() keeps traits when a member moves, and changes only those
   ]);
 });
 
-Deno.test("planChange() remembers the certificates of those who left, and lets nobody else have that of a member", () => {
+Deno.test("planChange() records removed certificate names and rejects duplicate ones", () => {
   const named = (id: number, certificateName: string): MembershipChange => ({
     kind: "set_traits",
     id,

@@ -23,7 +23,7 @@ Deno.test("Progress probes with one append at a time", () => {
   deepStrictEqual([progress.state, progress.next, progress.probeOut], ["probe", 5, true]);
 });
 
-Deno.test("Progress replicates from the first acceptance on and counts what is under way", () => {
+Deno.test("Progress starts replicating at the first acceptance and tracks appends in flight", () => {
   const progress = newProgress(5);
   progress.accepted(4, FIRST_INDEX);
   deepStrictEqual([progress.state, progress.match, progress.next], ["replicate", 4, 5]);
@@ -34,7 +34,7 @@ Deno.test("Progress replicates from the first acceptance on and counts what is u
   deepStrictEqual([progress.match, progress.inFlight.count], [9, 0]);
 });
 
-Deno.test("Progress never takes back what a follower acknowledged when an old answer comes late", () => {
+Deno.test("Progress ignores stale responses", () => {
   const progress = newProgress(5);
   progress.accepted(9, FIRST_INDEX);
   progress.accepted(3, FIRST_INDEX);
@@ -43,7 +43,7 @@ Deno.test("Progress never takes back what a follower acknowledged when an old an
   deepStrictEqual([progress.match, progress.state], [9, "replicate"]);
 });
 
-Deno.test("Progress goes back to where the logs are known to agree when a refusal shows a loss", () => {
+Deno.test("Progress probes from the match index when a rejection reveals a lost append", () => {
   const progress = newProgress(5);
   progress.accepted(4, FIRST_INDEX);
   progress.sent(6, 10);
@@ -52,7 +52,7 @@ Deno.test("Progress goes back to where the logs are known to agree when a refusa
   deepStrictEqual([progress.state, progress.next, progress.inFlight.count], ["probe", 5, 0]);
 });
 
-Deno.test("Progress follows a hint while it probes, but only of the append that is out", () => {
+Deno.test("Progress follows only the hint for the outstanding probe", () => {
   const progress = newProgress(10);
   strictEqual(progress.rejected(12, 3), false);
   strictEqual(progress.rejected(9, 3), true);
@@ -64,7 +64,7 @@ Deno.test("Progress follows a hint while it probes, but only of the append that 
   strictEqual(progress.next, 3);
 });
 
-Deno.test("Progress leaves the snapshot state when the log can go on, whichever snapshot it was", () => {
+Deno.test("Progress leaves the snapshot state as soon as replication can resume from the log", () => {
   const progress = newProgress(5);
   progress.becomeSnapshot(20, 1);
   throws(() => progress.sent(21, 1), /waits for a snapshot/);
@@ -75,7 +75,7 @@ Deno.test("Progress leaves the snapshot state when the log can go on, whichever 
   deepStrictEqual([progress.state, progress.next], ["replicate", 15]);
 });
 
-Deno.test("Progress keeps match below next and never lowers match, whatever answers come", () => {
+Deno.test("Progress keeps match below next and never lowers it, for any sequence of responses", () => {
   const response = fc.oneof(
     fc.record({ kind: fc.constant("accepted" as const), a: fc.nat(20), b: fc.nat(20) }),
     fc.record({ kind: fc.constant("rejected" as const), a: fc.nat(20), b: fc.nat(20) }),

@@ -34,7 +34,7 @@ Deno.test("quorumValue() of a joint configuration needs both majorities", () => 
   }));
 });
 
-Deno.test("quorumValue() of a joint configuration with twice the same voters is that of one", () => {
+Deno.test("quorumValue() treats a joint configuration with identical voter sets like a simple one", () => {
   fc.assert(fc.property(ids, values, (voters, of) => {
     const valueOf = (id: number) => of[id]!;
     strictEqual(
@@ -44,7 +44,7 @@ Deno.test("quorumValue() of a joint configuration with twice the same voters is 
   }));
 });
 
-Deno.test("quorumWith() takes the first candidates that are needed, and none that cannot help", () => {
+Deno.test("quorumWith() picks only as many voters as a quorum needs", () => {
   const electorate = { voters: [1, 2, 3, 4, 5], votersOutgoing: [] };
   deepStrictEqual([...quorumWith(electorate, 1, [4, 9, 2, 3, 5])], [4, 2]);
   deepStrictEqual([...quorumWith({ voters: [1], votersOutgoing: [] }, 1, [2, 3])], []);
@@ -78,7 +78,7 @@ function slowOutcome({ voters, votersOutgoing }: Electorate, of: (boolean | unde
   return ends.has(true) ? "won" : "lost";
 }
 
-Deno.test("voteOutcome() is decided when, and only when, the open votes cannot change it", () => {
+Deno.test("voteOutcome() is decided exactly when the outstanding votes cannot change it", () => {
   // The sets are disjoint because, with shared voters, the two tallies together can rule out a win that each
   // allows alone.
   const disjoint = fc.tuple(
@@ -91,7 +91,7 @@ Deno.test("voteOutcome() is decided when, and only when, the open votes cannot c
   }));
 });
 
-Deno.test("voteOutcome() never contradicts the end of the count", () => {
+Deno.test("voteOutcome() never contradicts the final result", () => {
   fc.assert(fc.property(ids, ids, votes, (voters, votersOutgoing, of) => {
     const electorate = { voters, votersOutgoing };
     const outcome = voteOutcome(electorate, (id) => of[id]);
@@ -99,7 +99,7 @@ Deno.test("voteOutcome() never contradicts the end of the count", () => {
   }));
 });
 
-Deno.test("voteOutcome() of two and of four voters needs more than half", () => {
+Deno.test("voteOutcome() requires a strict majority of an even number of voters", () => {
   const outcomes = [1, 2, 3, 4].map((granted) =>
     voteOutcome({ voters: [1, 2, 3, 4], votersOutgoing: [] }, (id) => id <= granted)
   );
@@ -107,7 +107,7 @@ Deno.test("voteOutcome() of two and of four voters needs more than half", () => 
   strictEqual(voteOutcome({ voters: [1, 2], votersOutgoing: [] }, (id) => id === 1), "lost");
 });
 
-Deno.test("isOnlyVoter() is false while somebody joins or leaves", () => {
+Deno.test("isOnlyVoter() is false during joint consensus", () => {
   const electorates = [[[1], []], [[2], []], [[1, 2], []], [[1], [1, 2]], [[1, 2], [1]], [[], [1]]] as const;
   deepStrictEqual(
     electorates.map(([voters, votersOutgoing]) => isOnlyVoter({ voters, votersOutgoing }, 1)),

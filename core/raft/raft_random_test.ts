@@ -29,7 +29,7 @@ function runSeed(seed: number): RaftCluster {
 
 const only = Deno.env.get("RAFT_SEED");
 
-Deno.test("Raft keeps its promises under drawn faults (promise 1, promise 4, promise 5)", () => {
+Deno.test("Raft keeps its guarantees under random faults (promise 1, promise 4, promise 5)", () => {
   if (only !== undefined) return void runSeed(Number(only));
   const totals = { reads: 0, leaseReads: 0, leaders: 0, commits: 0, changes: 0, spares: 0 };
   const count = Number(Deno.env.get("RAFT_SEEDS") ?? 600);

@@ -5,7 +5,7 @@ import { ForwardedReads, ReadRounds, type WaitingRead } from "./read_index.ts";
 
 const read = (context: number, from = 1): WaitingRead => ({ context, from, count: 1 });
 
-Deno.test("ReadRounds: a read that comes while a round is under way waits for the next one", () => {
+Deno.test("ReadRounds: a read that arrives during a round waits for the next one", () => {
   const rounds = new ReadRounds();
   const responded: [number, number][] = [];
   const response = ({ context }: WaitingRead, index: number) => responded.push([context, index]);
@@ -22,7 +22,7 @@ Deno.test("ReadRounds: a read that comes while a round is under way waits for th
   deepStrictEqual(responded.at(-1), [3, 12]);
 });
 
-Deno.test("ReadRounds: an answer to a round confirms all rounds before it", () => {
+Deno.test("ReadRounds: confirming a round confirms all earlier rounds", () => {
   const rounds = new ReadRounds();
   const responded: number[] = [];
   for (const context of [1, 2, 3]) {
@@ -33,7 +33,7 @@ Deno.test("ReadRounds: an answer to a round confirms all rounds before it", () =
   deepStrictEqual(responded, [10, 20]);
 });
 
-Deno.test("ReadRounds: a bounded number of rounds is under way", () => {
+Deno.test("ReadRounds: the number of concurrent rounds is bounded", () => {
   const rounds = new ReadRounds();
   let begun = 0;
   for (let context = 0; context < 20; context++) {
@@ -47,7 +47,7 @@ Deno.test("ReadRounds: a bounded number of rounds is under way", () => {
   strictEqual(rounds.mayBegin, true);
 });
 
-Deno.test("ReadRounds: nothing is confirmed any more once leadership is lost", () => {
+Deno.test("ReadRounds: no read is confirmed after leadership is lost", () => {
   const rounds = new ReadRounds();
   const rejected: number[] = [];
   rounds.add(read(1));
@@ -59,7 +59,7 @@ Deno.test("ReadRounds: nothing is confirmed any more once leadership is lost", (
   strictEqual(rejected.includes(99), false);
 });
 
-Deno.test("ReadRounds and ForwardedReads refuse more than 65,536 reads", () => {
+Deno.test("ReadRounds and ForwardedReads reject more than 65,536 reads", () => {
   const rounds = new ReadRounds();
   const forwarded = new ForwardedReads();
   let [atLeader, atFollower] = [0, 0];
@@ -70,7 +70,7 @@ Deno.test("ReadRounds and ForwardedReads refuse more than 65,536 reads", () => {
   deepStrictEqual([atLeader, atFollower], [65_536, 65_536]);
 });
 
-Deno.test("ForwardedReads: one answer to each, and none to what is forgotten", () => {
+Deno.test("ForwardedReads accepts one response per request, and none after expiry", () => {
   const forwarded = new ForwardedReads();
   const rejected: number[] = [];
   forwarded.add(1, 10);
@@ -85,7 +85,7 @@ Deno.test("ForwardedReads: one answer to each, and none to what is forgotten", (
   strictEqual(forwarded.responded(3), false);
 });
 
-Deno.test("readIndex() of a leader waits until an entry of its own term is committed", () => {
+Deno.test("readIndex() on a leader waits until an entry of its own term is committed", () => {
   const bench = new RaftFixture({ terms: [1] });
   bench.lead();
   bench.raft.readIndex(7);
@@ -100,7 +100,7 @@ Deno.test("readIndex() of a leader waits until an entry of its own term is commi
   deepStrictEqual(bench.reads, [{ context: 7, index: 3, rejected: false }]);
 });
 
-Deno.test("readIndex(): a late heartbeat answer of an earlier round confirms nothing", () => {
+Deno.test("readIndex() ignores a late heartbeat response from an earlier round", () => {
   const bench = new RaftFixture();
   bench.lead();
   bench.acknowledge(2, 2);
@@ -115,7 +115,7 @@ Deno.test("readIndex(): a late heartbeat answer of an earlier round confirms not
   deepStrictEqual(bench.reads.map(({ context }) => context), [1, 2]);
 });
 
-Deno.test("readIndex() of a follower: answers of a former leader do not count", () => {
+Deno.test("readIndex() on a follower ignores responses from a former leader", () => {
   const bench = new RaftFixture({ term: 3 });
   const hears = (from: number, term: number) =>
     bench.receive({ kind: "heartbeat", from, to: 1, term, commitIndex: 0, readRound: 0, leaseMs: 0 });
@@ -134,7 +134,7 @@ Deno.test("readIndex() of a follower: answers of a former leader do not count", 
   deepStrictEqual(bench.reads.at(-1), { context: 2, index: 1, rejected: false });
 });
 
-Deno.test("readIndex() is refused without a leader, when nobody answers, and when leadership is lost", () => {
+Deno.test("readIndex() is rejected without a leader, on timeout, and when leadership is lost", () => {
   const alone = new RaftFixture();
   alone.raft.readIndex(1);
   alone.node.run();
@@ -165,7 +165,7 @@ Deno.test("readIndex() is refused without a leader, when nobody answers, and whe
   deepStrictEqual(leader.reads, [{ context: 1, index: 0, rejected: true }]);
 });
 
-Deno.test("readIndex() of a lone voter needs nobody", () => {
+Deno.test("readIndex() on a sole voter needs no messages", () => {
   const bench = new RaftFixture({ membership: membershipOf([1]) });
   bench.raft.campaign();
   bench.sync();
@@ -198,7 +198,7 @@ function ask(bench: RaftFixture, context: number, count: number): void {
   bench.node.run();
 }
 
-Deno.test("a round for many reads asks no more members than it needs; heartbeats still go to all", () => {
+Deno.test("a round for many reads contacts only a quorum, while regular heartbeats go to all", () => {
   const { bench, asked, other } = askedOne();
   bench.heartbeatReply(asked, 1);
   strictEqual(bench.reads.length, 1);
@@ -213,7 +213,7 @@ Deno.test("a round for many reads asks no more members than it needs; heartbeats
   deepStrictEqual(to(bench), [[other, 3]]);
 });
 
-Deno.test("a round asks everybody when few reads wait", () => {
+Deno.test("a round contacts all followers when few reads are pending", () => {
   const { bench, asked } = askedOne();
   bench.heartbeatReply(asked, 1);
   ask(bench, 2, 3);
@@ -222,7 +222,7 @@ Deno.test("a round asks everybody when few reads wait", () => {
   deepStrictEqual(to(bench), [[asked, 3]]);
 });
 
-Deno.test("a member that was asked and is silent holds up reads until the next heartbeat", () => {
+Deno.test("an unresponsive follower delays reads only until the next heartbeat", () => {
   const { bench, asked, other } = askedOne();
   bench.tick();
   deepStrictEqual(to(bench), [[2, 1], [3, 1]]);
@@ -232,7 +232,7 @@ Deno.test("a member that was asked and is silent holds up reads until the next h
   deepStrictEqual(to(bench), [[other, 2]], `${asked} has not answered`);
 });
 
-Deno.test("a member that was asked and is gone does not hold up reads", () => {
+Deno.test("a follower that is reported unreachable does not delay reads", () => {
   const { bench, asked, other } = askedOne();
   bench.raft.reportUnreachable(asked);
   bench.node.run();
@@ -244,7 +244,7 @@ Deno.test("a member that was asked and is gone does not hold up reads", () => {
   deepStrictEqual(to(bench), [], "being told again is no news");
 });
 
-Deno.test("Raft: the only voter reads at once, but not before an entry of its term is committed", () => {
+Deno.test("Raft: a sole voter reads immediately once an entry of its term is committed", () => {
   const bench = new RaftFixture({ membership: membershipOf([1]), terms: [1] });
   strictEqual(bench.raft.readNow(), undefined);
   bench.raft.campaign();

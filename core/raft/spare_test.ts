@@ -53,7 +53,7 @@ function fed(bench: RaftFixture): NodeId[] {
   return [...new Set([...bench.sent("append"), ...bench.sent("snapshot")].map(({ to }) => to))];
 }
 
-Deno.test("a spare is sent heartbeats and nothing else, whatever it answers, and no commit waits for it", () => {
+Deno.test("a spare receives only heartbeats, regardless of its responses, and never delays a commit", () => {
   const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [3], [4]) }), [2, 3]);
   write(bench);
   deepStrictEqual(fed(bench), [2, 3]);
@@ -77,7 +77,7 @@ Deno.test("a spare is sent heartbeats and nothing else, whatever it answers, and
   strictEqual(bench.status.progress.find(({ id }) => id === 4)?.state, "spare");
 });
 
-Deno.test("neither answers of spares nor of stand-bys keep a leader without its voters", () => {
+Deno.test("responses from spares and standbys do not count toward the leader's quorum", () => {
   const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [3], [4]) }));
   for (let tick = 0; tick < 10; tick++) {
     for (const from of [3, 4]) {
@@ -95,7 +95,7 @@ Deno.test("neither answers of spares nor of stand-bys keep a leader without its 
   strictEqual(bench.status.role, "follower");
 });
 
-Deno.test("the entry that makes a member a spare is the last one that it is sent", () => {
+Deno.test("the entry that makes a member a spare is the last one that it receives", () => {
   const bench = lead(new RaftFixture(), [2, 3]);
   change(bench, { kind: "assign", id: 3, role: "spare" });
   const last = bench.sent("append").filter(({ to }) => to === 3);
@@ -109,14 +109,14 @@ Deno.test("the entry that makes a member a spare is the last one that it is sent
   strictEqual(beat?.commitIndex, bench.status.commitIndex);
 });
 
-Deno.test("a member that does not keep up becomes a spare without another word", () => {
+Deno.test("a lagging member becomes a spare without receiving further entries", () => {
   const bench = lead(new RaftFixture());
   bench.raft.reportUnreachable(3);
   change(bench, { kind: "assign", id: 3, role: "spare" });
   deepStrictEqual(fed(bench), [2]);
 });
 
-Deno.test("a voter that becomes a spare with another change at once is needed until the joint configuration is left", () => {
+Deno.test("a voter that becomes a spare through joint consensus is needed until that ends", () => {
   const bench = lead(new RaftFixture({ membership: membershipOf([1, 2, 3], [4]) }), [2, 3, 4]);
   change(bench, { kind: "promote", id: 4 }, { kind: "assign", id: 3, role: "spare" });
   fed(bench);
@@ -141,7 +141,7 @@ for (const role of ["stand_by", "learner"] as const) {
   });
 }
 
-Deno.test("a leader that is made a spare commits that and goes", () => {
+Deno.test("a leader that is made a spare commits the change and steps down", () => {
   const bench = lead(new RaftFixture(), [2, 3]);
   change(bench, { kind: "assign", id: 1, role: "spare" });
   acknowledge(bench, bench.raft.lastIndex, [2, 3]);
@@ -152,7 +152,7 @@ Deno.test("a leader that is made a spare commits that and goes", () => {
   deepStrictEqual(bench.sent("vote").filter(({ term }) => term > 2), []);
 });
 
-Deno.test("a spare is announced no snapshot where the log is gone, and is announced one with its next role", () => {
+Deno.test("a lagging spare is offered a snapshot only after its role changes", () => {
   const bench = lead(new RaftFixture({ membership: membershipOf([1, 2], [], [], [4]), terms: [1, 1, 1] }));
   const { node, raft } = bench;
   node.compact(node.baseAt(bench.status.commitIndex, encodeMembership));

@@ -1,14 +1,14 @@
 import { strictEqual } from "node:assert/strict";
 import { Uncommitted } from "./uncommitted.ts";
 
-Deno.test("Uncommitted refuses what would pass its bound", () => {
+Deno.test("Uncommitted rejects a proposal that would exceed the limit", () => {
   const uncommitted = new Uncommitted(10);
   uncommitted.add(1, 6);
   strictEqual(uncommitted.accepts(4), true);
   strictEqual(uncommitted.accepts(5), false);
 });
 
-Deno.test("Uncommitted takes one proposal of any size when nothing else waits", () => {
+Deno.test("Uncommitted accepts a proposal of any size when nothing is pending", () => {
   const uncommitted = new Uncommitted(10);
   strictEqual(uncommitted.accepts(1000), true);
   uncommitted.add(1, 1000);
@@ -17,7 +17,7 @@ Deno.test("Uncommitted takes one proposal of any size when nothing else waits", 
   strictEqual(uncommitted.accepts(1000), true);
 });
 
-Deno.test("Uncommitted gives free exactly what is committed, in steps of any size", () => {
+Deno.test("Uncommitted releases exactly the committed bytes", () => {
   const uncommitted = new Uncommitted(1_000_000);
   for (let index = 1; index <= 100; index++) uncommitted.add(index, index);
   let expected = 5050;

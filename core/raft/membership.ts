@@ -253,7 +253,7 @@ function checkMembership(value: unknown, format: number): Membership {
 
 function asNames(value: unknown): readonly string[] {
   if (Array.isArray(value) && value.every((name) => typeof name === "string")) return value;
-  throw new Error("Cannot decode membership: removedCertificates is not a list of texts");
+  throw new Error("Cannot decode membership: removedCertificates is not a list of strings");
 }
 
 function asMember(value: unknown): Member {
@@ -261,14 +261,14 @@ function asMember(value: unknown): Member {
   const id = asId(member["id"], "member id");
   for (const name of ["raftAddress", "httpAddress", ...Object.keys(member).filter(isAddressName)]) {
     if (typeof member[name] !== "string") {
-      throw new Error(`Cannot decode membership: ${name} of member ${id} is not a text`);
+      throw new Error(`Cannot decode membership: ${name} of member ${id} is not a string`);
     }
   }
   const weight = asUnsigned(member["weight"], `the weight of member ${id}`);
   const failureDomain = asUnsigned(member["failureDomain"], `the failure domain of member ${id}`);
   const name = member["certificateName"];
   if (name !== undefined && typeof name !== "string") {
-    throw new Error(`Cannot decode membership: certificateName of member ${id} is not a text`);
+    throw new Error(`Cannot decode membership: certificateName of member ${id} is not a string`);
   }
   const traits = traitsOf({
     weight,
@@ -286,7 +286,7 @@ function asUnsigned(value: unknown, what: string): Unsigned64 {
     const large = BigInt(value);
     if (large > Number.MAX_SAFE_INTEGER && large < 1n << 64n) return large;
   }
-  throw new Error(`Cannot decode membership: ${what} is ${String(value)}, not an unsigned number of 64 bits`);
+  throw new Error(`Cannot decode membership: ${what} is ${String(value)}, not an unsigned 64-bit integer`);
 }
 
 function asRecord(value: unknown, what: string): Record<string, unknown> {

@@ -42,7 +42,7 @@ export function checkRaftOptions(options: RaftOptions): RaftOptions {
   ] as const;
   for (const name of positive) {
     if (!Number.isSafeInteger(options[name]) || options[name] < 1) {
-      throw new RangeError(`Cannot start Raft with ${name} = ${options[name]}: use a whole number above 0`);
+      throw new RangeError(`Cannot start Raft with ${name} = ${options[name]}: use a positive integer`);
     }
   }
   // Otherwise followers would time out between heartbeats and depose a healthy leader.

@@ -184,7 +184,7 @@ Deno.test("planChange() records removed certificate names and rejects duplicate 
     planChange(three, [{ ...add(1), certificateName: "two" } as MembershipChange]).refused,
     "certificate_taken",
   );
-  deepStrictEqual(plan(three, named(1, "four")), three, "the name of a member never changes");
+  deepStrictEqual(plan(three, named(1, "four")), three, "a member's certificate name never changes");
   const two = plan(three, { kind: "remove", id: 3 });
   deepStrictEqual(two.removedCertificates, ["three"]);
   deepStrictEqual(plan(two, { kind: "remove", id: 2 }).removedCertificates, ["three", "two"]);

@@ -10,7 +10,7 @@ const STEPS = 1_500;
 
 /** Seeds that exercise rare cases or past bugs, each with the property that it checks. */
 const REGRESSIONS: ReadonlyMap<number, string> = new Map([
-  [351, "a removed voter whose removal is not committed is needed to win"],
+  [351, "a voter whose removal is uncommitted is needed to win an election"],
   [5203, "the log is compacted below a tail whose memberships were not searched yet"],
   [205, "entries of older terms are not committed by counting"],
   [2307, "a joint election needs both majorities"],

@@ -229,7 +229,7 @@ Deno.test("an unresponsive follower delays reads only until the next heartbeat",
   bench.heartbeatReply(other, 1);
   strictEqual(bench.reads.length, 1);
   ask(bench, 2, 4);
-  deepStrictEqual(to(bench), [[other, 2]], `${asked} has not answered`);
+  deepStrictEqual(to(bench), [[other, 2]], `${asked} has not responded`);
 });
 
 Deno.test("a follower that is reported unreachable does not delay reads", () => {
@@ -241,7 +241,7 @@ Deno.test("a follower that is reported unreachable does not delay reads", () => 
   strictEqual(bench.reads.length, 1);
   bench.raft.reportUnreachable(asked);
   bench.node.run();
-  deepStrictEqual(to(bench), [], "being told again is no news");
+  deepStrictEqual(to(bench), [], "a repeated report sends no heartbeats");
 });
 
 Deno.test("Raft: a sole voter reads immediately once an entry of its term is committed", () => {

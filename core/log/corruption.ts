@@ -1,7 +1,7 @@
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 
-/** Entries that were durable and cannot be read any more. */
+/** A range of entries that were durable but can no longer be read. */
 export interface CorruptRange {
   readonly segment: string;
   readonly fromIndex: LogIndex;
@@ -10,13 +10,13 @@ export interface CorruptRange {
 }
 
 /**
- * The disk does not hold what was durable on it (promise 6). Nothing was cut or changed. `damaged` says what another
- * member has to supply.
+ * Thrown when durable data is corrupt or missing (promise 6). The files are left unchanged. `damaged` lists
+ * the entries that must be fetched from another node.
  */
 export class DamageError extends NodeError {
   override name = "DamageError";
 
-  /** @param highestIndex no entry after this one has left a trace; 0 when that is not known */
+  /** @param highestIndex the highest index of which any trace exists, or 0 if unknown */
   constructor(
     message: string,
     readonly damaged: readonly CorruptRange[],
@@ -27,7 +27,7 @@ export class DamageError extends NodeError {
   }
 }
 
-/** Entries that were found bad while the log was open or being opened. */
+/** Returns the error for corrupt entries found while opening or reading the log. */
 export function entriesCorrupt(
   damaged: readonly CorruptRange[],
   highestIndex: LogIndex = 0,
@@ -50,7 +50,7 @@ export function entriesCorrupt(
   );
 }
 
-/** A small file of the data folder (`raft/state`, `node.json`) that cannot be trusted. */
+/** Returns the error for a corrupt metadata file, such as `raft/state` or `node.json`. */
 export function fileCorrupt(path: string, why: string): DamageError {
   return new DamageError(
     `Cannot read ${path}: ${why}. It is never guessed at, because a node that forgets its vote can elect two leaders. ` +
@@ -59,7 +59,10 @@ export function fileCorrupt(path: string, why: string): DamageError {
   );
 }
 
-/** Sound bytes in a format this program does not know. Cutting or repairing them would destroy data. */
+/**
+ * Thrown for intact data in a format that this version does not know. Truncating or repairing it would
+ * destroy data.
+ */
 export class UnknownFormatError extends NodeError {
   override name = "UnknownFormatError";
 

@@ -6,11 +6,12 @@ import type { LogBase } from "./segment_header.ts";
 const CAPACITY_MIN = 1024;
 
 /**
- * What is known in memory about every entry of the log: 24 bytes each, in typed arrays, because a log holds millions.
+ * The in-memory index of the log's entries. A log can hold millions, so it uses typed arrays at 24 bytes per
+ * entry.
  */
 export class EntryTable {
   #base: LogBase;
-  /** Slot of the first entry: removing from the front moves it, growing brings it back to 0. */
+  /** The slot of the first entry. Compaction advances it, and reallocation resets it to 0. */
   #head = 0;
   #count = 0;
   #terms = new Float64Array(CAPACITY_MIN);
@@ -45,7 +46,7 @@ export class EntryTable {
     return this.#has(index) ? this.#hashes[this.#slot(index)] : undefined;
   }
 
-  /** Where the record header of the entry lies. */
+  /** Returns the position of the entry's record header. */
   positionAt(index: LogIndex): LogPosition {
     assert(
       this.#has(index),
@@ -54,7 +55,7 @@ export class EntryTable {
     return this.#positions[this.#slot(index)] as number;
   }
 
-  /** The entry whose record begins last at or before `position`; undefined before the first one. */
+  /** Returns the last entry whose record starts at or before `position`, or undefined if there is none. */
   indexAt(position: LogPosition): LogIndex | undefined {
     let low = 0;
     let high = this.#count;
@@ -66,7 +67,7 @@ export class EntryTable {
     return low === 0 ? undefined : this.firstIndex + low - 1;
   }
 
-  /** Bytes of the entry's body. */
+  /** Returns the size of the entry's body in bytes. */
   lengthAt(index: LogIndex): number {
     assert(
       this.#has(index),
@@ -75,7 +76,7 @@ export class EntryTable {
     return this.#lengths[this.#slot(index)] as number;
   }
 
-  /** Adds the entry after the last one. */
+  /** Appends an entry. */
   push(term: Term, hash: number, position: LogPosition, length: number): void {
     if (this.#head + this.#count === this.#terms.length) this.#makeSpace();
     const slot = this.#head + this.#count++;
@@ -85,7 +86,7 @@ export class EntryTable {
     this.#lengths[slot] = length;
   }
 
-  /** Forgets `index` and everything after it. */
+  /** Removes the entries from `index` onward. */
   truncateFrom(index: LogIndex): void {
     assert(
       index > this.#base.index,
@@ -94,7 +95,7 @@ export class EntryTable {
     this.#count = Math.min(this.#count, index - this.firstIndex);
   }
 
-  /** Forgets everything before `index`, which must be in the log or the next one. */
+  /** Removes the entries before `index`, which must be between `firstIndex` and `lastIndex + 1`. */
   removeBefore(index: LogIndex): void {
     const count = index - this.firstIndex;
     assert(count >= 0 && count <= this.#count, () => `Cannot remove entries before ${index}`);
@@ -105,7 +106,7 @@ export class EntryTable {
     this.#count -= count;
   }
 
-  /** The entries are consecutive, begin inside the log or right after it, and no term goes back. */
+  /** Asserts that the entries are consecutive, leave no gap after the log, and have nondecreasing terms. */
   assertContinuedBy(entries: readonly Entry[]): void {
     const first = entries[0]?.index ?? this.lastIndex + 1;
     assert(
@@ -133,7 +134,10 @@ export class EntryTable {
     return this.#head + index - this.firstIndex;
   }
 
-  /** Moves to the front when at least half is free there, else doubles: amortised constant per entry. */
+  /**
+   * Moves the entries to the front if at least half of the slots there are free, and otherwise doubles the
+   * capacity.
+   */
   #makeSpace(): void {
     const capacity = this.#head * 2 >= this.#terms.length ? this.#terms.length : this.#terms.length * 2;
     const from = this.#head;

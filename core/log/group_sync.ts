@@ -1,7 +1,7 @@
 /**
- * Shares runs of an expensive action among callers: one run is under way, and all who call meanwhile share the next,
- * because the current one may have begun before their data was written. The first failure is final,
- * except for those the action declares harmless.
+ * Coalesces concurrent calls to an expensive action, as in group commit. Callers that arrive during a run
+ * share the next run, because the current one may have started before their data was written. The first
+ * failure is permanent unless `isHarmless` accepts it.
  */
 export class GroupSync {
   readonly #action: () => Promise<void>;
@@ -10,7 +10,7 @@ export class GroupSync {
   #queued: Promise<void> | undefined;
   #failure: Error | undefined;
 
-  /** @param isHarmless a failure after which the action may be run again */
+  /** @param isHarmless whether the action can be retried after the given error */
   constructor(action: () => Promise<void>, isHarmless: (error: unknown) => boolean = () => false) {
     this.#action = action;
     this.#isHarmless = isHarmless;
@@ -24,7 +24,7 @@ export class GroupSync {
     return this.#current !== undefined;
   }
 
-  /** Resolves when a run that began after this call has ended. */
+  /** Resolves when a run that started after this call has completed. */
   run(): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#current === undefined) return this.#start();
@@ -36,12 +36,12 @@ export class GroupSync {
     return this.#queued;
   }
 
-  /** Waits until nothing runs, whether it ends well or not. */
+  /** Waits until no run is in progress, ignoring failures. */
   async idle(): Promise<void> {
     while (this.#current !== undefined) await Promise.allSettled([this.#queued ?? this.#current]);
   }
 
-  /** Makes everything after this call fail. */
+  /** Makes all later runs fail with `error`. */
   fail(error: Error): void {
     this.#failure ??= error;
   }

@@ -17,7 +17,7 @@ Deno.test("GroupSync lets one run and one wait, and never two at once", async ()
   const first = group.run();
   const later = [group.run(), group.run(), group.run()];
   assert.equal(runs.length, 1);
-  // A call at the very moment the first run ends must not start beside the queued one.
+  // A call made just as the first run ends must not run concurrently with the queued one.
   const squeezed = first.then(() => group.run());
   runs[0]?.end();
   await first;

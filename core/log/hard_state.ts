@@ -1,4 +1,7 @@
-/** `raft/state`: term and vote, and the snapshot the log continues. Byte table in README.md. */
+/**
+ * The `raft/state` file holds the term, the vote and the snapshot that the log follows. README.md has the
+ * byte layout.
+ */
 import { assert } from "../base/assert.ts";
 import { isDiskFull } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
@@ -16,18 +19,18 @@ export const HARD_STATE_PATH = "raft/state";
 const MAGIC = 0x7473_5277;
 const VERSION = 1;
 const CHECKSUM_OFFSET = 8;
-/** Room for thousands of members; a file larger than this is not ours. */
+/** Enough for thousands of members. A larger length indicates corruption. */
 const MEMBERSHIP_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface DurableState {
   readonly hardState: HardState;
-  /** The newest snapshot taken or installed; undefined while the log begins with entry 1. */
+  /** The latest snapshot taken or installed, or undefined if the log starts at entry 1. */
   readonly base: SnapshotMetadata | undefined;
 }
 
 /**
- * Holds `raft/state`. A save that fails is final: what is on disk is not known then. Only one that found no room left
- * the old file as it was and may be repeated.
+ * Reads and writes `raft/state`. A failed save is permanent, because the file's contents are then unknown.
+ * The exception is a full disk, which leaves the old file intact and allows a retry.
  */
 export class HardStateFile {
   readonly #disk: Disk;
@@ -46,9 +49,9 @@ export class HardStateFile {
   }
 
   /**
-   * Reads the file, or begins with term 0 when there is none: the caller knows whether this node is new.
+   * Reads the file, or starts at term 0 if it is missing. The caller must check that this is expected.
    *
-   * @throws DamageError when the file is unsound
+   * @throws DamageError if the file is corrupt
    */
   static async open(disk: Disk): Promise<HardStateFile> {
     disk.makeDirectory("raft");
@@ -57,28 +60,29 @@ export class HardStateFile {
     const bytes = readWholeFile(disk, HARD_STATE_PATH);
     const begin: DurableState = { hardState: { term: 0, vote: 0 }, base: undefined };
     const file = new HardStateFile(disk, bytes === undefined ? begin : decodeState(bytes));
-    // The rename may have been seen but not be durable: a vote must not be acted on and then forgotten.
+    // The rename that created the file may not be durable yet. Rewrite it, so that a vote is never used and
+    // then lost.
     if (bytes !== undefined) {
       await file.#group.run().catch((error) => {
         if (!isDiskFull(error)) throw error;
-        // The bytes were durable before the rename, and to make that durable takes no room.
+        // The contents were synced before the rename, and syncing the directory needs no free space.
         return disk.syncDirectory("raft");
       });
     }
     return file;
   }
 
-  /** Term and vote of the newest save; durable when that save has resolved. */
+  /** The term and vote of the latest save. They are durable once that save has resolved. */
   get value(): HardState {
     return this.#state.hardState;
   }
 
-  /** The snapshot of the newest `saveBase` that is durable: one that found no room must not count. */
+  /** The latest durable snapshot. A `saveBase` that failed on a full disk does not count. */
   get base(): SnapshotMetadata | undefined {
     return this.#durableBase;
   }
 
-  /** Durable when it resolves. Saves that overlap share a write. */
+  /** Saves the term and vote, and resolves when they are durable. Concurrent saves share a write. */
   save(hardState: HardState): Promise<void> {
     const { term, vote } = this.#state.hardState;
     assert(
@@ -89,14 +93,17 @@ export class HardStateFile {
     return this.#group.run();
   }
 
-  /** To be durable before the log is restarted at `base`, or shortened up to it. */
+  /**
+   * Saves the snapshot metadata. It must be durable before the log is restarted at `base` or compacted up to
+   * it.
+   */
   async saveBase(base: SnapshotMetadata): Promise<void> {
     this.#state = { ...this.#state, base };
     await this.#group.run();
     if (this.#state.base === base) this.#durableBase = base;
   }
 
-  /** Waits until nothing is being written. */
+  /** Waits for any write in progress. */
   close(): Promise<void> {
     return this.#group.idle();
   }
@@ -135,7 +142,7 @@ export function decodeState(bytes: Uint8Array): DurableState {
       hash: reader.u32("base hash"),
     };
     const membership = reader.bytesWithLength(MEMBERSHIP_BYTES_MAX, "membership").slice();
-    // What a later version of 1.x adds follows here and is left alone.
+    // Trailing bytes are ignored, so that later versions can add fields.
     return { hardState, base: place.index === 0 ? undefined : { ...place, membership } };
   } catch (error) {
     if (error instanceof ByteReadError) throw fileCorrupt(HARD_STATE_PATH, error.message);
@@ -143,7 +150,7 @@ export function decodeState(bytes: Uint8Array): DurableState {
   }
 }
 
-/** Over everything but the checksum itself. */
+/** Computes the checksum of all bytes except the checksum field. */
 function checksumOf(bytes: Uint8Array): number {
   return crc32(bytes.subarray(CHECKSUM_OFFSET + 4), crc32(bytes.subarray(0, CHECKSUM_OFFSET)));
 }

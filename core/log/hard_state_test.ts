@@ -63,7 +63,7 @@ Deno.test("HardStateFile survives a power failure at every operation with the ol
       value.term === acknowledged.term || value.term === acknowledged.term + 1,
       `${value.term} after ${acknowledged.term}`,
     );
-    // What a start has seen stays, whatever happens next.
+    // A state that was read at startup must survive another crash.
     disk.crash();
     assert.deepEqual((await HardStateFile.open(disk)).value, value);
     if (isDone) break;

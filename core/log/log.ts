@@ -20,21 +20,21 @@ import { SegmentReader } from "./segment_reader.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 import { type FillAhead, SegmentWriter, WriteBuffer } from "./segment_writer.ts";
 
-/** An append as it is being written. Nothing of it counts until all of it is in files. */
+/** An append in progress. It takes effect only after all of it has been written. */
 interface Staged {
   readonly positions: LogPosition[];
   readonly created: SegmentWriter[];
-  /** The note its records carry. */
+  /** The synced index to store in its records. */
   readonly syncedIndex: LogIndex;
   writer: SegmentWriter | undefined;
 }
 
 /**
- * The Raft log of one node and at the same time the write-ahead log of all its databases. Owned by the main thread.
- * Writing is synchronous and goes to the operating system's cache; `sync` makes it durable.
+ * A node's Raft log, which is also the write-ahead log of all its databases. The main thread owns it. Writes
+ * are synchronous and go to the OS page cache, and `sync` makes them durable.
  *
- * The first write or sync that fails, other than for a full disk, is final: from then on everything but reading throws,
- * and the process must end (promise 1).
+ * Any write or sync failure other than a full disk is permanent. After one, only reads work and the process
+ * must exit (promise 1).
  */
 export class Log implements LogReader {
   readonly #disk: Disk;
@@ -49,41 +49,53 @@ export class Log implements LogReader {
   #table: EntryTable;
   #segments: SegmentTable;
   #segmentsVersion = 1;
-  /** The file that is being added to. Undefined at the start: a file that was found on disk is never written again. */
+  /**
+   * The segment being appended to. It is initially undefined, because segments found at startup are never
+   * appended to.
+   */
   #active: SegmentWriter | undefined;
-  /** Files with bytes that no sync has covered. */
+  /** Segments with unsynced writes. */
   #dirty = new Set<SegmentWriter>();
-  /** Files that get no more bytes; closed when a sync has covered them. */
+  /** Segments that are no longer appended to. They are closed after the next sync. */
   #retired = new Set<SegmentWriter>();
-  /** Files of which nothing belongs to the log any more; removed when a sync has made their successor durable. */
+  /**
+   * Segments whose entries were all truncated. They are deleted once a sync has made their replacement
+   * durable.
+   */
   readonly #dead: string[];
-  /** After a failed append no file takes the place of the dead ones yet: they are still needed. */
+  /** Set after a failed append, when no segment has replaced the dead ones yet, so they must not be deleted. */
   #truncationUnwritten = false;
   #directoryChanged = false;
-  /** The last sync found no room. */
+  /** Whether the last sync failed on a full disk, so that unsynced data must be rewritten. */
   #isToWriteAgain = false;
-  /** No byte ever written lies at or after this position, also of appends that failed. */
+  /** The position past every byte ever written, including by failed appends. */
   #endPosition: LogPosition;
-  /** Every file that begins before this position is durable, with its name. */
+  /** Every segment that starts before this position is durable, including its directory entry. */
   #durablePosition: LogPosition;
   #syncedIndex: LogIndex;
-  /** The newest note in a durable record or header: what recovery will know to have been durable. */
+  /**
+   * The highest synced index stored in a durable record or header. Recovery will know that the log was
+   * durable this far.
+   */
   #notedIndex: LogIndex;
-  /** What the sync under way will make durable, entries and note, less what was truncated meanwhile. */
+  /**
+   * The values that `#syncedIndex` and `#notedIndex` reach when the current sync completes. A truncation
+   * lowers them.
+   */
   #syncTarget: LogIndex = 0;
   #noteTarget: LogIndex = 0;
-  /** The note in the newest record or header. */
+  /** The synced index stored in the latest record or header. */
   #writtenNote: LogIndex;
-  /** Entry behind which the last note of `noteEnd` lies; 0 when something was written since. */
+  /** The entry that the last `noteEnd` marker follows, or 0 if the log has been written since. */
   #notedEnd: LogIndex = 0;
-  /** Files that are to be removed, oldest first. */
+  /** Compacted segments that await deletion, oldest first. */
   readonly #gone: string[] = [];
   #removal: Promise<void> = Promise.resolve();
   #closed = false;
   #writtenBytes = 0;
   #syncCount = 0;
 
-  /** Everything of `start` is durable. For `open_log.ts`; everyone else calls `open`. */
+  /** Only `open_log.ts` calls this, with a `start` that is fully durable. Use `open` instead. */
   constructor(disk: Disk, options: LogOptions, start: LogStart) {
     this.#disk = disk;
     this.#clusterId = clusterIdBytes(options.clusterId);
@@ -103,10 +115,10 @@ export class Log implements LogReader {
   }
 
   /**
-   * Recovers the log of the data folder, or begins one.
+   * Recovers the log in the data directory, or creates one.
    *
-   * @throws DamageError when entries that were durable are missing or unsound; nothing is changed then
-   * @throws UnknownFormatError when a newer program wrote it
+   * @throws DamageError if durable entries are missing or corrupt, in which case the log is left unchanged
+   * @throws UnknownFormatError if a newer version wrote the log
    */
   static open(disk: Disk, options: LogOptions): Promise<OpenedLog> {
     return openLog(disk, options, (start) => new Log(disk, options, start));
@@ -129,8 +141,9 @@ export class Log implements LogReader {
   }
 
   /**
-   * Records carry notes of how far the log was durable before them, so the newest ones have none. When no others follow, this
-   * writes one: then bit rot in the last records is not taken for a torn tail. Does nothing when there is a note, or no room.
+   * Writes a marker that the last entries are durable, so that recovery does not mistake later corruption in
+   * them for a torn tail. Normally the records that follow provide this evidence. Does nothing if the marker
+   * exists or the disk is full.
    */
   async noteEnd(): Promise<void> {
     const { lastIndex } = this.#table;
@@ -152,12 +165,12 @@ export class Log implements LogReader {
     });
   }
 
-  /** Everything up to here is durable. */
+  /** The highest durable index. */
   get syncedIndex(): LogIndex {
     return this.#syncedIndex;
   }
 
-  /** Why the log refuses everything, undefined while it is sound. */
+  /** The error that made the log unwritable, if any. */
   get failure(): Error | undefined {
     return this.#group.failure;
   }
@@ -167,27 +180,27 @@ export class Log implements LogReader {
     return this.#writtenBytes;
   }
 
-  /** Syncs that ended well since the log was opened. */
+  /** The number of successful syncs since the log was opened. */
   get syncCount(): number {
     return this.#syncCount;
   }
 
-  /** Position after everything that was ever written. */
+  /** The position past every byte ever written. */
   get endPosition(): LogPosition {
     return this.#endPosition;
   }
 
-  /** Bytes of all segments, those included that a truncation made void. */
+  /** The total size of all segments, including truncated records. */
   get bytes(): number {
     return this.#endPosition - (this.#segments.list[0]?.startPosition ?? this.#endPosition);
   }
 
-  /** For readers on other threads. The version changes whenever the list does. */
+  /** Returns the segment list for readers in executors. The version changes whenever the list does. */
   segments(): { readonly version: number; readonly list: readonly SegmentInfo[] } {
     return { version: this.#segmentsVersion, list: this.#segments.list };
   }
 
-  /** @throws DamageError when the disk returns anything but what was appended */
+  /** @throws DamageError if the data on disk differs from what was appended */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
     const { firstIndex, lastIndex } = this.#table;
     assert(
@@ -212,25 +225,25 @@ export class Log implements LogReader {
     return entries;
   }
 
-  /** Where the body of the entry lies. Positions are never used again, also not after a truncation. */
+  /** Returns the position of the entry's body. Positions are never reused, even after a truncation. */
   positionOf(index: LogIndex): LogPosition {
     return this.#table.positionAt(index) + RECORD_HEADER_BYTES;
   }
 
-  /** Fills `into` with bytes of the log, unchecked: pages carry checksums of their own. */
+  /** Reads raw bytes from the log without verifying them. Pages have their own checksums. */
   readAt(position: LogPosition, into: Uint8Array): void {
     this.#reader.readAt(position, into);
   }
 
-  /** The entry whose bytes lie at the position. */
+  /** Returns the index of the entry stored at the position. */
   indexAt(position: LogPosition): LogIndex | undefined {
     return this.#table.indexAt(position);
   }
 
   /**
-   * Reads durable entries from their files, at most about `bytesMax` bytes, and checks them.
+   * Reads about `bytesMax` bytes of durable entries from disk and verifies them.
    *
-   * @returns where to go on, and the first entry that is not sound, if any
+   * @returns the index at which to resume, and the first corrupt entry, if any
    */
   scrub(
     from: LogIndex,
@@ -254,9 +267,9 @@ export class Log implements LogReader {
   }
 
   /**
-   * Writes a damaged entry again, where it was. The running hash proves that it is the same one.
+   * Overwrites a corrupt entry in place, after verifying the replacement against the running hash.
    *
-   * @throws NodeError `data_damaged` when the entry offered is another one
+   * @throws NodeError `data_damaged` if the replacement is a different entry
    */
   async repair(entry: Entry): Promise<void> {
     this.#checkUsable("repair");
@@ -271,13 +284,13 @@ export class Log implements LogReader {
   }
 
   /**
-   * Adds consecutive entries, with one write per segment. The first one may lie inside the log: everything from its
-   * index on is replaced. The data is kept by reference for a while and must not change.
+   * Appends consecutive entries, with one write per segment. If the first one's index is already in the log,
+   * the log is truncated from there. The entries' data is cached by reference and must not be modified.
    *
-   * @param commitIndex highest index known to be committed, noted in the records
-   * @throws NodeError `disk_full`: the log was truncated, nothing was appended. Until a later append and sync succeed, a
-   * crash may bring back what was truncated, or some of the entries: they may be tried again, or the term be given up,
-   * but a leader must not put others in their place
+   * @param commitIndex the highest index known to be committed, which is stored in the records
+   * @throws NodeError `disk_full` if the log was truncated but nothing was appended. Until a later append and
+   * sync succeed, a crash may restore the truncated entries or some of the new ones. A leader may therefore
+   * retry the same entries or step down, but must not append different ones at their indexes
    */
   append(entries: readonly Entry[], commitIndex: LogIndex): void {
     const first = entries[0];
@@ -288,8 +301,8 @@ export class Log implements LogReader {
   }
 
   /**
-   * Makes all that was appended before durable. Calls share runs: one is under way, one waits.
-   * A rejection is final and fatal to the process, except with `disk_full`: then nothing more is durable, and may be later.
+   * Makes all earlier appends durable. Concurrent calls are coalesced. A failure is fatal to the process,
+   * except for `disk_full`, after which the sync can be retried.
    */
   sync(): Promise<void> {
     if (this.#closed) return Promise.reject(new NodeError("stopping", "Cannot sync the log: it is closed"));
@@ -297,15 +310,15 @@ export class Log implements LogReader {
   }
 
   /**
-   * Drops every entry and begins anew after `base`: a snapshot up to there is durable elsewhere. Counts, like an
-   * append, when the next sync ends.
+   * Discards all entries and restarts the log after `base`, which a durable snapshot must cover. Like an
+   * append, this becomes durable with the next sync.
    */
   restart(base: LogBase): void {
     this.#checkUsable("restart");
     this.#write(base, [], base.index, true);
   }
 
-  /** Goes on in a new file: all others can be removed once nobody needs them. */
+  /** Starts a new segment, so that all existing ones can eventually be removed. */
   beginFile(): void {
     this.#checkUsable("append to");
     if (this.#active !== undefined) this.#retired.add(this.#active);
@@ -314,14 +327,15 @@ export class Log implements LogReader {
   }
 
   /**
-   * Removes the files that hold only entries before `index`, as far as recovery will know that nothing is missing: from the
-   * base, when that of `index` is saved, or from a later append and sync, which note that the next file is durable.
-   * `firstIndex` moves at once; the files go one by one, oldest first, so that a crash leaves no gap. Resolves when they are
-   * gone.
+   * Removes the segments that contain only entries before `index`, and resolves when they are deleted. A
+   * segment is removed only if recovery can tell that its absence is intentional: either the base at `index`
+   * is saved, or a later synced record shows that the next segment is durable. `firstIndex` advances
+   * immediately. The files are deleted oldest first, so that a crash leaves no gap.
    */
   removeBefore(index: LogIndex, isBaseSaved = false): Promise<void> {
     this.#checkUsable("shorten");
-    // Else recovery would take the missing files for a crash at the creation of the next one.
+    // Without this condition, recovery would conclude that the node crashed while creating the first
+    // remaining segment.
     const mayBeFirst = ({ firstIndex, startPosition }: SegmentInfo): boolean =>
       firstIndex <= index &&
       (firstIndex <= this.#notedIndex || (isBaseSaved && startPosition < this.#durablePosition));
@@ -334,12 +348,12 @@ export class Log implements LogReader {
     this.#setSegments(list.slice(count));
     for (const path of paths) this.#gone.push(path);
     const removed = this.#removal.then(() => this.#removeFiles());
-    // Seen by whoever waits for it; the failure itself stays in `#group`.
+    // The caller receives the rejection, and `#group` records a permanent failure.
     this.#removal = removed.catch(() => {});
     return removed;
   }
 
-  /** Waits for a sync under way, then closes all files. What was not synced may be lost. */
+  /** Waits for any sync in progress and closes all files. Unsynced entries may be lost. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#group.idle();
@@ -367,7 +381,10 @@ export class Log implements LogReader {
     return { index, term, hash: mustHave(this.#table.hashAt(index), () => `hash of entry ${index}`) };
   }
 
-  /** Writes the entries after `base` to files; only when all are there, the log's state changes. */
+  /**
+   * Writes the entries that follow `base`. They are added to the in-memory state only after all writes
+   * succeed.
+   */
   #write(base: LogBase, entries: readonly Entry[], commitIndex: LogIndex, restart: boolean): void {
     const continues = !restart && base.index === this.#table.lastIndex;
     const before = continues ? this.#active : undefined;
@@ -381,7 +398,7 @@ export class Log implements LogReader {
         this.#group.fail(error instanceof Error ? error : new Error(String(error)));
       }
       this.#undo(staged, before, sizeBefore);
-      // A file that stands for the truncation may survive a crash, so the truncation counts here too.
+      // A new segment that implies the truncation may survive a crash, so apply the truncation in memory too.
       this.#truncationUnwritten = true;
       this.#forgetFrom(base.index + 1, false);
       throw error;
@@ -443,15 +460,15 @@ export class Log implements LogReader {
     this.#endPosition = Math.max(this.#endPosition, this.#active.endPosition);
   }
 
-  /** Takes back what a failed append left. Best effort: recovery copes with all of it. */
+  /** Cleans up after a failed append. This is best effort, because recovery can handle any leftovers. */
   #undo(staged: Staged, before: SegmentWriter | undefined, sizeBefore: number): void {
     for (const writer of [before, ...staged.created]) {
       if (writer !== undefined) this.#endPosition = Math.max(this.#endPosition, writer.endPosition);
     }
-    // Offsets once written are not written again: the next append begins a new file.
+    // Offsets are never reused, so the next append must start a new segment.
     if (this.#active !== undefined) this.#retired.add(this.#active);
     this.#active = undefined;
-    // The next sync makes the clean-up durable as well.
+    // The next sync also makes the cleanup durable.
     if (before !== undefined) this.#dirty.add(before);
     this.#directoryChanged = true;
     try {
@@ -465,7 +482,7 @@ export class Log implements LogReader {
     }
   }
 
-  /** Everything from `index` on is replaced; files that hold nothing else are dead. */
+  /** Truncates the in-memory state from `index`, and marks segments without remaining entries as dead. */
   #forgetFrom(index: LogIndex, all: boolean): void {
     const { lastIndex } = this.#table;
     if (index <= lastIndex) {
@@ -507,7 +524,7 @@ export class Log implements LogReader {
       await Promise.all(syncs);
     } catch (error) {
       if (!isDiskFull(error)) throw error;
-      // A failure that is final counts, whichever came first.
+      // A permanent failure takes precedence over a full disk, whichever was reported first.
       for (const sync of syncs) await sync.catch((other) => isDiskFull(other) || Promise.reject(other));
       for (const file of files) this.#dirty.add(file);
       for (const file of retired) this.#retired.add(file);
@@ -526,11 +543,11 @@ export class Log implements LogReader {
   }
 
   /**
-   * After a sync that found no room, the system may have dropped what was not durable, or take it for written. So the same
-   * bytes go to the same places, from entries whose hashes were checked.
+   * Rewrites the unsynced entries at their original positions, from verified copies. After a sync fails on a
+   * full disk, the OS may have dropped the dirty pages or marked them clean.
    */
   #writeAgain(): void {
-    // What is durable must not be at risk in a torn write.
+    // Skip durable headers, which a torn rewrite could corrupt.
     for (const file of this.#dirty) if (file.info.startPosition >= this.#durablePosition) file.writeHeader();
     const { lastIndex } = this.#table;
     for (let from = this.#syncedIndex + 1; from <= lastIndex;) {
@@ -553,7 +570,8 @@ export class Log implements LogReader {
 
   async #removeFiles(): Promise<void> {
     try {
-      // Dead files go without a sync. One that a file of these replaced must not come back when that one is gone.
+      // Dead segments are deleted without a directory sync. Sync now, so that a crash cannot restore one
+      // after its replacement is gone.
       await this.#disk.syncDirectory(LOG_DIRECTORY);
       for (let path = this.#gone[0]; path !== undefined; path = this.#gone[0]) {
         if (this.#disk.exists(path)) this.#disk.remove(path);
@@ -561,7 +579,8 @@ export class Log implements LogReader {
         this.#gone.shift();
       }
     } catch (error) {
-      // Without room the rest waits for the next removal: younger files must not go before it.
+      // On a full disk, the remaining files wait for the next removal, which preserves the oldest-first
+      // order.
       if (!isDiskFull(error)) this.#group.fail(error instanceof Error ? error : new Error(String(error)));
       throw error;
     }

@@ -1,6 +1,6 @@
 /**
- * A log under random work, with a power failure at every operation of the disk: what was acknowledged is there, what
- * was truncated stays away, and a crash alone is never taken for damage (promises 1 and 6).
+ * Runs random workloads with a power failure at every disk operation. Acknowledged entries must survive,
+ * truncated entries must not return, and a crash must never be reported as corruption (promises 1 and 6).
  */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
@@ -17,19 +17,25 @@ const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 
 type Version = readonly Entry[];
 
-/** What the log may look like after a crash. */
+/** A model of the states that the log may have after a crash. */
 class LogModel {
-  /** Every state since the last completed sync, that one first. The log must come back as a prefix of one of them. */
+  /**
+   * Every state since the last completed sync, oldest first. The recovered log must be a prefix of one of
+   * them.
+   */
   #versions: Version[] = [[]];
-  /** A sync that began with fewer versions leaves the older ones possible: a truncation failed before it. */
+  /**
+   * After a failed truncation, only a sync that starts with at least this many versions rules out the older
+   * ones.
+   */
   #forgetFrom = 0;
-  /** Entries up to here were acknowledged and not truncated since. */
+  /** The highest acknowledged index that has not been truncated since. */
   durableIndex: LogIndex = 0;
   /** Entries before this may have been removed. */
   removedBefore: LogIndex = 1;
   term: Term = 1;
 
-  /** The snapshot that `raft/state` names; undefined in runs without snapshots. */
+  /** The snapshot recorded in `raft/state`, or undefined in runs without snapshots. */
   base: LogBase | undefined;
 
   constructor(hasSnapshots: boolean) {
@@ -50,7 +56,7 @@ class LogModel {
     this.#versions.push([...this.current.slice(0, first - 1), ...entries]);
   }
 
-  /** A snapshot was installed: `raft/state` names it, so from now on the log never ends before it. */
+  /** Records an installed snapshot. From now on, the log never ends before it. */
   restart(base: LogBase): void {
     this.base = base;
     const entry = { ...base, type: EntryType.empty, data: new Uint8Array(0) };
@@ -64,9 +70,9 @@ class LogModel {
     if (this.#forgetFrom === Infinity) this.#forgetFrom = this.versionCount;
   }
 
-  /** Back to the log before the last append, less what that append replaced. */
+  /** Reverts the last append, but keeps its truncation. */
   appendFailed(first: LogIndex): void {
-    // As append() demands: nothing else takes their place in the same term.
+    // append() forbids replacing the failed entries within the same term.
     this.term++;
     const before = this.#versions.at(-2) as Version;
     if (first <= before.length) this.#forgetFrom = Infinity;
@@ -87,7 +93,7 @@ class LogModel {
     this.durableIndex = Math.max(this.durableIndex, durable);
   }
 
-  /** Checks what came back and goes on from there. */
+  /** Checks the recovered log and makes it the model's current state. */
   recovered(log: Log): void {
     const first = log.firstIndex();
     const entries = log.lastIndex() < first
@@ -181,7 +187,7 @@ async function open(disk: SimDisk, model: LogModel, sizes: Sizes): Promise<Log> 
   return log;
 }
 
-/** One random step. Throws SimCrash when the power fails in it. */
+/** Performs one random step. Throws SimCrash on a power failure. */
 async function step(work: Work): Promise<void> {
   const { disk, random, model, log } = work;
   const draw = random.next();
@@ -189,9 +195,9 @@ async function step(work: Work): Promise<void> {
   else if (draw < 0.85) {
     const begun = model.versionCount;
     const sync = log.sync();
-    // Also when the append below ends this life.
+    // Avoid an unhandled rejection if the append below crashes.
     sync.catch(() => {});
-    // What is appended while the sync runs is not covered by it.
+    // A sync does not cover entries that are appended while it runs.
     if (random.chance(0.3)) append(work);
     await sync;
     model.synced(begun);
@@ -212,14 +218,14 @@ async function step(work: Work): Promise<void> {
     model.restart(base);
     log.restart(base);
   } else if (draw < 0.94) {
-    // The sync fails and the process restarts; the machine goes on.
+    // The sync fails and the process restarts, but the OS keeps running.
     disk.failNextSyncs(1);
     const failed = await log.sync().then(() => false, () => true);
     disk.failNextSyncs(0);
     if (disk.isDown) throw new SimCrash("The power failed in a sync");
     if (failed) work.log = await open(disk, model, work.sizes);
   } else if (draw < 0.95) {
-    // The disk finds out in the sync that it is full: the log goes on.
+    // The sync reports a full disk, and the log remains usable.
     disk.failNextSyncs(random.integer(1, 3), "full");
     await log.sync().catch((error) => {
       if (!(error instanceof NodeError && error.code === "disk_full")) throw error;
@@ -250,7 +256,7 @@ function append({ log, random, model }: Work): void {
   assert.equal(log.lastIndex(), model.current.length);
 }
 
-/** Runs until the power fails or the steps are done; returns how many operations the disk did. */
+/** Runs until the power fails or all steps are done, and returns the number of disk operations. */
 async function run(seed: number, crashAt: number | undefined, lives: number): Promise<number> {
   const random = new SeededRandom(seed);
   const disk = new SimDisk({ seed: seed * 7919 + (crashAt ?? 0), unitBytes: random.pick([512, 4096]) });
@@ -299,7 +305,7 @@ Deno.test("Log keeps its promises through a power failure at every operation", a
   }
 });
 
-/** Runs that once failed, in development or under a mutation: dead files that came back, lost beginnings, failed cuts. */
+/** Runs that exposed bugs or mutations: restored dead segments, a lost first segment, and failed truncations. */
 const REGRESSIONS = [
   [2073, 44],
   [2312, 3],

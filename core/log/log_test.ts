@@ -15,7 +15,7 @@ function options(more: Partial<LogOptions> = {}): LogOptions {
   return { clusterId: CLUSTER, ...more };
 }
 
-/** Entries after `base`, with data that differs from entry to entry. */
+/** Returns entries that follow `base`, each with distinct data. */
 function entriesAfter(base: LogBase, count: number, term: number, bytes = 100): Entry[] {
   const entries: Entry[] = [];
   let hash = base.hash;
@@ -216,7 +216,7 @@ Deno.test("Log does not trust bytes that a failed sync left in the cache (promis
   log.append(entries.slice(3), 0);
   disk.failNextSyncs(1);
   await assert.rejects(log.sync());
-  // The process restarts, the machine does not: the bytes are still readable and count as clean.
+  // The process restarts but the OS does not, so the unsynced pages are still readable and marked clean.
   const again = await openOn(disk);
   assert.equal(again.syncedIndex, 6);
   disk.crash();
@@ -229,7 +229,7 @@ Deno.test("Log writes again what a sync without room has lost, and goes on (prom
   const entries = entriesAfter(START, 60, 1, 200);
   log.append(entries.slice(0, 10), 0);
   await log.sync();
-  // Several files, the headers of some of them included.
+  // This append spans several segments, so some headers are unsynced too.
   log.append(entries.slice(10, 40), 0);
   disk.failNextSyncs(1, "full");
   await assert.rejects(log.sync(), { code: "disk_full" });
@@ -273,7 +273,7 @@ Deno.test("Log fills files with zeros ahead, up to the size of a segment, and do
   for (const entry of entries.slice(10, 60)) log.append([entry], 0);
   assert.equal(disk.contentOf(path).length, 20_000);
   await log.sync();
-  // Room for what is left of the zeros that are there, and a little more.
+  // Leave space for the preallocated bytes and a little more.
   disk.capacityBytes = disk.usedBytes + 1_000;
   let appended = 60;
   assert.throws(() => {
@@ -344,7 +344,7 @@ Deno.test("Log.restart() begins anew after a snapshot", async () => {
   const fresh = entriesAfter(base, 5, 4);
   log.append(fresh, 0);
   await log.sync();
-  // A tail that is replaced down to the first entry must not bring the old log back.
+  // Replacing all entries must not restore the log from before the restart.
   const other = entriesAfter(base, 2, 5);
   log.append(other, 0);
   await log.sync();

@@ -13,18 +13,18 @@ import { type LogBase, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segmen
 import type { Probe, SegmentScanner } from "./segment_scanner.ts";
 import type { SegmentInfo } from "./segment_table.ts";
 
-/** A segment file as recovery finds it. */
+/** A segment file found during recovery. */
 export interface FoundSegment extends SegmentInfo {
   readonly size: number;
-  /** The header, or why there is none. */
+  /** The header, or the reason that it is invalid. */
   readonly header: SegmentHeader | string;
 }
 
-/** A place where the log does not go on as it should. Whether it is a torn tail or damage is decided at the end. */
+/** A discontinuity in the log. It is classified as a torn tail or as corruption after the walk. */
 interface Break extends CorruptRange {
-  /** Where the log would be cut if it is a torn tail. */
+  /** The index from which to truncate if this is a torn tail. */
   readonly cutIndex: LogIndex;
-  /** Certainly damage: the disk refuses to read it, which no crash causes. */
+  /** Whether this is certainly corruption, such as a read error, which a crash cannot cause. */
   readonly certain: boolean;
 }
 
@@ -33,25 +33,26 @@ export type OnWalked = (entry: Entry, bodyPosition: LogPosition) => void;
 type RecordProbe = Extract<Probe, { kind: "record" }>;
 
 /**
- * Goes through the live segments from the oldest to the newest, record by record, and gathers the entries up to the
- * first break, all breaks, and what the records say about how far the log was durable.
+ * Scans the records of the live segments from oldest to newest. It collects the entries up to the first
+ * break, all breaks, and the highest index recorded as durable.
  */
 export class LogWalk {
   readonly table: EntryTable;
   readonly breaks: Break[] = [];
-  /** Entries up to here were durable: the highest note that no later segment header overrides. */
+  /** The highest index recorded as durable, unless a later segment header lowered it. */
   syncedIndex: LogIndex;
   commitIndex: LogIndex = 0;
   readonly #snapshotIndex: LogIndex;
   readonly #onEntry: OnWalked;
   readonly #takesAll: boolean;
-  /** Index of the record that should come next, also after a break. */
+  /** The index expected in the next record. It keeps advancing after a break. */
   #expected: LogIndex;
 
   /**
-   * @param base what comes before the first segment
-   * @param snapshotIndex entries up to here are durable elsewhere
-   * @param takesAll `onEntry` hears of the sound entries behind a break, too, which are not in the table
+   * @param base the entry that precedes the first segment
+   * @param snapshotIndex the last index that a durable snapshot covers
+   * @param takesAll whether `onEntry` also receives intact entries after a break, which are not added to the
+   * table
    */
   constructor(base: LogBase, snapshotIndex: LogIndex, onEntry: OnWalked, takesAll = false) {
     this.#snapshotIndex = snapshotIndex;
@@ -62,12 +63,12 @@ export class LogWalk {
     this.#takesAll = takesAll;
   }
 
-  /** No entry after this one has left a trace. */
+  /** The highest index of which any trace was found. */
   get highestIndex(): LogIndex {
     return Math.max(this.#expected - 1, this.syncedIndex);
   }
 
-  /** @param endIndex the last entry that may lie here: what follows was truncated away by the next segment */
+  /** @param endIndex the last valid entry in this segment; the next segment truncated any later ones */
   walkSegment(segment: FoundSegment, endIndex: LogIndex, scanner: SegmentScanner): void {
     this.#join(segment, scanner);
     for (let offset: number | undefined = SEGMENT_HEADER_BYTES; offset !== undefined;) {
@@ -77,10 +78,10 @@ export class LogWalk {
   }
 
   /**
-   * To be called after the last segment.
+   * Must be called after the last segment.
    *
-   * @param syncedIndex a note that the walk may not have met
-   * @param baseIsKnown false when no crash explains how the log begins
+   * @param syncedIndex an index known to have been durable, which the walk may not have seen recorded
+   * @param baseIsKnown false if the start of the log is missing in a way that a crash cannot explain
    */
   finish(syncedIndex: LogIndex, baseIsKnown: boolean, path = "no segment"): void {
     this.syncedIndex = Math.max(this.syncedIndex, syncedIndex);
@@ -90,14 +91,14 @@ export class LogWalk {
     this.#break(path, from, this.syncedIndex, "records are missing at the end");
   }
 
-  /** The breaks at which a cut would lose something that was durable. The others are a torn tail. */
+  /** Returns the breaks at which truncation would lose durable entries. All others belong to a torn tail. */
   damaged(): Break[] {
     return this.breaks.filter((found) =>
       found.certain || Math.max(found.fromIndex, this.#snapshotIndex + 1) <= this.syncedIndex
     );
   }
 
-  /** Checks that the segment continues what was walked before. */
+  /** Checks that the segment continues the preceding one. */
   #join(segment: FoundSegment, scanner: SegmentScanner): void {
     const { header, firstIndex } = segment;
     if (firstIndex > this.#expected) {
@@ -114,7 +115,8 @@ export class LogWalk {
       const certain = scanner.isUnreadable(0, SEGMENT_HEADER_BYTES);
       this.#break(segment.path, firstIndex, firstIndex, header, { certain });
     } else {
-      // The header was written later than every record of older segments, and after a truncation it says less.
+      // The header is newer than all records in earlier segments, so its value wins, even if a truncation
+      // lowered it.
       this.syncedIndex = header.syncedIndex;
       const { base } = header;
       const { table } = this;
@@ -128,7 +130,7 @@ export class LogWalk {
     this.#expected = Math.max(this.#expected, firstIndex);
   }
 
-  /** Looks at one place; returns the next one, undefined at the end of the segment. */
+  /** Examines the record at `offset`. Returns the next offset, or undefined at the end of the segment. */
   #step(
     segment: FoundSegment,
     endIndex: LogIndex,

@@ -1,4 +1,4 @@
-/** `node.json`: who this data folder belongs to. JSON, so that an operator can read it. */
+/** `node.json` identifies the node that owns the data directory. It is JSON so that operators can read it. */
 import { NodeError } from "../base/errors.ts";
 import type { NodeId } from "../base/ids.ts";
 import type { Disk, PeerAddress, Random } from "../base/ports.ts";
@@ -7,42 +7,53 @@ import { readWholeFile, replaceFile } from "./replace_file.ts";
 import { CLUSTER_ID_BYTES } from "./segment_header.ts";
 
 export const NODE_IDENTITY_PATH = "node.json";
-/** Of the file: 2 stands for `hasOwnTables`, 3 for `hasNewEntries`. Versions before these refuse to open such a folder. */
+/**
+ * File format versions. Version 2 implies `hasOwnTables`, and version 3 implies `hasNewEntries`. Releases
+ * that lack these features reject such a directory.
+ */
 const FORMAT_VERSIONS = { plain: 1, systemTables: 2, featureGate: 3 } as const;
 
 export interface NodeIdentity {
-  /** 32 hexadecimal digits, drawn when the cluster was founded. Empty while `state` is `joining`. */
+  /** 32 random hexadecimal digits, chosen when the cluster was bootstrapped. Empty while `state` is `joining`. */
   readonly clusterId: string;
-  /** Never used again by another node, also after this one is removed. 0 while `state` is `joining`. */
+  /** The node ID, which is never reused, even after this node is removed. It is 0 while `state` is `joining`. */
   readonly nodeId: NodeId;
   /**
-   * `joining`: belongs to no cluster yet; `member`: takes part; `recovering`: is being made a cluster of its own
-   * (`walraft recover`), and belongs to none until that is done.
+   * - `joining`: the node does not belong to a cluster yet.
+   * - `member`: the node belongs to a cluster.
+   * - `recovering`: `walraft recover` is turning the node into a new cluster, and it belongs to none until
+   * that completes.
    */
   readonly state: "joining" | "member" | "recovering";
-  /** Members to ask first when the log does not say who they are yet. */
+  /** The peers to contact until the log provides a membership. */
   readonly peers: readonly PeerAddress[];
-  /** Where this node was reached when it last ran. */
+  /** The address that this node advertised when it last ran. */
   readonly raftAddress?: string;
-  /** Drawn once per data folder: a node that lost its disk comes back with another one. In the file it is `joinToken`. */
+  /**
+   * A random ID for this data directory, so a node that lost its disk returns with a different one. It is
+   * stored as `joinToken`.
+   */
   readonly birthId?: string;
-  /** While `state` is `joining`: who founds a cluster with this node. */
+  /** The bootstrap configuration that this node agreed to, while `state` is `joining`. */
   readonly first?: FirstMembership;
   /**
-   * Databases of the cluster have tables of walraft's own: modules, jobs and so on. A version without procedures would neither run them
-   * nor fire their timers, so it must not start with this folder. Missing: there are none.
+   * Whether any database has system tables, such as modules or jobs. A release without procedures would not
+   * run them or their timers, so it must not open this directory. Defaults to false.
    */
   readonly hasOwnTables?: boolean;
-  /** The folder has something of a rollback or a branch, which versions without these cannot read. Missing: it has nothing. */
+  /**
+   * Whether the directory contains data from a rollback or branch, which older releases cannot read. Defaults
+   * to false.
+   */
   readonly hasNewEntries?: boolean;
 }
 
-/** Who a cluster begins with. A node that has saved this takes part in no other founding. */
+/** A cluster's initial membership. A node that has saved one never takes part in bootstrapping another cluster. */
 export interface FirstMembership {
   readonly clusterId: string;
-  /** The data of log entry 1, a JSON text: every founder writes these very bytes. */
+  /** The JSON data of log entry 1. Every initial node writes exactly these bytes. */
   readonly entry: string;
-  /** In the order of node ids, from 1. */
+  /** The initial nodes, in order of node ID starting at 1. */
   readonly founders: readonly InitialNode[];
 }
 
@@ -51,12 +62,12 @@ export interface InitialNode {
   readonly birthId: string;
 }
 
-/** A new cluster id or birth id. */
+/** Generates a random cluster ID or birth ID. */
 export function drawId(random: Random): string {
   return toHex(random.bytes(CLUSTER_ID_BYTES));
 }
 
-/** The 16 bytes a cluster id stands for, as the log keeps them. */
+/** Converts a cluster ID to the 16 bytes stored in the log. */
 export function clusterIdBytes(clusterId: string): Uint8Array {
   if (!/^[0-9a-f]{32}$/.test(clusterId)) {
     throw new NodeError(
@@ -71,8 +82,8 @@ export function clusterIdBytes(clusterId: string): Uint8Array {
 }
 
 /**
- * The identity of this data folder, undefined when it is new. A rename that was seen but is not durable is made so
- * before the log is written: opening the log synchronises the folder.
+ * Reads the data directory's identity, or returns undefined if the directory is new. The file's rename may
+ * not be durable yet, but opening the log syncs the directory before any entry is written.
  *
  * @throws DamageError, UnknownFormatError
  */
@@ -89,7 +100,7 @@ export function readNodeIdentity(disk: Disk): NodeIdentity | undefined {
   return checkIdentity(parsed);
 }
 
-/** Durable when it resolves. */
+/** Writes the identity, and resolves when it is durable. */
 export function writeNodeIdentity(disk: Disk, identity: NodeIdentity): Promise<void> {
   const { birthId: joinToken, first, hasOwnTables, hasNewEntries, ...others } = identity;
   const format = hasNewEntries === true

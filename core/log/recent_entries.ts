@@ -1,13 +1,13 @@
 import type { LogIndex } from "../base/ids.ts";
 import type { Entry } from "../raft/message.ts";
 
-/** What an Entry costs besides its data. */
+/** The approximate memory overhead of an Entry, excluding its data. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
-/** The newest entries of the log as they were appended, up to a bound in bytes, for followers that keep up. */
+/** A size-bounded cache of the most recent entries, which serves up-to-date followers without disk reads. */
 export class RecentEntries {
   readonly #bytesMax: number;
-  /** Consecutive; those before `#head` are gone. */
+  /** Consecutive entries. The slots before `#head` have been evicted. */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;
@@ -16,7 +16,7 @@ export class RecentEntries {
     this.#bytesMax = bytesMax;
   }
 
-  /** The entries follow those that are here, or replace them after a truncation. */
+  /** Adds entries, which must directly follow the cached ones. */
   push(entries: readonly Entry[]): void {
     for (const entry of entries) {
       this.#entries.push(entry);
@@ -29,7 +29,7 @@ export class RecentEntries {
     }
   }
 
-  /** Infinity when there is none. */
+  /** The first cached index, or Infinity if the cache is empty. */
   get firstIndex(): LogIndex {
     return this.#entries[this.#head]?.index ?? Infinity;
   }

@@ -1,5 +1,6 @@
 /**
- * One record of the log: a header of 64 bytes, the body, zeros up to the next multiple of 8. Byte table in README.md.
+ * A log record consists of a 64-byte header, the body, and zero padding to a multiple of 8 bytes. README.md
+ * has the byte layout.
  */
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
@@ -8,15 +9,21 @@ import { UnknownFormatError } from "./corruption.ts";
 import { getUint64, setUint64 } from "./uint64.ts";
 
 export const RECORD_HEADER_BYTES = 64;
-/** Records begin at multiples of this, so that recovery finds one after damage by looking at every eighth byte. */
+/**
+ * Records are aligned so that recovery needs to check only every eighth offset to find the next record after
+ * corruption.
+ */
 export const RECORD_ALIGNMENT_BYTES = 8;
 /** "wRLr", read as a little-endian number. */
 export const RECORD_MAGIC = 0x724c_5277;
 export const RECORD_VERSION = 1;
-/** Bound for a length read from disk before anything is allocated. Entries are smaller by far (LIMITS.entryBytesMax). */
+/**
+ * A sanity limit on lengths read from disk, checked before allocation. Real entries are far smaller
+ * (LIMITS.entryBytesMax).
+ */
 export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A log that ends before it has no note: see `encodeNote`. */
+/** The index stored in a note, which can only appear after later entries. See `encodeNote`. */
 const NOTE_INDEX = 1;
 const CRC_OFFSET = 60;
 const ENTRY_TYPE_MAX = 2;
@@ -27,22 +34,28 @@ export interface RecordHeader {
   readonly bodyCrc: number;
   readonly index: LogIndex;
   readonly term: Term;
-  /** Entries up to here were durable on this disk when the record was written. Torn tail or damage: this decides. */
+  /**
+   * The highest durable index when the record was written. Recovery uses it to distinguish a torn tail from
+   * corruption.
+   */
   readonly syncedIndex: LogIndex;
-  /** Entries up to here were known to be committed when the record was written. */
+  /** The highest index known to be committed when the record was written. */
   readonly commitIndex: LogIndex;
   readonly hash: number;
-  /** Where this header lies. A copy of a record inside a body, or one the device put elsewhere, does not pass for one. */
+  /**
+   * The header's own position in the log. It exposes misdirected writes and copies of a record inside another
+   * record's body.
+   */
   readonly position: LogPosition;
 }
 
-/** Bytes a record takes in its file. */
+/** Returns the size of a record on disk, including its header and padding. */
 export function recordSize(bodyLength: number): number {
   const size = RECORD_HEADER_BYTES + bodyLength;
   return size + paddingAfter(size);
 }
 
-/** Bytes up to the next place where a record may begin. */
+/** Returns the padding needed to reach the next record boundary. */
 export function paddingAfter(size: number): number {
   return -size & (RECORD_ALIGNMENT_BYTES - 1);
 }
@@ -70,10 +83,11 @@ export function writeRecordHeader(
 }
 
 /**
- * Says behind the last entry that it is durable, where no record follows that could: a record without a body, whose index comes
- * before every place where a note can lie. It is no part of the log; the next record is written over it.
+ * Encodes a note: a marker after the last entry which records that the entry is durable. It is a record with
+ * an empty body and an index that is too low for its position. It is not part of the log, and the next record
+ * overwrites it.
  *
- * @param last the entry with its running hash
+ * @param last the last entry, with its running hash
  */
 export function encodeNote(last: Pick<Entry, "index" | "term" | "hash">, position: LogPosition): Uint8Array {
   const bytes = new Uint8Array(RECORD_HEADER_BYTES);
@@ -84,12 +98,12 @@ export function encodeNote(last: Pick<Entry, "index" | "term" | "hash">, positio
   return bytes;
 }
 
-/** Whether a record that lies where entry `expected`, or a later one, should is a note. */
+/** Whether a record found in place of entry `expected` is a note. */
 export function isNote({ index, bodyLength }: RecordHeader, expected: LogIndex): boolean {
   return index === NOTE_INDEX && expected > index && bodyLength === 0;
 }
 
-/** A whole record as it lies in its file. */
+/** Encodes a complete record, including padding. */
 export function encodeRecord(entry: Entry, position: LogPosition, syncedIndex: LogIndex): Uint8Array {
   const { index, term, type, hash, data } = entry;
   const bytes = new Uint8Array(recordSize(data.length));
@@ -101,10 +115,11 @@ export function encodeRecord(entry: Entry, position: LogPosition, syncedIndex: L
 }
 
 /**
- * The header at `offset`, or why there is none.
+ * Returns the header at `offset`, or the reason that it is invalid.
  *
- * @param position where the header lies in the log
- * @throws UnknownFormatError for a sound record of a newer program: neither a torn tail nor damage
+ * @param position the header's position in the log
+ * @throws UnknownFormatError for an intact record from a newer version, which is neither a torn tail nor
+ * corruption
  */
 export function readRecordHeader(
   bytes: Uint8Array,
@@ -165,8 +180,8 @@ export function chainHashOfBody(
 }
 
 /**
- * Running hash of the log up to and with this entry, unsigned 32 bits: CRC-32 over the hash before it, its place and
- * the CRC-32 of its data. The empty log has hash 0.
+ * Returns the unsigned 32-bit running hash of the log through this entry. It is the CRC-32 of the previous
+ * hash and the entry's type, term, index, data length and data CRC-32. The empty log has hash 0.
  */
 export function chainHash(
   previousHash: number,

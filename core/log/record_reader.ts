@@ -7,12 +7,15 @@ import { readRecordHeader, RECORD_HEADER_BYTES, recordSize } from "./record.ts";
 import type { SegmentReader } from "./segment_reader.ts";
 import type { SegmentTable } from "./segment_table.ts";
 
-/** Records that lie together are read at once, up to this: a catch-up message is one read (LIMITS.appendBytesMax). */
+/**
+ * Maximum size of a single read of adjacent records. It covers a whole catch-up message
+ * (LIMITS.appendBytesMax).
+ */
 const READ_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Reads the entries `from ..= to` back from their files and checks every byte against its checksum and against what
- * the table knows: wrong bytes are never returned.
+ * Reads the entries `from ..= to` from disk, and verifies them against their checksums and the entry table.
+ * It never returns corrupt data.
  *
  * @throws DamageError
  */
@@ -31,7 +34,7 @@ export function readEntries(
   return entries;
 }
 
-/** The last entry whose record follows without a gap in the same file. */
+/** Returns the last entry of the contiguous run of records that starts at `from` and fits in one read. */
 function lastOfRun(table: EntryTable, from: LogIndex, to: LogIndex): LogIndex {
   let end = table.positionAt(from) + recordSize(table.lengthAt(from));
   const endMax = table.positionAt(from) + READ_BYTES_MAX;

@@ -25,7 +25,7 @@ interface Sample {
   readonly places: readonly Place[];
 }
 
-/** Twelve entries in several segments, each synced before the next one was written: all but the last are noted as durable. */
+/** Writes entries across several segments and syncs after each, so all but the last are recorded as durable. */
 async function sample(count = 12, finish: (log: Log) => Promise<void> = async () => {}): Promise<Sample> {
   const disk = new SimDisk({ seed: 1 });
   const { log } = await Log.open(disk, {
@@ -129,7 +129,7 @@ Deno.test("recovery: no flipped bit goes unnoticed but in padding", async () => 
       if (isPadding) {
         assert.ok(outcome.kind === "open" && outcome.entries.length === last, what);
       } else if (owner?.index === last) {
-        // Nothing on disk says that the newest batch was synced: it is a torn tail.
+        // The last batch is not recorded as synced, so it counts as a torn tail.
         assert.ok(outcome.kind === "open" && outcome.entries.length === last - 1, what);
         assert.equal(outcome.recovery.tornTail?.fromIndex, last);
       } else {
@@ -233,14 +233,17 @@ Deno.test("recovery cuts an unsynced batch whose records reached the disk in any
   assert.deepEqual(outcome.entries, [...entries, ...batch.slice(0, 1)]);
   assert.equal(outcome.recovery.tornTail?.why, "zeros lie where a record should");
   assert.equal(outcome.recovery.commitIndex, 3);
-  // What was cut stays away, also when the place becomes readable again.
+  // Truncated entries do not return, even if their records become readable again.
   torn.putFile(segment.path, disk.contentOf(segment.path));
   const again = await reopen(torn);
   assert.ok(again.kind === "open");
   assert.equal(again.entries.length, 4);
 });
 
-/** A log 1 to 6 whose tail from 4 on was replaced by two new files; `between` runs when the first one is written. */
+/**
+ * Writes entries 1 to 6, then replaces those from 4 onward with two new segments. `between` runs after the
+ * first of them is written.
+ */
 async function replacedTail(
   between: (log: Log) => Promise<void>,
 ): Promise<{ disk: SimDisk; old: Entry[]; files: string[] }> {
@@ -302,7 +305,7 @@ Deno.test("recovery is not misled by a copy of a record inside a body", async ()
   const first: Entry = entry(1, 0, new SeededRandom(9).bytes(100));
   log.append([first], 0);
   await log.sync();
-  // The header of a later record would note that entry 1 was durable; a body that contains such bytes must not.
+  // Forge a header that claims a high synced index, and embed it in a body. Recovery must not trust it.
   const copy = disk.contentOf(`${LOG_DIRECTORY}/${disk.list(LOG_DIRECTORY)[0]}`).slice(SEGMENT_HEADER_BYTES);
   const view = new DataView(copy.buffer);
   view.setUint32(16, 50, true);

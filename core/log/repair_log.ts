@@ -1,4 +1,4 @@
-/** Brings damaged entries of a log back where they lay, before the log is opened. */
+/** Repairs corrupt entries in place before the log is opened. */
 import type { LogIndex, LogPosition } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
@@ -16,31 +16,34 @@ import { decodeSegmentHeader, type LogBase, SEGMENT_HEADER_BYTES } from "./segme
 import { SegmentScanner } from "./segment_scanner.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 
-/** What the sound bytes behind damaged entries say about the last one of them. */
+/** Intact data on disk against which the last entry of a corrupt range can be verified. */
 type Proof =
-  /** Its running hash. */
+  /** The entry's running hash. */
   | { readonly index: LogIndex; readonly hash: number }
-  /** The record that continues it. */
+  /** The header of the next record. */
   | { readonly next: RecordHeader };
 
 interface Gap {
   readonly segment: SegmentInfo;
-  /** The sound entry before the damaged ones. */
+  /** The last intact entry before the corrupt range. */
   readonly before: LogBase;
-  /** Where their records lie. */
+  /** The start and end positions of the corrupt records. */
   readonly from: LogPosition;
   readonly end: LogPosition;
   readonly proof: Proof;
 }
 
 /**
- * Asks for each damaged entry and writes it again, if the running hash proves that it is the one that lay there. The log
- * is then what it was, uncommitted entries included.
+ * Fetches each corrupt entry from a peer and rewrites it, provided that the running hash proves it identical
+ * to the original. This restores the log exactly, including uncommitted entries.
  */
 export class LogRepair {
   readonly #disk: Disk;
   readonly #options: Omit<RecoverOptions, "onEntry">;
-  /** The first damaged entries. Undefined: not looked for, which reads the whole log; `unproven`: nobody can help. */
+  /**
+   * The first corrupt range, cached because finding it reads the whole log. `unproven` means that no peer can
+   * repair it.
+   */
   #gap: Gap | "unproven" | undefined;
   #repairedFrom: LogIndex | undefined;
 
@@ -50,8 +53,9 @@ export class LogRepair {
   }
 
   /**
-   * @param ask for an entry as one of the members has it; null when it has none. What it throws is thrown on
-   * @returns whether the log is sound again; if not, another member may have what is missing
+   * @param ask fetches an entry from one peer, or returns null if the peer lacks it; its errors are
+   * propagated
+   * @returns whether the log is now intact; if not, another peer may have the missing entries
    */
   async run(ask: (index: LogIndex) => Promise<Entry | null>): Promise<boolean> {
     for (;;) {
@@ -66,17 +70,17 @@ export class LogRepair {
     }
   }
 
-  /** Undefined when the log is sound. */
+  /** Returns undefined if the log is intact. */
   async #findGap(): Promise<Gap | "unproven" | undefined> {
     const recovered = await recoverLog(this.#disk, { ...this.#options, onEntry: () => {} });
     if (recovered.report.damaged.length === 0) return undefined;
     const gap = findGap(this.#disk, recovered);
-    // The same place again: the disk does not keep what is written there.
+    // If the same range is still corrupt after a repair, the disk is not retaining the writes.
     return gap === undefined || gap.before.index === this.#repairedFrom ? "unproven" : gap;
   }
 }
 
-/** Writes records over damaged ones; durable when it resolves. */
+/** Overwrites corrupt records, and resolves when the new ones are durable. */
 export async function rewriteRecords(
   disk: Disk,
   segment: SegmentInfo,
@@ -87,7 +91,7 @@ export async function rewriteRecords(
   try {
     let position = from;
     for (const entry of entries) {
-      // Later records say how far the log was durable; this one claims what is true in any case.
+      // The original synced index is unknown, but the preceding entry is certainly durable.
       const note = entry.index - 1;
       file.writeAt(encodeRecord(entry, position, note), position - segment.startPosition);
       position += recordSize(entry.data.length);
@@ -98,7 +102,7 @@ export async function rewriteRecords(
   }
 }
 
-/** The first damaged entries; undefined when nothing sound behind them proves what they were. */
+/** Returns the first corrupt range, or undefined if no intact data after it can verify a replacement. */
 function findGap(disk: Disk, { table, segments }: Recovered): Gap | undefined {
   const index = table.lastIndex;
   const before = { index, term: table.termAt(index) as number, hash: table.hashAt(index) as number };
@@ -113,7 +117,7 @@ function findGap(disk: Disk, { table, segments }: Recovered): Gap | undefined {
   return found === undefined ? undefined : { segment, before, from, ...found };
 }
 
-/** @param nextFirstIndex what this segment holds from there on is void */
+/** @param nextFirstIndex the next segment's first index, from which this segment's records are superseded */
 function proofIn(
   disk: Disk,
   segment: SegmentInfo,
@@ -125,7 +129,7 @@ function proofIn(
     const scanner = new SegmentScanner(file, segment.startPosition);
     const corrupt = scanner.probe(from - segment.startPosition);
     if (corrupt.kind === "record" && corrupt.header.index === index) {
-      // Only its body is damaged.
+      // The header is intact, so only the body is corrupt.
       const { hash, bodyLength } = corrupt.header;
       return { end: from + recordSize(bodyLength), proof: { index, hash } };
     }
@@ -138,7 +142,7 @@ function proofIn(
   });
 }
 
-/** The next segment names the entry it continues. */
+/** Takes the proof from the next segment's header, which identifies the preceding entry. */
 function proofFrom(disk: Disk, next: SegmentInfo | undefined): Pick<Gap, "end" | "proof"> | undefined {
   if (next === undefined) return undefined;
   const header = withFile(disk, next, (file) => {
@@ -148,7 +152,10 @@ function proofFrom(disk: Disk, next: SegmentInfo | undefined): Pick<Gap, "end" |
   return typeof header === "string" ? undefined : { end: next.startPosition, proof: header.base };
 }
 
-/** Undefined when the member has other entries there, or not all of them. They fit into one segment, and into memory. */
+/**
+ * Fetches and verifies the entries of a gap. Returns undefined if the peer's entries are different or
+ * incomplete. A gap is within one segment, so it fits in memory.
+ */
 async function askForGap(
   { before, from, end, proof }: Gap,
   ask: (index: LogIndex) => Promise<Entry | null>,

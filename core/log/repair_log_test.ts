@@ -16,7 +16,7 @@ function openLog(disk: SimDisk) {
   return Log.open(disk, { clusterId: CLUSTER_ID, segmentBytesMax: 900, fillAheadBytes: 0, base: BEGIN });
 }
 
-/** Entries in several segments, each durable before the next one was written. @param seed another one: other data */
+/** Writes entries across several segments and syncs after each. `seed` determines their data. */
 async function sample(seed: number, hasNote = false): Promise<{ disk: SimDisk; entries: readonly Entry[] }> {
   const disk = new SimDisk({ seed: 1 });
   const { log } = await openLog(disk);
@@ -38,7 +38,7 @@ function repair(disk: SimDisk, offered: readonly Entry[]): Promise<boolean> {
   return new LogRepair(disk, options).run((index) => Promise.resolve(offered[index - 1] ?? null));
 }
 
-/** What the disk holds, without what a start removes. */
+/** Returns the contents of the log's files. */
 function contents(disk: SimDisk): Record<string, Uint8Array> {
   return Object.fromEntries(
     disk.list("raft/log").map((name) => [name, disk.contentOf(`raft/log/${name}`)]),
@@ -55,7 +55,7 @@ Deno.test("LogRepair brings back whatever a flipped bit took from a record (prom
       corrupt.flipBit(path, offset, offset % 8);
       ok(await repair(corrupt, entries), `byte ${offset} of ${path}`);
       const { log } = await openLog(corrupt);
-      // The newest entry may be a torn tail: nothing says that it was ever durable.
+      // The last entry is not recorded as durable, so it may be dropped as a torn tail.
       ok(log.lastIndex() >= COUNT - 1);
       const found = log.entries(1, log.lastIndex(), Infinity);
       deepStrictEqual(found.map(({ hash }) => hash), entries.slice(0, found.length).map(({ hash }) => hash));
@@ -101,7 +101,7 @@ Deno.test("LogRepair writes nothing that is not proven to have been there", asyn
   for (const offset of [70, 200]) {
     disk.flipBit(path, offset, 0);
     const before = contents(disk);
-    // Another history, one that goes over into this one, and too little of it.
+    // Offer a different history, a mix of both histories, and an incomplete history.
     const mixed = entries.map((entry, i) => i % 2 === 0 ? entry : others[i] as Entry);
     for (const offered of [others, mixed, entries.slice(0, 2)]) {
       strictEqual(await repair(disk, offered), false);

@@ -1,10 +1,9 @@
 import type { Disk } from "../base/ports.ts";
 
 /**
- * Replaces a small file as a whole: after a crash it holds the old bytes or the new ones. Durable when the promise
- * resolves.
+ * Atomically replaces a small file, and resolves when the new contents are durable.
  *
- * @param path a file in a folder that exists; `<path>.tmp` is used on the way
+ * @param path a file in an existing directory; `<path>.tmp` is used as a temporary file
  */
 export async function replaceFile(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
   const temporary = `${path}.tmp`;
@@ -20,7 +19,7 @@ export async function replaceFile(disk: Disk, path: string, bytes: Uint8Array): 
   await disk.syncDirectory(path.slice(0, Math.max(path.lastIndexOf("/"), 0)));
 }
 
-/** The whole content of a file, undefined when there is none. */
+/** Returns a file's contents, or undefined if it does not exist. */
 export function readWholeFile(disk: Disk, path: string): Uint8Array<ArrayBuffer> | undefined {
   if (!disk.exists(path)) return undefined;
   const file = disk.openFile(path, "read");

@@ -1,4 +1,4 @@
-/** The first 64 bytes of a segment file, and its name. Byte table in README.md. */
+/** The 64-byte header and the name of a segment file. README.md has the byte layout. */
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
@@ -16,34 +16,37 @@ const KNOWN_FLAGS = FLAG_BEGINS_LOG;
 const CRC_OFFSET = 60;
 const NAME_PATTERN = /^(\d{20})-(\d{20})\.seg$/;
 
-/** The entry a log or a segment continues: all zero before the first one. */
+/** The entry that precedes a log or segment. All fields are zero at the start of the log. */
 export interface LogBase {
   readonly index: LogIndex;
   readonly term: Term;
   readonly hash: number;
 }
 
-/** The place before the first entry of a log. */
+/** The base of a log that starts at entry 1. */
 export const LOG_BEGIN: LogBase = { index: 0, term: 0, hash: 0 };
 
 export interface SegmentHeader {
   /** The entry before the first one of this segment. */
   readonly base: LogBase;
-  /** Where the first byte of this header lies in the log. */
+  /** The position of this header in the log. */
   readonly startPosition: LogPosition;
-  /** Entries up to here were durable when the segment was created. Overrides the notes of older segments. */
+  /** The highest durable index when the segment was created. It overrides the values in older segments. */
   readonly syncedIndex: LogIndex;
-  /** The log begins here: older segments no longer count, whatever their indexes. */
+  /** Whether the log starts here, which supersedes all older segments regardless of their indexes. */
   readonly beginsLog: boolean;
   readonly clusterId: Uint8Array;
 }
 
-/** `<first index>-<start position>.seg`, 20 digits each. The position makes it unique: after a truncation the index is used again. */
+/**
+ * Returns the path `<first index>-<start position>.seg`, with 20 digits each. The position keeps names unique
+ * when a truncation reuses an index.
+ */
 export function segmentPath(firstIndex: LogIndex, startPosition: LogPosition): string {
   return `${LOG_DIRECTORY}/${digits(firstIndex)}-${digits(startPosition)}.seg`;
 }
 
-/** What a file name says, or undefined when it is not the name of a segment. */
+/** Parses a segment file name, and returns undefined for any other name. */
 export function parseSegmentName(
   name: string,
 ): { firstIndex: LogIndex; startPosition: LogPosition } | undefined {
@@ -73,9 +76,9 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 }
 
 /**
- * The header, or why the bytes are none.
+ * Returns the header, or the reason that it is invalid.
  *
- * @throws UnknownFormatError for a sound header of a newer program
+ * @throws UnknownFormatError for an intact header from a newer version
  */
 export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | string {
   if (bytes.length < SEGMENT_HEADER_BYTES) return "the file ends inside the segment header";

@@ -5,15 +5,15 @@ import type { Disk, DiskFile } from "../base/ports.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 
 /**
- * Reads bytes of the log by position, with files of its own: the main thread and every executor have one. It checks no
- * checksums; those who read records or pages do.
+ * Reads raw bytes from the log by position. The main thread and each executor have their own instance and
+ * file handles. Callers are responsible for verifying checksums.
  */
 export class SegmentReader {
   readonly #disk: Disk;
   #table: SegmentTable;
   /** Open files by path, least recently used first. */
   readonly #files = new Map<string, DiskFile>();
-  /** What the last read used: pages of one query mostly lie together. */
+  /** The most recently used segment. The pages that one query reads are usually close together. */
   #last:
     | { readonly segment: SegmentInfo; readonly endPosition: LogPosition; readonly file: DiskFile }
     | undefined;
@@ -23,7 +23,7 @@ export class SegmentReader {
     this.#table = new SegmentTable(segments);
   }
 
-  /** Replaces the list of segments; files of segments that are gone are closed. */
+  /** Replaces the segment list and closes the files of removed segments. */
   update(segments: readonly SegmentInfo[]): void {
     this.#table = new SegmentTable(segments);
     this.#last = undefined;
@@ -36,9 +36,9 @@ export class SegmentReader {
   }
 
   /**
-   * Fills `into` with the bytes from `position` on, which lie in one segment.
+   * Fills `into` from `position`. The range must be within one segment.
    *
-   * @throws NodeError `internal` when the log does not have them
+   * @throws NodeError `internal` if the log does not contain the range
    */
   readAt(position: LogPosition, into: Uint8Array): void {
     const { segment, endPosition, file } = this.#locate(position);

@@ -12,15 +12,15 @@ import {
 const WINDOW_BYTES = 1024 * 1024;
 const CHUNK_BYTES = 4096;
 
-/** What lies at one place of a segment file. */
+/** The result of examining one offset of a segment file. */
 export type Probe =
-  /** A sound header. `body` is undefined when the body is not what the header says; valid until the next call. */
+  /** An intact header. `body` is undefined if it fails its checksum, and is valid only until the next call. */
   | { readonly kind: "record"; readonly header: RecordHeader; readonly body: Uint8Array | undefined }
   /** The end of the file, or zeros. */
   | { readonly kind: "end" }
   | { readonly kind: "bad"; readonly why: string };
 
-/** Reads a segment file from front to back for recovery. Nothing it finds is trusted, and a failing disk is no reason to stop. */
+/** Scans a segment file for recovery. It validates everything that it reads and continues past read errors. */
 export class SegmentScanner {
   readonly #file: DiskFile;
   readonly #startPosition: LogPosition;
@@ -29,7 +29,10 @@ export class SegmentScanner {
   #windowView = new DataView(this.#window.buffer);
   #windowOffset = 0;
   #buffer = new Uint8Array(WINDOW_BYTES);
-  /** Offsets of pieces the disk refused to read. They read as 0xff here, which is neither a record nor the end. */
+  /**
+   * Offsets of chunks that had read errors. They are filled with 0xff, which matches neither a record nor the
+   * end of the log.
+   */
   readonly #unreadable = new Set<number>();
 
   constructor(file: DiskFile, startPosition: LogPosition) {
@@ -38,7 +41,7 @@ export class SegmentScanner {
     this.size = file.size();
   }
 
-  /** Up to `length` bytes from `offset`, fewer at the end of the file. Valid until the next call. */
+  /** Returns up to `length` bytes from `offset`. The result is valid only until the next call. */
   bytesAt(offset: number, length: number): Uint8Array {
     const start = this.#load(offset, length);
     return this.#window.subarray(start, Math.min(start + length, this.#window.length));
@@ -60,7 +63,7 @@ export class SegmentScanner {
     return { kind: "record", header, body: intact ? body : undefined };
   }
 
-  /** Offset of the next sound record header from `offset` on. */
+  /** Returns the offset of the first intact record header at or after `offset`. */
   findRecord(offset: number): number | undefined {
     for (let at = offset; at + RECORD_HEADER_BYTES <= this.size;) {
       const start = this.#load(at, WINDOW_BYTES);
@@ -76,7 +79,7 @@ export class SegmentScanner {
     return undefined;
   }
 
-  /** Whether the disk refused to read some of these bytes. */
+  /** Whether any of these bytes had a read error. */
   isUnreadable(offset: number, length: number): boolean {
     for (const chunk of this.#unreadable) {
       if (chunk < offset + length && offset < chunk + CHUNK_BYTES) return true;
@@ -88,7 +91,7 @@ export class SegmentScanner {
     return this.isUnreadable(offset, length) ? "the disk refuses to read it" : why;
   }
 
-  /** Brings the bytes into the window; returns where they begin in it. */
+  /** Loads the range into the window and returns its offset there. */
   #load(offset: number, length: number): number {
     const start = offset - this.#windowOffset;
     if (start >= 0 && start + length <= this.#window.length) return start;

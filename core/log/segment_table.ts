@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition } from "../base/ids.ts";
 
-/** Where a segment lies. Plain data: it also goes to executors. */
+/** The location of a segment. It is plain data so that it can be sent to executors. */
 export interface SegmentInfo {
   readonly firstIndex: LogIndex;
   /** Position of the first byte of the file. The byte at offset `o` of the file has position `startPosition + o`. */
@@ -9,7 +9,7 @@ export interface SegmentInfo {
   readonly path: string;
 }
 
-/** The segments of the log in the order they were written. Pure. */
+/** An immutable list of the log's segments, in the order in which they were written. */
 export class SegmentTable {
   readonly list: readonly SegmentInfo[];
 
@@ -25,17 +25,17 @@ export class SegmentTable {
     this.list = segments;
   }
 
-  /** The segment that holds the byte, undefined when the position is before all of them. */
+  /** Returns the segment that contains the position, or undefined if it precedes all segments. */
   atPosition(position: LogPosition): SegmentInfo | undefined {
     return this.#last((segment) => segment.startPosition <= position);
   }
 
-  /** The segment that holds the entry, undefined when the index is before all of them. */
+  /** Returns the segment that contains the entry, or undefined if it precedes all segments. */
   atIndex(index: LogIndex): SegmentInfo | undefined {
     return this.#last((segment) => segment.firstIndex <= index);
   }
 
-  /** The last segment for which `holds`; it must hold for a prefix of the list. */
+  /** Returns the last segment that satisfies `holds`, which must be true for a prefix of the list. */
   #last(holds: (segment: SegmentInfo) => boolean): SegmentInfo | undefined {
     let low = 0;
     let high = this.list.length;

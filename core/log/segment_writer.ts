@@ -8,18 +8,18 @@ import { chainHashOfBody, RECORD_HEADER_BYTES, recordSize, writeRecordHeader } f
 import { encodeSegmentHeader, type SegmentHeader, segmentPath } from "./segment_header.ts";
 import type { SegmentInfo } from "./segment_table.ts";
 
-/** Bytes gathered before a write; one append of this size takes about 10 ms. An entry larger than this is written alone. */
+/** Maximum bytes buffered for one write, which takes about 10 ms at this size. A larger entry is written alone. */
 const WRITE_BYTES_MAX = 8 * 1024 * 1024;
 const BUFFER_BYTES_MIN = 128 * 1024;
 
-/** Larger writes take longer than recording the new size does. Measured: bench/log_append_bench.ts. */
+/** Preallocation pays off only for writes up to this size, as measured by bench/log_append_bench.ts. */
 const FILL_WRITE_BYTES_MAX = 64 * 1024;
 
-/** How far zeros are written ahead of the records. */
+/** Settings for preallocating a segment with zeros. */
 export interface FillAhead {
-  /** Zeros written at once; 0 for none. */
+  /** Bytes to preallocate at a time, or 0 to disable preallocation. */
   readonly chunkBytes: number;
-  /** Nothing is filled beyond this size of the file. */
+  /** The file size at which preallocation stops. */
   readonly sizeMax: number;
 }
 
@@ -31,13 +31,13 @@ function zeros(count: number): Uint8Array {
   return zeroBytes.subarray(0, count);
 }
 
-/** Bytes on the way to a file. The log has one and lends it to its writers, so that appends allocate nothing. */
+/** A write buffer that all of a log's segment writers share, so that appends do not allocate. */
 export class WriteBuffer {
   bytes = new Uint8Array(BUFFER_BYTES_MIN);
   view = new DataView(this.bytes.buffer);
   length = 0;
 
-  /** Makes room for `count` more bytes and returns where they begin. */
+  /** Reserves `count` more bytes and returns their offset. */
   reserve(count: number): number {
     const offset = this.length;
     this.length += count;
@@ -52,21 +52,21 @@ export class WriteBuffer {
 }
 
 /**
- * One segment file being written, from its creation on: bytes are only ever added at its end, and a file that was
- * found on disk is never written again. So nothing durable is at risk when a write is torn.
+ * Writes a newly created segment file. It only appends, and never reopens an existing file, so a torn write
+ * cannot corrupt durable data.
  */
 export class SegmentWriter {
   readonly info: SegmentInfo;
   readonly #file: DiskFile;
   readonly #header: Uint8Array;
   readonly #buffer: WriteBuffer;
-  /** Bytes of the file that are in use. */
+  /** The size of the file, excluding preallocated space. */
   #written = 0;
-  /** Bytes of the file up to which zeros were written. */
+  /** The end offset of the preallocated space. */
   #filled = 0;
   #fill: FillAhead;
 
-  /** @param path where to write the file, when it gets its name later */
+  /** @param path a temporary path, if the file is renamed into place later */
   constructor(
     disk: Disk,
     header: SegmentHeader,
@@ -85,7 +85,7 @@ export class SegmentWriter {
     this.#add(this.#header);
   }
 
-  /** Bytes of the file once everything gathered is written. */
+  /** The size of the segment, including buffered bytes. */
   get size(): number {
     return this.#written + this.#buffer.length;
   }
@@ -95,9 +95,9 @@ export class SegmentWriter {
   }
 
   /**
-   * Gathers one record; returns the position of its header.
+   * Buffers one record and returns the position of its header.
    *
-   * @param previousHash running hash of the entry before: the entry must continue it
+   * @param previousHash the running hash of the preceding entry, against which this entry's hash is verified
    */
   add(entry: Entry, previousHash: number, syncedIndex: LogIndex, commitIndex: LogIndex): LogPosition {
     const size = recordSize(entry.data.length);
@@ -108,7 +108,7 @@ export class SegmentWriter {
     const { index, term, type, hash, data } = entry;
     bytes.set(data, offset + RECORD_HEADER_BYTES);
     bytes.fill(0, offset + RECORD_HEADER_BYTES + data.length, offset + size);
-    // The copy is what is checked: data in shared memory cannot change between checksum and write.
+    // Checksum the copy, so that data in shared memory cannot change between the checksum and the write.
     const body = bytes.subarray(offset + RECORD_HEADER_BYTES, offset + RECORD_HEADER_BYTES + data.length);
     const bodyCrc = crc32(body);
     assert(
@@ -130,29 +130,29 @@ export class SegmentWriter {
     return position;
   }
 
-  /** Writes what was gathered. */
+  /** Writes the buffered bytes to the file. */
   flush(): void {
     const { length } = this.#buffer;
     if (length === 0) return;
     const offset = this.#written;
     this.#buffer.length = 0;
-    // Also when the write fails: the place it may have reached is not used again.
+    // Advance before writing, so that the range is not reused even if the write fails.
     this.#written += length;
     this.#file.writeAt(this.#buffer.bytes.subarray(0, length), offset);
     if (length <= FILL_WRITE_BYTES_MAX) this.#fillAhead();
   }
 
-  /** Writes what the next record may overwrite, behind everything that counts. */
+  /** Writes bytes past the last record without advancing, so the next record overwrites them. */
   writeBehind(encode: (position: LogPosition) => Uint8Array): void {
     this.#file.writeAt(encode(this.endPosition), this.#written);
   }
 
-  /** Writes the header again, as it is. */
+  /** Rewrites the unchanged segment header. */
   writeHeader(): void {
     this.#file.writeAt(this.#header, 0);
   }
 
-  /** Writes a record again, where it lies. */
+  /** Rewrites a record in place. */
   writeRecord(bytes: Uint8Array, position: LogPosition): void {
     this.#file.writeAt(bytes, position - this.info.startPosition);
   }
@@ -161,7 +161,7 @@ export class SegmentWriter {
     return this.#file.sync();
   }
 
-  /** Gives back the space of a failed append. What is there was never part of the log. */
+  /** Releases the space used by a failed append, whose bytes were never part of the log. */
   cutBack(size: number): void {
     this.#buffer.length = 0;
     this.#file.truncate(size);
@@ -171,7 +171,7 @@ export class SegmentWriter {
     this.#file.close();
   }
 
-  /** Keeps zeros ahead, so that syncing the next small write need not record a new size of the file. */
+  /** Preallocates space with zeros, so that syncing the next small write does not have to update the file size. */
   #fillAhead(): void {
     const { chunkBytes, sizeMax } = this.#fill;
     if (this.#written + chunkBytes / 4 <= this.#filled) return;
@@ -183,7 +183,7 @@ export class SegmentWriter {
       this.#filled = to;
     } catch (error) {
       if (!isDiskFull(error)) throw error;
-      // Without zeros ahead syncs are slower, nothing else; what fitted is room that others need.
+      // Preallocation is only an optimization, so release the space on a full disk.
       this.#file.truncate(from);
       this.#fill = NO_FILL;
     }

@@ -12,7 +12,7 @@ function controlled(): { readonly group: GroupSync; readonly runs: Run[] } {
   return { group, runs };
 }
 
-Deno.test("GroupSync lets one run and one wait, and never two at once", async () => {
+Deno.test("GroupSync coalesces callers and never overlaps runs", async () => {
   const { group, runs } = controlled();
   const first = group.run();
   const later = [group.run(), group.run(), group.run()];
@@ -32,7 +32,7 @@ Deno.test("GroupSync lets one run and one wait, and never two at once", async ()
   assert.equal(group.running, false);
 });
 
-Deno.test("GroupSync fails for good", async () => {
+Deno.test("GroupSync fails permanently after an error", async () => {
   const { group, runs } = controlled();
   const first = group.run();
   const second = group.run();

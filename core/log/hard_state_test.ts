@@ -18,7 +18,7 @@ Deno.test("HardStateFile begins empty and keeps what was saved", async () => {
   assert.deepEqual(again.base, base);
 });
 
-Deno.test("HardStateFile does not name a base that found no room: the log would be shortened without it", async () => {
+Deno.test("HardStateFile does not report a base whose save failed on a full disk", async () => {
   const disk = new SimDisk({ seed: 1 });
   const file = await HardStateFile.open(disk);
   const base = { index: 90, term: 2, hash: 7, membership: new Uint8Array([1]) };
@@ -31,7 +31,7 @@ Deno.test("HardStateFile does not name a base that found no room: the log would 
   assert.deepEqual(file.base, base);
 });
 
-Deno.test("HardStateFile refuses to take back a term or a vote (promise 1)", async () => {
+Deno.test("HardStateFile rejects a lower term or a changed vote (promise 1)", async () => {
   const file = await HardStateFile.open(new SimDisk({ seed: 2 }));
   await file.save({ term: 3, vote: 2 });
   assert.throws(() => file.save({ term: 2, vote: 0 }), /Cannot save term 2, vote 0 over term 3, vote 2/);
@@ -70,7 +70,7 @@ Deno.test("HardStateFile survives a power failure at every operation with the ol
   }
 });
 
-Deno.test("HardStateFile saves that overlap share a write, and a failed one is final", async () => {
+Deno.test("HardStateFile coalesces concurrent saves, and a failed save is permanent", async () => {
   const disk = new SimDisk({ seed: 3 });
   const file = await HardStateFile.open(disk);
   let renames = 0;
@@ -86,7 +86,7 @@ Deno.test("HardStateFile saves that overlap share a write, and a failed one is f
   assert.deepEqual((await HardStateFile.open(disk)).value, { term: 4, vote: 0 });
 });
 
-Deno.test("decodeState() takes no flipped bit and no shortened file for a state", async () => {
+Deno.test("decodeState() detects flipped bits and truncation", async () => {
   const bytes = encodeState({
     hardState: { term: 7, vote: 3 },
     base: { index: 5, term: 6, hash: 1, membership: new Uint8Array(20) },

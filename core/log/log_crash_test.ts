@@ -298,7 +298,7 @@ async function runNamed(seed: number, crashAt: number | undefined, lives: number
   }
 }
 
-Deno.test("Log keeps its promises through a power failure at every operation", async () => {
+Deno.test("Log keeps its guarantees through a power failure at every operation", async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const operations = await runNamed(seed, undefined, 1);
     for (let crashAt = 1; crashAt <= operations; crashAt++) await runNamed(seed, crashAt, 1);
@@ -318,10 +318,10 @@ const REGRESSIONS = [
   [10967, 48],
 ] as const;
 
-Deno.test("Log keeps its promises where it once did not", async () => {
+Deno.test("Log passes its regression seeds", async () => {
   for (const [seed, crashAt] of REGRESSIONS) await runNamed(seed, crashAt, 12);
 });
 
-Deno.test("Log keeps its promises through many power failures in a row", async () => {
+Deno.test("Log keeps its guarantees through repeated power failures", async () => {
   for (let seed = 1000; seed < 1080; seed++) await runNamed(seed, 40, 10);
 });

@@ -39,7 +39,7 @@ function all(log: Log): Entry[] {
     : log.entries(log.firstIndex(), log.lastIndex(), Number.MAX_SAFE_INTEGER);
 }
 
-Deno.test("Log is empty in a new folder", async () => {
+Deno.test("Log is empty in a new directory", async () => {
   const log = await openOn(new SimDisk({ seed: 1 }));
   assert.equal(log.firstIndex(), 1);
   assert.equal(log.lastIndex(), 0);
@@ -49,7 +49,7 @@ Deno.test("Log is empty in a new folder", async () => {
   await log.close();
 });
 
-Deno.test("Log gives entries back, from memory, from disk and after a restart", async () => {
+Deno.test("Log returns entries from memory, from disk and after a restart", async () => {
   const disk = new SimDisk({ seed: 2 });
   const log = await openOn(disk, { segmentBytesMax: 1000, cacheBytesMax: 600 });
   const entries = entriesAfter(START, 40, 3);
@@ -82,7 +82,7 @@ Deno.test("Log gives entries back, from memory, from disk and after a restart", 
   await again.close();
 });
 
-Deno.test("Log.entries() is cut after bytesMax and never empty", async () => {
+Deno.test("Log.entries() respects bytesMax but returns at least one entry", async () => {
   const log = await openOn(new SimDisk({ seed: 3 }), { cacheBytesMax: 0 });
   log.append(entriesAfter(START, 10, 1, 1000), 0);
   const sizes = (bytesMax: number) => log.entries(2, 9, bytesMax).length;
@@ -110,7 +110,7 @@ Deno.test("Log.append() writes once per call and segment", async () => {
   await log.close();
 });
 
-Deno.test("Log.append() replaces a tail, over segments, and files of the old tail go with the next sync", async () => {
+Deno.test("Log.append() replaces a tail across segments, and the next sync deletes the old files", async () => {
   const disk = new SimDisk({ seed: 5 });
   const log = await openOn(disk, { segmentBytesMax: 1000 });
   const old = entriesAfter(START, 30, 1);
@@ -145,7 +145,7 @@ Deno.test("Log.append() can replace everything", async () => {
   assert.deepEqual(all(await openOn(disk)), fresh);
 });
 
-Deno.test("Log.append() refuses gaps, falling terms and wrong hashes", async () => {
+Deno.test("Log.append() rejects gaps, decreasing terms and wrong hashes", async () => {
   const log = await openOn(new SimDisk({ seed: 7 }));
   const entries = entriesAfter(START, 5, 3);
   log.append(entries, 0);
@@ -163,7 +163,7 @@ Deno.test("Log.append() refuses gaps, falling terms and wrong hashes", async () 
   await log.close();
 });
 
-Deno.test("Log.sync() is shared: one under way, one queued", async () => {
+Deno.test("Log.sync() coalesces calls into one running and one queued sync", async () => {
   const disk = new SimDisk({ seed: 8, syncMode: "manual" });
   const opening = Log.open(disk, options());
   await completeSyncsUntil(disk, opening);
@@ -189,7 +189,7 @@ Deno.test("Log.sync() is shared: one under way, one queued", async () => {
   assert.equal(log.syncCount, 3);
 });
 
-Deno.test("Log refuses everything after a failed sync (promise 1)", async () => {
+Deno.test("Log rejects all writes after a failed sync (promise 1)", async () => {
   const disk = new SimDisk({ seed: 9, syncMode: "manual" });
   const opening = Log.open(disk, options());
   await completeSyncsUntil(disk, opening);
@@ -223,7 +223,7 @@ Deno.test("Log does not trust bytes that a failed sync left in the cache (promis
   assert.deepEqual(all(await openOn(disk)), entries);
 });
 
-Deno.test("Log writes again what a sync without room has lost, and goes on (promise 1)", async () => {
+Deno.test("Log rewrites unsynced data after a sync fails on a full disk (promise 1)", async () => {
   const disk = new SimDisk({ seed: 12 });
   const log = await openOn(disk, { segmentBytesMax: 2_000 });
   const entries = entriesAfter(START, 60, 1, 200);
@@ -261,7 +261,7 @@ Deno.test("Log survives a full disk", async () => {
   assert.deepEqual(all(await openOn(disk)), entries);
 });
 
-Deno.test("Log fills files with zeros ahead, up to the size of a segment, and does without when there is no room", async () => {
+Deno.test("Log preallocates up to the segment size, and stops preallocating on a full disk", async () => {
   const disk = new SimDisk({ seed: 18 });
   const log = await openOn(disk, { segmentBytesMax: 20_000, fillAheadBytes: 8_192 });
   const entries = entriesAfter(START, 100, 1, 500);
@@ -291,7 +291,7 @@ Deno.test("Log fills files with zeros ahead, up to the size of a segment, and do
   assert.deepEqual(all(await openOn(disk)), entries.slice(0, appended));
 });
 
-Deno.test("Log leaves the last room of a disk to what has to be written: zeros ahead take none of it", async () => {
+Deno.test("Log preallocation does not consume the last free disk space", async () => {
   const disk = new SimDisk({ seed: 18 });
   const log = await openOn(disk, { fillAheadBytes: 8_192 });
   disk.capacityBytes = disk.usedBytes + 5_000;
@@ -300,7 +300,7 @@ Deno.test("Log leaves the last room of a disk to what has to be written: zeros a
   await log.close();
 });
 
-Deno.test("Log.removeBefore() drops whole segments and keeps what comes before the rest", async () => {
+Deno.test("Log.removeBefore() drops whole segments and keeps the preceding term and hash", async () => {
   const disk = new SimDisk({ seed: 12 });
   const log = await openOn(disk, { segmentBytesMax: 1000 });
   const entries = entriesAfter(START, 40, 2);
@@ -331,7 +331,7 @@ Deno.test("Log.removeBefore() drops whole segments and keeps what comes before t
   assert.equal(again.lastIndex(), 41);
 });
 
-Deno.test("Log.restart() begins anew after a snapshot", async () => {
+Deno.test("Log.restart() restarts the log after a snapshot", async () => {
   const disk = new SimDisk({ seed: 13 });
   const log = await openOn(disk, { segmentBytesMax: 1000 });
   log.append(entriesAfter(START, 20, 1), 0);
@@ -356,7 +356,7 @@ Deno.test("Log.restart() begins anew after a snapshot", async () => {
   assert.deepEqual(all(again), other);
 });
 
-Deno.test("Log.open() begins anew when the log ends before the snapshot or contradicts it", async () => {
+Deno.test("Log.open() restarts a log that ends before the snapshot or conflicts with it", async () => {
   const disk = new SimDisk({ seed: 14 });
   const log = await openOn(disk);
   const entries = entriesAfter(START, 20, 1);
@@ -375,7 +375,7 @@ Deno.test("Log.open() begins anew when the log ends before the snapshot or contr
   }
 });
 
-Deno.test("Log.open() refuses a log with a gap after the snapshot, and one of another cluster", async () => {
+Deno.test("Log.open() rejects a gap after the snapshot and a log from another cluster", async () => {
   const disk = new SimDisk({ seed: 15 });
   const log = await openOn(disk, { segmentBytesMax: 1000 });
   const entries = entriesAfter(START, 30, 1);
@@ -425,7 +425,7 @@ Deno.test("SegmentReader follows a log that another thread appends to", async ()
   await log.close();
 });
 
-Deno.test("Log.entries() reports damage and never returns wrong bytes (promise 6)", async () => {
+Deno.test("Log.entries() reports corruption and never returns wrong bytes (promise 6)", async () => {
   const disk = new SimDisk({ seed: 17 });
   const log = await openOn(disk, { cacheBytesMax: 0 });
   const entries = entriesAfter(START, 10, 1);

@@ -23,7 +23,7 @@ function put(disk: SimDisk, text: string): void {
   disk.putFile(NODE_IDENTITY_PATH, new TextEncoder().encode(text));
 }
 
-Deno.test("readNodeIdentity() returns what was written, undefined in a new folder", async () => {
+Deno.test("readNodeIdentity() returns what was written, or undefined in a new directory", async () => {
   const disk = new SimDisk({ seed: 1 });
   assert.equal(readNodeIdentity(disk), undefined);
   const { birthId: _, ...joining } = { ...IDENTITY, state: "joining" as const, nodeId: 0 };
@@ -35,7 +35,7 @@ Deno.test("readNodeIdentity() returns what was written, undefined in a new folde
   assert.deepEqual(readNodeIdentity(disk), IDENTITY);
 });
 
-Deno.test("readNodeIdentity() refuses what is unsound or newer", () => {
+Deno.test("readNodeIdentity() rejects corrupt files and newer formats", () => {
   const disk = new SimDisk({ seed: 2 });
   const intact = { formatVersion: 1, ...IDENTITY };
   for (
@@ -54,7 +54,7 @@ Deno.test("readNodeIdentity() refuses what is unsound or newer", () => {
   assert.throws(() => readNodeIdentity(disk), UnknownFormatError);
 });
 
-Deno.test("earlier versions refuse node.json while the folder has tables or entries that they do not know, and only then", async () => {
+Deno.test("node.json has a newer format version only while the directory uses newer features", async () => {
   const disk = new SimDisk({ seed: 3 });
   const formatVersion = () =>
     JSON.parse(new TextDecoder().decode(disk.contentOf(NODE_IDENTITY_PATH))).formatVersion;

@@ -37,7 +37,7 @@ Deno.test("readRecordHeader() returns what writeRecordHeader() wrote", () => {
   assert.equal(RECORD_HEADER_BYTES, 64);
 });
 
-Deno.test("readRecordHeader() notices every flipped bit", () => {
+Deno.test("readRecordHeader() detects every flipped bit", () => {
   const bytes = new Uint8Array(RECORD_HEADER_BYTES);
   const view = new DataView(bytes.buffer);
   writeRecordHeader(bytes, view, 0, HEADER);
@@ -53,7 +53,7 @@ Deno.test("recordSize() pads to eight bytes", () => {
   assert.deepEqual([0, 1, 7, 8, 9].map(recordSize), [64, 72, 72, 72, 80]);
 });
 
-Deno.test("chainHash() depends on everything", () => {
+Deno.test("chainHash() depends on every input", () => {
   const data = new Uint8Array([1, 2, 3]);
   const hash = chainHash(1, 2, 3, EntryType.data, data);
   assert.equal(hash, chainHashOfBody(1, 2, 3, EntryType.data, 3, crc32(data)));

@@ -76,7 +76,7 @@ function overwrite(disk: SimDisk, path: string, change: (bytes: Uint8Array) => U
   disk.putFile(path, change(disk.contentOf(path)));
 }
 
-Deno.test("recovery reports damage in every region of a durable record and never cuts (promise 6)", async () => {
+Deno.test("recovery reports corruption in any field of a durable record and never truncates it (promise 6)", async () => {
   const { disk, places } = await sample();
   for (const index of [1, 5, 6, 7, 11]) {
     const { path, offset, bodyLength } = places[index - 1] as Place;
@@ -112,7 +112,7 @@ Deno.test("recovery reports damage in every region of a durable record and never
   }
 });
 
-Deno.test("recovery: no flipped bit goes unnoticed but in padding", async () => {
+Deno.test("recovery detects every flipped bit outside of padding", async () => {
   const { disk, entries, places } = await sample();
   const last = entries.length;
   for (const path of new Set(places.map((place) => place.path))) {
@@ -139,7 +139,7 @@ Deno.test("recovery: no flipped bit goes unnoticed but in padding", async () => 
   }
 });
 
-Deno.test("recovery: with a note behind it the newest entry is as safe as the others (promise 6)", async () => {
+Deno.test("recovery detects corruption in the last entry if a note follows it (promise 6)", async () => {
   const { disk, entries, places } = await sample(12, (log) => log.noteEnd());
   const last = entries.length;
   const { path, offset, bodyLength } = places[last - 1]!;
@@ -197,7 +197,7 @@ function indexesIn(path: string, places: readonly Place[]): number[] {
   return places.flatMap((place, i) => place.path === path ? [i + 1] : []);
 }
 
-Deno.test("recovery names several damaged places", async () => {
+Deno.test("recovery reports multiple corrupt ranges", async () => {
   const { disk, places } = await sample();
   for (const index of [2, 3, 8]) {
     const { path, offset } = places[index - 1] as Place;
@@ -213,7 +213,7 @@ Deno.test("recovery names several damaged places", async () => {
   }
 });
 
-Deno.test("recovery cuts an unsynced batch whose records reached the disk in any order", async () => {
+Deno.test("recovery truncates an unsynced batch whose records reached the disk out of order", async () => {
   const { disk, entries } = await sample(3);
   const { log } = await Log.open(disk, { clusterId: CLUSTER_ID });
   let { hash } = entries[2] as Entry;
@@ -269,7 +269,7 @@ async function replacedTail(
   return { disk: disk.clone(21), old, files };
 }
 
-Deno.test("recovery cuts a file whose predecessor never reached the disk, and keeps the old entries", async () => {
+Deno.test("recovery discards a segment whose predecessor never reached the disk, and keeps the old entries", async () => {
   const { disk, old, files } = await replacedTail(() => Promise.resolve());
   disk.remove(files[1] as string);
   const outcome = await reopen(disk);
@@ -278,7 +278,7 @@ Deno.test("recovery cuts a file whose predecessor never reached the disk, and ke
   assert.equal(outcome.recovery.tornTail?.why, "the segment continues another entry");
 });
 
-Deno.test("recovery does not put replaced entries in the place of durable ones that are gone (promise 6)", async () => {
+Deno.test("recovery does not substitute truncated entries for lost durable ones (promise 6)", async () => {
   const { disk, files } = await replacedTail((log) => log.sync());
   disk.remove(files[1] as string);
   const outcome = await reopen(disk);
@@ -286,7 +286,7 @@ Deno.test("recovery does not put replaced entries in the place of durable ones t
   assert.deepEqual(outcome.damaged.map(({ segment, fromIndex }) => [segment, fromIndex]), [[files[2], 5]]);
 });
 
-Deno.test("recovery takes zeros after the last record for the end", async () => {
+Deno.test("recovery treats trailing zeros as the end of the log", async () => {
   const { disk, entries, places } = await sample();
   const { path } = places.at(-1) as Place;
   overwrite(disk, path, (bytes) => {
@@ -321,7 +321,7 @@ Deno.test("recovery is not misled by a copy of a record inside a body", async ()
   assert.deepEqual(outcome.entries, [first]);
 });
 
-Deno.test("recovery removes leftover temporary files and empty segments, and refuses what a newer program wrote", async () => {
+Deno.test("recovery removes temporary files and empty segments, and rejects newer formats", async () => {
   const { disk, entries, places } = await sample();
   disk.putFile(`${LOG_DIRECTORY}/tail.tmp`, new Uint8Array(10));
   disk.putFile(`${LOG_DIRECTORY}/00000000000000000013-00000000000000900000.seg`, new Uint8Array(0));
@@ -339,7 +339,7 @@ Deno.test("recovery removes leftover temporary files and empty segments, and ref
   await assert.rejects(reopen(disk.clone(9)), UnknownFormatError);
 });
 
-Deno.test("DamageError says where the damage is and what to do", async () => {
+Deno.test("DamageError gives the location of the corruption and a fix", async () => {
   const { disk, places } = await sample();
   const { path, offset } = places[4] as Place;
   disk.flipBit(path, offset + RECORD_HEADER_BYTES, 0);

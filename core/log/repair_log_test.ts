@@ -45,7 +45,7 @@ function contents(disk: SimDisk): Record<string, Uint8Array> {
   );
 }
 
-Deno.test("LogRepair brings back whatever a flipped bit took from a record (promise 6)", async () => {
+Deno.test("LogRepair repairs a flipped bit anywhere in a record (promise 6)", async () => {
   const { disk, entries } = await sample(1);
   const paths = disk.list("raft/log").map((name) => `raft/log/${name}`);
   ok(paths.length > 2);
@@ -64,7 +64,7 @@ Deno.test("LogRepair brings back whatever a flipped bit took from a record (prom
   }
 });
 
-Deno.test("LogRepair brings back the newest entry, too, when a note says that it was durable (promise 6)", async () => {
+Deno.test("LogRepair repairs the last entry if a note marks it as durable (promise 6)", async () => {
   const { disk, entries } = await sample(1, true);
   const path = `raft/log/${disk.list("raft/log").at(-1)}`;
   for (let offset = SEGMENT_HEADER_BYTES; offset < disk.contentOf(path).length; offset++) {
@@ -77,7 +77,7 @@ Deno.test("LogRepair brings back the newest entry, too, when a note says that it
   }
 });
 
-Deno.test("LogRepair brings back records that are gone together, and a whole segment", async () => {
+Deno.test("LogRepair restores consecutive lost records and a missing segment", async () => {
   const { disk, entries } = await sample(1);
   const [, second] = disk.list("raft/log");
   const path = `raft/log/${second}`;
@@ -94,7 +94,7 @@ Deno.test("LogRepair brings back records that are gone together, and a whole seg
   }
 });
 
-Deno.test("LogRepair writes nothing that is not proven to have been there", async () => {
+Deno.test("LogRepair writes only entries that it can verify", async () => {
   const { disk, entries } = await sample(1);
   const { entries: others } = await sample(2);
   const path = `raft/log/${disk.list("raft/log")[1]}`;
@@ -110,14 +110,14 @@ Deno.test("LogRepair writes nothing that is not proven to have been there", asyn
   }
 });
 
-Deno.test("LogRepair gives up on a place that does not keep what is written there", async () => {
+Deno.test("LogRepair gives up if the disk does not retain the repair", async () => {
   const { disk, entries } = await sample(1);
   const path = `raft/log/${disk.list("raft/log")[1]}`;
   disk.failReads(path, 70, 80);
   strictEqual(await repair(disk, entries), false);
 });
 
-Deno.test("LogRepair goes on with the next member where one has not got everything", async () => {
+Deno.test("LogRepair continues with another peer if one lacks some entries", async () => {
   const { disk, entries } = await sample(1);
   for (const segment of disk.list("raft/log").slice(0, 2)) disk.flipBit(`raft/log/${segment}`, 200, 0);
   const repair = new LogRepair(disk, { clusterId: clusterIdBytes(CLUSTER_ID), base: BEGIN });

@@ -13,7 +13,7 @@ Deno.test("SegmentTable finds segments by position and by index", () => {
   assert.equal(new SegmentTable([]).atPosition(0), undefined);
 });
 
-Deno.test("SegmentTable refuses segments out of order", () => {
+Deno.test("SegmentTable rejects out-of-order segments", () => {
   assert.throws(() => new SegmentTable([segment(5, 100), segment(5, 200)]), /Segments out of order/);
   assert.throws(() => new SegmentTable([segment(5, 100), segment(6, 100)]), /Segments out of order/);
 });

@@ -38,12 +38,13 @@ export function entriesCorrupt(
       fromIndex === toIndex ? `entry ${fromIndex}` : `entries ${fromIndex} to ${toIndex}`
     } in ${segment}: ${why}`
   );
-  const more = damaged.length > shown.length ? `; and ${damaged.length - shown.length} more places` : "";
+  const more = damaged.length > shown.length ? `; and ${damaged.length - shown.length} more ranges` : "";
   return new DamageError(
     `Cannot read the log: ${
       shown.join("; ")
-    }${more}. These entries were durable, so the disk lost data, and nothing was cut. Check the disk. Other members ` +
-      "supply them at the next start; a node alone goes on with walraft recover, which says first what is lost",
+    }${more}. These entries were durable, so the disk has lost data. ` +
+      "The log was not truncated. Check the disk. In a cluster, restart the node to fetch the entries from its peers. " +
+      "On a single node, run walraft recover, which first reports what would be lost",
     damaged,
     highestIndex,
     options,
@@ -53,8 +54,8 @@ export function entriesCorrupt(
 /** Returns the error for a corrupt metadata file, such as `raft/state` or `node.json`. */
 export function fileCorrupt(path: string, why: string): DamageError {
   return new DamageError(
-    `Cannot read ${path}: ${why}. It is never guessed at, because a node that forgets its vote can elect two leaders. ` +
-      "Keep the data folder, check the disk, remove this node from the cluster and add it again with an empty folder",
+    `Cannot read ${path}: ${why}. The file cannot be reconstructed, because a node that forgets its vote could elect two leaders. ` +
+      "Keep the data directory, check the disk, remove this node from the cluster and add it again with an empty directory",
     [],
   );
 }

@@ -124,7 +124,7 @@ export function encodeState({ hardState, base }: DurableState): Uint8Array {
 export function decodeState(bytes: Uint8Array): DurableState {
   try {
     const reader = new ByteReader(bytes);
-    if (reader.u32("magic") !== MAGIC) throw fileCorrupt(HARD_STATE_PATH, "it does not begin as it should");
+    if (reader.u32("magic") !== MAGIC) throw fileCorrupt(HARD_STATE_PATH, "its magic number is wrong");
     const version = reader.u16("version");
     reader.u16("flags");
     if (reader.u32("checksum") !== checksumOf(bytes)) {

@@ -277,7 +277,12 @@ export class Log implements LogReader {
     const before = mustHave(this.#table.hashAt(index - 1), () => `hash before entry ${index}`);
     const isSame = term === this.#table.termAt(index) && hash === this.#table.hashAt(index) &&
       data.length === this.#table.lengthAt(index) && chainHash(before, term, index, type, data) === hash;
-    if (!isSame) throw new NodeError("data_damaged", `Cannot repair entry ${index}: another one was offered`);
+    if (!isSame) {
+      throw new NodeError(
+        "data_damaged",
+        `Cannot repair entry ${index}: the replacement does not match the original`,
+      );
+    }
     const position = this.#table.positionAt(index);
     const segment = mustHave(this.#segments.atPosition(position), () => `segment of entry ${index}`);
     await rewriteRecords(this.#disk, segment, position, [entry]);

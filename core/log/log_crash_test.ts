@@ -101,7 +101,7 @@ class LogModel {
       : log.entries(first, log.lastIndex(), Number.MAX_SAFE_INTEGER);
     assert.ok(
       first <= this.removedBefore,
-      `entries before ${first} are gone, asked was for ${this.removedBefore}`,
+      `entries before ${first} are gone, but only those before ${this.removedBefore} were removed`,
     );
     assert.ok(
       log.lastIndex() >= this.durableIndex,
@@ -110,7 +110,7 @@ class LogModel {
     const version = this.#versions.find((version) => isPart(version, first, entries));
     assert.ok(
       version !== undefined,
-      `entries ${first} to ${log.lastIndex()} are of no state the log ever had`,
+      `entries ${first} to ${log.lastIndex()} match no earlier state of the log`,
     );
     this.#versions = [version.slice(0, log.lastIndex())];
     this.durableIndex = log.lastIndex();

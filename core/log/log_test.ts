@@ -124,7 +124,7 @@ Deno.test("Log.append() replaces a tail across segments, and the next sync delet
   assert.equal(log.lastIndex(), 9);
   assert.equal(log.termAt(10), undefined);
   assert.deepEqual(all(log), [...old.slice(0, 4), ...fresh]);
-  assert.ok(log.positionOf(5) > positionBefore, "positions are never used again");
+  assert.ok(log.positionOf(5) > positionBefore, "positions are never reused");
   await log.sync();
   assert.ok(disk.list(LOG_DIRECTORY).length < files);
   await log.close();
@@ -171,7 +171,7 @@ Deno.test("Log.sync() coalesces calls into one running and one queued sync", asy
   const entries = entriesAfter(START, 4, 1);
   log.append(entries.slice(0, 1), 0);
   const first = log.sync();
-  assert.equal(disk.pendingSyncs.length, 2, "the file and its folder");
+  assert.equal(disk.pendingSyncs.length, 2, "the file and its directory");
   log.append(entries.slice(1, 3), 0);
   const second = log.sync();
   const third = log.sync();
@@ -179,13 +179,13 @@ Deno.test("Log.sync() coalesces calls into one running and one queued sync", asy
   assert.equal(disk.pendingSyncs.length, 2);
   disk.completeAllSyncs();
   await first;
-  assert.equal(log.syncedIndex, 1, "what came later is not covered");
+  assert.equal(log.syncedIndex, 1, "later appends are not covered");
   await turn();
   assert.equal(disk.pendingSyncs.length, 1);
   log.append(entriesAfter(entries[1] as Entry, 1, 2), 0);
   disk.completeAllSyncs();
   await second;
-  assert.equal(log.syncedIndex, 2, "what was truncated meanwhile is not claimed");
+  assert.equal(log.syncedIndex, 2, "entries truncated during the sync do not count as synced");
   assert.equal(log.syncCount, 3);
 });
 
@@ -204,7 +204,7 @@ Deno.test("Log rejects all writes after a failed sync (promise 1)", async () => 
   assert.equal(log.syncedIndex, 0);
   await assert.rejects(log.sync());
   assert.throws(() => log.append(entries.slice(2), 0), /an earlier write or sync failed .* end the process/);
-  assert.equal(all(log).length, 2, "reading goes on");
+  assert.equal(all(log).length, 2, "reads still work");
 });
 
 Deno.test("Log does not trust bytes that a failed sync left in the cache (promise 1)", async () => {
@@ -309,7 +309,7 @@ Deno.test("Log.removeBefore() drops whole segments and keeps the preceding term 
   assert.equal(log.firstIndex(), 1, "nothing is durable yet");
   await log.sync();
   await log.removeBefore(30);
-  assert.equal(log.firstIndex(), 1, "no record says so yet");
+  assert.equal(log.firstIndex(), 1, "no record marks the segments as durable yet");
   const more = entriesAfter(entries[39] as Entry, 1, 2);
   log.append(more, 0);
   await log.sync();

@@ -122,7 +122,7 @@ export class LogWalk {
       const { table } = this;
       const continues = base.hash === table.hashAt(base.index) && base.term === table.termAt(base.index);
       if (this.breaks.length === 0 && !continues) {
-        this.#break(segment.path, base.index, base.index, "the segment continues another entry", {
+        this.#break(segment.path, base.index, base.index, "the segment does not continue the previous one", {
           cutIndex: firstIndex,
         });
       }
@@ -147,7 +147,7 @@ export class LogWalk {
     const unreadable = scanner.isUnreadable(offset, RECORD_HEADER_BYTES);
     const next = scanner.findRecord(offset + RECORD_ALIGNMENT_BYTES);
     if (next !== undefined || probe.kind === "bad") {
-      const why = probe.kind === "bad" ? probe.why : "zeros lie where a record should";
+      const why = probe.kind === "bad" ? probe.why : "found zeros instead of a record";
       const last = next === undefined ? undefined : scanner.probe(next);
       const toIndex = last?.kind === "record" ? Math.min(last.header.index - 1, endIndex) : this.#expected;
       this.#break(segment.path, this.#expected, Math.max(this.#expected, toIndex), why, {
@@ -164,14 +164,14 @@ export class LogWalk {
     this.syncedIndex = Math.max(this.syncedIndex, header.syncedIndex);
     if (index < this.#expected) {
       if (this.breaks.length === 0 && !isNote(header, this.#expected)) {
-        this.#break(segment.path, this.#expected, this.#expected, `entry ${index} lies there`);
+        this.#break(segment.path, this.#expected, this.#expected, `found entry ${index} instead`);
       }
       return;
     }
     if (index > this.#expected) this.#break(segment.path, this.#expected, index - 1, "records are missing");
     this.#expected = index + 1;
     if (body === undefined) {
-      const why = unreadable ? "the disk refuses to read it" : "the checksum of the body is wrong";
+      const why = unreadable ? "the disk returned a read error" : "the checksum of the body is wrong";
       this.#break(segment.path, index, index, why, { certain: unreadable });
       return;
     }

@@ -129,7 +129,7 @@ function checkIdentity(value: unknown): NodeIdentity {
     Array.isArray(peers) &&
     peers.every(isPeerAddress) && (joinToken === undefined || typeof joinToken === "string") &&
     (first === undefined || isFirstMembership(first));
-  if (!isIntact) throw fileCorrupt(NODE_IDENTITY_PATH, "a field is missing or has a value that cannot be");
+  if (!isIntact) throw fileCorrupt(NODE_IDENTITY_PATH, "a field is missing or invalid");
   return {
     clusterId,
     nodeId,

@@ -142,7 +142,7 @@ export function readRecordHeader(
     hash: view.getUint32(offset + 48, true),
     position: getUint64(view, offset + 52),
   };
-  if (header.position !== position) return "the record belongs to another place of the log";
+  if (header.position !== position) return "the record belongs at a different log position";
   const version = view.getUint16(offset + 4, true);
   const flags = view.getUint8(offset + 7);
   if (version !== RECORD_VERSION || flags !== 0 || header.type > ENTRY_TYPE_MAX) {
@@ -153,7 +153,7 @@ export function readRecordHeader(
   }
   if (header.bodyLength > RECORD_BODY_BYTES_MAX) return `the record claims ${header.bodyLength} bytes`;
   if (!(header.index > 0 && header.term > 0 && header.syncedIndex >= 0 && header.commitIndex >= 0)) {
-    return "the record header holds numbers that cannot be";
+    return "the record header contains invalid values";
   }
   return header;
 }

@@ -87,7 +87,7 @@ function checkedEntry(
   const { term, type, hash, bodyLength, bodyCrc } = header;
   const known = header.index === index && term === table.termAt(index) && hash === table.hashAt(index) &&
     bodyLength === table.lengthAt(index);
-  if (!known) return `the record of entry ${header.index} lies there`;
+  if (!known) return `found the record of entry ${header.index} instead`;
   const data = bytes.subarray(offset + RECORD_HEADER_BYTES, offset + RECORD_HEADER_BYTES + bodyLength);
   if (crc32(data) !== bodyCrc) return "the checksum of the body is wrong";
   return { index, term, type, hash, data };

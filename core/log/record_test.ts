@@ -30,7 +30,7 @@ Deno.test("readRecordHeader() returns what writeRecordHeader() wrote", () => {
   assert.deepEqual(readRecordHeader(bytes, view, 40, HEADER.position), HEADER);
   assert.equal(
     readRecordHeader(bytes, view, 40, HEADER.position + 8),
-    "the record belongs to another place of the log",
+    "the record belongs at a different log position",
   );
   assert.equal(readRecordHeader(bytes, view, 32, 0), "no record begins here");
   assert.equal(readRecordHeader(bytes, view, 150, 0), "the file ends inside a record header");

@@ -231,7 +231,7 @@ Deno.test("recovery truncates an unsynced batch whose records reached the disk o
   const outcome = await reopen(torn);
   assert.ok(outcome.kind === "open");
   assert.deepEqual(outcome.entries, [...entries, ...batch.slice(0, 1)]);
-  assert.equal(outcome.recovery.tornTail?.why, "zeros lie where a record should");
+  assert.equal(outcome.recovery.tornTail?.why, "found zeros instead of a record");
   assert.equal(outcome.recovery.commitIndex, 3);
   // Truncated entries do not return, even if their records become readable again.
   torn.putFile(segment.path, disk.contentOf(segment.path));
@@ -275,7 +275,7 @@ Deno.test("recovery discards a segment whose predecessor never reached the disk,
   const outcome = await reopen(disk);
   assert.ok(outcome.kind === "open");
   assert.deepEqual(outcome.entries, old.slice(0, 5));
-  assert.equal(outcome.recovery.tornTail?.why, "the segment continues another entry");
+  assert.equal(outcome.recovery.tornTail?.why, "the segment does not continue the previous one");
 });
 
 Deno.test("recovery does not substitute truncated entries for lost durable ones (promise 6)", async () => {

@@ -48,7 +48,7 @@ export class SegmentReader {
     if (read === into.length) return;
     throw new NodeError(
       "internal",
-      `Cannot read ${into.length} bytes of the log at ${position}: ${segment.path} holds fewer`,
+      `Cannot read ${into.length} bytes of the log at ${position}: ${segment.path} is too short`,
     );
   }
 

@@ -88,7 +88,7 @@ export class SegmentScanner {
   }
 
   #whyBad(offset: number, length: number, why: string): string {
-    return this.isUnreadable(offset, length) ? "the disk refuses to read it" : why;
+    return this.isUnreadable(offset, length) ? "the disk returned a read error" : why;
   }
 
   /** Loads the range into the window and returns its offset there. */

@@ -99,5 +99,5 @@ Deno.test("decodeState() detects flipped bits and truncation", async () => {
   }
   const disk = new SimDisk({ seed: 4 });
   disk.putFile(HARD_STATE_PATH, bytes.slice(0, 30));
-  await assert.rejects(HardStateFile.open(disk), /Cannot read raft\/state: .* never guessed at/);
+  await assert.rejects(HardStateFile.open(disk), /Cannot read raft\/state: .* cannot be reconstructed/);
 });

@@ -345,7 +345,7 @@ Deno.test("DamageError gives the location of the corruption and a fix", async ()
   disk.flipBit(path, offset + RECORD_HEADER_BYTES, 0);
   await assert.rejects(
     Log.open(disk, { clusterId: CLUSTER_ID }),
-    /Cannot read the log: entry 5 in raft\/log\/.*: the checksum of the body is wrong.*nothing was cut.*walraft recover/,
+    /Cannot read the log: entry 5 in raft\/log\/.*: the checksum of the body is wrong.*was not truncated.*walraft recover/,
   );
 });
 

@@ -110,12 +110,12 @@ Deno.test("decodeMembership() rejects unknown formats and inconsistent data", ()
     [{ nextNodeId: 3 }, /nextNodeId/],
     [{ members: [] }, /ids in use/],
     [{ members: 7 }, /not a list/],
-    [{ members: [{ ...intact.members[0], wireAddress: 1 }] }, /wireAddress of member 1 is not a text/],
+    [{ members: [{ ...intact.members[0], wireAddress: 1 }] }, /wireAddress of member 1 is not a string/],
     [
       { members: [{ ...intact.members[0], certificateName: 1 }] },
-      /certificateName of member 1 is not a text/,
+      /certificateName of member 1 is not a string/,
     ],
-    [{ removedCertificates: [1] }, /removedCertificates is not a list of texts/],
+    [{ removedCertificates: [1] }, /removedCertificates is not a list of strings/],
   ];
   for (const [change, message] of spoiled) {
     throws(() => decodeMembership(encode({ format: 3, membership: { ...intact, ...change } })), message);

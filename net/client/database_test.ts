@@ -60,7 +60,7 @@ Deno.test("migrate() rejects an edited migration before applying later ones", as
     assert.ok(isWalraftError(error, "invalid_argument"), String(error));
     assert.match(
       error.message,
-      /^Cannot migrate main: migration 2 was applied on \d{4}-.* with another text/,
+      /^Cannot migrate main: migration 2 was applied on \d{4}-.* with different SQL/,
     );
     return true;
   });

@@ -65,7 +65,7 @@ Deno.test("modules.deploy goes on where a client has stopped, and refuses anothe
     call(database, "deploy", withMigrations(migration(ITEM), migration("DROP TABLE item")))
   );
   assert.deepEqual([code, details], ["bad_request", { migration: 2 }]);
-  assert.match(message, /^Cannot deploy shop: migration 2 was applied on \d{4}-.* with another text, "ALTER/);
+  assert.match(message, /^Cannot deploy shop: migration 2 was applied on \d{4}-.* with different SQL, "ALTER/);
 });
 
 Deno.test("a second module with other migrations has a list of its own, and a renamed one goes on with the first", async () => {
@@ -82,7 +82,7 @@ Deno.test("a second module with other migrations has a list of its own, and a re
   // Its list stays its own, whoever goes.
   for (const name of ["shop", "renamed"]) call(database, "remove", { name });
   const changed = errorOf(() => deploy(bank("CREATE TABLE other(id)")));
-  assert.match(changed.message, /migration 1 was applied on .* with another text, "CREATE TABLE account/);
+  assert.match(changed.message, /migration 1 was applied on .* with different SQL, "CREATE TABLE account/);
 });
 
 Deno.test("the migrations of a module may do what their user may", async () => {

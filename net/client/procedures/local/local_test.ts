@@ -99,7 +99,7 @@ Deno.test("local() reopens a file and applies only new migrations", async () => 
     const second = open([create, "INSERT INTO a VALUES (2)"]);
     assert.equal(await second.module("m").count!(), 2);
     second.close();
-    assert.throws(() => open(["CREATE TABLE b(x)"]), /migration 1 was applied on .* with another text/);
+    assert.throws(() => open(["CREATE TABLE b(x)"]), /migration 1 was applied on .* with different SQL/);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

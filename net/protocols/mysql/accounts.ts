@@ -7,7 +7,7 @@ import type { AccountStatement, Privileges } from "./sql/forms/accounts.ts";
 import { quoted, quotedName } from "./sql/literals.ts";
 import type { AccountName, NamedAccount } from "./sql/grammar/account.ts";
 
-/** Nobody has a password for it. */
+/** A digest that no password matches. */
 const NO_PASSWORD = new Uint8Array(32);
 const LOCAL_HOST = /^(?:127\.|::1$|::ffff:127\.)/;
 const LOCAL_NAMES: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::1"]);
@@ -38,28 +38,31 @@ const ADMIN_PRIVILEGES = [
 ];
 
 /**
- * Users with passwords, as MySQL's programs create them: tokens whose id is `NAME@HOST`. Their passwords open MySQL's protocol only, because
- * people choose weak ones.
+ * Manages MySQL user accounts, which are stored as tokens with the id `NAME@HOST`. Account passwords are
+ * valid only for the MySQL protocol, because user-chosen passwords are often weak.
  */
 export class Accounts {
   readonly #access: Access;
   readonly #principal: Principal;
   readonly #user: string;
 
-  /** @param user what the client has called itself */
+  /** @param user the user name that the client logged in with */
   constructor(access: Access, principal: Principal, user: string) {
     this.#access = access;
     this.#principal = principal;
     this.#user = user;
   }
 
-  /** `NAME@HOST`: that of its account, or any host. */
+  /** The client's account as `NAME@HOST`. The host is `%` if the client did not log in with an account. */
   get name(): string {
     const { id } = this.#principal;
     return id?.includes("@") ? id : `${this.#user}@%`;
   }
 
-  /** @returns a query for what SHOW GRANTS shows; undefined for all others */
+  /**
+   * Runs an account statement. Returns the query that produces the result of SHOW GRANTS, or undefined for
+   * other statements.
+   */
   async run(statement: AccountStatement): Promise<string | undefined> {
     await this.#access.confirm(this.#principal);
     const isOwn = statement.kind === "show"
@@ -97,12 +100,14 @@ export class Accounts {
     return undefined;
   }
 
-  /** Its name and its host. */
   get place(): readonly [user: string, host: string] {
     return splitId(this.name);
   }
 
-  /** Users that the client may know of, with the names of their privileges: what `mysql.user` and its like are made of. */
+  /**
+   * Returns the users visible to the client, with their privileges. `mysql.user` and related tables are built
+   * from this list.
+   */
   async described(): Promise<readonly unknown[]> {
     const { role } = this.#principal;
     const kept = role === "admin" ? await this.#access.tokens.accountsOf(undefined, "linearizable") : [];
@@ -152,7 +157,7 @@ export class Accounts {
     privileges: Privileges | undefined,
     kind: "grant" | "revoke",
   ): Promise<void> {
-    // `GRANT … IDENTIFIED BY` creates the user, as before MySQL 8.
+    // `GRANT … IDENTIFIED BY` creates the user, as it did before MySQL 8.
     if (password !== undefined) {
       const action = await this.#find(name) === undefined ? "create" : "alter";
       await this.#define({ name, password }, { kind: action, isConditional: false });
@@ -195,10 +200,9 @@ export class Accounts {
 }
 
 /**
- * Whose password a client has shown.
- *
+ * Returns the account that matches the client's user name, address and password, if any.
  * @param proof see `isPassword`
- * @param address where the client is
+ * @param address the client's IP address
  */
 export async function accountOf(
   access: Access,
@@ -207,7 +211,7 @@ export async function accountOf(
   nonce: Uint8Array,
   address: string,
 ): Promise<Principal | undefined> {
-  // What this node knows may be older than the password.
+  // This node may not have the latest password yet, so retry with a linearizable read.
   for (const level of ["stale", "linearizable"] as const) {
     const accounts = await access.tokens.accountsOf(user, level);
     const found = accounts.find(({ id, digest }) =>
@@ -218,7 +222,10 @@ export async function accountOf(
   return undefined;
 }
 
-/** `localhost`, an address, or a pattern such as `10.0.%`; names are not looked up. */
+/**
+ * Whether `address` matches `host`, which is `localhost`, an address, or a pattern such as `10.0.%`. Host
+ * names are not resolved.
+ */
 function fits(host: string, address: string): boolean {
   if (LOCAL_NAMES.has(host)) return LOCAL_HOST.test(address);
   const [start = "", ...rest] = host.split("%");
@@ -272,7 +279,7 @@ function idOf({ user, host }: AccountName): string {
   return `${user}@${host.toLowerCase()}`;
 }
 
-/** A name may have the sign, a host never has. */
+/** Splits at the last `@`, because a user name may contain one but a host cannot. */
 function splitId(id: string): [user: string, host: string] {
   const at = id.lastIndexOf("@");
   return [id.slice(0, at), id.slice(at + 1)];

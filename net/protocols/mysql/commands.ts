@@ -16,7 +16,7 @@ import type { Reply } from "./packets/reply.ts";
 import { Script } from "./sql/script.ts";
 import type { Translated } from "./sql/translate.ts";
 
-/** What follows each column in a list of fields. */
+/** The default value (NULL) that follows each column in a COM_FIELD_LIST response. */
 const NO_DEFAULT = new Uint8Array([NULL_VALUE]);
 
 export interface CommandsDeps extends ClientSessionDeps {
@@ -24,7 +24,7 @@ export interface CommandsDeps extends ClientSessionDeps {
   readonly principal: Principal;
 }
 
-/** The commands of one connection and what answers each. */
+/** Dispatches the commands of one connection and sends their responses. */
 export class Commands {
   readonly #deps: CommandsDeps;
   #session: ClientSession;
@@ -40,7 +40,7 @@ export class Commands {
     this.#takesSeveral = this.#may(Capability.multiStatements);
   }
 
-  /** @throws what a database that does not exist, or is not for this client, makes */
+  /** Selects the initial database. Throws if it does not exist or the client may not access it. */
   async begin(): Promise<void> {
     const { database } = this.#deps.login;
     if (database !== "") await this.#session.transactions.use(database);
@@ -48,8 +48,8 @@ export class Commands {
   }
 
   /**
-   * @returns whether the connection goes on
-   * @throws whatever `failureOf` knows to turn into an error packet
+   * @returns false if the connection should close
+   * @throws an error that `failureOf` converts to an error packet
    */
   async answer(payload: Uint8Array, reply: Reply, signal: CancelSignal): Promise<boolean> {
     const reader = new PayloadReader(payload);
@@ -68,7 +68,7 @@ export class Commands {
         await this.#send(await this.#session.run(statement, values, "mysql_prepared", signal), reply, true);
         return true;
       }
-      // These two have no answer.
+      // The protocol defines no response for these two commands.
       case Command.sendLongData:
         this.#prepared.take(reader);
         return true;
@@ -127,7 +127,7 @@ export class Commands {
     return new ClientSession(this.#deps);
   }
 
-  /** Begins anew as after a login, with the same user and database. */
+  /** Resets the session to its state after login, keeping the user and the database. */
   async #reset(): Promise<void> {
     const { database } = this.#session;
     await this.#session.close();
@@ -142,7 +142,7 @@ export class Commands {
     const translated = await this.#session.knownTables.nextOf(script);
     if (translated === undefined) throw new MysqlFailure(1065, "42000", "Query was empty");
     if (script.hasNext) throw syntaxFailure("Only one statement can be prepared");
-    // It stays in the database that it was prepared in.
+    // A prepared statement stays bound to the database in which it was prepared.
     const statement = toStatement({
       ...translated,
       database: translated.database ?? this.#session.database,
@@ -157,7 +157,7 @@ export class Commands {
   async #query(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
     const session = this.#session;
     const script = new Script(text, session);
-    // mysqldump writes statements that are nothing but a comment.
+    // mysqldump emits statements that consist only of a comment.
     if (!script.hasNext) return await reply.done(session.transactions.status);
     while (script.hasNext) {
       const translated = (await session.knownTables.nextOf(script))!;
@@ -188,7 +188,7 @@ export class Commands {
   }
 }
 
-/** @returns the number of the next packet */
+/** @returns the next sequence number */
 function writeFields(
   writer: PacketWriter,
   columns: readonly string[],
@@ -202,7 +202,7 @@ function writeFields(
   return writeEof(writer, number, status);
 }
 
-/** One character for each byte: see `mysql_tokens.ts`. */
+/** Decodes the payload as Latin-1, one character per byte. See `mysql_tokens.ts`. */
 function textOf(reader: PayloadReader): string {
   const { buffer, byteOffset, byteLength } = reader.rest();
   return Buffer.from(buffer, byteOffset, byteLength).toString("latin1");

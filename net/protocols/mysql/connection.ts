@@ -32,20 +32,20 @@ export interface MysqlConnectionDeps extends ServedMessagesDeps {
   readonly access: Access;
   readonly createDatabases: boolean;
   readonly tls: PortTls | undefined;
-  /** What the client mixes into the proof that it knows its password. */
+  /** Random bytes that the client hashes together with its password. */
   readonly nonce: Uint8Array;
   readonly connections: ConnectionTable;
-  /** The server has too many connections: this client is told so, and not served. */
+  /** Whether the connection limit was reached. If so, the client only receives an error. */
   readonly isRejected: boolean;
   readonly memory: ClientMemory;
   readonly locks: NamedLocks;
   readonly clock: Clock;
-  /** Where the client is. */
+  /** The client's IP address. */
   readonly address: string;
 }
 
 const BEFORE_GREETING = -1;
-/** What some clients without a password send in the place of a token; others send nothing. */
+/** Without a password, some clients send this byte as the token and others send an empty token. */
 const NO_PASSWORD = 0;
 /**
  * MariaDB's client library sends this name when it could not load the authentication plugin, which happens when its threads connect
@@ -53,23 +53,23 @@ const NO_PASSWORD = 0;
  */
 const PLUGIN_NOT_LOADED = "dummy_fallback_auth";
 
-/** Serves one client of MySQL's protocol: a greeting and a login, then commands. */
+/** Serves one MySQL client: the greeting and login, followed by commands. */
 export class MysqlConnection extends ServedMessages<Packet> {
   readonly #packets: PacketReader;
   readonly #deps: MysqlConnectionDeps;
   #commands: Commands | undefined;
   #principal: Principal | undefined;
-  /** To the command under way: an error behind the first packets of an answer is numbered after them. */
+  /** The reply to the current command. An error that occurs mid-response must continue its sequence numbers. */
   #reply: Reply | undefined;
 
-  /** @param packets the reader of the stream */
+  /** @param packets the packet reader that `stream` uses */
   constructor(stream: MessageStream<Packet>, packets: PacketReader, deps: MysqlConnectionDeps) {
     super(stream, deps);
     this.#packets = packets;
     this.#deps = deps;
   }
 
-  /** The client, once it has shown its password. */
+  /** The authenticated client, or undefined before login. */
   get principal(): Principal | undefined {
     return this.#principal;
   }
@@ -124,7 +124,10 @@ export class MysqlConnection extends ServedMessages<Packet> {
     return super.isDefect(error) && !(error instanceof MysqlFailure);
   }
 
-  /** @returns the login, once the client speaks as it must */
+  /**
+   * Upgrades to TLS if requested and returns the login packet. Returns undefined if the handshake fails or
+   * required TLS is not used.
+   */
   async #secured(first: Packet | undefined): Promise<Packet | undefined> {
     const { tls } = this.#deps;
     if (first === undefined || tls === undefined) return first;
@@ -132,7 +135,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       try {
         await this.stream.startTls(tls.server, this.#packets.takeRest());
       } catch {
-        // The client has left, or does not trust the certificate.
+        // The client disconnected or does not trust the certificate.
         return undefined;
       }
       return await this.stream.next();
@@ -144,9 +147,8 @@ export class MysqlConnection extends ServedMessages<Packet> {
   }
 
   /**
-   * Begins anew as the user that the client names.
-   *
-   * @returns false when the client may not enter; it has been told
+   * Authenticates the user named in the packet and starts a new session.
+   * @returns false if the login failed, in which case the error has already been sent
    */
   async #enter(read: (payload: Uint8Array) => Login, packet: Packet): Promise<boolean> {
     let { number } = packet;
@@ -158,7 +160,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       const { access, clock, connectionId, connections, createDatabases, locks, memory } = this.#deps;
       const keepsOtherPlugin = access.isOpen && login.plugin !== PLUGIN && login.plugin !== PLUGIN_NOT_LOADED;
       if (login.plugin !== PLUGIN && !keepsOtherPlugin) {
-        // The token was made for another plugin.
+        // The token was computed for a different authentication plugin.
         await this.stream.write(pluginSwitch(this.#deps.nonce, number + 1));
         const response = await this.stream.next();
         if (response === undefined) return false;
@@ -188,7 +190,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       await commands.begin();
       this.#commands = commands;
       const reply = this.#replyTo(number);
-      // The password itself need not be sent: the token was enough.
+      // Report that fast authentication succeeded, so that the client does not send the password itself.
       if (token.length > 0 && !keepsOtherPlugin) {
         await reply.packet((writer) => writer.append(FAST_PATH));
       }

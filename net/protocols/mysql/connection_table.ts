@@ -5,23 +5,26 @@ import type { Cluster } from "../../../core/service/cluster.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { MysqlConnection } from "./connection.ts";
 
-/** Ids are unique in the cluster, so that KILL finds its connection from any member: 12 bits of the member, 20 of a counter. */
+/**
+ * A connection id consists of 12 bits of the node id and a 20-bit counter, so KILL can locate the connection
+ * from any node.
+ */
 const COUNTER_BITS = 20;
 const COUNTER_MASK = (1 << COUNTER_BITS) - 1;
 const MEMBER_MASK = 0xfff;
-/** Name of the request that members pass to each other. */
+/** The name under which KILL requests are forwarded between nodes. */
 const KILL = "mysql_kill";
 const [FOUND, UNKNOWN] = [Uint8Array.of(1), Uint8Array.of(0)];
 
-/** Asked by one connection: stop what another one runs. */
+/** A request to interrupt the statement that a connection is running. */
 interface KillMessage {
   readonly connectionId: number;
-  /** Close it, too. */
+  /** Whether to close the connection as well. */
   readonly ends: boolean;
   readonly principal: Principal;
 }
 
-/** The connections of this node by their ids, and a way to those of other members. */
+/** Tracks this node's connections by id and forwards KILL requests for connections on other nodes. */
 export class ConnectionTable {
   readonly #node: Cluster;
   readonly #connections = new Map<number, MysqlConnection>();
@@ -35,7 +38,7 @@ export class ConnectionTable {
     });
   }
 
-  /** An id that no connection has. */
+  /** Returns an unused connection id. */
   next(): number {
     for (;;) {
       this.#counter = (this.#counter + 1) & COUNTER_MASK;
@@ -53,11 +56,10 @@ export class ConnectionTable {
   }
 
   /**
-   * Stops what a connection runs, at whichever member it is: clients open another connection for this, and a load balancer may send
-   * that one elsewhere.
-   *
-   * @param principal who asks: an admin, or the one whose connection it is
-   * @returns false when there is no such connection for it
+   * Interrupts the statement that a connection is running on any node. Clients send KILL over a second
+   * connection, which a load balancer may route to a different node.
+   * @param principal the requester, which must be an admin or the owner of the connection
+   * @returns false if the connection does not exist or the requester may not kill it
    */
   async kill(connectionId: number, ends: boolean, principal: Principal): Promise<boolean> {
     const message: KillMessage = { connectionId, ends, principal };
@@ -69,7 +71,7 @@ export class ConnectionTable {
     try {
       return (await this.#node.forward(member.id, passed, LIMITS.requestMsDefault))[0] === FOUND[0];
     } catch (error) {
-      // The member has no port for MySQL any more.
+      // The node no longer serves the MySQL protocol.
       if (error instanceof NodeError && error.code === "not_found") return false;
       throw error;
     }

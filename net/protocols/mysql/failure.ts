@@ -1,10 +1,10 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 
-/** An error as MySQL's clients know it: they act on the number and on the state. */
+/** An error in MySQL's format. Clients act on its error number and SQLSTATE. */
 export class MysqlFailure extends Error {
   override name = "MysqlFailure";
 
-  /** @param state SQLSTATE: five characters */
+  /** @param state the five-character SQLSTATE */
   constructor(readonly number: number, readonly state: string, message: string) {
     super(message);
   }
@@ -14,12 +14,12 @@ export function syntaxFailure(message: string): MysqlFailure {
   return new MysqlFailure(1064, "42000", message);
 }
 
-/** What MySQL has and this server has not. */
+/** Returns the error for a MySQL feature that this server lacks. */
 export function unsupported(what: string): MysqlFailure {
   return new MysqlFailure(1235, "42000", `${what} is not supported: SQL is SQLite's here`);
 }
 
-/** Texts have a limit because they are read on the thread that sends heartbeats. */
+/** Statement length is limited because parsing runs on the thread that sends heartbeats. */
 export function tooLong(): MysqlFailure {
   return new MysqlFailure(
     1153,

@@ -1,4 +1,7 @@
-/** Which number and state a client hears for an error of the node. Drivers choose exceptions by them, and whether to try again. */
+/**
+ * Maps node errors to MySQL error numbers and SQLSTATEs. Drivers use these to choose an exception type and to
+ * decide whether to retry.
+ */
 import { ERROR_CODES, type ErrorCode, type ErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
 import { MessageError } from "../../common/tcp/message_stream.ts";
 import { MysqlFailure } from "./failure.ts";
@@ -7,10 +10,10 @@ type Code = readonly [number: number, state: string];
 
 const GENERAL: Code = [1105, "HY000"];
 const SYNTAX: Code = [1064, "42000"];
-/** "Try restarting transaction": nothing of it was committed. */
+/** MySQL's "try restarting transaction" error, which means that nothing was committed. */
 const DEADLOCK: Code = [1213, "40001"];
 const BUSY: Code = [1205, "HY000"];
-/** Go's driver then looks for another server, if it is told so (`rejectReadOnly`). */
+/** With `rejectReadOnly` set, the Go driver reconnects to another server after this error. */
 const READ_ONLY: Code = [1290, "HY000"];
 const TOO_BIG: Code = [1153, "08S01"];
 
@@ -21,7 +24,7 @@ const CODES: Partial<Record<ErrorCode, Code>> = {
   sql_error: SYNTAX,
   constraint_failed: [3819, "23000"],
   statement_refused: [1235, "42000"],
-  // What SIGNAL is for in MySQL's own procedures.
+  // The error that SIGNAL raises in a MySQL stored procedure.
   procedure_failed: [1644, "45000"],
   archive_failed: GENERAL,
   not_found: [1305, "42000"],
@@ -49,7 +52,7 @@ const CODES: Partial<Record<ErrorCode, Code>> = {
   rate_limited: [1226, "42000"],
 };
 
-/** By SQLite's extended result codes (https://www.sqlite.org/rescode.html). */
+/** Keyed by SQLite extended result code (https://www.sqlite.org/rescode.html). */
 const SQLITE_CODES: ReadonlyMap<number, Code> = new Map([
   [516, DEADLOCK],
   [517, DEADLOCK],
@@ -60,7 +63,7 @@ const SQLITE_CODES: ReadonlyMap<number, Code> = new Map([
   [2579, [1062, "23000"]],
 ]);
 
-/** Errors that SQLite gives no code of their own, by the words of its message. */
+/** Errors that have no distinct SQLite result code are recognized by their message. */
 const SQLITE_WORDS: readonly (readonly [RegExp, Code])[] = [
   [/no such table|no such view/, [1146, "42S02"]],
   [/no such column|has no column named/, [1054, "42S22"]],
@@ -74,17 +77,17 @@ const SQLITE_WORDS: readonly (readonly [RegExp, Code])[] = [
   [/no such index/, [1091, "42000"]],
 ];
 
-/** What walraft puts in front of SQLite's own words. */
+/** The prefix that walraft adds to SQLite's error messages. */
 const SQL_MESSAGE_PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
 
-/** The answer to anything thrown while a command was read or served. */
+/** Converts any error thrown while reading or running a command to a MySQL error. */
 export function failureOf(error: unknown): MysqlFailure {
   if (error instanceof MysqlFailure) return error;
   if (error instanceof MessageError) return new MysqlFailure(...TOO_BIG, error.message);
   const record = toErrorRecord(error);
   const [number, state] = codeOf(record);
   const message = record.message.replace(SQL_MESSAGE_PREFIX, "");
-  // A driver must not send again what may be done already.
+  // Use the generic code so that drivers do not retry a write that may have committed.
   if (ERROR_CODES[record.code].mayHaveCommitted) return new MysqlFailure(...GENERAL, message);
   return new MysqlFailure(number, state, message);
 }

@@ -19,9 +19,9 @@ export interface MysqlServerOptions {
   readonly listener: Deno.TcpListener;
   readonly node: NodeService;
   readonly access: Access;
-  /** Default true. */
+  /** Defaults to true. */
   readonly createDatabases?: boolean;
-  /** Undefined: clients speak in clear. */
+  /** If undefined, connections are unencrypted. */
   readonly tls?: PortTls | undefined;
   readonly memory?: ClientMemory;
   readonly clock: Clock;
@@ -30,7 +30,7 @@ export interface MysqlServerOptions {
   readonly limits: { readonly connectionCountMax: number };
 }
 
-/** Serves MySQL's clients, with a bound on everything they can make it wait for or hold. */
+/** Serves MySQL clients, and limits the time and memory that they can consume. */
 export class MysqlServer {
   static readonly addressName = "mysqlAddress";
   readonly port: number;

@@ -1,20 +1,20 @@
-/** Values as MySQL's functions read them, and how a function is written down. */
+/** Helpers for defining MySQL functions and coercing their arguments as MySQL does. */
 import { Buffer } from "node:buffer";
 import type { AddedFunction } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 
 export type Given = NonNullable<SqlValue>;
-/** A function's name in small letters, and what it is. */
+/** Function implementations, keyed by lowercase name. */
 export type Functions = Readonly<Record<string, AddedFunction>>;
 
 interface Written {
-  /** 0, 1 or more; the last one stands for all behind it where it is Infinity. */
+  /** The number of arguments, either exact or a range. The upper bound may be Infinity. */
   readonly count: number | readonly [least: number, most: number];
   readonly isDeterministic?: boolean;
 }
 
-/** NULL among its arguments makes it NULL. */
+/** Defines a function that returns NULL if any argument is NULL. */
 export function strict(
   count: Written["count"],
   run: (values: readonly Given[], shouldStop: () => boolean) => SqlValue,
@@ -25,7 +25,7 @@ export function strict(
   );
 }
 
-/** It sees NULL. */
+/** Defines a function that handles NULL arguments itself. */
 export function lenient(count: Written["count"], run: AddedFunction["run"]): AddedFunction {
   const [least, most] = typeof count === "number" ? [count, count] : count;
   return {
@@ -51,14 +51,14 @@ export function bytesOf(value: Given): Uint8Array {
   return value instanceof Uint8Array ? value : Buffer.from(textOf(value), "utf8");
 }
 
-/** Of a text what it begins with counts. */
+/** Converts a value to a number. For a string, only its numeric prefix is used. */
 export function numberOf(value: SqlValue | undefined): number {
   if (typeof value === "number") return value;
   if (typeof value === "bigint") return Number(value);
   return Number(/^\s*[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?/i.exec(textOf(value))?.[0] ?? 0);
 }
 
-/** Rounded; away from zero at a half. */
+/** Converts a value to an integer, rounding halves away from zero. */
 export function wholeOf(value: SqlValue | undefined): number {
   const number = numberOf(value);
   return Math.sign(number) * Math.round(Math.abs(number));
@@ -66,14 +66,14 @@ export function wholeOf(value: SqlValue | undefined): number {
 
 const UNSIGNED_BITS = 64;
 
-/** As 64 bits without a sign. */
+/** Converts a value to an unsigned 64-bit integer. */
 export function bitsOf(value: Given): bigint {
   if (typeof value === "bigint") return BigInt.asUintN(UNSIGNED_BITS, value);
   if (typeof value === "number") return BigInt.asUintN(UNSIGNED_BITS, BigInt(wholeOf(value)));
   return BigInt.asUintN(UNSIGNED_BITS, BigInt(/^\s*[+-]?\d+/.exec(textOf(value))?.[0]?.trim() ?? 0));
 }
 
-/** SQLite has no whole numbers beyond 64 bits with a sign: larger ones lose digits. */
+/** SQLite integers are signed 64-bit values, so larger values become doubles and lose precision. */
 export function unsigned(bits: bigint): number | bigint {
   return bits < 2n ** 63n ? bits : Number(bits);
 }

@@ -20,11 +20,11 @@ import {
   weekOf,
 } from "./date_times.ts";
 
-/** Days from the year 0 to 1970, as MySQL counts. */
+/** The number of days from year 0 to 1970 in MySQL's calendar. */
 const DAYS_TO_1970 = 719_528;
 const OFFSET = /^([+-])(\d{1,2}):(\d\d)$/;
 
-/** Units of a length of time: in microseconds, or in months. */
+/** The length of each interval unit, in microseconds or months. */
 const UNITS: Readonly<Record<string, { readonly micros: number } | { readonly months: number }>> = {
   MICROSECOND: { micros: 1 },
   SECOND: { micros: MICROS },
@@ -38,7 +38,7 @@ const UNITS: Readonly<Record<string, { readonly micros: number } | { readonly mo
 };
 const PARTS = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND", "MICROSECOND"];
 
-/** The first day that has no date in MySQL. */
+/** The first day beyond MySQL's date range. */
 const BEYOND = dayNumber({ year: 10_000, month: 1, day: 1 });
 
 function dayText(day: number): string | undefined {
@@ -126,7 +126,7 @@ function named(write: (dateTime: DateTime) => string): Functions[string] {
   });
 }
 
-/** Microseconds: of a moment since 1970, of a time its length. */
+/** Returns microseconds since 1970 for a datetime, or the duration in microseconds for a time. */
 function instantOf(value: SqlValue | undefined): number | undefined {
   const dateTime = /^\d+-\d+-\d/.test(textOf(value)) ? realDateTime(value) : undefined;
   return dateTime === undefined ? timeOf(value) : secondsOf(dateTime) * MICROS + dateTime.micros;
@@ -156,7 +156,10 @@ function movedMonths(dateTime: DateTime, months: number): DateTime | undefined {
   return { ...dateTime, year, month, day: Math.min(dateTime.day, daysIn(year, month)) };
 }
 
-/** `DAY_HOUR` and such: numbers with anything between them, the last one of the smaller unit. */
+/**
+ * Adds an interval. For a compound unit such as `DAY_HOUR`, the amount is a list of numbers with arbitrary
+ * separators, ending with the smallest unit.
+ */
 function added(value: Given, amount: Given, unit: string, direction: 1 | -1): string | null {
   const start = realDateTime(value);
   if (start === undefined) return null;
@@ -173,7 +176,7 @@ function added(value: Given, amount: Given, unit: string, direction: 1 | -1): st
     const known = UNITS[names[names.length - numbers.length + at]!];
     if (known === undefined) throw new Error(`The interval ${unit} is unknown`);
     if (dateTime === undefined) return null;
-    // Only seconds have a fraction.
+    // Only seconds may be fractional.
     const whole = unit === "SECOND" ? number : Math.sign(number) * Math.round(Math.abs(number));
     dateTime = "months" in known
       ? movedMonths(dateTime, sign * whole * known.months)
@@ -211,7 +214,10 @@ function periodAt(months: number): number {
   return Math.floor(months / 12) * 100 + months % 12 + 1;
 }
 
-/** `DAY_MINUTE` is a number of the digits of all parts from day to minute. */
+/**
+ * Implements EXTRACT. A compound unit such as `DAY_MINUTE` concatenates the digits of all parts from day to
+ * minute.
+ */
 function extracted(unit: string, value: SqlValue): number | null {
   const dateTime = /^\s*-?\d+:/.test(textOf(value)) ? undefined : dateTimeOf(value);
   const time = dateTime === undefined ? timeOf(value) : undefined;
@@ -240,17 +246,17 @@ function inOtherZone(dateTime: DateTime | undefined, from: string, to: string): 
   const local = secondsOf(dateTime);
   const before = offsetOf(from, local);
   if (before === undefined) return null;
-  // The offset of that moment, and not of the same digits on a clock of UTC.
+  // The first lookup treated local time as UTC, so look up the offset again at the corrected instant.
   const instant = local - (offsetOf(from, local - before) ?? before);
   const after = offsetOf(to, instant);
   return after === undefined ? null : dateTimeText(dateTimeAt(instant + after, dateTime.micros));
 }
 
 const zones = new Map<string, Intl.DateTimeFormat>();
-/** Names of time zones in the world: about 600. */
+/** The cache size limit. There are about 600 time zone names. */
 const ZONES_MAX = 1_000;
 
-/** @returns seconds to be added to UTC at that instant; undefined where there is no such zone */
+/** Returns the zone's UTC offset in seconds at `instant`, or undefined for an unknown zone. */
 export function offsetOf(zone: string, instant: number): number | undefined {
   if (/^(?:SYSTEM|UTC|GMT)$/i.test(zone)) return 0;
   const [, sign, hours, minutes] = OFFSET.exec(zone) ?? [];

@@ -1,4 +1,4 @@
-/** What the letters of DATE_FORMAT and STR_TO_DATE mean. */
+/** Implements the format specifiers of DATE_FORMAT and STR_TO_DATE. */
 import {
   dateOfDay,
   dateText,
@@ -70,7 +70,7 @@ const NUMBERS: Readonly<Record<string, readonly [part: string, digits: number]>>
 };
 const SHORTHANDS: Readonly<Record<string, string>> = { "%T": "%H:%i:%S", "%r": "%h:%i:%S %p" };
 
-/** @returns undefined where the text is not of this form */
+/** Implements STR_TO_DATE. Returns null if the string does not match the format. */
 export function parsed(text: string, format: string): string | null {
   const parts: Parts = {};
   let at = 0;
@@ -90,7 +90,7 @@ export function parsed(text: string, format: string): string | null {
   return written(parts, letters);
 }
 
-/** @returns how many characters it has read; 0: it is something else */
+/** @returns the number of characters consumed, or 0 if the input does not match the specifier */
 function readPart(text: string, letter: string, parts: Parts): number {
   const number = NUMBERS[letter];
   if (number !== undefined) {
@@ -139,7 +139,7 @@ function written(parts: Parts, format: string): string | null {
   if (dayOfYear !== undefined) {
     return dateTimeText({ ...dateTime, ...dateOfDay(dayNumber({ year, month: 1, day: 1 }) + dayOfYear - 1) });
   }
-  // In its strict mode MySQL knows no days without a month, a year or a number.
+  // In strict mode, MySQL rejects dates with a zero month or an out-of-range day.
   if (month === 0 || day === 0 || day > daysIn(year, month)) return null;
   return dateTime.hasTime ? dateTimeText(dateTime) : dateText(dateTime);
 }

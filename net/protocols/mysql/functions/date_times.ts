@@ -1,4 +1,4 @@
-/** Dates and times as MySQL reads, counts and writes them. */
+/** Parsing, arithmetic and formatting of dates and times, following MySQL's rules. */
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { textOf } from "./arguments.ts";
 
@@ -10,7 +10,7 @@ export interface DateTime {
   readonly minute: number;
   readonly second: number;
   readonly micros: number;
-  /** It was written with a time. */
+  /** Whether the value includes a time of day. */
   readonly hasTime: boolean;
 }
 
@@ -19,10 +19,10 @@ export const MICROS = 1_000_000;
 const DELIMITED =
   /^\s*(\d{1,4})[^\d\s](\d{1,2})[^\d\s](\d{1,2})(?:[T\s]+(\d{1,2})(?:[^\d\s](\d{1,2})(?:[^\d\s](\d{1,2})(?:\.(\d*))?)?)?)?/;
 const PLAIN = /^\s*(\d{2}|\d{4})(\d\d)(\d\d)(?:T?(\d\d)(\d\d)(\d\d)(?:\.(\d*))?)?(?!\d)/;
-/** Of times; MySQL's end there. */
+/** The largest hour in a MySQL TIME value. */
 const HOURS_MAX = 838;
 
-/** @returns undefined for what is no moment, and for days that no month has */
+/** Parses a date or datetime. Returns undefined for malformed input or a day that does not exist. */
 export function dateTimeOf(value: SqlValue | undefined): DateTime | undefined {
   if (value === null || value === undefined) return undefined;
   const text = textOf(value);
@@ -47,7 +47,10 @@ export function dateTimeOf(value: SqlValue | undefined): DateTime | undefined {
   return isValid ? dateTime : undefined;
 }
 
-/** One that can be counted with: `0000-00-00` and `2020-01-00` are none. */
+/**
+ * Like `dateTimeOf`, but also rejects dates that are unusable in arithmetic, such as `0000-00-00` and
+ * `2020-01-00`.
+ */
 export function realDateTime(value: SqlValue | undefined): DateTime | undefined {
   const dateTime = dateTimeOf(value);
   return dateTime === undefined || dateTime.month === 0 || dateTime.day === 0 ? undefined : dateTime;
@@ -58,7 +61,7 @@ export function daysIn(year: number, month: number): number {
   return [4, 6, 9, 11].includes(month) ? 30 : 31;
 }
 
-/** Days since 1 January 1970 (https://howardhinnant.github.io/date_algorithms.html). */
+/** Returns the number of days since January 1, 1970 (https://howardhinnant.github.io/date_algorithms.html). */
 export function dayNumber({ year, month, day }: Pick<DateTime, "year" | "month" | "day">): number {
   const shifted = month <= 2 ? year - 1 : year;
   const era = Math.floor(shifted / 400);
@@ -74,7 +77,7 @@ export function dateOfDay(number: number): Pick<DateTime, "year" | "month" | "da
   return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() };
 }
 
-/** Since 1 January 1970, as if the clock were that of UTC. */
+/** Returns the number of seconds since January 1, 1970, treating the value as UTC. */
 export function secondsOf(dateTime: DateTime): number {
   return dayNumber(dateTime) * DAY_SECONDS + dateTime.hour * 3_600 + dateTime.minute * 60 + dateTime.second;
 }
@@ -100,13 +103,13 @@ function fractionText(micros: number): string {
   return micros === 0 ? "" : `.${String(micros).padStart(6, "0")}`;
 }
 
-/** NULL beyond the years that MySQL knows. */
+/** Formats a date or datetime. Returns null if the year is outside MySQL's range. */
 export function dateTimeText(dateTime: DateTime | undefined): string | null {
   if (dateTime === undefined || dateTime.year < 0 || dateTime.year > 9999) return null;
   return dateTime.hasTime ? `${dateText(dateTime)} ${timeText(dateTime)}` : dateText(dateTime);
 }
 
-/** A length of time in microseconds: `[-][days ]h:m:s`, `hhmmss`, or the time of a moment. */
+/** Parses `[-][days ]h:m:s`, `hhmmss` or the time part of a datetime, and returns the duration in microseconds. */
 export function timeOf(value: SqlValue | undefined): number | undefined {
   if (value === null || value === undefined) return undefined;
   const text = textOf(value).trim();
@@ -125,7 +128,7 @@ export function timeOf(value: SqlValue | undefined): number | undefined {
   return (sign === "-" ? -1 : 1) * (whole * MICROS + Number(fraction.slice(0, 6).padEnd(6, "0")));
 }
 
-/** With a sign, and with more than 24 hours. */
+/** Formats a duration as a TIME value, which may be negative or exceed 24 hours. */
 export function lengthText(micros: number): string {
   const most = (HOURS_MAX * 3_600 + 59 * 60 + 59) * MICROS;
   const length = Math.min(Math.abs(micros), most);
@@ -135,19 +138,23 @@ export function lengthText(micros: number): string {
   return micros < 0 ? `-${text}` : text;
 }
 
-/** From 0 for Sunday. */
+/** Returns the day of the week, where 0 is Sunday. */
 export function weekdayOf(dateTime: DateTime): number {
   return ((dayNumber(dateTime) + 4) % 7 + 7) % 7;
 }
 
-/** Number of the week and the year that it belongs to; modes as in the table of MySQL's WEEK(). */
+/**
+ * Returns the week number and the year that the week belongs to. `mode` has the same meaning as in MySQL's
+ * WEEK().
+ */
 export function weekOf(dateTime: DateTime, mode: number): { readonly week: number; readonly year: number } {
   const [isMonday, hasYear] = [(mode & 1) !== 0, (mode & 2) !== 0];
-  // The first week is the one with such a day in this year, or with more than half of its days.
+  // Depending on the mode, week 1 is the first week that starts in this year, or the first with at least four
+  // days in it.
   const isFirstDay = ((mode & 4) !== 0) === isMonday;
   const startOf = (year: number): number => {
     const first = dayNumber({ year, month: 1, day: 1 });
-    // Days since the week began.
+    // The number of days from the start of the week to January 1.
     const passed = (((first + (isMonday ? 3 : 4)) % 7) + 7) % 7;
     const isPart = isFirstDay ? passed > 0 : passed > 3;
     return first - passed + (isPart ? 7 : 0);

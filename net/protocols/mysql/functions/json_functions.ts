@@ -15,7 +15,7 @@ import {
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 type JsonObject = { readonly [key: string]: Json };
 
-/** One step of a path; `*` and `**` lead to several values. */
+/** One step of a JSON path. The wildcards `*` and `**` can match multiple values. */
 type PathStep = { readonly key: string } | { readonly place: number } | "members" | "items" | "all";
 
 const PATH_STEP =
@@ -128,7 +128,7 @@ function next(from: Found, step: PathStep): readonly Found[] {
   if (typeof step === "object" && "key" in step) {
     return isObject(value) && Object.hasOwn(value, step.key) ? [member(value, step.key, path)] : [];
   }
-  // What is no array counts as one of itself.
+  // A non-array value is treated as a single-element array.
   const items = Array.isArray(value) ? value as readonly Json[] : undefined;
   if (step === "items") {
     return items?.map((item, place) => ({ value: item, path: `${path}[${place}]` })) ?? [];
@@ -138,7 +138,7 @@ function next(from: Found, step: PathStep): readonly Found[] {
   return place >= 0 && place < items.length ? [{ value: items[place]!, path: `${path}[${place}]` }] : [];
 }
 
-/** A value, and all that is in it. */
+/** Returns a value and all of its descendants. */
 function below(from: Found): readonly Found[] {
   const { value } = from;
   const inner = isObject(value) ? next(from, "members") : next(from, "items");
@@ -210,7 +210,7 @@ function merged(a: Json, b: Json): Json {
   return all;
 }
 
-/** Of a LIKE that heeds the case, in a time that grows with the text times the pattern. */
+/** Compiles a case-sensitive LIKE pattern. Matching takes O(text × pattern) time. */
 function likePattern(pattern: string, escape: string): (text: string) => boolean {
   const parts: (string | 0 | 1)[] = [];
   const letters = [...pattern];
@@ -234,7 +234,7 @@ function likePattern(pattern: string, escape: string): (text: string) => boolean
   };
 }
 
-/** What SQLite has gathered of a group, as `json_group_array` writes it. */
+/** Parses a group's values from the output of `json_group_array`. */
 export function gathered(value: SqlValue): readonly (string | number | null)[] {
   return jsonOf(value).value as readonly (string | number | null)[];
 }
@@ -244,7 +244,7 @@ const numbersIn = (value: SqlValue): readonly number[] =>
 
 const BITS_MAX = 2n ** 64n - 1n;
 
-/** Of the values that SQLite has gathered: it has no such functions of a group. */
+/** Aggregate functions that SQLite lacks. Each receives the group's values as a JSON array. */
 export const GROUP_FUNCTIONS: Functions = {
   group_variance: strict(2, ([all, isSample]) => variance(numbersIn(all!), wholeOf(isSample))),
   group_deviation: strict(2, ([all, isSample]) => {

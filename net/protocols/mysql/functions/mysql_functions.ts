@@ -1,4 +1,4 @@
-/** MySQL's functions that SQLite cannot express. */
+/** MySQL functions that cannot be expressed in SQLite SQL. */
 import type { AddedFunctions } from "../../../../core/sql/engine.ts";
 import { type Functions, lenient, numberOf } from "./arguments.ts";
 import { DATE_FUNCTIONS } from "./date_functions.ts";
@@ -8,9 +8,9 @@ import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 
-/** In front of their names: whatever a schema or another protocol calls its own, it is not this. */
+/** The prefix for these function names, which avoids collisions with names from a schema or another protocol. */
 export const PREFIX = "walraft_mysql_";
-/** Between two questions whether to go on. */
+/** The interval at which SLEEP() checks for cancellation. */
 const SLEEP_STEP_MS = 10;
 
 let totalSleptMs = 0;
@@ -21,7 +21,7 @@ export function sleptMs(): number {
 }
 
 const SERVER_FUNCTIONS: Functions = {
-  // Whoever cancels the statement, or its time limit, ends it.
+  // SLEEP() ends early if the statement is canceled or times out.
   sleep: {
     ...lenient(1, ([seconds], shouldStop) => {
       const cell = new Int32Array(new SharedArrayBuffer(4));
@@ -53,7 +53,7 @@ const MATCHES = PATTERN_FUNCTIONS["regexp_like"]!;
 
 export const MYSQL_FUNCTIONS: AddedFunctions = new Map(
   Object.entries(ALL).map(([name, added]) => [PREFIX + name, added] as const).concat([
-    // What SQLite calls for `text REGEXP pattern`.
+    // SQLite calls this function for `text REGEXP pattern`.
     ["regexp", {
       ...MATCHES,
       run: ([pattern = null, text = null], shouldStop) => MATCHES.run([text, pattern], shouldStop),

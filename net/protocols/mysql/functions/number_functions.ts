@@ -14,7 +14,7 @@ import {
 } from "./arguments.ts";
 
 const IPV4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/;
-/** MySQL writes no more decimals. */
+/** The maximum number of decimal places that MySQL prints. */
 const DECIMALS_MAX = 30;
 
 export const NUMBER_FUNCTIONS: Functions = {
@@ -61,7 +61,10 @@ interface Random {
   readonly second: number;
 }
 
-/** The numbers of `RAND(5)` are the same each time, in MySQL too: so programs turn the pages of a list in a random order. */
+/**
+ * Seeds the generator. As in MySQL, `RAND(5)` always yields the same sequence, which applications use to
+ * paginate a shuffled list.
+ */
 function seeded(seed: number): Omit<Random, "row"> {
   const bits = BigInt.asUintN(32, BigInt(seed));
   const max = BigInt(RANDOM_MAX);
@@ -91,7 +94,7 @@ function converted(text: string, from: number, to: number): string | null {
   return (to < 0 ? BigInt.asIntN(64, bits) : bits).toString(target).toUpperCase();
 }
 
-/** The digits of a number, without an exponent. */
+/** Formats a number without an exponent. */
 function digitsOf(value: Given): string {
   if (typeof value === "bigint") return String(value);
   const number = numberOf(value);
@@ -101,7 +104,7 @@ function digitsOf(value: Given): string {
     : text;
 }
 
-/** Rounds the digits and not the double: 1.005 is 1.01 with two decimals. */
+/** Rounds the decimal representation rather than the double, so 1.005 rounds to 1.01 at two decimal places. */
 export function roundedDigits(value: Given, decimals: number, isRounded: boolean): string {
   const [, sign = "", whole = "0", fraction = ""] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(digitsOf(value)) ?? [];
   const places = Math.max(decimals, 0);
@@ -128,7 +131,7 @@ function formatted(value: Given, decimals: number): string {
   return fraction === undefined ? grouped : `${grouped}.${fraction}`;
 }
 
-/** 4 or 16 bytes. */
+/** Parses an IPv4 or IPv6 address into 4 or 16 bytes. */
 function addressBytes(text: string): Uint8Array | null {
   const four = IPV4.exec(text)?.slice(1).map(Number);
   if (four !== undefined) return four.some((part) => part > 255) ? null : Buffer.from(four);

@@ -4,11 +4,14 @@ import { type Match, RegularExpression } from "./regular_expression.ts";
 
 type ShouldStop = () => boolean;
 
-/** Compiled patterns: a query has one for all its rows. */
+/** Compiled patterns are cached because a query usually applies the same pattern to every row. */
 const KEPT_MAX = 50;
 const kept = new Map<string, RegularExpression>();
 
-/** `+must`, `-never`, `"some words"`, `begin*`; the other signs only weigh. */
+/**
+ * Matches a full-text search term: `+required`, `-excluded`, `"a phrase"` or `prefix*`. Other operators
+ * affect only ranking.
+ */
 const WORD = /([-+]?)[<>~(]*(?:"([^"]*)"|([^\s"()*]+))\*?\)*/g;
 
 interface Sought {
@@ -16,7 +19,7 @@ interface Sought {
   readonly word: string;
 }
 
-/** Those of the last call: a query has the same for all its rows. */
+/** The search terms from the previous call, cached because a query uses the same terms for every row. */
 let sought: { readonly text: string; readonly words: readonly Sought[] } = { text: "", words: [] };
 
 function wordsOf(text: string): readonly Sought[] {
@@ -31,7 +34,7 @@ function wordsOf(text: string): readonly Sought[] {
 }
 
 export const PATTERN_FUNCTIONS: Functions = {
-  // `MATCH … AGAINST`: how many of the words are there.
+  // `MATCH … AGAINST` returns the number of search terms found.
   match_against: strict(3, ([text, words, isBoolean], stop) => {
     const whole = textOf(text).toLowerCase();
     let count = 0;
@@ -68,7 +71,10 @@ export const PATTERN_FUNCTIONS: Functions = {
   }),
 };
 
-/** Without a letter that says so, texts are compared without their case, and bytes with it. */
+/**
+ * Unless a match-type flag overrides it, matching is case-insensitive for strings and case-sensitive for
+ * blobs.
+ */
 function expression(pattern: Given, text: Given, type: SqlValue | undefined): RegularExpression {
   const letters = textOf(type);
   const isBinary = pattern instanceof Uint8Array || text instanceof Uint8Array;
@@ -101,7 +107,7 @@ function* matches(
     const match = own.find(whole, from, stop);
     if (match === undefined) return;
     yield match;
-    // Behind an empty one it goes on with the next character.
+    // After an empty match, advance by one character.
     from = match[1]! > match[0]!
       ? match[1]!
       : match[1]! + ((whole.codePointAt(match[1]!) ?? 0) > 0xffff ? 2 : 1);
@@ -123,7 +129,7 @@ function matchAt(
   return undefined;
 }
 
-/** Groups are `$1` in MySQL and `\1` in MariaDB. */
+/** Expands group references, which are written `$1` in MySQL and `\1` in MariaDB. */
 function replacement(by: string, text: string, match: Match): string {
   return by.replace(/[\\$](\d)|\\(.)/gs, (_, group?: string, letter?: string) => {
     if (group === undefined) return letter!;

@@ -1,4 +1,7 @@
-/** A regular expression as a program for `regular_expression.ts`, from the syntax that MySQL and MariaDB share. */
+/**
+ * Compiles the regular expression syntax common to MySQL and MariaDB into a program for
+ * `regular_expression.ts`.
+ */
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { MysqlFailure } from "../failure.ts";
 
@@ -6,10 +9,10 @@ export type Test = (codePoint: number) => boolean;
 
 export type Step =
   | { readonly kind: "test"; readonly test: Test }
-  /** Goes on at both; what the first one leads to is preferred. */
+  /** Continues at both targets, preferring a match through the first. */
   | { readonly kind: "split"; first: number; second: number }
   | { readonly kind: "jump"; to: number }
-  /** Notes where a group begins or ends. */
+  /** Records the start or end position of a capture group. */
   | { readonly kind: "save"; readonly slot: number }
   | { readonly kind: "check"; readonly check: Place }
   | { readonly kind: "match" };
@@ -18,10 +21,10 @@ export type Place = "start" | "end" | "word" | "not word" | "word start" | "word
 
 export interface PatternProgram {
   readonly steps: readonly Step[];
-  /** With that of the whole match. */
+  /** The number of capture groups, including group 0 for the whole match. */
   readonly groupCount: number;
   readonly ignoresCase: boolean;
-  /** `^` and `$` are those of each line. */
+  /** Whether `^` and `$` match at line boundaries. */
   readonly isMultiline: boolean;
 }
 
@@ -31,7 +34,7 @@ export interface PatternFlags {
   readonly dotMatchesNewline: boolean;
 }
 
-/** Writes the steps of one part at the end of the program. */
+/** Appends the steps for one subexpression to the program. */
 type Part = () => void;
 
 const DIGIT: Test = (c) => c >= 48 && c <= 57;
@@ -85,7 +88,7 @@ const PLACES: Readonly<Record<string, Place>> = {
   Z: "end",
 };
 
-/** @throws MysqlFailure for what is no pattern, and for what could take a time that grows with more than the text */
+/** @throws MysqlFailure if the pattern is invalid or uses a feature that cannot be matched in linear time */
 export function patternProgram(pattern: string, flags: PatternFlags): PatternProgram {
   return new Compiler(pattern, flags).compile();
 }
@@ -121,7 +124,7 @@ class Compiler {
     };
   }
 
-  /** `(?i)` at the beginning, which is for all of it. */
+  /** Reads leading flags such as `(?i)`, which apply to the whole pattern. */
   #readFlags(): void {
     const [text, letters = ""] = /^\(\?([imsu]+)\)/.exec(this.#characters.slice(0, 8).join("")) ?? [""];
     this.#at = text.length;
@@ -231,7 +234,7 @@ class Compiler {
     return this.#test((c) => c === own);
   }
 
-  /** Texts are read in small letters where the case does not count. */
+  /** For case-insensitive matching, the input is lowercased, so pattern characters must be too. */
   #folded(codePoint: number): number {
     return this.#ignoresCase ? String.fromCodePoint(codePoint).toLowerCase().codePointAt(0)! : codePoint;
   }
@@ -251,7 +254,7 @@ class Compiler {
     return this.#test(known);
   }
 
-  /** Behind a backslash. */
+  /** Reads the character after a backslash. */
   #escapedCharacter(): string {
     const letter = this.#next()!;
     this.#at += 1;

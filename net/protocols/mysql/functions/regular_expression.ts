@@ -7,26 +7,29 @@ import {
   type Place,
 } from "./pattern_program.ts";
 
-/** Where each group begins and ends, two numbers each; -1 where it took no part. The first one is the whole match. */
+/**
+ * The start and end offsets of each group, or -1 for a group that did not match. The first pair is the whole
+ * match.
+ */
 export type Match = readonly number[];
 
-/** Places of a program that are tried at the same time, the preferred one first, with what each has noted. */
+/** The active program positions in priority order, each with its captured offsets. */
 interface Threads {
   readonly places: number[];
   readonly notes: (readonly number[])[];
 }
 
-/** Steps between two questions whether to go on: some milliseconds. */
+/** The number of steps between cancellation checks, which amounts to a few milliseconds. */
 const STEPS_BETWEEN_QUESTIONS = 100_000;
 
 /**
- * Finds matches in a time that grows with the text times the pattern, never with more: all ways through the pattern are tried at
- * once, character by character (https://swtch.com/~rsc/regexp/regexp2.html). JavaScript's own take ages with `(a+)+$`, and nothing
- * can stop them.
+ * A regular expression matcher that runs in O(text × pattern) time by following all paths through the pattern
+ * in lockstep (https://swtch.com/~rsc/regexp/regexp2.html). JavaScript's RegExp takes exponential time on
+ * patterns such as `(a+)+$` and cannot be interrupted.
  */
 export class RegularExpression {
   readonly #program: PatternProgram;
-  /** At which character each place was reached last, so that no place is tried twice. */
+  /** The input offset at which each step was last reached, so that no step runs twice for one offset. */
   readonly #reached: Int32Array;
   #steps = 0;
 
@@ -35,11 +38,12 @@ export class RegularExpression {
     this.#reached = new Int32Array(this.#program.steps.length);
   }
 
-  /** @param from where to begin, in UTF-16 units */
+  /** @param from the start offset in UTF-16 code units */
   find(text: string, from: number, shouldStop: () => boolean): Match | undefined {
     const { steps, ignoresCase } = this.#program;
     const read = ignoresCase ? text.toLowerCase() : text;
-    // A few letters have another length in small: then positions would not be those of the text.
+    // Lowercasing changes the length of a few characters, which would shift the offsets. Use the original
+    // string in that case.
     const source = read.length === text.length ? read : text;
     this.#reached.fill(-1);
     let threads: Threads = { places: [], notes: [] };
@@ -74,7 +78,7 @@ export class RegularExpression {
     }
   }
 
-  /** Adds all places that are reached from one without reading a character. */
+  /** Adds every step that is reachable from `start` without consuming a character. */
   #follow(
     threads: Threads,
     start: number,

@@ -39,7 +39,7 @@ Deno.test("RegularExpression finds what JavaScript's own finds, groups included"
     for (const text of texts) {
       const own = new RegularExpression(pattern, PLAIN).find(text, 0, never);
       const found = new RegExp(pattern, "du").exec(text)?.indices?.map((each) => each ?? [-1, -1]);
-      // A group in a loop keeps what it was last; JavaScript's forgets it.
+      // A repeated group keeps its last capture, whereas JavaScript resets it.
       const wanted = /\)[*+]/.test(pattern) ? found?.slice(0, 1) : found;
       deepStrictEqual(own?.slice(0, wanted?.flat().length), wanted?.flat(), `${pattern} in ${text}`);
     }

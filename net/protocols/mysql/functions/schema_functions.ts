@@ -1,4 +1,4 @@
-/** What only the text of a table says: SQLite's own functions leave it out. */
+/** Functions that extract details from a CREATE TABLE statement that SQLite's pragmas do not report. */
 import {
   type DefinitionToken,
   definitionTokens,
@@ -12,10 +12,10 @@ import { isOfType } from "../sql/definition/implied_values.ts";
 import { inBackticks } from "../sql/literals.ts";
 import { flag, type Functions, numberOf, strict, textOf } from "./arguments.ts";
 
-/** The last table that was asked about: a query asks for each of its columns. */
+/** The most recently parsed table, cached because a query calls these functions once per column. */
 let known: { readonly sql: string; readonly text: TableText } | undefined;
 
-/** @param sql a CREATE TABLE of SQLite's */
+/** @param sql a CREATE TABLE statement as stored by SQLite */
 function tableOf(sql: string): TableText {
   if (known?.sql !== sql) known = { sql, text: tableText(sql) };
   return known.text;
@@ -25,7 +25,7 @@ function columnOf(sql: string, name: string): ColumnText | undefined {
   return tableOf(sql).columns.find((column) => isSame(column.name, name));
 }
 
-/** SQLite numbers them from the last to the first. */
+/** Returns the name of foreign key `id`. SQLite numbers foreign keys from last to first. */
 export function referenceName(sql: string, table: string, id: number): string | null {
   const { columns, constraints } = withNames(table, tableOf(sql));
   const parts: readonly Part[] = [...columns.flatMap(({ parts }) => parts), ...constraints];
@@ -33,13 +33,13 @@ export function referenceName(sql: string, table: string, id: number): string | 
   return references[references.length - 1 - id]?.name ?? null;
 }
 
-/** Signs and words of SQLite's that mean something else to MySQL, or nothing. */
+/** SQLite operators and keywords that MySQL lacks or interprets differently. */
 const NOT_MYSQL = /^(?:\||GLOB|MATCH|REGEXP|ISNULL|NOTNULL|COLLATE)$/i;
 
-/** What `sql_writer.ts` writes for a number that a text is compared with. */
+/** Matches the cast that `sql_writer.ts` emits for a number that is compared with a string. */
 const NUMBER = /^\((-?[\d.]+) AS NUMERIC\)$/;
 
-/** An expression with names and texts in MySQL's quotes; null where MySQL would not understand it. */
+/** Rewrites an expression with MySQL quoting. Returns null if the expression is not valid in MySQL. */
 function inMysql(text: string): string | null {
   let [result, end] = ["", 0];
   const tokens = definitionTokens(text);
@@ -53,7 +53,7 @@ function inMysql(text: string): string | null {
   return result;
 }
 
-/** `a || b || c`, where each is a value or a call: what CONCAT has become. */
+/** Converts `a || b || c` back to CONCAT if each operand is a single value or function call. */
 function joinedInMysql(text: string, tokens: readonly DefinitionToken[]): string | null {
   const parts: DefinitionToken[][] = [[]];
   for (const [at, token] of tokens.entries()) {
@@ -83,7 +83,7 @@ function nested(group: string): string | null {
   return inner === null ? null : `(${inner})`;
 }
 
-/** Of a CHECK, or of a generated column. */
+/** Returns the expression of a CHECK constraint or generated column. */
 function conditionOf({ text }: Part): string {
   const group = definitionTokens(text).find(({ inner }) => inner !== undefined);
   return group === undefined ? "" : textBetween(text, [group]).slice(1, -1).trim();
@@ -99,7 +99,10 @@ export const SCHEMA_FUNCTIONS: Functions = {
       column?.parts.some(({ kind, text }) => kind === "COLLATE" && /NOCASE/i.test(text)) === true,
     );
   }),
-  /** @returns what a client has called the type of a column that SQLite knows by another one; else NULL */
+  /**
+   * Returns the column's original MySQL type if SQLite stores it under a different type name, and NULL
+   * otherwise.
+   */
   type_name: strict(2, ([sql, name]) => {
     const column = columnOf(textOf(sql), textOf(name));
     const values = column?.parts.find((part) => isOfType(column, part));
@@ -114,7 +117,7 @@ export const SCHEMA_FUNCTIONS: Functions = {
     return part === undefined ? null : inMysql(conditionOf(part)) ?? conditionOf(part);
   }),
   reference_name: strict(3, ([sql, table, id]) => referenceName(textOf(sql), textOf(table), numberOf(id))),
-  /** @returns pairs of a name and a condition, as JSON */
+  /** Returns the table's CHECK constraints as a JSON array of [name, condition] pairs. */
   checks: strict(2, ([sql, table]) => {
     const { constraints } = withNames(textOf(table), tableOf(textOf(sql)));
     const checks = constraints.filter(({ kind }) => kind === "CHECK");

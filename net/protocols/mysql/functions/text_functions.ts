@@ -118,7 +118,7 @@ export const TEXT_FUNCTIONS: Functions = {
   is_uuid: strict(1, ([text]) => flag(uuidDigits(textOf(text)) !== undefined)),
 };
 
-/** For comparisons that take no notice of the case. */
+/** Folds case for case-insensitive comparisons. */
 function folded(text: string): string {
   return text.toLowerCase();
 }
@@ -130,7 +130,7 @@ function uuidDigits(text: string): string | undefined {
   return isValid ? text.replace(/[{}-]/g, "") : undefined;
 }
 
-/** Bytes of each number, the highest first. */
+/** Implements CHAR() by concatenating the big-endian bytes of each number. */
 function characters(codes: readonly SqlValue[]): string {
   const bytes = codes.filter((code) => code !== null).flatMap((code) => {
     const hex = (wholeOf(code) >>> 0).toString(16);
@@ -139,7 +139,7 @@ function characters(codes: readonly SqlValue[]): string {
   return Buffer.from(bytes).toString("utf8");
 }
 
-/** NULL for what is longer than any value may be. */
+/** Returns null if the result would exceed the maximum value size. */
 function repeated(text: string, count: number): string | null {
   if (count <= 0 || text === "") return "";
   return text.length * count > LIMITS.valueBytesMax ? null : text.repeat(count);
@@ -172,7 +172,7 @@ function soundex(text: string): string {
   let last = SOUNDS[result];
   for (const letter of letters.slice(1)) {
     const intact = SOUNDS[letter];
-    // H and W part nothing; a vowel does not either in MySQL.
+    // H and W do not separate equal codes. In MySQL, vowels do not either.
     if (intact === undefined) continue;
     if (intact !== last) result += intact;
     last = intact;

@@ -1,22 +1,25 @@
-/** Which type an answer announces for a column: the declared one if all of its values fit it, else that of its values. */
+/**
+ * Chooses the type reported for a result column: the declared type if all values fit it, or else a type
+ * inferred from the values.
+ */
 import { BINARY_CHARSET, ColumnFlag, ColumnType, TEXT_CHARSET } from "./protocol.ts";
 
-/** What values a column has had so far, as bits. */
+/** Bit flags for the kinds of values seen in a column so far. */
 export const Seen = {
-  /** Whole numbers of 1, 2, 3, 4 and 8 bytes. */
+  /** Integers that need 1, 2, 3, 4 and 8 bytes. */
   integer8: 1,
   integer16: 2,
   integer24: 4,
   integer32: 8,
   integer64: 16,
   real: 32,
-  /** Numbers with no more decimals than declared. */
+  /** Numbers that fit the declared scale. */
   decimal: 64,
   text: 128,
   blob: 256,
   date: 512,
   dateTime: 1_024,
-  /** Times with parts of a second beyond those that are declared. */
+  /** Datetimes with more fractional digits than declared. */
   fraction: 2_048,
   time: 4_096,
   json: 8_192,
@@ -30,14 +33,14 @@ export interface TypeOfColumn {
   readonly decimals: number;
 }
 
-/** What a declared type says. */
+/** The properties of a declared column type. */
 export interface Declared {
   readonly type: TypeOfColumn;
-  /** Bits of `Seen` that it holds. */
+  /** The `Seen` flags of the values that fit this type. */
   readonly fits: number;
-  /** How its texts are looked at. */
+  /** The format that string values in the column are checked against. */
   readonly holds: "moment" | "time" | "json" | undefined;
-  /** Number of decimals of a DECIMAL. */
+  /** The number of decimal places in a DECIMAL. */
   readonly scale: number | undefined;
 }
 
@@ -46,7 +49,7 @@ const DATE_TIME_FORM = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.(\d{1,6}))?$/;
 const TIME_FORM = /^-?\d{2,3}:[0-5]\d:[0-5]\d(?:\.\d{1,6})?$/;
 const TIME_BYTES_MAX = 26;
 const FRACTION_DIGITS = 6;
-/** A client knows from it that there may be any number of decimals. */
+/** The protocol value for a variable number of decimal places. */
 const ANY_DECIMALS = 31;
 const INTEGERS = Seen.integer8 | Seen.integer16 | Seen.integer24 | Seen.integer32 | Seen.integer64;
 
@@ -74,7 +77,7 @@ function numeric(type: number, bytesMax: number, decimals: number): TypeOfColumn
   return { type, charset: BINARY_CHARSET, bytesMax, flags: ColumnFlag.binary, decimals };
 }
 
-/** Names of whole numbers, and the bits up to theirs. */
+/** The integer types by name. `fits` is the mask of `Seen` flags up to the type's width. */
 const INTEGER_TYPES: Readonly<Record<string, readonly [type: number, digits: number, fits: number]>> = {
   tinyint: [ColumnType.tiny, 4, 1],
   smallint: [ColumnType.short, 6, 3],
@@ -84,7 +87,7 @@ const INTEGER_TYPES: Readonly<Record<string, readonly [type: number, digits: num
   bigint: [ColumnType.longLong, 20, 31],
 };
 
-/** @param text as it stands in the CREATE TABLE */
+/** @param text the type as written in CREATE TABLE */
 export function declaredType(text: string | undefined): Declared | undefined {
   const [, name = "", size, scale = "0"] =
     /^(\w+)(?:\s*\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/.exec(text ?? "") ?? [];
@@ -92,7 +95,7 @@ export function declaredType(text: string | undefined): Declared | undefined {
   const known = INTEGER_TYPES[word];
   const plain = { holds: undefined, scale: undefined };
   if (known !== undefined) {
-    // Clients take one of a single digit for a truth value.
+    // Clients treat TINYINT(1) as a boolean.
     const digits = word === "tinyint" && size === "1" ? 1 : known[1];
     return { ...plain, type: numeric(known[0], digits, 0), fits: known[2] };
   }
@@ -129,10 +132,9 @@ export function declaredType(text: string | undefined): Declared | undefined {
 }
 
 /**
- * The type that all values of a column have. SQLite's columns can mix them, and clients read a text that is said to be a number as a
- * wrong number: so where values differ, all are text.
- *
- * @param seen bits of `Seen`; 0 when there was nothing but NULL
+ * Returns a type that fits all values of a column. A SQLite column can mix types, and clients would misread a
+ * string in a numeric column, so mixed columns are reported as text.
+ * @param seen the `Seen` flags, or 0 if all values were NULL
  */
 export function typeOf(seen: number, declared?: Declared): TypeOfColumn {
   if (declared !== undefined && (seen & ~declared.fits) === 0) return declared.type;
@@ -152,7 +154,7 @@ export function seenInteger(value: number | bigint): number {
   return value >= -0x8000_0000 && value < 0x8000_0000 ? Seen.integer32 : Seen.integer64;
 }
 
-/** @returns the bit of `Seen` for a text in a column that is declared to hold something else */
+/** Returns the `Seen` flags for a string in a date, time or JSON column. */
 export function seenText(utf8: Uint8Array, { holds, type }: Declared): number {
   if (holds === "json") return isJson(utf8) ? Seen.json : Seen.text;
   if (utf8.length > TIME_BYTES_MAX) return Seen.text;
@@ -166,7 +168,7 @@ export function seenText(utf8: Uint8Array, { holds, type }: Declared): number {
 
 const UTF8 = new TextDecoder();
 
-/** Clients read it as such at once, and fail with their whole answer. */
+/** Clients parse JSON columns eagerly, so one invalid value would fail the entire result. */
 function isJson(utf8: Uint8Array): boolean {
   try {
     JSON.parse(UTF8.decode(utf8));

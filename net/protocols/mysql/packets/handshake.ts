@@ -6,13 +6,13 @@ import { PayloadReader } from "./payload_reader.ts";
 
 export const PLUGIN = "caching_sha2_password";
 export const NONCE_BYTES = 20;
-/** Connector/J takes no other bytes; others take all but 0. */
+/** Connector/J accepts only ASCII bytes in the nonce. Other clients accept any nonzero byte. */
 const NONCE_BYTE_MAX = 127;
 const TLS_REQUEST_BYTES = 32;
 
 const UTF8 = new TextDecoder();
 
-/** @param random as many random bytes as the nonce has */
+/** @param random `NONCE_BYTES` random bytes */
 export function nonceOf(random: Uint8Array): Uint8Array {
   return random.map((byte) => 1 + byte % NONCE_BYTE_MAX);
 }
@@ -38,7 +38,10 @@ export function greeting(connectionId: number, nonce: Uint8Array, speaksTls: boo
   return writer.take();
 }
 
-/** Whether the client asks for TLS: it sends the beginning of its login, and the whole when the connection is encrypted. */
+/**
+ * Whether the packet is a TLS request, which is a truncated login packet. The full login follows once the
+ * connection is encrypted.
+ */
 export function asksForTls(payload: Uint8Array): boolean {
   return payload.length === TLS_REQUEST_BYTES && (new PayloadReader(payload).u32() & Capability.tls) !== 0;
 }
@@ -46,9 +49,9 @@ export function asksForTls(payload: Uint8Array): boolean {
 export interface Login {
   readonly capabilities: number;
   readonly user: string;
-  /** What the client makes of its password; empty without one. */
+  /** The scrambled password, or empty if the client has no password. */
   readonly token: Uint8Array;
-  /** Empty: none is named. */
+  /** Empty if the client did not specify a database. */
   readonly database: string;
   readonly plugin: string;
 }
@@ -60,7 +63,7 @@ export function readLogin(payload: Uint8Array): Login {
   if ((capabilities & Capability.protocol41) === 0) {
     throw new MysqlFailure(1043, "08S01", "The client is too old: it must speak the protocol of MySQL 4.1");
   }
-  // The longest packet; behind the character set, zeros.
+  // Skip the maximum packet size before the character set and the zero padding after it.
   reader.bytes(4);
   mustBeSafe(reader.u8());
   reader.bytes(23);
@@ -68,8 +71,8 @@ export function readLogin(payload: Uint8Array): Login {
 }
 
 /**
- * COM_CHANGE_USER, which says the same in another order. What the client can do stays as it was; only one of these counts here, and
- * clients can ask for that again.
+ * Parses COM_CHANGE_USER, which has the login fields in a different order but no capability flags. Only one
+ * flag matters here, and clients can set it again.
  */
 export function readChangeUser(payload: Uint8Array): Login {
   const reader = new PayloadReader(payload.subarray(1));
@@ -81,7 +84,10 @@ export function readChangeUser(payload: Uint8Array): Login {
   return { capabilities: CAPABILITIES, user, token, database, plugin };
 }
 
-/** In Big5, Shift-JIS, GBK and GB 18030 a backslash can be half a character: whoever writes so would end strings elsewhere. */
+/**
+ * In Big5, Shift-JIS, GBK and GB 18030, a multibyte character can contain a backslash byte, so client and
+ * server could disagree about where a string ends.
+ */
 const UNSAFE_CHARSETS: ReadonlySet<number> = new Set([1, 13, 28, 84, 87, 88, 95, 96, 248, 249, 250]);
 
 function mustBeSafe(charset: number): void {
@@ -94,13 +100,13 @@ function readUser(reader: PayloadReader, capabilities: number): Omit<Login, "cap
   const has = (flag: number): boolean => (capabilities & flag) !== 0;
   const user = reader.text();
   const token = reader.bytes(has(Capability.countedToken) ? reader.count() : reader.u8());
-  // Some clients say that they name a database, and end the packet.
+  // Some clients set the database flag but end the packet without a database name.
   const database = has(Capability.connectWithDatabase) && reader.left > 0 ? textAtEnd(reader) : "";
   const plugin = has(Capability.pluginAuth) && reader.left > 0 ? textAtEnd(reader) : "";
   return { user, token, database, plugin };
 }
 
-/** Some clients leave out the last zero. */
+/** Reads a NUL-terminated string. Some clients omit the terminator at the end of the packet. */
 function textAtEnd(reader: PayloadReader): string {
   const bytes = reader.rest();
   const end = bytes.indexOf(0);
@@ -108,7 +114,10 @@ function textAtEnd(reader: PayloadReader): string {
   return UTF8.decode(end < 0 ? bytes : bytes.subarray(0, end));
 }
 
-/** Asks for the answer of the one plugin that this server has. */
+/**
+ * Builds the packet that asks the client to switch to the only authentication plugin that this server
+ * supports.
+ */
 export function pluginSwitch(nonce: Uint8Array, number: number): Uint8Array {
   const writer = new PacketWriter();
   const start = writer.begin();
@@ -121,8 +130,8 @@ export function pluginSwitch(nonce: Uint8Array, number: number): Uint8Array {
 }
 
 /**
- * Whether the client knows the password: it sends SHA256(password) XOR SHA256(digest + nonce).
- *
+ * Whether the token proves knowledge of the password. The client sends SHA256(password) XOR SHA256(digest +
+ * nonce).
  * @param digest SHA256(SHA256(password))
  */
 export function isPassword(token: Uint8Array, digest: Uint8Array, nonce: Uint8Array): boolean {

@@ -2,27 +2,27 @@ import { MessageError, type MessageReader } from "../../../common/tcp/message_st
 import { HEAD_BYTES, PACKET_BYTES_MAX } from "./packet_writer.ts";
 
 export interface Packet {
-  /** The answer goes on from here. */
+  /** The sequence number. The response continues numbering from it. */
   readonly number: number;
   readonly payload: Uint8Array;
 }
 
 const NOTHING = new Uint8Array(0);
-/** Room that a packet may take before its bytes are there: an announced length alone costs no more. */
+/** The most memory allocated for a packet before its bytes arrive, however large its announced length is. */
 const UNSENT_BYTES_MAX = 64 * 1024;
 
-/** A stream of bytes, in any chunking, to payloads; those that were cut are whole again. */
+/** Parses an arbitrarily chunked byte stream into payloads, reassembling any that span multiple packets. */
 export class PacketReader implements MessageReader<Packet> {
   #payloadBytesMax: number;
   #chunk: Uint8Array = NOTHING;
   readonly #head = new Uint8Array(HEAD_BYTES);
   #headFilled = 0;
   #isInPacket = false;
-  /** The payload goes on in the next packet. */
+  /** Whether the payload continues in the next packet. */
   #continues = false;
   #payload: Uint8Array = NOTHING;
   #filled = 0;
-  /** Length of the payload with the packet under way. */
+  /** The payload length, up to and including the current packet. */
   #announced = 0;
 
   constructor(payloadBytesMax: number) {
@@ -33,7 +33,7 @@ export class PacketReader implements MessageReader<Packet> {
     return this.#headFilled > 0 || this.#isInPacket || this.#continues;
   }
 
-  /** Takes longer payloads from now on: the client has shown who it is. */
+  /** Raises the payload size limit after the client has authenticated. */
   allow(payloadBytesMax: number): void {
     this.#payloadBytesMax = payloadBytesMax;
   }
@@ -60,14 +60,17 @@ export class PacketReader implements MessageReader<Packet> {
     return { number: this.#head[3]!, payload };
   }
 
-  /** What has arrived behind the last payload, for whoever reads on in its place. */
+  /**
+   * Removes and returns the bytes received after the last payload, so that another reader can take over the
+   * stream.
+   */
   takeRest(): Uint8Array {
     const rest = this.#chunk.slice();
     this.#chunk = NOTHING;
     return rest;
   }
 
-  /** @returns false while the head is not there */
+  /** @returns false if the header is still incomplete */
   #beginPacket(): boolean {
     this.#headFilled += this.#move(this.#head, this.#headFilled);
     if (this.#headFilled < HEAD_BYTES) return false;

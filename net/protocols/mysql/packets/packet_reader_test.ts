@@ -16,7 +16,7 @@ function streamOf(payloads: readonly Uint8Array[]): Uint8Array {
 function readAll(bytes: Uint8Array, chunkBytes: number, reader: PacketReader): Uint8Array[] {
   const payloads: Uint8Array[] = [];
   for (let offset = 0; offset < bytes.length; offset += chunkBytes) {
-    // A buffer that changes once it is used up, as that of a socket does.
+    // The buffer is overwritten after use, like a socket's read buffer.
     const chunk = bytes.slice(offset, offset + chunkBytes);
     reader.push(chunk, chunk.length);
     for (let found = reader.next(); found !== undefined; found = reader.next()) payloads.push(found.payload);

@@ -1,15 +1,15 @@
 import { OutputBuffer } from "../../../../core/sql/results/output_buffer.ts";
 
-/** `u24 length of the payload | u8 number in the exchange`. */
+/** The packet header is `u24 payload length | u8 sequence number`. */
 export const HEAD_BYTES = 4;
-/** A payload of this length or more goes on in the next packet, which may be empty. */
+/** A payload of at least this length continues in the next packet, which may be empty. */
 export const PACKET_BYTES_MAX = 0xff_ffff;
 
 const UTF8 = new TextEncoder();
 
-/** Packets under construction, one behind the other, and the numbers and texts in them. */
+/** Encodes numbers and strings into a buffer of consecutive packets. */
 export class PacketWriter extends OutputBuffer {
-  /** @returns where the packet begins, for `end` */
+  /** Starts a packet and returns its offset, which must be passed to `end`. */
   begin(): number {
     this.reserve(HEAD_BYTES);
     this.length += HEAD_BYTES;
@@ -17,16 +17,15 @@ export class PacketWriter extends OutputBuffer {
   }
 
   /**
-   * Fills in the head of the packet that begins at `start`; cuts it where it is too long for one.
-   *
-   * @returns the number of the next packet
+   * Fills in the header of the packet at `start`, splitting the payload if it is too long for one packet.
+   * @returns the next sequence number
    */
   end(start: number, number: number): number {
     const payloadBytes = this.length - start - HEAD_BYTES;
     const further = Math.floor(payloadBytes / PACKET_BYTES_MAX);
     this.reserve(further * HEAD_BYTES);
     this.length += further * HEAD_BYTES;
-    // From the last to the first, so that nothing is written over before it has moved.
+    // Move the parts from last to first so that none is overwritten before it is moved.
     for (let part = further; part >= 0; part -= 1) {
       const bytes = Math.min(PACKET_BYTES_MAX, payloadBytes - part * PACKET_BYTES_MAX);
       const from = start + HEAD_BYTES + part * PACKET_BYTES_MAX;
@@ -59,7 +58,7 @@ export class PacketWriter extends OutputBuffer {
     this.length += 8;
   }
 
-  /** MySQL's "length-encoded integer": one byte for a small number, up to nine for others. */
+  /** Writes a MySQL length-encoded integer, which takes one to nine bytes. */
   count(value: number | bigint): void {
     if (value < 0xfb) return this.byte(Number(value));
     if (value <= 0xffff) {
@@ -74,7 +73,7 @@ export class PacketWriter extends OutputBuffer {
     this.i64(BigInt(value));
   }
 
-  /** MySQL's "length-encoded string": its length as a `count`, then the bytes. */
+  /** Writes a MySQL length-encoded string. */
   counted(bytes: Uint8Array): void {
     this.count(bytes.length);
     this.append(bytes);
@@ -84,7 +83,7 @@ export class PacketWriter extends OutputBuffer {
     this.counted(UTF8.encode(text));
   }
 
-  /** Up to the end of the packet, or to a zero that the caller adds. */
+  /** Writes a string without a length. It ends with the packet or with a NUL that the caller adds. */
   plain(text: string): void {
     this.append(UTF8.encode(text));
   }

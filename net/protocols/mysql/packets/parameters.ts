@@ -3,17 +3,16 @@ import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { PayloadReader } from "./payload_reader.ts";
 
-/** What a client says of a parameter: a type, and whether it has no sign. */
+/** A parameter's type code combined with its unsigned flag. */
 export type ParameterType = number;
 
 const UNSIGNED = 0x8000;
 const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * The parameters of an execution.
- *
- * @param types those of the last execution; a client need not repeat them
- * @param sent values that were sent before, in pieces
+ * Reads the parameters of COM_STMT_EXECUTE.
+ * @param types the types from the previous execution, which the client need not resend
+ * @param sent the values sent earlier in chunks with COM_STMT_SEND_LONG_DATA
  * @returns the values, and the types for the next execution
  */
 export function readParameters(
@@ -58,7 +57,7 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
       const number = Number(value);
       return Number.isSafeInteger(number) ? number : value;
     }
-    // A whole number is an integer: clients in JavaScript send all numbers so.
+    // JavaScript clients send all numbers as floats, so a float without a fraction is bound as an integer.
     case 4:
       return reader.view(4).getFloat32(0, true);
     case 5:
@@ -76,7 +75,7 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
   }
 }
 
-/** Clients send both as strings: bytes that are no text are a blob, and so is what the client calls one. */
+/** Clients send both text and blobs as strings. A value is a blob if it has a blob type or is not valid UTF-8. */
 function textOrBlob(bytes: Uint8Array, code: number): string | Uint8Array {
   const isBlob = code >= 249 && code <= 252;
   try {
@@ -107,7 +106,10 @@ function readTime(reader: PayloadReader): string {
   return `${time}${length >= 12 ? fraction(reader.u32()) : ""}`;
 }
 
-/** A time as clients write it into a text, so that both are equal: milliseconds where there is no more. */
+/**
+ * Formats fractional seconds as clients do in literals, so that both forms compare equal. Whole milliseconds
+ * get three digits.
+ */
 function fraction(microseconds: number): string {
   return microseconds === 0 ? "" : `.${String(microseconds).padStart(6, "0").replace(/000$/, "")}`;
 }

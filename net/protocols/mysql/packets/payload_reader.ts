@@ -2,7 +2,7 @@ import { MysqlFailure } from "../failure.ts";
 
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Reads the fields of one payload. What is not there is an error, never a guess. */
+/** Reads the fields of one payload. Reading past the end throws. */
 export class PayloadReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -29,7 +29,7 @@ export class PayloadReader {
     return this.#view.getUint32(this.#advance(4), true);
   }
 
-  /** The view over the next `count` bytes, for numbers of all kinds. */
+  /** Consumes the next `count` bytes and returns a DataView of them. */
   view(count: number): DataView {
     const from = this.#advance(count);
     return new DataView(this.#view.buffer, this.#view.byteOffset + from, count);
@@ -58,7 +58,7 @@ export class PayloadReader {
     return this.bytes(this.count());
   }
 
-  /** Up to a zero. */
+  /** Reads a NUL-terminated string. */
   text(): string {
     const end = this.#bytes.indexOf(0, this.#position);
     if (end < 0) throw malformed();
@@ -67,7 +67,6 @@ export class PayloadReader {
     return UTF8.decode(bytes);
   }
 
-  /** Goes back by as many bytes. */
   back(count: number): void {
     this.#position -= count;
   }

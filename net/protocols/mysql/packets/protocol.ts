@@ -1,25 +1,26 @@
-/** Numbers of MySQL's protocol, as https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html names them. */
+/** MySQL protocol constants. See https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html. */
 
-/** Clients ask for other things if this says another version, or MariaDB. */
+/** Clients choose their queries based on this version and on whether it mentions MariaDB. */
 export const VERSION = "8.0.36-walraft";
 
 export const Capability = {
-  /** An UPDATE counts the rows that it finds, and not those that it changes. */
+  /** UPDATE reports the number of matched rows instead of changed rows. */
   foundRows: 0x2,
   connectWithDatabase: 0x8,
   protocol41: 0x200,
   tls: 0x800,
   secureConnection: 0x8000,
   multiStatements: 0x1_0000,
-  /** The client takes several answers to one statement. */
+  /** The client accepts multiple results for one statement. */
   multiResults: 0x2_0000,
   pluginAuth: 0x8_0000,
   countedToken: 0x20_0000,
 } as const;
 
 /**
- * What the server says it can do. Not among it: compression, sending files, the end of rows without an EOF packet, and others that
- * change what packets hold. The lowest bit unset would mean MariaDB.
+ * The capabilities that the server advertises. They exclude compression, file uploads, result sets without
+ * EOF packets, and other flags that change the packet format. The lowest bit must be set, or clients assume
+ * MariaDB.
  */
 export const CAPABILITIES = 0x3f_a60f;
 
@@ -63,7 +64,7 @@ export const ColumnType = {
   text: 253,
 } as const;
 
-/** What an answer says of a column besides its type. */
+/** Flags in a result column definition. */
 export const ColumnFlag = {
   notNull: 0x1,
   primaryKey: 0x2,

@@ -7,36 +7,36 @@ import type { QueryTables } from "../sql/query_tables.ts";
 import type { Warning } from "../sql/fitted_values.ts";
 import { withTableNames } from "./table_names.ts";
 
-/** What a statement without rows has done. */
+/** The outcome of a statement that returns no rows. */
 export interface Done {
   readonly changes: number | bigint;
   readonly insertId: number | bigint;
-  /** See SHOW WARNINGS. */
+  /** The warnings that SHOW WARNINGS reports. */
   readonly warnings?: readonly Warning[] | undefined;
 }
 
-/** The answer to a query. */
+/** The result set of a query. */
 export interface Rows {
-  /** What `MysqlResultWriter` has made. */
+  /** The packets produced by `MysqlResultWriter`. */
   readonly bytes: Uint8Array;
   readonly database: string;
   readonly tables: QueryTables;
-  /** What a procedure has answered; behind it MySQL says that the CALL itself is done. */
+  /** Whether the rows came from a procedure. MySQL follows such a result with an OK packet for the CALL itself. */
   readonly isOfCall?: boolean;
 }
 
-/** To send twice costs more than to copy so much. */
+/** Up to this size, copying the rows is cheaper than a second send. */
 const COPIED_BYTES_MAX = 64 * 1024;
 const MESSAGE_LENGTH_MAX = 512;
 const STATUS_FROM_END = 2;
 const NOTHING: Done = { changes: 0, insertId: 0 };
 
-/** Packets of one answer, which are numbered from one to the next. */
+/** Sends the packets of one response with consecutive sequence numbers. */
 export class Reply {
   readonly #send: (bytes: Uint8Array) => Promise<void>;
   #number: number;
 
-  /** @param number of the packet that is answered */
+  /** @param number the sequence number of the request packet */
   constructor(send: (bytes: Uint8Array) => Promise<void>, number: number) {
     this.#send = send;
     this.#number = number + 1;
@@ -63,7 +63,7 @@ export class Reply {
   async rows({ bytes, database, tables }: Rows, status: number): Promise<void> {
     let own = bytes;
     if (this.#number !== 1 || status !== Status.autocommit) {
-      // Other clients may be given the same bytes.
+      // Copy before modifying, because the bytes may be shared with other clients.
       own = bytes.slice();
       this.#number = renumber(own, this.#number, status);
     }
@@ -82,7 +82,7 @@ export class Reply {
     return this.#send(writer.take());
   }
 
-  /** @param write writes packets that are numbered from `number` on, and returns the number behind the last */
+  /** @param write writes packets starting at sequence number `number` and returns the next sequence number */
   async packets(write: (writer: PacketWriter, number: number) => number): Promise<void> {
     const writer = new PacketWriter();
     this.#number = write(writer, this.#number);
@@ -90,7 +90,7 @@ export class Reply {
   }
 }
 
-/** @returns the number of the next packet */
+/** @returns the next sequence number */
 function renumber(bytes: Uint8Array, first: number, status: number): number {
   let packet = 0;
   let columnCount = 0;
@@ -99,7 +99,7 @@ function renumber(bytes: Uint8Array, first: number, status: number): number {
     const payload = at + HEAD_BYTES;
     at = payload + (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16));
     if (packet === 0) columnCount = new PayloadReader(bytes.subarray(payload, at)).count();
-    // The EOF behind the columns, and the one behind the rows.
+    // Set the status in the EOF packets after the columns and after the rows.
     else if (packet === columnCount + 1 || at === bytes.length) bytes[at - STATUS_FROM_END] = status;
   }
   return first + packet;

@@ -5,7 +5,7 @@ import { PacketReader } from "./packet_reader.ts";
 import { Status } from "./protocol.ts";
 import { Reply } from "./reply.ts";
 
-/** An answer with so many columns and rows, each value being its place. */
+/** Builds a result set of the given size in which each value is its own index. */
 function responseOf(columns: number, rows: number): Uint8Array {
   const writer = new MysqlResultWriter(false);
   writer.beginRows(Array.from({ length: columns }, (_, at) => ({ name: `c${at}`, declaredType: undefined })));
@@ -30,7 +30,7 @@ Deno.test("an answer inside of a transaction differs in its numbers and its stat
       return Array.from({ length: columns + rows + 3 }, () => reader.next()!);
     };
     const expected = read(bytes).map(({ number, payload }) => {
-      // The first byte and the length tell an EOF.
+      // An EOF packet is identified by its first byte and its length.
       if (payload[0] === 0xfe && payload.length === 5) payload[3] = Status.inTransaction;
       return { number: (number + 6) & 0xff, payload };
     });

@@ -21,9 +21,9 @@ type ColumnOrigin = NonNullable<ResultColumn["origin"]>;
 const NO_ORIGIN: ColumnOrigin = { table: "", column: "", isFilled: false, isKey: false, counts: false };
 const ASCII = new TextDecoder();
 const NOTHING = new Uint8Array(0);
-/** `toFixed` writes no more, and a double has none behind them. */
+/** The largest scale that is formatted with `toFixed`. A double has no meaningful digits beyond it. */
 const DECIMALS_MAX = 30;
-/** Statements that are kept have the same list of columns each time. */
+/** Caches the parsed types. A cached statement passes the same column array on every run. */
 const DECLARED = new WeakMap<readonly ResultColumn[], readonly (Declared | undefined)[]>();
 
 function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | undefined)[] {
@@ -38,25 +38,25 @@ function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | u
 }
 
 /**
- * A result as the packets that carry it: columns, EOF, rows, EOF. Columns have the types of their values, so they are written when the
- * rows are known. Packets are numbered as the answer to one statement, and say that no transaction is open: the connection changes
- * that where it is not so.
+ * Encodes a result as packets: columns, EOF, rows, EOF. Column types depend on the values, so the columns are
+ * written once all rows are known. The packets assume a single statement outside a transaction; the
+ * connection patches the sequence numbers and status otherwise.
  */
 export class MysqlResultWriter implements ResultWriter {
   readonly #isPrepared: boolean;
-  /** Values as text, each with its length. */
+  /** The row values as length-encoded strings. */
   readonly #rows = new PacketWriter();
   readonly #result = new PacketWriter();
   #columns: readonly ResultColumn[] = [];
   #declared: readonly (Declared | undefined)[] = [];
   #seen: number[] = [];
-  /** Columns with a NULL: those of an outer join may have one whatever their table says. */
+  /** Whether each column contained a NULL. An outer join can produce NULL in a NOT NULL column. */
   #hasNull: boolean[] = [];
   #column = 0;
-  /** Where each row begins. */
+  /** The offset of each row in `#rows`. */
   #starts: number[] = [];
 
-  /** @param isPrepared values as the answer to a prepared statement has them */
+  /** @param isPrepared whether to use the binary row format of prepared statements */
   constructor(isPrepared: boolean) {
     this.#isPrepared = isPrepared;
   }
@@ -109,7 +109,7 @@ export class MysqlResultWriter implements ResultWriter {
     this.#rows.length = 0;
   }
 
-  /** The reply says what a statement without rows has changed. */
+  /** Does nothing, because `Reply` reports the outcome of statements that return no rows. */
   outcome(): void {}
 
   null(): void {
@@ -130,7 +130,7 @@ export class MysqlResultWriter implements ResultWriter {
       const text = value.toFixed(scale);
       if (Number(text) === value) return this.#digits(text, Seen.decimal);
     }
-    // A client would read the name of infinity as some number.
+    // Report infinity as text, because a client would parse "Infinity" as an incorrect number.
     this.#digits(String(value), Number.isFinite(value) ? Seen.real : Seen.text);
   }
 
@@ -154,7 +154,7 @@ export class MysqlResultWriter implements ResultWriter {
 
   clear(): void {
     this.#starts = [];
-    // A large buffer is not kept for the next answer.
+    // Release the buffers so that large ones are not retained for the next result.
     this.#rows.take();
     this.#result.take();
   }
@@ -171,18 +171,18 @@ export class MysqlResultWriter implements ResultWriter {
   }
 }
 
-/** Tables of `information_schema` are made of SQLite's own. */
+/** Hides SQLite's internal tables, which are the source of the `information_schema` tables. */
 function isShown(origin: ColumnOrigin | undefined): boolean {
   return origin !== undefined && !/^(?:pragma|sqlite)_/.test(origin.table);
 }
 
-/** What a column says of its table. */
+/** Returns the column flags that derive from the table definition. */
 function flagsOf({ isFilled, isKey, counts }: ColumnOrigin, hasNull: boolean): number {
   return ((isFilled || isKey) && !hasNull ? ColumnFlag.notNull : 0) | (isKey ? ColumnFlag.primaryKey : 0) |
     (counts ? ColumnFlag.autoIncrement : 0);
 }
 
-/** @returns the number of the next packet */
+/** @returns the next sequence number */
 export function writeColumn(
   writer: PacketWriter,
   name: string,
@@ -193,7 +193,7 @@ export function writeColumn(
 ): number {
   const start = writer.begin();
   writer.text("def");
-  // The database, and what the query calls the table, are added behind the door: see `table_names.ts`.
+  // The database name and the table alias are filled in later by `table_names.ts`.
   writer.byte(0);
   writer.text(table);
   writer.text(table);
@@ -210,7 +210,7 @@ export function writeColumn(
   return writer.end(start, number);
 }
 
-/** @returns the number of the next packet */
+/** @returns the next sequence number */
 export function writeEof(writer: PacketWriter, number: number, status: number): number {
   const start = writer.begin();
   writer.byte(0xfe);
@@ -220,9 +220,8 @@ export function writeEof(writer: PacketWriter, number: number, status: number): 
 }
 
 /**
- * A row of a prepared statement's answer, from the texts of its values.
- *
- * @param values each with its length, as the answer to a text has them
+ * Converts a row from the text format to the binary format of prepared statements.
+ * @param values the row's values as length-encoded strings
  */
 function writeBinaryRow(
   writer: PacketWriter,
@@ -264,7 +263,7 @@ function writeBinaryRow(
   });
 }
 
-/** A sign, days, hour, minute, second, and microseconds where there are any. */
+/** Writes a binary TIME: sign, days, hour, minute, second and optional microseconds. */
 function writeTime(writer: PacketWriter, text: string): void {
   const [hours = 0, minutes = 0, seconds = 0, fraction] = text.replace("-", "").split(/[:.]/);
   writer.byte(fraction === undefined ? 8 : 12);
@@ -274,7 +273,7 @@ function writeTime(writer: PacketWriter, text: string): void {
   if (fraction !== undefined) writer.u32(Number(fraction.padEnd(6, "0")));
 }
 
-/** Year, month, day; hour, minute, second, and microseconds where there are any. */
+/** Writes a binary DATETIME: year, month and day, optionally followed by hour, minute, second and microseconds. */
 function writeDateTime(writer: PacketWriter, text: string): void {
   const [year = 0, ...parts] = text.split(/[- :.]/).map(Number);
   const fraction = /\.(\d+)$/.exec(text)?.[1];

@@ -5,26 +5,26 @@ import { ColumnFlag } from "./protocol.ts";
 import type { QueryTables, TableAlias } from "../sql/query_tables.ts";
 
 const HEAD_BYTES = 4;
-/** Behind a column's names. */
+/** The offset of the flags from the end of the names in a column definition. */
 const FLAGS_AT = 8;
 const UTF8 = new TextEncoder();
 const TEXT = new TextDecoder();
 
 interface Named {
   readonly database: string;
-  /** As they came. */
+  /** The original column packets. */
   readonly columns: Uint8Array;
   readonly head: Uint8Array;
 }
 
-/** What was made last for a query: a prepared statement has the same columns again and again. */
+/** The last output for each query, cached because a prepared statement returns the same columns on every run. */
 const KNOWN = new WeakMap<QueryTables, Named>();
 
 /**
- * Adds the database, and what the query calls each table, to the columns of an answer: clients tell columns of one name apart by it.
- *
- * @param bytes packets of `MysqlResultWriter`, in which both names of a table are its own
- * @returns the columns anew, and where the rest of the packets begins
+ * Adds the database name and table aliases to a result's column definitions. Clients use them to distinguish
+ * columns with the same name.
+ * @param bytes packets from `MysqlResultWriter`, which have the real table name in place of the alias
+ * @returns the rewritten column packets, and the offset of the remaining packets
  */
 export function withTableNames(
   bytes: Uint8Array,
@@ -85,7 +85,7 @@ function named(bytes: Uint8Array, database: string, query: QueryTables): Uint8Ar
     writer.counted(hasOrigin ? own : shown);
     const rest = payload.rest();
     if (query.isCombined) {
-      // Columns of a UNION are no keys.
+      // The columns of a UNION are not keys.
       const [start, mask] = [writer.length + FLAGS_AT, ~(ColumnFlag.primaryKey | ColumnFlag.autoIncrement)];
       writer.append(rest);
       writer.bytes[start]! &= mask;
@@ -96,10 +96,10 @@ function named(bytes: Uint8Array, database: string, query: QueryTables): Uint8Ar
   return writer.take();
 }
 
-/** Says for one column after the other which table of the FROM it is of, also where one stands there twice. */
+/** Determines the table alias of each result column in order, even if a table appears twice in the FROM clause. */
 class Aliases {
   readonly #query: QueryTables;
-  /** Columns that a table has had already. */
+  /** The columns already assigned to each alias. */
   readonly #seen = new Map<TableAlias, Set<string>>();
 
   constructor(query: QueryTables) {
@@ -110,11 +110,11 @@ class Aliases {
     const { aliases, isCombined } = this.#query;
     const written = isCombined ? "" : this.#query.written[column];
     if (written !== undefined || table === "") return written ?? "";
-    // A view or a query shows the columns of other tables as its own.
+    // A view or subquery exposes the columns of other tables under its own name.
     const same = aliases.length === 1
       ? aliases
       : aliases.filter((each) => each.table === table.toLowerCase());
-    // The columns of one `*` are all different.
+    // One `*` never repeats a column, so a repeated column belongs to the next alias.
     const found = same.find((each) => this.#seen.get(each)?.has(own) !== true) ?? same[0];
     if (found === undefined) return table;
     this.#seen.set(found, (this.#seen.get(found) ?? new Set()).add(own));

@@ -43,27 +43,33 @@ import { positionOf } from "../sql/top_level.ts";
 import { preparedScript } from "../sql/script.ts";
 import { type ServerFacts, type SqliteStatement, type TableFacts } from "../sql/translate.ts";
 
-/** Rows, or what was done without any. */
+/** A result set, or the outcome of a statement that returns no rows. */
 export type Result = Rows | Written;
 
 export interface ClientSessionDeps extends ClientTransactionsDeps {
   /** See `Capability.foundRows`. */
   readonly countsFound: boolean;
-  /** The named locks of the node. */
+  /** The named locks shared by all connections to this node. */
   readonly locks: NamedLocks;
   readonly accounts: Accounts;
   readonly clock: Clock;
-  /** Stops what another connection runs, and ends it if that is asked. @returns false when there is none of that id */
+  /**
+   * Interrupts another connection's statement, and closes the connection if `ends` is set. Returns false for
+   * an unknown id.
+   */
   readonly kill: (connectionId: number, ends: boolean) => Promise<boolean>;
 }
 
 const DONE: Done = { changes: 0, insertId: 0 };
-/** They change nothing but what the connection keeps. */
+/** Statements that change only connection state. */
 const ONLY_SETS = /^(?:SET|PREPARE|DEALLOCATE)$/;
-/** MySQL commits an open transaction before these statements, and programs count on it. */
+/** MySQL commits an open transaction before these statements, and applications rely on that. */
 const CHANGES_SCHEMA = /^(?:CREATE|DROP|ALTER|TRUNCATE|RENAME)$/;
 
-/** Runs the statements of one client, and keeps what MySQL would: the last id, warnings, variables. */
+/**
+ * Runs one client's statements and maintains its MySQL session state: the last insert id, warnings and
+ * variables.
+ */
 export class ClientSession implements ServerFacts {
   readonly #deps: ClientSessionDeps;
   readonly transactions: ClientTransactions;
@@ -71,13 +77,13 @@ export class ClientSession implements ServerFacts {
   readonly #writes: RowWrites;
   readonly #responses = new KnownResponses();
   readonly #locks: SessionLocks;
-  /** Warnings of the last statement that wrote something. */
+  /** The warnings from the last write statement. */
   #warnings: readonly Warning[] = [];
-  /** Runs a write outside of a transaction now: `cancelWrite` stops it. */
+  /** The session that is running an autocommit write, if any. `cancelWrite` cancels that write. */
   #writing: Session | undefined;
-  /** Rows that the last statement has written. */
+  /** The number of rows that the last statement changed. */
   #changes: Done["changes"] = 0;
-  /** Id of the last row that was given one. */
+  /** The last automatically generated row id. */
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
   readonly knownTables: KnownTables;
@@ -138,13 +144,12 @@ export class ClientSession implements ServerFacts {
     return this.knownTables.moments(database, name);
   }
 
-  /** Names of a table's columns. */
   async columnsOf(table: string): Promise<readonly string[]> {
     const statement = only(`SELECT * FROM ${quotedName(table)}`);
     return (await this.transactions.session.describe(statement)).columns.map(({ name }) => name);
   }
 
-  /** The columns that a query will answer with; none where only its run can tell. */
+  /** Returns the columns that a query will produce, or an empty list if they are known only after it runs. */
   async responseOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
     const { database = this.database } = statement;
     return await this.#responses.columnsOf(statement, database, async () => {
@@ -153,7 +158,7 @@ export class ClientSession implements ServerFacts {
     });
   }
 
-  /** The client is gone, or begins anew: what was not committed is undone. */
+  /** Rolls back uncommitted work and releases session state when the client disconnects or resets. */
   async close(): Promise<void> {
     this.#locks.close();
     this.#own.clear();
@@ -161,7 +166,7 @@ export class ClientSession implements ServerFacts {
   }
 
   /**
-   * @param values of the client's parameters
+   * @param values the parameter values that the client sent
    * @throws NodeError or MysqlFailure
    */
   async run(
@@ -199,7 +204,8 @@ export class ClientSession implements ServerFacts {
       case "SAVEPOINT":
         if (this.transactions.isEachAlone) return DONE;
         break;
-      // One client's locks would hold up all others; a transaction needs none.
+      // These are no-ops. One client's table locks would block all other clients, and transactions do not
+      // need them.
       case "LOCK":
       case "UNLOCK":
       case "FLUSH":
@@ -230,7 +236,7 @@ export class ClientSession implements ServerFacts {
     return await this.#runInSqlite(statement, values, format, signal);
   }
 
-  /** What `--safe-updates` of MySQL's clients asks for. A LIMIT is a WHERE by now. */
+  /** Enforces the client's `--safe-updates` option. Any LIMIT has already been translated to a WHERE clause. */
   #mustBeSafe(text: string): void {
     if (this.transactions.variables.get("sql_safe_updates") !== 1 || !meansEveryRow(text)) return;
     throw new MysqlFailure(
@@ -246,7 +252,10 @@ export class ClientSession implements ServerFacts {
     this.knownTables.forget();
   }
 
-  /** What asks for more than the tables of one database, as a query that SQLite answers; undefined for others. */
+  /**
+   * Translates a statement about the server or schema into a SQLite query. Returns undefined for other
+   * statements.
+   */
   async #shown(
     statement: ClientStatement,
     parameters: readonly SqlParameter[],
@@ -268,7 +277,7 @@ export class ClientSession implements ServerFacts {
     return query && { ...statement, ...only(query.text), ...query };
   }
 
-  /** `EXECUTE s USING @a` */
+  /** Runs a statement such as `EXECUTE s USING @a`. */
   async #execute(
     text: string,
     values: readonly SqlParameter[],
@@ -283,7 +292,7 @@ export class ClientSession implements ServerFacts {
     return await this.run(toStatement(translated!), values, format, signal);
   }
 
-  /** Settings and variables, one after the other: the next may use what was set before. */
+  /** Applies the assignments in order, because each may use the values set before it. */
   async #setAll(
     statement: ClientStatement,
     values: readonly SqlParameter[],
@@ -300,7 +309,7 @@ export class ClientSession implements ServerFacts {
     return DONE;
   }
 
-  /** Runs a query whose only row is for the client's variables, or for FOUND_ROWS(). */
+  /** Runs a single-row query and stores the row in user variables or as the value of FOUND_ROWS(). */
   async #keep(
     statement: ClientStatement,
     { text, into }: SqliteStatement,
@@ -364,13 +373,13 @@ export class ClientSession implements ServerFacts {
     return result;
   }
 
-  /** The statements that run behind the first. */
+  /** Returns the additional SQLite statements to run after the first. */
   async #following(statement: ClientStatement): Promise<readonly SqliteStatement[]> {
     const { command, more, database = this.database } = statement;
     return command !== "TRUNCATE" || await hasCounters(this.#deps.node, database) ? more : [];
   }
 
-  /** Runs several statements as one. */
+  /** Runs several SQLite statements atomically. */
   async #runTogether(
     statement: ClientStatement,
     values: readonly SqlParameter[],
@@ -405,7 +414,10 @@ export class ClientSession implements ServerFacts {
     return { changes, insertId };
   }
 
-  /** Runs a statement in the database that it names. Where that is not the client's, it is outside of the client's transaction. */
+  /**
+   * Runs a statement in the database that it names. In any database but the current one, it runs outside the
+   * client's transaction.
+   */
   async #runIn(
     statement: ClientStatement,
     parameters: readonly SqlParameter[],
@@ -453,7 +465,10 @@ export class ClientSession implements ServerFacts {
     }
   }
 
-  /** Nothing would show such tables again; a database that has the name keeps them. */
+  /**
+   * Rejects writes to a system schema, where new tables would be invisible, unless a real database has that
+   * name.
+   */
   async #mustExist(database: string): Promise<void> {
     if (await this.#deps.node.changeIndex(database) > 0) return;
     throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is the server's own`);
@@ -467,11 +482,11 @@ export class ClientSession implements ServerFacts {
 
   #found(fields: EncodedFields | undefined): Uint8Array | Done {
     this.#own.foundRows = fields?.outcome?.rowCount ?? 0;
-    // A SAVEPOINT answers with nothing, and a query at least with its columns.
+    // A SAVEPOINT produces no bytes, whereas a query always produces at least its columns.
     return fields === undefined || fields.bytes.length === 0 ? DONE : fields.bytes;
   }
 
-  /** Keeps what SHOW WARNINGS, ROW_COUNT() and LAST_INSERT_ID() say from now on. */
+  /** Records the values that SHOW WARNINGS, ROW_COUNT() and LAST_INSERT_ID() will return. */
   #counted(result: Written | Uint8Array, database: string, { tables, kind }: ClientStatement): Result {
     if (result instanceof Uint8Array) {
       this.#changes = -1;
@@ -483,12 +498,12 @@ export class ClientSession implements ServerFacts {
     return result;
   }
 
-  /** Stops a write that is a transaction of its own: no signal reaches it. */
+  /** Cancels an autocommit write, which the cancel signal does not reach. */
   async cancelWrite(): Promise<void> {
     await this.#writing?.cancelWrite();
   }
 
-  /** Applies `sql_select_limit`: JDBC's drivers ask so for the first rows only. */
+  /** Applies `sql_select_limit`, which JDBC drivers use to limit the number of rows. */
   #limited(statement: ClientStatement): ClientStatement {
     const { keyword, text } = statement;
     const limit = this.transactions.variables.get("sql_select_limit");

@@ -23,21 +23,24 @@ export interface ClientTransactionsDeps {
   readonly memory: ClientMemory;
 }
 
-/** The database of clients that name none. */
+/** The database for clients that do not specify one. */
 const DATABASE_DEFAULT = "main";
 const READ_ONLY = /\bREAD\s+ONLY\b/i;
 
-/** The database that a client has chosen, and its transactions there, which begin and end as its variables say. */
+/**
+ * Tracks a client's current database and its transaction, which begins and ends according to the session
+ * variables.
+ */
 export class ClientTransactions {
   readonly variables = new Variables();
-  /** Shows its writes in lists of what runs. */
+  /** Identifies this connection's writes in the activity list. */
   readonly activityId: string;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
   #session: Session;
-  /** After SET SESSION TRANSACTION READ ONLY. */
+  /** Set by SET SESSION TRANSACTION READ ONLY. */
   #isReadOnly = false;
-  /** After SET TRANSACTION READ ONLY, which is for the next transaction alone. */
+  /** Set by SET TRANSACTION READ ONLY, which applies only to the next transaction. */
   #isNextReadOnly = false;
   #hasWritten = false;
 
@@ -51,40 +54,46 @@ export class ClientTransactions {
     return this.#database;
   }
 
-  /** SQLite's connection to that database. */
+  /** The SQLite session for the current database. */
   get session(): Session {
     return this.#session;
   }
 
-  /** Drivers that see no open transaction send neither COMMIT nor ROLLBACK. */
+  /** The server status flags. Some drivers skip COMMIT and ROLLBACK unless the flags show an open transaction. */
   get status(): number {
     return (this.#isAutocommit ? Status.autocommit : 0) |
       (this.#session.hasTransaction ? Status.inTransaction : 0);
   }
 
-  /** Each statement is a transaction of its own. */
+  /** Whether each statement runs in its own transaction. */
   get isEachAlone(): boolean {
     return this.#isAutocommit && !this.#session.hasTransaction;
   }
 
-  /** The client has switched autocommit off: its next statement begins a transaction. */
+  /** Whether the next statement must begin a transaction because autocommit is off. */
   get mustBegin(): boolean {
     return !this.#isAutocommit && !this.#session.hasTransaction;
   }
 
-  /** A connection to another database is outside of the client's transaction. */
+  /** Returns a session for `database`. A session for another database is outside the client's transaction. */
   sessionFor(database: string | undefined): Session {
     return database === undefined || database === this.#database ? this.#session : this.#open(database);
   }
 
-  /** Chooses a database for a client that has named none and may not use all: `main`, or the first that it sees. */
+  /**
+   * Selects a database for a non-admin client that did not specify one: `main` if it is visible, or else the
+   * first visible database.
+   */
   async useFirst(): Promise<void> {
     const databases = (await this.#deps.node.listDatabases("stale")).map(({ name }) => name);
     const [first = DATABASE_DEFAULT] = databases;
     if (!databases.includes(DATABASE_DEFAULT)) await this.use(first);
   }
 
-  /** Chooses another database. A transaction that has only read goes on there; what one has written would be lost. */
+  /**
+   * Switches databases. A transaction that has only read restarts in the new database. One that has written
+   * prevents the switch, because its writes would be lost.
+   */
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
     if (name === this.#database) return;
@@ -99,16 +108,17 @@ export class ClientTransactions {
     if (hasTransaction) await this.#session.run(begin, []);
   }
 
-  /** Runs BEGIN, COMMIT and ROLLBACK. @returns undefined for other statements */
+  /** Runs BEGIN, COMMIT or ROLLBACK. Returns undefined for other statements. */
   run({ command, kind, text }: ClientStatement): Promise<void> | undefined {
     if (command === "START" || kind === "begin") return this.begin(READ_ONLY.test(text));
     if (kind === "commit" || kind === "rollback") return this.end(kind === "commit" ? COMMIT : ROLLBACK);
     return undefined;
   }
 
-  /** Begins a transaction. One that is open is committed first, as MySQL does. */
+  /** Begins a transaction. As in MySQL, any open transaction is committed first. */
   async begin(isReadOnly = false): Promise<void> {
-    // What the server has rolled back cannot be committed any more, and its client has heard so.
+    // A transaction that the server rolled back cannot be committed. The client has already received that
+    // error.
     await this.end(this.#session.isAutocommit ? ROLLBACK : COMMIT);
     isReadOnly ||= this.#isReadOnly || this.#isNextReadOnly;
     this.#isNextReadOnly = false;
@@ -121,14 +131,14 @@ export class ClientTransactions {
     this.#withSettings(this.#session);
   }
 
-  /** @throws MysqlFailure where the client has asked for it */
+  /** @throws MysqlFailure if the client made the session or transaction read-only */
   requireWritePermission(): void {
     if (this.#isReadOnly || this.#session.onlyReads) {
       throw new MysqlFailure(1792, "25006", "Cannot execute statement in a READ ONLY transaction");
     }
   }
 
-  /** The transaction under way writes now: USE must not leave it behind. */
+  /** Records that the current transaction has written, so that USE cannot abandon it. */
   noteWrite(): void {
     this.#hasWritten = true;
   }
@@ -140,14 +150,14 @@ export class ClientTransactions {
         if (/^'?(?:utf8(?:mb[34])?|ascii|binary|default)\b/i.test(value)) return;
         throw new MysqlFailure(1115, "42000", `Unknown character set: ${value}: say utf8mb4`);
       case "sql_mode":
-        // These modes change where strings begin and end.
+        // These modes change how string literals are delimited.
         if (!/\b(?:ANSI|ANSI_QUOTES|NO_BACKSLASH_ESCAPES)\b/i.test(value)) break;
         throw new MysqlFailure(1231, "42000", `Variable 'sql_mode' can't be set to the value of '${value}'`);
       case "transaction":
         this.#isNextReadOnly = READ_ONLY.test(value);
         return;
       case "transactions":
-        // What else can be set is how transactions are isolated, which is the same for all here.
+        // The only other option is the isolation level, which is fixed on this server.
         if (/READ\s+(?:ONLY|WRITE)/.test(value)) this.#isReadOnly = READ_ONLY.test(value);
         return;
       case "transaction_read_only":
@@ -178,7 +188,10 @@ export class ClientTransactions {
     return this.#withSettings(new Session(node, database, options));
   }
 
-  /** Tells SQLite the one setting that it keeps with the connection. In a transaction it takes no notice. */
+  /**
+   * Applies `foreign_key_checks`, the only setting that SQLite keeps per connection. SQLite ignores the
+   * change inside a transaction.
+   */
   #withSettings(session: Session): Session {
     void session.run(this.variables.get("foreign_key_checks") === 0 ? NO_FOREIGN_KEYS : FOREIGN_KEYS, []);
     return session;

@@ -1,6 +1,6 @@
 import { quoted } from "../sql/literals.ts";
 
-/** One table that a query reads, as MySQL's EXPLAIN tells it. */
+/** One row of MySQL's EXPLAIN output, describing access to one table. */
 interface Step {
   readonly table: string;
   readonly type: string;
@@ -11,17 +11,16 @@ interface Step {
 
 const READS =
   /^(SCAN|SEARCH) (.+?)(?: USING (?:(?:AUTOMATIC )?(?:PARTIAL )?(COVERING )?INDEX (.+?)|(INTEGER PRIMARY KEY|PRIMARY KEY)))?(?: \((.+)\))?(?: LEFT-JOIN)?$/;
-/** Words of SQLite's, and MySQL's for them. */
+/** Maps phrases in a SQLite plan to values of MySQL's Extra column. */
 const EXTRAS: readonly (readonly [RegExp, string])[] = [
   [/TEMP B-TREE FOR (?:LAST .* OF )?ORDER BY/, "Using filesort"],
   [/TEMP B-TREE FOR/, "Using temporary"],
 ];
 
 /**
- * SQLite's plan with the columns of MySQL's, which tools read. How many rows a step reads is not known.
- *
- * @param details of EXPLAIN QUERY PLAN, in their order
- * @returns a query for the rows
+ * Converts a SQLite query plan to MySQL's EXPLAIN columns, which tools expect. Row estimates are unavailable.
+ * @param details the detail column of EXPLAIN QUERY PLAN, in order
+ * @returns a query that produces the rows
  */
 export function planText(details: readonly string[]): string {
   const steps: Step[] = [];

@@ -11,17 +11,23 @@ interface Known {
 }
 
 const NAMES_SCHEMA = /\binformation_schema\b/i;
-/** Others may change a table meanwhile. Clients read the columns of the answer itself, too. */
+/**
+ * Entries expire because other clients may alter a table. A stale entry is tolerable because each result also
+ * includes its columns.
+ */
 const KNOWN_MS = 1_000;
 const KNOWN_MAX = 200;
 const KEY_LENGTH_MAX = 1_000;
 
-/** Columns of queries that a client has prepared: programs prepare the same ones again and again, and to ask costs as much as a query. */
+/**
+ * Caches the result columns of prepared queries. Applications prepare the same queries repeatedly, and
+ * describing one costs as much as running a query.
+ */
 export class KnownResponses {
-  /** By databases and texts. */
+  /** Keyed by database and SQL text. */
   readonly #known = new Map<string, Known>();
 
-  /** @returns nothing where only the run of a statement tells, or what is wrong with it */
+  /** @returns an empty list if the columns are known only at run time or the statement is invalid */
   async columnsOf(
     { keyword, kind, text }: ClientStatement,
     database: string,

@@ -3,19 +3,19 @@ import { MysqlFailure } from "../failure.ts";
 
 interface Lock {
   owner: number;
-  /** A connection may take a lock that it has, and gives it back as often. */
+  /** Locks are reentrant. The owner must release a lock as many times as it acquired it. */
   count: number;
-  /** Each tries again when it is free. */
+  /** Callbacks that make the waiters retry when the lock is released. */
   readonly waiting: Set<() => void>;
 }
 
-/** Locks of one connection, so that none fills the memory. */
+/** The maximum number of locks per connection, which bounds memory use. */
 const LOCKS_MAX = 1_000;
 const FOREVER_MS = 2 ** 31 - 1;
 
 /**
- * GET_LOCK and its family: by them programs agree who does something, such as a migration. A lock ends with its connection. They hold
- * among the clients of one node.
+ * Implements GET_LOCK and related functions, which applications use to coordinate work such as migrations. A
+ * lock is released when its connection closes. Locks apply only among the clients of one node.
  */
 export class NamedLocks {
   readonly #clock: Clock;
@@ -25,7 +25,10 @@ export class NamedLocks {
     this.#clock = clock;
   }
 
-  /** @returns 1, or 0 when the time is up @param seconds negative: as long as it takes */
+  /**
+   * @param seconds the timeout, or a negative number to wait indefinitely
+   * @returns 1 if the lock was acquired, or 0 on timeout
+   */
   async take(name: string, owner: number, seconds: number, signal: CancelSignal): Promise<number> {
     const endMs = this.#clock.nowMs() + (seconds < 0 ? Infinity : seconds * 1_000);
     for (;;) {
@@ -62,7 +65,7 @@ export class NamedLocks {
     });
   }
 
-  /** @returns 0: somebody else has it; null: nobody has */
+  /** @returns 1 on success, 0 if another connection holds the lock, or null if the lock is not held */
   release(name: string, owner: number): number | null {
     const lock = this.#locks.get(name);
     if (lock === undefined) return null;
@@ -72,14 +75,14 @@ export class NamedLocks {
     return 1;
   }
 
-  /** @returns how many there were */
+  /** @returns the number of locks released, counting repeated acquisitions */
   releaseAll(owner: number): number {
     const own = this.#ownedBy(owner);
     for (const [name, lock] of own) this.#end(name, lock);
     return own.reduce((sum, [, { count }]) => sum + count, 0);
   }
 
-  /** The connection that has it. */
+  /** Returns the id of the connection that holds the lock. */
   ownerOf(name: string): number | null {
     return this.#locks.get(name)?.owner ?? null;
   }

@@ -3,31 +3,31 @@ import { type ClientMemory, Kept } from "../../../server/service/client_memory.t
 import { MysqlFailure } from "../failure.ts";
 import { FOUND_ROWS, type SqliteStatement } from "../sql/sql_writer.ts";
 
-/** A value of an answer in JSON: see `core/sql/results/`. */
+/** A value in a JSON result. See `core/sql/results/`. */
 export type JsonValue = string | number | null | { readonly int64: string } | { readonly base64: string } | {
   readonly real: string;
 };
 
-/** What a variable costs beside its value. */
+/** The memory overhead per variable. */
 const VARIABLE_BYTES = 100;
 
-/** `@a`: the client's own variables, which live as long as its connection. */
+/** User variables such as `@a`, which last as long as the connection. */
 export class OwnVariables {
   readonly #values = new Map<string, SqlParameter>();
   readonly #kept: Kept;
-  /** Rows of the last query, without its limit if it has asked so. */
+  /** The row count of the last query. With SQL_CALC_FOUND_ROWS, it ignores the LIMIT. */
   foundRows: number | bigint = 0;
 
   constructor(memory: ClientMemory) {
     this.#kept = new Kept(memory);
   }
 
-  /** @param name without its sign, in small letters */
+  /** @param name the lowercase name without the `@` */
   get(name: string): SqlParameter {
     return this.#values.get(name) ?? null;
   }
 
-  /** @throws NodeError when all connections together keep too much */
+  /** @throws NodeError if the memory limit shared by all connections is exceeded */
   set(name: string, value: SqlParameter): void {
     const before = this.#values.get(name);
     this.#kept.take(sizeOf(value));
@@ -36,10 +36,9 @@ export class OwnVariables {
   }
 
   /**
-   * Keeps the only row of a query.
-   *
-   * @param names in the order of the columns; none where nothing is kept
-   * @returns how many rows there are
+   * Stores the single row of a query result in variables.
+   * @param names the variable names in column order, or an empty list to discard the row
+   * @returns the number of rows, 0 or 1
    */
   keep(rows: readonly (readonly JsonValue[])[], names: NonNullable<SqliteStatement["into"]>): number {
     if (rows.length > 1) throw new MysqlFailure(1172, "42000", "Result consisted of more than one row");

@@ -15,28 +15,28 @@ interface Prepared {
   readonly text: string;
   readonly statement: ClientStatement;
   types: readonly ParameterType[];
-  /** Values that were sent before the execution, in pieces. */
+  /** Parameter values sent in chunks before execution. */
   readonly sent: Map<number, Uint8Array[]>;
-  /** Why one of them could not be kept. */
+  /** The error from storing a chunk, which the next execution reports. */
   refusal?: unknown;
 }
 
-/** What a piece costs beside its bytes. */
+/** The memory overhead per chunk. */
 const CHUNK_BYTES = 100;
 
-/** Statements of one connection, and the parameters they are executed with. */
+/** Holds one connection's prepared statements and their parameters. */
 export class PreparedStatements {
   readonly #table: StatementTable<Prepared>;
   readonly #kept: Kept;
   #sentBytes = 0;
 
-  /** @param kept that of the connection */
+  /** @param kept the connection's memory accounting */
   constructor(kept: Kept) {
     this.#kept = kept;
     this.#table = new StatementTable(kept);
   }
 
-  /** @returns its id, from 1 */
+  /** @returns the statement id, starting at 1 */
   add(statement: ClientStatement): number {
     if (statement.parameterCount > LIMITS.parametersPerStatementMax) {
       throw new MysqlFailure(1390, "HY000", "Prepared statement contains too many placeholders");
@@ -44,12 +44,12 @@ export class PreparedStatements {
     return this.#table.add({ text: statement.text, statement, types: [], sent: new Map() }) + 1;
   }
 
-  /** @param reader behind the command, at the id */
+  /** @param reader positioned at the statement id, after the command byte */
   execution(
     reader: PayloadReader,
   ): { readonly statement: ClientStatement; readonly values: readonly SqlParameter[] } {
     const prepared = this.#get(reader.u32());
-    // Cursors are not among what the server can do; the number of iterations is always 1.
+    // Skip the cursor flags, which are unsupported, and the iteration count, which is always 1.
     reader.bytes(1 + 4);
     const { statement: { parameterCount }, refusal } = prepared;
     if (refusal !== undefined) {
@@ -62,7 +62,10 @@ export class PreparedStatements {
     return { statement: prepared.statement, values };
   }
 
-  /** A piece of a value. It has no answer: what is wrong with it, the execution says. */
+  /**
+   * Stores a chunk from COM_STMT_SEND_LONG_DATA. That command has no response, so the next execution reports
+   * any error.
+   */
   take(reader: PayloadReader): void {
     const prepared = this.#table.get(reader.u32() - 1);
     const parameter = reader.u16();
@@ -115,9 +118,8 @@ function tooLarge(): MysqlFailure {
 }
 
 /**
- * The answer to a preparation. Some clients bind their variables by its columns.
- *
- * @returns the number of the next packet
+ * Writes the response to COM_STMT_PREPARE. Some clients use its columns to bind result variables.
+ * @returns the next sequence number
  */
 export function writePrepared(
   writer: PacketWriter,

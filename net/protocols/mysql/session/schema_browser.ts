@@ -21,11 +21,11 @@ export interface SchemaBrowserOptions {
   readonly accounts: Accounts;
   readonly connectionId: number;
   readonly variables: Variables;
-  /** When the connection began, on the clock of the process. */
+  /** Returns the current time on the process clock, which is reported as the uptime. */
   readonly nowMs: () => number;
 }
 
-/** What tools ask of a server besides its data, as queries that SQLite answers. */
+/** Translates requests for schema and server metadata into SQLite queries. */
 export class SchemaBrowser {
   readonly #options: SchemaBrowserOptions;
 
@@ -34,8 +34,8 @@ export class SchemaBrowser {
   }
 
   /**
-   * @param client its database
-   * @returns the query, and the database that it is about; undefined where the statement asks for something else
+   * @param client the client's current database
+   * @returns the query and the database to run it in, or undefined if the statement does not request metadata
    */
   async query(
     { text, database: ofTables, namesTables }: Pick<Translated, "text" | "database" | "namesTables">,
@@ -87,7 +87,7 @@ export class SchemaBrowser {
     };
   }
 
-  /** One table of `information_schema`, as each database has it. */
+  /** Collects the rows of one `information_schema` table from each database in `from`. */
   async #rowsOfAll(
     table: string,
     from: readonly string[],
@@ -108,14 +108,14 @@ export class SchemaBrowser {
         const { fields } = await node.query({ ...request, timeoutMs: LIMITS.requestMsDefault });
         for (const row of toRows(fields.bytes)) rows.push(row);
       } catch (error) {
-        // Dropped since it was listed.
+        // Skip a database that was dropped after it was listed.
         if (!(error instanceof NodeError) || error.code !== "database_not_found") throw error;
       }
     }
     return rows;
   }
 
-  /** Only those that the text asks for: some are known to other members. */
+  /** Collects only the server facts that the query uses, because some require requests to other nodes. */
   async #facts(
     text: string,
     client: string,
@@ -132,7 +132,7 @@ export class SchemaBrowser {
     return facts;
   }
 
-  /** What runs on all members, whatever protocol its client speaks, and this connection. */
+  /** Lists this connection and the activity on all nodes, for clients of every protocol. */
   async #activities(database: string): Promise<readonly unknown[]> {
     const { accounts, connectionId, node } = this.#options;
     const [user, host] = accounts.place;

@@ -1,4 +1,4 @@
-/** Statements about the server: its databases, and what other connections run. */
+/** Server-level statements: database management and KILL. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
@@ -9,13 +9,14 @@ const DATABASE_STATEMENT =
   /^(CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\s+(IF\s+(?:NOT\s+)?EXISTS\s+)?(?:[`']([\w.-]+)[`']|([\w.-]+)(?:\s|$))/i;
 
 /**
- * CREATE, ALTER and DROP DATABASE. Their options are about characters, which are UTF-8 here.
- *
- * @returns false for all other statements
+ * Runs CREATE, ALTER or DROP DATABASE. Their options concern character sets and are ignored, because all text
+ * is UTF-8.
+ * @returns false for any other statement
  */
 export async function changeDatabases(node: Databases, text: string): Promise<boolean> {
   if (!await changeAtLeader(node, text)) return false;
-  // Lists of databases are what this node knows, and it may be a follower. The change stands, also without this.
+  // Database listings use local state, so wait for this node to catch up in case it is a follower. The change
+  // is committed even if this fails.
   await node.listDatabases("linearizable", { limit: 1 }).catch(() => {});
   return true;
 }
@@ -46,7 +47,10 @@ async function changeAtLeader(node: Databases, text: string): Promise<boolean> {
 /** See `ClientSessionDeps`. */
 type Kill = (connectionId: number, ends: boolean) => Promise<boolean>;
 
-/** `KILL QUERY 5`; also the id that SHOW PROCESSLIST shows for the clients of other protocols. */
+/**
+ * Runs a statement such as `KILL QUERY 5`. It also accepts the ids that SHOW PROCESSLIST reports for clients
+ * of other protocols.
+ */
 export async function killOther(
   node: Sql,
   database: string,

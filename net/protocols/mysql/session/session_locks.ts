@@ -4,10 +4,13 @@ import { MysqlFailure } from "../failure.ts";
 import type { NamedLocks } from "./named_locks.ts";
 import type { LockCall, ParameterSource } from "../sql/parameter_sources.ts";
 
-/** MySQL takes no longer names. */
+/** MySQL's limit on the length of a lock name. */
 const NAME_LENGTH_MAX = 64;
 
-/** The named locks of one connection: a statement that calls for them runs when it is known what they answer. */
+/**
+ * Handles the named locks of one connection. Lock functions are evaluated before the statement that contains
+ * them runs.
+ */
 export class SessionLocks {
   readonly #locks: NamedLocks;
   readonly #owner: number;
@@ -19,7 +22,10 @@ export class SessionLocks {
     this.#owner = owner;
   }
 
-  /** Calls what a statement calls for, in its order. @param values of the client's parameters */
+  /**
+   * Evaluates a statement's lock functions in order.
+   * @param values the parameter values that the client sent
+   */
   async answer(
     sources: readonly ParameterSource[],
     values: readonly SqlParameter[],
@@ -59,7 +65,7 @@ export class SessionLocks {
         `Incorrect user-level lock name '${name.slice(0, NAME_LENGTH_MAX)}'.`,
       );
     }
-    // Clients of other databases have nothing to do with it.
+    // Lock names are scoped to a database.
     const own = `${database}/${name.toLowerCase()}`;
     switch (word) {
       case "GET_LOCK":

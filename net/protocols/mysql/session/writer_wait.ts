@@ -8,21 +8,24 @@ export interface WriterWait {
   readonly node: Sql;
   readonly clock: Clock;
   readonly database: string;
-  /** Id of the write that may have to wait. */
+  /** The activity id of the write that may have to wait. */
   readonly activityId: string;
-  /** `innodb_lock_wait_timeout` */
+  /** The value of `innodb_lock_wait_timeout`, in milliseconds. */
   readonly timeMs: Milliseconds;
 }
 
-/** Other members are asked so often whether a statement still waits: only after it has taken as long as it may wait. */
+/**
+ * The interval for polling whether a statement is waiting. Polling starts only after the statement has run
+ * for the full timeout.
+ */
 const LOOK_AGAIN_MS = 1_000;
-/** A wait that is so much shorter is long enough: it is not looked at again for that. */
+/** A wait within this margin of the timeout counts as expired, which saves another poll. */
 const SLACK_MS = 100;
 
 /**
- * Runs a statement, and ends its wait for the writer of the database when the time is up. A program that writes with two connections in turns
- * holds itself up otherwise: the one that waits is told, and the one that has the writer goes on. The time that the statement itself takes does
- * not count.
+ * Runs a statement and cancels it if it waits too long for the database's write lock. Otherwise an
+ * application that alternates writes between two connections would deadlock. The waiting connection gets an
+ * error and the lock holder continues. Execution time does not count toward the timeout.
  */
 export async function withinWait<Response>(
   run: () => Promise<Response>,
@@ -49,18 +52,18 @@ export async function withinWait<Response>(
   }
 }
 
-/** @returns after what time to look again; 0: it has waited long enough, and was told to stop */
+/** @returns the delay before the next check, or 0 if the wait timed out and the statement was canceled */
 async function endWait({ node, database, activityId, timeMs }: WriterWait): Promise<Milliseconds> {
   try {
     const { activities } = await node.activity(database);
-    // What a write asks for before it waits has another id, or none.
+    // Queries that a write runs before it waits have a different id or none.
     const waiting = activities.find(({ id, state }) => id === activityId && state === "waits_for_writer");
     if (waiting === undefined) return LOOK_AGAIN_MS;
     if (waiting.stateMs + SLACK_MS < timeMs) return timeMs - waiting.stateMs;
     await node.cancel(database, activityId);
     return 0;
   } catch (error) {
-    // It has ended by itself, or nobody can be asked now.
+    // The statement has already finished, or the cluster is temporarily unreachable.
     if (error instanceof NodeError) return LOOK_AGAIN_MS;
     throw error;
   }

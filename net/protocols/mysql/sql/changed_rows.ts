@@ -8,13 +8,12 @@ export interface Update {
 
 const BEHIND_SET = new Set(["WHERE", "RETURNING", "FROM"]);
 const STRING = /^'(?:[^']|'')*'$/;
-/** Longer texts are sent once and not twice. */
+/** Longer literals become parameters so that they are sent only once. */
 const LITERAL_LENGTH_MAX = 64;
 
 /**
- * An UPDATE that leaves rows alone which have its values already: MySQL does not count them.
- *
- * @param update as SQLite takes it
+ * Rewrites an UPDATE to skip rows that already have the new values, because MySQL does not count those rows.
+ * @param update the statement in SQLite syntax
  */
 export function changesOnly(update: Update): Update {
   const { text } = update;
@@ -22,7 +21,7 @@ export function changesOnly(update: Update): Update {
   const rest = text.slice(start);
   const end = positionOfAny(BEHIND_SET, rest) ?? rest.length;
   const where = rest.slice(end + "WHERE".length);
-  // The columns may be those of several tables, or a subquery would run twice.
+  // Skip the rewrite if the columns could belong to several tables or a subquery would run twice.
   const isPlain = /^(?:WHERE|$)/i.test(rest.slice(end, end + "WHERE".length)) &&
     positionOf("RETURNING", where) < 0 && !/\bSELECT\b/i.test(rest.slice(0, end));
   if (!isPlain) return update;
@@ -35,7 +34,7 @@ export function changesOnly(update: Update): Update {
     if (value.length > LITERAL_LENGTH_MAX && STRING.test(value)) {
       value = `?${parameters.push(value.slice(1, -1).replaceAll("''", "'"))}`;
     }
-    // With the sign the value is compared as the column would keep it, whatever type it has itself.
+    // The unary plus removes the value's affinity, so the value is compared as the column would store it.
     differs.push(`${column} COLLATE BINARY IS NOT +(${value})`);
     return `${column} = ${value}`;
   });

@@ -1,6 +1,8 @@
 /**
- * `at = '2026-01-02'` finds midnight where `at` is a DATETIME, and `day = '2026-01-02 00:00:00'` the day where `day` is a DATE. SQLite
- * compares texts, so the value becomes what the column would keep. The column stays as it is, with its indexes.
+ * Normalizes values that are compared with date columns. In MySQL, `at = '2026-01-02'` matches midnight in a
+ * DATETIME column, and `day = '2026-01-02 00:00:00'` matches that day in a DATE column. SQLite compares
+ * strings, so the value is converted to the column's stored format. The column is left unchanged so that its
+ * indexes still apply.
  */
 import type { Token } from "./grammar/statement.ts";
 import { isName, type TableName, tablesOf } from "./grammar/tables.ts";
@@ -8,7 +10,7 @@ import { plainName, toText } from "./literals.ts";
 import { comparedDateTime, type DateTimeKind, mayBeDateTime } from "./stored_date_times.ts";
 
 type Tokens = readonly Token[];
-/** Columns of days and moments of one table, by their names in small letters. */
+/** The date and datetime columns of one table, keyed by lowercase name. */
 export type DateTimeColumns = ReadonlyMap<string, DateTimeKind>;
 
 const COMPARES: ReadonlySet<string> = new Set([
@@ -40,8 +42,8 @@ export class ComparedDateTimes {
   #tables: readonly NamedTable[] | undefined;
 
   /**
-   * @param queries names that WITH gives, in small letters
-   * @param columnsOf may throw where they are not known yet
+   * @param queries the lowercase names defined by WITH
+   * @param columnsOf may throw if the table's columns are not loaded yet
    */
   constructor(
     statement: Tokens,
@@ -53,7 +55,7 @@ export class ComparedDateTimes {
     this.#columnsOf = columnsOf;
   }
 
-  /** The same list, with values as the columns that they are compared with have them. */
+  /** Returns the tokens with each compared value converted to the format of its column. */
   fitted(tokens: Tokens): Tokens {
     let out: Token[] | undefined;
     for (let at = 1; at + 1 < tokens.length; at += 1) {
@@ -63,7 +65,7 @@ export class ComparedDateTimes {
     return out ?? tokens;
   }
 
-  /** What takes the place of which tokens around a sign. */
+  /** Returns the token replacements for the operands of the operator at `at`. */
   #compared(tokens: Tokens, at: number): readonly (readonly [place: number, token: Token])[] {
     const { word } = tokens[at]!;
     const left = tokens[at - 1]!.word === "NOT" ? at - 2 : at - 1;
@@ -90,7 +92,7 @@ export class ComparedDateTimes {
     return kind === undefined ? [] : [[left, asKind(tokens[left]!, kind)]];
   }
 
-  /** Of the column, or the call of DATE, that ends here. */
+  /** Returns the kind of the column or DATE() call that ends at `end`. */
   #kindAt(tokens: Tokens, end: number): DateTimeKind | undefined {
     const [before, last] = [tokens[end - 1], tokens[end]];
     if (last === undefined) return undefined;
@@ -102,7 +104,7 @@ export class ComparedDateTimes {
     const qualifier = before?.word === "." ? nameOf(tokens[end - 2]!) : undefined;
     const named = this.#tables.filter(([name]) => name === qualifier);
     const column = nameOf(last);
-    // A query in parentheses shows columns of its tables.
+    // A subquery exposes the columns of its tables, so search all tables if the qualifier matches none.
     for (const [, table] of named.length > 0 ? named : this.#tables) {
       const kind = this.#columnsOf(table).get(column);
       if (kind !== undefined) return kind;
@@ -115,7 +117,7 @@ function behindType(tokens: Tokens, at: number): number {
   return BEFORE_TEXTS.has(tokens[at]?.word ?? "") && tokens[at + 1]?.kind === "string" ? at + 1 : at;
 }
 
-/** A text that is a moment, or a parameter, and no part of an expression. */
+/** Whether the token is a datetime literal or a parameter that is not part of a larger expression. */
 function isValue(tokens: Tokens, at: number): boolean {
   const token = tokens[at];
   const isOne = token?.kind === "parameter" || (token?.kind === "string" && mayBeDateTime(token.text));
@@ -135,14 +137,14 @@ function nameOf({ text }: Token): string {
   return (toText(plain) ?? plain).toLowerCase();
 }
 
-/** What a statement calls its tables, at any depth. */
+/** Returns the tables that a statement references at any depth, each with its alias or name. */
 function tablesIn(tokens: Tokens): readonly NamedTable[] {
   const found: NamedTable[] = [];
-  // `EXTRACT(YEAR FROM a)` has no table.
+  // The FROM in `EXTRACT(YEAR FROM a)` does not introduce a table.
   const readsRows = tokens.some(({ word }) => READS_ROWS.has(word));
   for (const [at, { kind, word, inner }] of tokens.entries()) {
     if (kind === "group") { for (const table of tablesIn(inner)) found.push(table); }
-    // `FOR UPDATE`, `ON DUPLICATE KEY UPDATE`
+    // The UPDATE in `FOR UPDATE` and `ON DUPLICATE KEY UPDATE` does not introduce a table.
     const isBefore = word === "FROM" || (word === "UPDATE" && (at === 0 || tokens[at - 1]!.kind === "group"));
     if (!readsRows || !isBefore) continue;
     const start = BEFORE_TABLE.test(tokens[at + 1]?.word ?? "") ? at + 2 : at + 1;

@@ -1,4 +1,4 @@
-/** The statements that change a table as ALTER TABLE says. */
+/** Plans the SQLite statements that carry out an ALTER TABLE. */
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/base/schema_statements.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { quoted, quotedName } from "../literals.ts";
@@ -8,7 +8,7 @@ import type { NewColumn, NewKey, TableChange } from "./table_change.ts";
 import { cannotDrop, noKeyColumn, TableDraft } from "./table_draft.ts";
 import { type ColumnText, type ConstraintText, constraintText, tableText } from "./table_text.ts";
 
-/** What SQLite keeps of a table. */
+/** A table's schema as stored by SQLite. */
 export interface TableState {
   readonly name: string;
   readonly sql: string;
@@ -18,10 +18,10 @@ export interface TableState {
 
 export interface IndexState {
   readonly name: string;
-  /** Undefined for one that belongs to the definition of the table. */
+  /** Undefined for an index that is part of the table definition. */
   readonly sql: string | undefined;
   readonly isUnique: boolean;
-  /** Null for an expression. */
+  /** The indexed columns, with null for an expression. */
   readonly columns: readonly (string | null)[];
 }
 
@@ -30,7 +30,7 @@ export interface PlannedStatement {
   readonly parameters: readonly string[];
 }
 
-/** MySQL drops first, then changes columns, then adds keys, in whatever order the client says it. */
+/** MySQL applies drops first, then column changes, then new keys, regardless of their order in the statement. */
 const ORDER: readonly (readonly TableChange["kind"][])[] = [
   ["drop key", "drop constraint", "drop primary key"],
   ["drop column"],
@@ -42,7 +42,7 @@ const ORDER: readonly (readonly TableChange["kind"][])[] = [
   ["rename table"],
 ];
 
-/** @param changes names of columns are those that the table has: other names are given before */
+/** @param changes must use the current column names, because columns are renamed beforehand */
 export function planOf(state: TableState, changes: readonly TableChange[]): readonly PlannedStatement[] {
   const plan = new Plan(state);
   for (const kinds of ORDER) {
@@ -55,11 +55,11 @@ class Plan {
   readonly #state: TableState;
   readonly #draft: TableDraft;
   #indexes: readonly IndexState[];
-  /** Of columns that keep the time of a change. */
+  /** The columns that have ON UPDATE CURRENT_TIMESTAMP. */
   #keepers: readonly string[];
-  /** New ones, whose rows MySQL finds by a key. */
+  /** The new foreign keys. MySQL creates an index for each one that lacks one. */
   readonly #references: ConstraintText[] = [];
-  /** In front of the new definition, and behind it. */
+  /** The statements to run before and after the table is redefined. */
   readonly #before: PlannedStatement[] = [];
   readonly #after: PlannedStatement[] = [];
   readonly #last: PlannedStatement[] = [];
@@ -130,9 +130,9 @@ class Plan {
     return [...this.#before, ...own, ...this.#after, ...this.#last];
   }
 
-  /** A column's own key, and whether it keeps the time of changes. */
+  /** Applies a column's UNIQUE and ON UPDATE CURRENT_TIMESTAMP attributes. */
   #settle({ name }: ColumnText, { keepsTime, isUnique }: NewColumn): void {
-    // Programs that keep a schema in step say UNIQUE whenever they start.
+    // Schema synchronization tools repeat UNIQUE on every startup, so avoid adding a duplicate index.
     const isThere = this.#indexes.some((index) =>
       index.isUnique && index.columns.length === 1 && isSame(index.columns[0] ?? "", name)
     );
@@ -152,7 +152,7 @@ class Plan {
     this.#before.push(plain(`DROP TRIGGER ${quotedName(ownName(this.#state.name, column))}`));
   }
 
-  /** Keys go on without it. */
+  /** Drops a column and recreates its indexes without it. */
   #dropColumn(name: string): void {
     this.#draft.drop(name);
     if (this.#keepers.some((keeper) => isSame(keeper, name))) this.#stopKeeping(name);
@@ -194,7 +194,7 @@ class Plan {
     this.#indexes = [...this.#indexes, { name: index, sql, isUnique, columns: names }];
   }
 
-  /** A key that a foreign key has brought goes when the client makes one that does the same. */
+  /** Drops an index that was created for a foreign key if the client adds one that covers the same columns. */
   #replaceOwnKeys(columns: readonly (string | undefined)[]): void {
     for (const { kind, name, columns: own } of this.#draft.constraints) {
       if (kind !== "FOREIGN" || name === undefined || !finds(columns, own)) continue;
@@ -205,7 +205,7 @@ class Plan {
     }
   }
 
-  /** @returns whether there was one */
+  /** @returns whether the key existed */
   #dropKey(name: string): boolean {
     const index = this.#keyAt(name);
     if (index === undefined || index.sql === undefined) return this.#dropUnique(name, index);
@@ -214,7 +214,10 @@ class Plan {
     return true;
   }
 
-  /** A key that is a part of the definition is called by its constraint, by its first column, or as clients are shown it. */
+  /**
+   * Drops a unique key in the table definition. `name` may be its constraint name, its first column, or the
+   * name shown to clients.
+   */
   #dropUnique(name: string, index: IndexState | undefined): boolean {
     const draft = this.#draft;
     if (draft.release(name, /^UNIQUE$/)) return true;
@@ -264,7 +267,7 @@ class Plan {
     );
   }
 
-  /** With what has the name of the table in its own. */
+  /** Renames the table, along with the indexes and triggers whose names include the table name. */
   #renameTable(to: string): void {
     const { name } = this.#state;
     if (name === to) return;
@@ -285,7 +288,10 @@ class Plan {
     }
   }
 
-  /** SQLite keeps the last number that it gave, and gives none that is there. Tables that do not count have no next one. */
+  /**
+   * Sets the next AUTO_INCREMENT value, if the table has such a column. SQLite stores the last value assigned
+   * and never reuses an existing id.
+   */
   #countFrom(next: bigint): void {
     const { name } = this.#state;
     if (!this.#draft.counts()) return;

@@ -1,4 +1,4 @@
-/** New names of columns, which SQLite writes into keys, views, triggers and other tables by itself. */
+/** Plans column renames. SQLite automatically propagates them to indexes, views, triggers and other tables. */
 import { MysqlFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import type { TableState } from "./alter_plan.ts";
@@ -9,16 +9,16 @@ import type { TableChange } from "./table_change.ts";
 import { columnText, tableText } from "./table_text.ts";
 
 interface Renamed {
-  /** For SQLite. */
+  /** The SQLite statements that rename the columns. */
   readonly statements: readonly string[];
-  /** The same changes, of columns that have their new names. */
+  /** The original changes, updated to use the new column names. */
   readonly changes: readonly TableChange[];
 }
 
-/** Two columns may change their names with each other, and one may take that of a column that is dropped. */
+/** Handles two columns that swap names, and a column that takes the name of a dropped column. */
 export function withColumnNames(state: TableState, changes: readonly TableChange[]): Renamed {
   const columns = tableText(state.sql).columns.map(({ name }) => name);
-  /** By the names that the columns had. */
+  /** The current name of each column, keyed by its original name. */
   const present = new Map(columns.map((name) => [name.toLowerCase(), name]));
   const statements: string[] = [];
   const rename = (former: string, to: string): void => {

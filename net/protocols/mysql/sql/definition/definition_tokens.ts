@@ -1,13 +1,16 @@
-/** The tokens of a CREATE TABLE or CREATE INDEX that SQLite keeps. SQLite has read the text before, so it has no mistakes. */
+/**
+ * Tokenizes a stored CREATE TABLE or CREATE INDEX statement. SQLite has already parsed the statement, so it
+ * is known to be valid.
+ */
 
 export interface DefinitionToken {
   readonly text: string;
-  /** A word in capitals, or a sign; empty for names in quotes, texts and numbers. */
+  /** The uppercase word or the punctuation mark. Empty for quoted names, strings and numbers. */
   readonly word: string;
   readonly start: number;
-  /** Of a parenthesis: behind the one that closes it. */
+  /** For a parenthesized group, the offset after the closing parenthesis. */
   readonly end: number;
-  /** What is in a parenthesis. */
+  /** The tokens inside a parenthesized group. */
   readonly inner: readonly DefinitionToken[] | undefined;
 }
 
@@ -37,7 +40,7 @@ export function definitionTokens(text: string): readonly DefinitionToken[] {
   return lists[0]!;
 }
 
-/** The parts between commas. */
+/** Splits the tokens at commas. */
 export function partsOf(tokens: readonly DefinitionToken[]): readonly (readonly DefinitionToken[])[] {
   const parts: DefinitionToken[][] = [[]];
   for (const token of tokens) {
@@ -49,14 +52,17 @@ export function partsOf(tokens: readonly DefinitionToken[]): readonly (readonly 
 
 const QUOTES: Readonly<Record<string, string>> = { '"': '"', "`": "`", "'": "'", "[": "]" };
 
-/** A name without its quotes. */
+/** Returns the name without its quotes. */
 export function nameOf(text: string): string {
   const closing = QUOTES[text[0] ?? ""];
   if (closing === undefined) return text;
   return text.slice(1, -1).replaceAll(closing + closing, closing);
 }
 
-/** A definition in which columns are not said to be in its own table: SQLite tries it under another name. */
+/**
+ * Removes the table qualifier from column references, because SQLite validates the definition under a
+ * different table name.
+ */
 export function withoutTable(text: string, table: string): string {
   let [rest, kept] = ["", 0];
   const cut = (start: number, end: number): void => {
@@ -77,12 +83,12 @@ export function withoutTable(text: string, table: string): string {
   return rest + text.slice(kept);
 }
 
-/** The text from the first of these tokens to the last. */
+/** Returns the source text that the tokens span. */
 export function textOf(text: string, tokens: readonly DefinitionToken[]): string {
   return tokens.length === 0 ? "" : text.slice(tokens[0]!.start, tokens.at(-1)!.end);
 }
 
-/** Names are the same in capitals. */
+/** Compares names case-insensitively. */
 export function isSame(one: string, other: string): boolean {
   return one.toLowerCase() === other.toLowerCase();
 }

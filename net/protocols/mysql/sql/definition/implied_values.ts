@@ -1,18 +1,18 @@
-/** What MySQL's columns have without being told. */
+/** The implicit default values of MySQL columns. */
 import { isSame, nameOf } from "./definition_tokens.ts";
 import type { ColumnText, Part } from "./table_text.ts";
 
-/** Of an ENUM: `CHECK (a IN ('x','y'))`, with its first value. */
+/** Matches the `CHECK (a IN ('x','y'))` of an ENUM, capturing the column and the first value. */
 const VALUES =
   /^CHECK\s*\(\s*("(?:[^"]|"")*"|`(?:[^`]|``)*`|'(?:[^']|'')*'|[\w$]+)\s+IN\s*\(\s*'((?:[^']|'')*)'/i;
 
-/** Whether a CHECK stands for the type of its column. */
+/** Whether a CHECK constraint represents its column's ENUM type. */
 export function isOfType({ name }: ColumnText, { text }: Part): boolean {
   const [, column] = VALUES.exec(text) ?? [];
   return column !== undefined && isSame(nameOf(column), name);
 }
 
-/** By the type's first word; texts and blobs are empty. */
+/** Implicit defaults by type name prefix. Text and blob types default to an empty value. */
 const VALUE_OF_TYPE: readonly (readonly [RegExp, string | number])[] = [
   [/^(?:datetime|timestamp)/i, "0000-00-00 00:00:00"],
   [/^date/i, "0000-00-00"],
@@ -21,7 +21,7 @@ const VALUE_OF_TYPE: readonly (readonly [RegExp, string | number])[] = [
   [/int|dec|num|real|floa|doub|bool|bit|year|fixed/i, 0],
 ];
 
-/** What rows that are there get in a new column that is NOT NULL and has no default. */
+/** Returns the value that existing rows get in a new NOT NULL column that has no default. */
 export function fillOf(column: ColumnText): string | number | undefined {
   const { type, parts } = column;
   const has = (kind: Part["kind"]): boolean => parts.some((part) => part.kind === kind);

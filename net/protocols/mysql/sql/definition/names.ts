@@ -1,20 +1,26 @@
-/** Names that MySQL gives to what has none, and SQLite's names for them. */
+/** Generates MySQL's default names for keys and constraints, and maps them to SQLite names. */
 import { inBackticks } from "../literals.ts";
 import { isSame } from "./definition_tokens.ts";
 import type { ConstraintText, Part, TableText } from "./table_text.ts";
 
-/** Keys of two tables may have one name, so that of the table is in front. */
+/**
+ * Returns the SQLite name of a key. It has the table name as a prefix, because MySQL key names are unique
+ * only within a table.
+ */
 export function ownName(table: string, key: string): string {
   return `${table}.${key}`;
 }
 
-/** What a key of this table is called for MySQL's clients. */
+/** Returns the name under which MySQL clients see an index. */
 export function keyNameOf(table: string, index: string): string {
   const start = ownName(table, "");
   return isSame(index.slice(0, start.length), start) ? index.slice(start.length) : index;
 }
 
-/** `ON UPDATE CURRENT_TIMESTAMP`. @param condition `IF NOT EXISTS `, or nothing */
+/**
+ * Returns the trigger that implements `ON UPDATE CURRENT_TIMESTAMP`.
+ * @param condition `IF NOT EXISTS ` or an empty string
+ */
 export function keepTime(table: string, column: string, condition = ""): string {
   const [own, changed] = [inBackticks(table), inBackticks(column)];
   return `CREATE TRIGGER ${condition}${
@@ -23,7 +29,7 @@ export function keepTime(table: string, column: string, condition = ""): string 
     BEGIN UPDATE ${own} SET ${changed} = CURRENT_TIMESTAMP WHERE rowid = new.rowid; END`;
 }
 
-/** The first of `name`, `name_2`, `name_3` that is free. */
+/** Returns the first unused name among `name`, `name_2`, `name_3` and so on. */
 export function freeName(name: string, taken: readonly string[], first = name): string {
   const others = new Set(taken.map((each) => each.toLowerCase()));
   for (let number = 2, free = first;; number += 1) {
@@ -32,12 +38,15 @@ export function freeName(name: string, taken: readonly string[], first = name): 
   }
 }
 
-/** Whether a key finds rows by these columns. */
+/** Whether `columns` is a prefix of the key, so that the key supports lookups by those columns. */
 export function finds(key: readonly (string | null | undefined)[], columns: readonly string[]): boolean {
   return columns.every((column, at) => isSame(key[at] ?? "", column));
 }
 
-/** The same table, with a name for each foreign key and each CHECK that is not a part of a column's type. */
+/**
+ * Returns the table with a name assigned to every foreign key and to every CHECK that does not represent a
+ * column type.
+ */
 export function withNames(table: string, text: TableText): TableText {
   const references = [
     ...text.columns.flatMap(({ parts }) => parts.filter(({ kind }) => kind === "REFERENCES")),
@@ -47,7 +56,8 @@ export function withNames(table: string, text: TableText): TableText {
   const named = <T extends Part>(part: T): T => {
     const isKey = references.includes(part);
     if (part.name !== undefined || (!isKey && part.kind !== "CHECK")) return part;
-    // SQLite numbers them from the last to the first, and so did the names that clients have been told.
+    // SQLite numbers foreign keys from last to first, and the names already reported to clients follow that
+    // order.
     const own = isKey ? `${table}_ibfk` : `${table}_chk`;
     const number = isKey ? references.length - references.indexOf(part) : 1;
     const name = freeName(own, taken, `${own}_${number}`);

@@ -1,42 +1,48 @@
-/** What ALTER TABLE changes, in SQLite's words and with names as they are, without quotes. */
+/** One change made by ALTER TABLE. SQL fragments use SQLite syntax, and names are unquoted. */
 export type TableChange =
   | { readonly kind: "add column"; readonly column: NewColumn; readonly isConditional: boolean }
   | { readonly kind: "change column"; readonly name: string; readonly column: NewColumn }
   | { readonly kind: "drop column"; readonly name: string; readonly isConditional: boolean }
   | { readonly kind: "add key"; readonly key: NewKey; readonly isConditional: boolean }
-  /** The text is that of a constraint in CREATE TABLE. */
+  /** `text` is the constraint as written in CREATE TABLE. */
   | { readonly kind: "add constraint"; readonly text: string }
   | { readonly kind: "drop key"; readonly name: string; readonly isConditional: boolean }
-  /** How all texts are compared from now on. */
+  /** Changes the collation of all text columns. */
   | { readonly kind: "convert"; readonly ignoresCase: boolean }
   | { readonly kind: "drop primary key" }
-  /** `type` is FOREIGN, CHECK, or CONSTRAINT for any. */
+  /** `type` is FOREIGN, CHECK, or CONSTRAINT to match any kind. */
   | { readonly kind: "drop constraint"; readonly type: string; readonly name: string }
   | { readonly kind: "set default"; readonly name: string; readonly value: string | undefined }
   | { readonly kind: "rename column" | "rename key"; readonly name: string; readonly to: string }
   | { readonly kind: "rename table"; readonly to: string }
-  /** The next number of AUTO_INCREMENT. */
+  /** Sets the next AUTO_INCREMENT value. */
   | { readonly kind: "count from"; readonly next: bigint };
 
 export interface NewColumn {
-  /** As CREATE TABLE has it. */
+  /** The column definition as written in CREATE TABLE. */
   readonly text: string;
-  /** Behind which column; null: in front of all; undefined: where it is, or at the end. */
+  /**
+   * The column to place this one after. Null means first. Undefined means its current position, or last for a
+   * new column.
+   */
   readonly behind: string | null | undefined;
-  /** It is a key, too. */
+  /** Whether the column is declared UNIQUE. */
   readonly isUnique: boolean;
-  /** The client has said how its texts are compared; else it is like the others of the table. */
+  /**
+   * Whether the client specified a collation. If not, the column uses the collation of the table's other
+   * columns.
+   */
   readonly isCollated: boolean;
-  /** It keeps the time of the row's last change. */
+  /** Whether the column has ON UPDATE CURRENT_TIMESTAMP. */
   readonly keepsTime: boolean;
 }
 
 export interface NewKey {
   readonly isUnique: boolean;
-  /** Undefined: that of its first column. */
+  /** If undefined, the key is named after its first column. */
   readonly name: string | undefined;
   readonly columns: readonly KeyPart[];
-  /** SQLite's `WHERE …`, or nothing. */
+  /** The `WHERE …` clause of a partial index, or an empty string. */
   readonly condition: string;
 }
 

@@ -4,7 +4,7 @@ import { RegularExpression } from "./regular_expression.ts";
 const PLAIN = { ignoresCase: false, isMultiline: false, dotMatchesNewline: false };
 const never = (): boolean => false;
 
-Deno.test("RegularExpression finds what JavaScript's own finds, groups included", () => {
+Deno.test("RegularExpression finds the same matches and groups as RegExp", () => {
   const patterns = [
     ...[
       "a",
@@ -46,7 +46,7 @@ Deno.test("RegularExpression finds what JavaScript's own finds, groups included"
   }
 });
 
-Deno.test("RegularExpression takes no time that explodes, and stops when it is told to", () => {
+Deno.test("RegularExpression avoids exponential time and can be canceled", () => {
   const start = performance.now();
   const text = `${"a".repeat(20_000)}!`;
   for (const pattern of ["^(a+)+$", "(a|a)*b", "(a?){50}a{50}b", "(.*)*x"]) {
@@ -56,7 +56,7 @@ Deno.test("RegularExpression takes no time that explodes, and stops when it is t
   throws(() => new RegularExpression("(.*)*x", PLAIN).find("a".repeat(1_000_000), 0, () => true), /Timeout/);
 });
 
-Deno.test("RegularExpression refuses what it does not know", () => {
+Deno.test("RegularExpression rejects invalid and unsupported patterns", () => {
   for (
     const pattern of ["(", "a)", "[a", "*a", "(a)\\1", "(?=a)", "(a{1000}){1000}", "[b-a]", "a{2,1}", "\\"]
   ) {

@@ -25,7 +25,7 @@ function readAll(bytes: Uint8Array, chunkBytes: number, reader: PacketReader): U
   return payloads;
 }
 
-Deno.test("PacketReader gives back any payloads in any chunking", () => {
+Deno.test("PacketReader returns the same payloads for any chunking", () => {
   fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 6 }),
@@ -39,7 +39,7 @@ Deno.test("PacketReader gives back any payloads in any chunking", () => {
   );
 });
 
-Deno.test("PacketReader joins what was too long for one packet", () => {
+Deno.test("PacketReader reassembles a payload that spans packets", () => {
   for (const length of [PACKET_BYTES_MAX, PACKET_BYTES_MAX + 1]) {
     const payload = new Uint8Array(length);
     payload[length - 1] = 7;
@@ -49,7 +49,7 @@ Deno.test("PacketReader joins what was too long for one packet", () => {
   }
 });
 
-Deno.test("PacketReader refuses a payload by its announced length, also one in many packets", () => {
+Deno.test("PacketReader rejects an oversized payload by its announced length, even across packets", () => {
   throws(() => readAll(streamOf([new Uint8Array(101)]), 4, new PacketReader(100)), /bigger than 100 bytes/);
   const endless = streamOf([new Uint8Array(PACKET_BYTES_MAX + 9)]);
   throws(() => readAll(endless, 1 << 16, new PacketReader(PACKET_BYTES_MAX + 5)), /bigger than/);

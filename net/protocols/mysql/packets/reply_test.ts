@@ -17,7 +17,7 @@ function responseOf(columns: number, rows: number): Uint8Array {
   return writer.take().bytes;
 }
 
-Deno.test("an answer inside of a transaction differs in its numbers and its status, and in nothing else", async () => {
+Deno.test("a response inside a transaction differs only in sequence numbers and status", async () => {
   for (const [columns, rows] of [[1, 0], [1, 9], [22, 300], [300, 2]] as const) {
     const bytes = responseOf(columns, rows);
     const sent: Uint8Array[] = [];

@@ -72,7 +72,7 @@ export class Accounts {
       throw new MysqlFailure(
         1227,
         "42000",
-        "Access denied; you need the rights of an admin for this operation",
+        "Access denied; you need the admin role for this operation",
       );
     }
     switch (statement.kind) {
@@ -168,7 +168,7 @@ export class Accounts {
       throw new MysqlFailure(
         1410,
         "42000",
-        "You are not allowed to create a user with GRANT: say CREATE USER first",
+        "You are not allowed to create a user with GRANT: run CREATE USER first",
       );
     }
     await this.#access.tokens.keepAccount({ ...account, ...changed(account, privileges, kind) });

@@ -163,7 +163,9 @@ export class Commands {
       const translated = (await session.knownTables.nextOf(script))!;
       const isLast = !script.hasNext;
       if (!isLast && !this.#takesSeveral) {
-        throw syntaxFailure("The text holds several statements, which the client has not asked for");
+        throw syntaxFailure(
+          "The query contains multiple statements; enable multi-statement support in the client",
+        );
       }
       const run = (each: Translated) => session.run(toStatement(each), [], "mysql", signal);
       const result = await run(translated).catch(async (error) => {

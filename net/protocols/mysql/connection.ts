@@ -141,7 +141,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       return await this.stream.next();
     }
     if (tls.allowsClear) return first;
-    const advice = "This port speaks TLS: tell the client to use it, such as mysql --ssl";
+    const advice = "This port requires TLS; enable it in the client, for example with mysql --ssl";
     await this.#replyTo(first.number).failure(new MysqlFailure(3159, "HY000", advice));
     return undefined;
   }
@@ -215,7 +215,8 @@ export class MysqlConnection extends ServedMessages<Packet> {
     throw new MysqlFailure(
       1045,
       "28000",
-      `Access denied for user '${user}'@'${address}' (using password: ${used}): the user is one of CREATE USER, or the id of a token, or admin; the token is their password`,
+      `Access denied for user '${user}'@'${address}' (using password: ${used}): log in as a user from CREATE USER, ` +
+        "or use a token id or admin as the user name and the token as the password",
     );
   }
 

@@ -16,7 +16,7 @@ export function syntaxFailure(message: string): MysqlFailure {
 
 /** Returns the error for a MySQL feature that this server lacks. */
 export function unsupported(what: string): MysqlFailure {
-  return new MysqlFailure(1235, "42000", `${what} is not supported: SQL is SQLite's here`);
+  return new MysqlFailure(1235, "42000", `${what} is not supported: this server runs SQL on SQLite`);
 }
 
 /** Statement length is limited because parsing runs on the thread that sends heartbeats. */
@@ -24,6 +24,6 @@ export function tooLong(): MysqlFailure {
   return new MysqlFailure(
     1153,
     "08S01",
-    `The statement is too long: it may have ${LIMITS.requestValuesMax} words, values and signs; send it in parts`,
+    `The statement is too long: the limit is ${LIMITS.requestValuesMax} tokens; split it into smaller statements`,
   );
 }

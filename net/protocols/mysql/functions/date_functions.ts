@@ -174,7 +174,7 @@ function added(value: Given, amount: Given, unit: string, direction: 1 | -1): st
   let dateTime: DateTime | undefined = { ...start, hasTime };
   for (const [at, number] of numbers.entries()) {
     const known = UNITS[names[names.length - numbers.length + at]!];
-    if (known === undefined) throw new Error(`The interval ${unit} is unknown`);
+    if (known === undefined) throw new Error(`Unknown interval unit ${unit}`);
     if (dateTime === undefined) return null;
     // Only seconds may be fractional.
     const whole = unit === "SECOND" ? number : Math.sign(number) * Math.round(Math.abs(number));
@@ -188,7 +188,7 @@ function added(value: Given, amount: Given, unit: string, direction: 1 | -1): st
 function difference(unit: string, start: DateTime, end: DateTime): number {
   const micros = (secondsOf(end) - secondsOf(start)) * MICROS + end.micros - start.micros;
   const known = UNITS[unit.replace("SQL_TSI_", "")];
-  if (known === undefined) throw new Error(`The unit ${unit} is unknown`);
+  if (known === undefined) throw new Error(`Unknown unit ${unit}`);
   if ("micros" in known) return Math.trunc(micros / known.micros) + 0;
   const [from, to] = micros < 0 ? [end, start] : [start, end];
   const rest = ({ day, hour, minute, second, micros }: DateTime): number =>
@@ -229,7 +229,7 @@ function extracted(unit: string, value: SqlValue): number | null {
   const values = [year, month, day, hour, minute, second, micros];
   const [first = "", last = first] = unit.split("_");
   const [from, to] = [PARTS.indexOf(first), PARTS.indexOf(last)];
-  if (from < 0 || to < from) throw new Error(`The unit ${unit} is unknown`);
+  if (from < 0 || to < from) throw new Error(`Unknown unit ${unit}`);
   return values.slice(from, to + 1).reduce((all, part, at) =>
     all * (PARTS[from + at] === "MICROSECOND" ? MICROS : 100) + part
   );

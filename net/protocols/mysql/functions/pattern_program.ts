@@ -204,7 +204,7 @@ class Compiler {
     if (++this.#depth > LIMITS.parserDepthMax) throw this.#failure("parentheses are too deeply nested");
     const isPlain = this.#skip("?:");
     if (!isPlain && this.#next() === "?") {
-      throw this.#failure("only (?: and a leading (?i) are known here");
+      throw this.#failure("only (?: and a leading (?i) are supported");
     }
     const group = isPlain ? 0 : this.#groupCount++;
     const inner = this.#alternatives();
@@ -242,7 +242,7 @@ class Compiler {
   #escape(): Part {
     const letter = this.#next();
     if (letter === undefined) throw this.#failure("\\ at end of pattern");
-    if (/[1-9]/.test(letter)) throw this.#failure("references to groups are not available here");
+    if (/[1-9]/.test(letter)) throw this.#failure("backreferences are not supported");
     const place = PLACES[letter];
     if (place !== undefined) {
       this.#at += 1;
@@ -269,7 +269,7 @@ class Compiler {
       return String.fromCodePoint(codePoint);
     }
     if (/[a-z]/i.test(letter) && CONTROLS[letter] === undefined) {
-      throw this.#failure(`\\${letter} is not available here`);
+      throw this.#failure(`\\${letter} is not supported`);
     }
     return CONTROLS[letter] ?? letter;
   }
@@ -330,7 +330,7 @@ class Compiler {
     const max = sign === undefined ? open ? Infinity : Number(to || from) : sign === "?" ? 1 : Infinity;
     if (max < min) throw this.#failure("numbers out of order in {} quantifier");
     const isLazy = this.#skip("?");
-    if (this.#next() === "+") throw this.#failure("possessive quantifiers are not available here");
+    if (this.#next() === "+") throw this.#failure("possessive quantifiers are not supported");
     return this.#repeated(() => this.#repeat(atom, min, max, isLazy));
   }
 

@@ -61,7 +61,7 @@ export function readLogin(payload: Uint8Array): Login {
   const reader = new PayloadReader(payload);
   const capabilities = (reader.u32() & CAPABILITIES) >>> 0;
   if ((capabilities & Capability.protocol41) === 0) {
-    throw new MysqlFailure(1043, "08S01", "The client is too old: it must speak the protocol of MySQL 4.1");
+    throw new MysqlFailure(1043, "08S01", "The client is too old: it must support the MySQL 4.1 protocol");
   }
   // Skip the maximum packet size before the character set and the zero padding after it.
   reader.bytes(4);

@@ -52,7 +52,7 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
       const view = reader.view(8);
       const value = isSigned ? view.getBigInt64(0, true) : view.getBigUint64(0, true);
       if (value >= 2n ** 63n) {
-        throw new MysqlFailure(1264, "22003", `${value} is out of range: integers have 64 bits`);
+        throw new MysqlFailure(1264, "22003", `${value} is out of range for a signed 64-bit integer`);
       }
       const number = Number(value);
       return Number.isSafeInteger(number) ? number : value;

@@ -66,7 +66,7 @@ export class MysqlResultWriter implements ResultWriter {
   }
 
   beginBatch(): void {
-    assert(false, "The protocol knows no batches");
+    assert(false, "The MySQL protocol does not support batches");
   }
 
   endBatch(): void {}

@@ -242,7 +242,7 @@ export class ClientSession implements ServerFacts {
     throw new MysqlFailure(
       1175,
       "HY000",
-      "You are using safe update mode and you tried to update a table without a WHERE; write WHERE true if every row is meant",
+      "You are using safe update mode and you tried to update a table without a WHERE; add WHERE true to affect every row",
     );
   }
 
@@ -395,7 +395,9 @@ export class ClientSession implements ServerFacts {
       for (const { text, sources } of [statement, ...statement.more]) {
         const part = { ...statement, ...only(text) };
         const done = await this.#runIn(part, valuesOf(sources, values, this), format, signal, session);
-        if (!("changes" in done)) throw unsupported("RETURNING of several statements");
+        if (!("changes" in done)) {
+          throw unsupported("RETURNING in a statement that needs multiple SQLite statements");
+        }
         changes = BigInt(changes) + BigInt(done.changes);
         generated ??= done.lastId;
         insertId = generated ?? done.insertId;
@@ -429,7 +431,7 @@ export class ClientSession implements ServerFacts {
     if (
       session !== this.transactions.session && kind !== "read" && this.transactions.session.hasTransaction
     ) {
-      throw unsupported(`To change ${database} in a transaction of ${this.database}`);
+      throw unsupported(`Changing ${database} in a transaction on ${this.database}`);
     }
     session.format = format;
     if (kind === "write" || kind === "call") {
@@ -471,7 +473,7 @@ export class ClientSession implements ServerFacts {
    */
   async #mustExist(database: string): Promise<void> {
     if (await this.#deps.node.changeIndex(database) > 0) return;
-    throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is the server's own`);
+    throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is a system schema`);
   }
 
   #waitIn(database: string): WriterWait {

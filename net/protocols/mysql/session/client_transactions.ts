@@ -99,7 +99,7 @@ export class ClientTransactions {
     if (name === this.#database) return;
     const { hasTransaction } = this.#session;
     if (hasTransaction && this.#hasWritten) {
-      throw unsupported(`To leave ${this.#database} in a transaction that has changed it (COMMIT it first)`);
+      throw unsupported(`Switching from ${this.#database} with uncommitted changes (COMMIT first)`);
     }
     const begin = this.#session.onlyReads ? BEGIN_READ_ONLY : BEGIN;
     await this.#session.close();
@@ -148,7 +148,7 @@ export class ClientTransactions {
       case "names":
       case "character_set_client":
         if (/^'?(?:utf8(?:mb[34])?|ascii|binary|default)\b/i.test(value)) return;
-        throw new MysqlFailure(1115, "42000", `Unknown character set: ${value}: say utf8mb4`);
+        throw new MysqlFailure(1115, "42000", `Unknown character set: ${value}: use utf8mb4`);
       case "sql_mode":
         // These modes change how string literals are delimited.
         if (!/\b(?:ANSI|ANSI_QUOTES|NO_BACKSLASH_ESCAPES)\b/i.test(value)) break;

@@ -35,7 +35,7 @@ export class NamedLocks {
       const lock = this.#locks.get(name);
       if (lock === undefined) {
         if (this.#ownedBy(owner).length >= LOCKS_MAX) {
-          throw new MysqlFailure(1206, "HY000", `A connection may have ${LOCKS_MAX} named locks`);
+          throw new MysqlFailure(1206, "HY000", `A connection can hold at most ${LOCKS_MAX} named locks`);
         }
         this.#locks.set(name, { owner, count: 1, waiting: new Set() });
         return 1;

@@ -113,7 +113,7 @@ export class PreparedStatements {
 }
 
 function tooLarge(): MysqlFailure {
-  const text = `Values sent ahead of their statement are larger than ${LIMITS.valueBytesMax} bytes together`;
+  const text = `The long data sent for prepared statements exceeds ${LIMITS.valueBytesMax} bytes in total`;
   return new MysqlFailure(1153, "08S01", text);
 }
 

@@ -53,7 +53,7 @@ export class SchemaBrowser {
     const named = schemasOf(text, parameters, databases);
     const [about = current] = named ?? [];
     if (about !== current && namesTables) {
-      throw unsupported(`A query on tables of ${current} and on the schema of ${about}`);
+      throw unsupported(`Querying tables in ${current} together with the schema of ${about}`);
     }
     const query = asMysqlReads(text);
     const isAboutSeveral = !namesTables && (named ?? databases).length > 1 &&

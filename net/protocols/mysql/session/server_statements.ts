@@ -59,7 +59,7 @@ export async function killOther(
 ): Promise<void> {
   const [, query, id] = /^KILL\s+(?:(QUERY)\s+|CONNECTION\s+)?'?(\d{1,15}(?:-\d+)?)'?$/i.exec(text) ?? [];
   if (id === undefined) {
-    throw syntaxFailure("KILL QUERY needs an id: that of a connection, or of SHOW PROCESSLIST");
+    throw syntaxFailure("KILL QUERY needs an id: use a connection id or an id from SHOW PROCESSLIST");
   }
   if (id.includes("-")) {
     await node.cancel(database, id);

@@ -1,27 +1,27 @@
 /**
- * Numbers with more digits than SQLite keeps. It has integers of 64 bits and doubles, and rounds all others without a word, where
- * MySQL has unsigned integers of 64 bits and decimals of 65 digits.
+ * Detects numbers that SQLite cannot store exactly. SQLite has only signed 64-bit integers and doubles, and
+ * silently rounds everything else. MySQL also has unsigned 64-bit integers and 65-digit decimals.
  */
 
-/** Doubles keep every number of so many digits. */
+/** A double preserves any number with up to this many significant digits. */
 const DIGITS_MAX = 15;
 const INT64_MAX = 2n ** 63n - 1n;
 const NUMBER = /^\s*([-+]?)(\d*)\.?(\d*)(?:e([-+]?\d{1,9}))?\s*$/i;
 const IS_WHOLE = /int|serial|^bit\b/;
 const DECIMAL = /^(?:decimal|numeric|dec|fixed)\b(?:\s*\(\s*\d+\s*(?:,\s*(\d+)\s*)?\))?/;
-/** Beyond these nothing is left of a double. */
+/** Larger exponents are far outside the range of a double. */
 const EXPONENT_MAX = 400;
 const DIGITS_READ_MAX = 1_000;
 
 interface Decimal {
   readonly isNegative: boolean;
-  /** Without zeros at either end. */
+  /** The significant digits, without leading or trailing zeros. */
   readonly digits: string;
-  /** Of ten, by which they are multiplied. */
+  /** The power of ten by which the digits are multiplied. */
   readonly exponent: number;
 }
 
-/** @returns undefined for what is no number, or is far out of range */
+/** @returns undefined if the string is not a number or is far out of range */
 function decimalOf(text: string): Decimal | undefined {
   const [, sign, whole = "", fraction = "", exponent = "0"] = NUMBER.exec(text) ?? [];
   const all = whole + fraction;
@@ -48,7 +48,7 @@ function isInt64(value: bigint | undefined): value is bigint {
   return value !== undefined && value <= INT64_MAX && value >= -INT64_MAX - 1n;
 }
 
-/** Whether a number is the same when SQLite has read it. True for all other texts. */
+/** Whether SQLite parses the number without losing digits. Returns true for a string that is not a number. */
 export function isKept(text: string): boolean {
   if (text.length <= DIGITS_MAX) return true;
   const decimal = decimalOf(text);
@@ -57,7 +57,10 @@ export function isKept(text: string): boolean {
   return isSame(decimal, decimalOf(String(Number(text))));
 }
 
-/** A number with zeros behind its point as SQLite keeps it: `12345678901234567.00` would be a double, and end with an 8. */
+/**
+ * Removes an all-zero fraction from a long integer. SQLite would parse `12345678901234567.00` as a double and
+ * change its last digit to 8.
+ */
 export function withoutZeros(text: string): string {
   if (text.length <= DIGITS_MAX || !/^\d+\.0+$/.test(text)) return text;
   const whole = text.slice(0, text.indexOf("."));
@@ -65,10 +68,9 @@ export function withoutZeros(text: string): string {
 }
 
 /**
- * The digits behind the point that a column keeps in MySQL.
- *
- * @param type as it was declared, in small letters
- * @returns undefined where it keeps texts, or doubles
+ * Returns the number of decimal places that MySQL stores for a column type.
+ * @param type the declared type in lowercase
+ * @returns undefined for text and floating-point types
  */
 function scaleOf(type: string): number | undefined {
   if (IS_WHOLE.test(type)) return 0;
@@ -76,7 +78,10 @@ function scaleOf(type: string): number | undefined {
   return found === null ? undefined : Number(found[1] ?? 0);
 }
 
-/** Whether a column keeps the number as MySQL would: rounded to its digits, and none of these lost. */
+/**
+ * Whether SQLite would store the number as MySQL does: rounded to the column's scale, with no other loss of
+ * digits.
+ */
 export function fits(text: string, type: string): boolean {
   const scale = scaleOf(type);
   const decimal = decimalOf(text);
@@ -90,7 +95,7 @@ export function fits(text: string, type: string): boolean {
   const integer = integerOf(rounded);
   if (IS_WHOLE.test(type)) return isInt64(integer);
   if (rounded.digits.length <= DIGITS_MAX) return true;
-  // SQLite reads it as an integer only where it was written as one.
+  // SQLite parses the value as an integer only if it is written as one.
   if (isInt64(integer) && /^\s*[-+]?\d+\s*$/.test(text)) return true;
   return isSame(
     rounded,

@@ -34,9 +34,9 @@ Deno.test("fits() tells what a column keeps as MySQL would", () => {
     ["12345678901234567.89", "decimal(20,2)", false],
     ["1234567890123.45", "decimal(20,2)", true],
     ["12345678901234567", "decimal(20, 2)", true],
-    // A string with a point is read as a double, whatever it says.
+    // A string with a decimal point is always parsed as a double.
     ["12345678901234567.00", "decimal(20,2)", false],
-    // It is rounded there, too.
+    // MySQL rounds this value too.
     ["0.3333333333333333333333333333", "decimal(10,2)", true],
     ["0.3333333333333333333333333333", "decimal(30,28)", false],
     ["9.9999999999999999999", "decimal(10,2)", true],

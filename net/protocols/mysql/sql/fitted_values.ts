@@ -1,4 +1,7 @@
-/** Values as the types of their columns have them: SQLite would store a text of any length, a word in a column of numbers, a day that no month has. */
+/**
+ * Enforces column types on written values. SQLite alone would accept strings of any length, words in numeric
+ * columns and invalid dates.
+ */
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { roundedDigits } from "../functions/number_functions.ts";
@@ -13,13 +16,13 @@ import {
 import { quoted } from "./literals.ts";
 import { dateTimeText, inUtc } from "./stored_date_times.ts";
 
-/** What a client hears where its mode is not strict, and as an error where it is. */
+/** A problem that is reported as a warning, or as an error in strict mode. */
 export interface Warning {
   readonly code: number;
   readonly message: string;
 }
 
-/** The answer to SHOW WARNINGS. MySQL keeps no more either. */
+/** Returns the query for SHOW WARNINGS. Like MySQL, it limits the number of warnings. */
 export function warningsText(warnings: readonly Warning[]): string {
   const rows = warnings.slice(0, WARNINGS_MAX).map(({ code, message }) =>
     `('Warning', ${code}, ${quoted(message)})`
@@ -32,11 +35,11 @@ export function warningsText(warnings: readonly Warning[]): string {
 
 export interface FittingColumn {
   readonly name: string;
-  /** In small letters, as it was declared. */
+  /** The declared type in lowercase. */
   readonly type: string;
 }
 
-/** One that did not fit, and what is stored instead. */
+/** Describes why a value does not fit its column, and what to store instead. */
 interface Misfit {
   readonly code: number;
   readonly state: string;
@@ -44,13 +47,13 @@ interface Misfit {
   readonly stored: string;
 }
 
-/** @returns undefined: it stays as it is */
+/** @returns the converted value, a `Misfit`, or undefined if the value needs no change */
 type Fit = (given: string, isText: boolean) => string | Misfit | undefined;
 
 export interface Fitter {
   readonly column: FittingColumn;
   readonly fit: Fit;
-  /** Texts are stored, and not numbers. */
+  /** Whether the column stores strings rather than numbers. */
   readonly isText: boolean;
 }
 
@@ -66,13 +69,13 @@ const MICROS_DIGITS = 6;
 const LITERAL = /^(?:'(?:[^']|'')*'|-?[\d.]+)$/;
 const INVALID_JSON = 3140;
 const NUMBER = /^\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)/i;
-/** Most of those that programs write: nothing is left to say about them. */
+/** A fast path for common dates that are certain to be valid. */
 const USUAL_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
 const USUAL_DATE_TIME = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8]) (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d$/;
 const ZERO_DATE = /^0000-00-00/;
 const ZERO_TIME = "00:00:00";
 
-/** @param allowsZeroDates `0000-00-00` is a day, as in MySQL without the mode NO_ZERO_DATE */
+/** @param allowsZeroDates whether `0000-00-00` is valid, as in MySQL without NO_ZERO_DATE */
 export function fitterOf(column: FittingColumn, allowsZeroDates: boolean): Fitter | undefined {
   const [, word = "", size, scale = "0", sign] =
     /^(\w+)(?:\s*\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?\s*(unsigned)?/.exec(column.type) ?? [];
@@ -88,7 +91,7 @@ export function fitterOf(column: FittingColumn, allowsZeroDates: boolean): Fitte
   }
   switch (word) {
     case "bigint":
-      // Those that SQLite would round are refused elsewhere.
+      // Values that SQLite would round are rejected by a separate check.
       return { column, fit: whole(isUnsigned ? 0 : -Infinity, Infinity), isText: false };
     case "bool":
     case "boolean":
@@ -121,7 +124,7 @@ function outOfRange(stored: number | string): Misfit {
   return { code: 1264, state: "22003", reason: "Out of range value", stored: String(stored) };
 }
 
-/** `'12abc'` and `'abc'` are two errors in MySQL. */
+/** MySQL reports different errors for `'12abc'` and `'abc'`. */
 function noNumber(kind: string, given: string): Misfit | undefined {
   const stored = NUMBER.exec(given)?.[1];
   if (stored === undefined) {
@@ -170,7 +173,7 @@ function decimal(precision: number, scale: number, isUnsigned: boolean): Fit {
   };
 }
 
-/** Spaces at the end are cut without a word. */
+/** Enforces a maximum length. Excess trailing spaces are truncated silently. */
 function short(length: number): Fit {
   return (given) => {
     if (given.length <= length) return undefined;
@@ -182,7 +185,7 @@ function short(length: number): Fit {
   };
 }
 
-/** @param decimals of a second; undefined: there is only a day */
+/** @param decimals the fractional-second precision, or undefined for a DATE */
 function dateTime(decimals: number | undefined, allowsZeroDates: boolean): Fit {
   const kind = decimals === undefined ? "date" : "datetime";
   const zeros = decimals === undefined ? "0000-00-00" : `0000-00-00 ${ZERO_TIME}`;
@@ -208,7 +211,7 @@ function dateTime(decimals: number | undefined, allowsZeroDates: boolean): Fit {
   };
 }
 
-/** @param decimals of the column; one without any keeps all that it is given */
+/** @param decimals the column's fractional-second precision; 0 keeps all digits */
 function rounded(found: DateTime, decimals: number): DateTime {
   const unit = 10 ** (MICROS_DIGITS - (decimals === 0 ? MICROS_DIGITS : decimals));
   const micros = Math.round(found.micros / unit) * unit;
@@ -224,12 +227,12 @@ function json(given: string, isText: boolean): Misfit | undefined {
   }
 }
 
-/** Fits values one by one, and notes what it had to change. */
+/** Converts values to their column types and collects the warnings. */
 export class ValueFitting {
   readonly warnings: Warning[] = [];
   readonly #isStrict: boolean;
   readonly #given: readonly SqlParameter[];
-  /** Made with the first change: there may be many, and as many values. */
+  /** A copy of the parameters, made once on the first change because the list can be long. */
   #changed: SqlParameter[] | undefined;
   row = 1;
 
@@ -238,20 +241,20 @@ export class ValueFitting {
     this.#given = parameters;
   }
 
-  /** The client's, with what was changed. */
+  /** The client's parameters with any conversions applied. */
   get parameters(): readonly SqlParameter[] {
     return this.#changed ?? this.#given;
   }
 
   /**
-   * @param value of SQLite's text; what is not a literal or a parameter stays as it is
-   * @returns undefined: it fits
-   * @throws MysqlFailure where it does not, in the strict mode
+   * @param value a SQLite expression; only literals and parameters are converted
+   * @returns the replacement literal, or undefined if the expression needs no change
+   * @throws MysqlFailure in strict mode if the value does not fit
    */
   fitted(value: string, fitter: Fitter): string | undefined {
     if (value.startsWith("?")) return this.#fitParameter(Number(value.slice(1)) - 1, fitter);
     const isText = value.startsWith("'");
-    // One of several may be `'a' || 'b'`.
+    // A value that starts with a quote may be an expression such as `'a' || 'b'`.
     const isPlain = isText && value.indexOf("'", 1) === value.length - 1;
     if (!isPlain && !LITERAL.test(value)) return undefined;
     const given = isText ? value.slice(1, -1) : value;
@@ -274,7 +277,7 @@ export class ValueFitting {
     const own = fit(given, isText);
     if (typeof own !== "object") return own;
     const message = `${own.reason} for column '${column.name}' at row ${this.row}`;
-    // MySQL has no JSON that is none in any mode.
+    // MySQL rejects invalid JSON in every mode.
     if (this.#isStrict || own.code === INVALID_JSON) throw new MysqlFailure(own.code, own.state, message);
     this.warnings.push({ code: own.code, message });
     return own.stored;

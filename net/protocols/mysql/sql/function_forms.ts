@@ -1,25 +1,26 @@
 /**
- * MySQL's functions as SQLite's text. What SQLite can express becomes an expression: then views, triggers and defaults may have it,
- * and any program with SQLite can open the file. The others are functions of walraft's own, for statements only.
+ * Translates MySQL function calls. Where possible, a call becomes a plain SQLite expression, so that views,
+ * triggers and defaults can use it and any SQLite program can open the file. Other calls use walraft's
+ * functions, which cannot be used in a schema.
  */
 import { MYSQL_FUNCTIONS, PREFIX } from "../functions/mysql_functions.ts";
 import { unsupported } from "../failure.ts";
 import { asOperand } from "./top_level.ts";
 
-/** Takes as many values as it names; one that names none takes any number. */
+/** The function's parameter count is the required number of arguments. A count of zero allows any number. */
 export type Rewrite = (...values: readonly string[]) => string;
 
-/** A function of walraft's own. */
+/** Returns a call to one of walraft's MySQL functions. */
 export function own(name: string, values: readonly string[]): string {
   return `${PREFIX}${name}(${values.join()})`;
 }
 
 const WHOLE = /^\s*\d+\s*$/;
-/** Days since the beginning, without the time of day. */
+/** Returns the Julian day of a value, ignoring the time of day. */
 const dayOf = (dateTime: string): string => `julianday(date(${dateTime}))`;
-/** 53 bits, which a double keeps. */
+/** A random number in [0, 1) with 53 bits, the precision of a double. */
 export const RANDOM = "((random() & 9007199254740991) / 9007199254740992.0)";
-/** 36 characters, of version 4. */
+/** A version 4 UUID as a 36-character string. */
 export const UUID =
   "(SELECT substr(h, 1, 8) || '-' || substr(h, 9, 4) || '-4' || substr(h, 14, 3) || '-a' || substr(h, 18, 3) || '-' || substr(h, 21) FROM (SELECT lower(hex(randomblob(16))) AS h))";
 const SECONDS: Readonly<Record<string, number>> = {
@@ -36,13 +37,13 @@ function bits(operator: "&" | "|" | "^"): Rewrite {
   return (value) => own("group_bits", [`json_group_array(${value})`, `'${operator}'`]);
 }
 
-/** A number in quotes or a column: which one it is, SQLite knows when it runs. */
+/** HEX() treats numbers and strings differently, and the type is known only at run time. */
 function hex(value: string): string {
   const digits = `format('%X', CAST(round(${value}) AS INTEGER))`;
   return `CASE WHEN typeof(${value}) IN ('integer', 'real') THEN ${digits} WHEN (${value}) NOT NULL THEN hex(${value}) END`;
 }
 
-/** Where the text does not reach, MySQL finds nothing. */
+/** MySQL returns an empty string if the start position is 0 or before the start of the string. */
 function substring(...[text = "", start = "", ...length]: readonly string[]): string {
   const call = `substr(${[text, start, ...length].join()})`;
   if (/^\s*[1-9]\d*\s*$/.test(start)) return call;
@@ -63,7 +64,7 @@ function placed(text: string, values: readonly string[]): string {
   return `CASE ${text} ${cases.join(" ")} ELSE 0 END`;
 }
 
-/** SQLite's `->>` gives 1 for `true`, and NULL for `null`. */
+/** Works around SQLite's `->>`, which returns 1 for `true` and NULL for `null`. */
 function unquotedAt(document: string, path: string): string {
   const type = `json_type(${document}, ${path})`;
   return `iif(${type} IN ('true', 'false', 'null'), ${type}, (${document}) ->> ${asOperand(path)})`;
@@ -123,7 +124,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   WEEKOFYEAR: (dateTime) => `CAST(strftime('%V', ${dateTime}) AS INTEGER)`,
 };
 
-/** Called by others: their values are not those of MySQL's function of that name. */
+/** Internal helpers, whose arguments differ from those of any MySQL function with the same name. */
 const INNER = /^(?:group_\w+|char|insert|trim|extract|rand|round)$/;
 const OWN = [...MYSQL_FUNCTIONS.keys()].filter((key) => key.startsWith(PREFIX)).map((key) =>
   key.slice(PREFIX.length)

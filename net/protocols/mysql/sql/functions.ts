@@ -1,9 +1,12 @@
-/** MySQL's functions that clients send by themselves, in SQLite's words. All others are SQLite's, or an error. */
+/**
+ * Translations of the MySQL functions that clients commonly use. Any other function is passed to SQLite
+ * unchanged.
+ */
 import { unsupported } from "../failure.ts";
 import { FUNCTION_FORMS, own, RANDOM, type Rewrite, UUID } from "./function_forms.ts";
 import { asOperand, positionOf, splitList } from "./top_level.ts";
 
-/** Without arguments. */
+/** Translations of calls without arguments. */
 export const CALLS: ReadonlyMap<string, string> = new Map([
   ["NOW", "CURRENT_TIMESTAMP"],
   ["CURRENT_TIMESTAMP", "CURRENT_TIMESTAMP"],
@@ -22,10 +25,10 @@ export const CALLS: ReadonlyMap<string, string> = new Map([
   ["UUID", UUID],
 ]);
 
-/** Part of a moment, as a number. */
+/** Extracts one part of a datetime as a number. */
 const part = (format: string): Rewrite => (dateTime) => `CAST(strftime('${format}', ${dateTime}) AS INTEGER)`;
 
-/** With arguments, which are SQLite's text already. */
+/** Translations of calls with arguments. The arguments are already in SQLite syntax. */
 export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
   ...FUNCTION_FORMS,
   ["ADDDATE", (dateTime, interval) => moved(dateTime, inDays(interval), 1)],
@@ -36,7 +39,7 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["CONVERT_TZ", inOtherZone],
   ["DATE_ADD", (dateTime, interval) => moved(dateTime, interval, 1)],
   ["DATE_FORMAT", (dateTime, format) => dateTimeFormat("date_format", dateTime, format)],
-  // `CURRENT_TIMESTAMP(6)`: SQLite gives whole seconds.
+  // The precision in `CURRENT_TIMESTAMP(6)` is ignored, because SQLite returns whole seconds.
   ["CURRENT_TIMESTAMP", () => "CURRENT_TIMESTAMP"],
   ["DATE_SUB", (dateTime, interval) => moved(dateTime, interval, -1)],
   ["DAY", part("%d")],
@@ -64,7 +67,7 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["SECOND", part("%S")],
   ["STR_TO_DATE", strToDate],
   ["SUBDATE", (dateTime, interval) => moved(dateTime, inDays(interval), -1)],
-  // To the millisecond.
+  // The result has millisecond precision.
   ["SYSDATE", (decimals) => `substr(strftime('%Y-%m-%d %H:%M:%f000', 'now'), 1, 20 + (${decimals}))`],
   ["TIMEDIFF", timeDifference],
   ["TIME_FORMAT", (dateTime, format) => dateTimeFormat("time_format", dateTime, format)],
@@ -76,7 +79,7 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
 /** No build of SQLite accepts more arguments, and several times as many would overflow the stack. */
 const ARGUMENTS_MAX = 32_767;
 
-/** @param name one of `FUNCTIONS` */
+/** @param name a key of `FUNCTIONS` */
 export function rewritten(name: string, values: readonly string[]): string {
   const rewrite = FUNCTIONS.get(name)!;
   if (values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${values.length} arguments`);
@@ -88,10 +91,10 @@ function concatenated(values: readonly string[]): string {
   return `(${values.map(asOperand).join(" || ")})`;
 }
 
-/** CHARSET and the like may follow. */
+/** Matches a type and its size, ignoring trailing options such as CHARSET. */
 const TYPE = /^\s*(\w+)\s*(?:\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/;
 
-/** As MySQL casts. SQLite takes a type that it does not know for a number, and a moment would become its year. */
+/** Casts as MySQL does. SQLite treats unknown types as numeric, which would reduce a datetime to its year. */
 function cast(value: string, type: string): string {
   const [, word = "", length, decimals = "0"] = TYPE.exec(type) ?? [];
   switch (word.toUpperCase()) {
@@ -117,18 +120,21 @@ function cast(value: string, type: string): string {
   return `CAST(${value} AS ${type})`;
 }
 
-/** `CONVERT(value USING charset)`: there is one character set, and bytes. */
+/** Translates `CONVERT(value USING charset)`. There is only one character set, so only `binary` has an effect. */
 function convert(...[value = "", binary]: readonly string[]): string {
   return binary === undefined ? `(${value})` : `CAST(${value} AS BLOB)`;
 }
 
-/** MySQL's writes a number with commas, SQLite's is `printf`, which begins with a text. */
+/**
+ * MySQL's FORMAT adds thousands separators to a number. SQLite's is `printf`, recognized by a string as its
+ * first argument.
+ */
 function format(...values: readonly string[]): string {
   if (values[0]?.trim().startsWith("'")) return `format(${values.join()})`;
   return own("format", values);
 }
 
-/** With a sign, and with more than 24 hours. */
+/** The result may be negative or exceed 24 hours. */
 function timeDifference(a: string, b: string): string {
   return `(SELECT iif(s IS NULL, NULL, format('%s%02d:%02d:%02d', iif(s < 0, '-', ''), abs(s) / 3600, abs(s) / 60 % 60, abs(s) % 60))
     FROM (SELECT unixepoch(${a}) - unixepoch(${b}) AS s))`;
@@ -139,13 +145,13 @@ function fromSeconds(...[seconds = "", format]: readonly string[]): string {
   return format === undefined ? dateTime : dateTimeFormat("date_format", dateTime, format);
 }
 
-/** Without heeding the case. */
+/** The search is case-insensitive. */
 function locate(...[part = "", whole = "", start]: readonly string[]): string {
   return start === undefined ? `instr(lower(${whole}), lower(${part}))` : own("locate", [part, whole, start]);
 }
 
 const UNIT = /\s(\w{3,})\s?$/;
-/** Each as so many of a unit that SQLite has. */
+/** Each interval unit as a multiple of a unit that SQLite supports. */
 const UNITS: Readonly<Record<string, readonly [count: number, unit: string]>> = {
   SECOND: [1, "second"],
   MINUTE: [1, "minute"],
@@ -157,12 +163,15 @@ const UNITS: Readonly<Record<string, readonly [count: number, unit: string]>> = 
   YEAR: [1, "year"],
 };
 
-/** `ADDDATE(a, 5)` */
+/** A bare number, as in `ADDDATE(a, 5)`, is a number of days. */
 function inDays(interval: string): string {
   return positionOf("INTERVAL", interval) < 0 ? ` INTERVAL ${interval} DAY` : interval;
 }
 
-/** A date that is moved by days stays a date: as texts, it would come before its own midnight. */
+/**
+ * Adds or subtracts an interval. A date shifted by whole days stays a date, because date and datetime strings
+ * do not compare equal at midnight.
+ */
 function moved(dateTime: string, interval: string, direction: 1 | -1): string {
   const start = positionOf("INTERVAL", interval);
   const end = UNIT.exec(interval);
@@ -175,11 +184,11 @@ function moved(dateTime: string, interval: string, direction: 1 | -1): string {
   const step = `(${direction * count} * (${amount})) || ' ${unit}'`;
   const inTime = `datetime(${dateTime}, ${step}, 'floor')`;
   if (/^(?:second|minute|hour)$/.test(unit!)) return inTime;
-  // The month after 31 January ends in February.
+  // With `floor`, one month after January 31 is the last day of February.
   return `iif(length(${dateTime}) = 10, date(${dateTime}, ${step}, 'floor'), ${inTime})`;
 }
 
-/** SQLite counts with distances, and knows no names of zones. */
+/** SQLite supports only numeric offsets, so named time zones need walraft's function. */
 function inOtherZone(dateTime: string, from: string, to: string): string {
   const [back, there] = [from, to].map((zone) => {
     const name = zone.trim().replace(/^'(?:UTC|GMT|SYSTEM)'$/i, "'+00:00'");
@@ -195,12 +204,12 @@ function strToDate(text: string, format: string): string {
   return `${time === undefined ? "date" : "datetime"}(${text})`;
 }
 
-/** SQLite takes what stands between the texts as an argument, in front of their order, and none with DISTINCT. */
+/** SQLite takes the separator as an argument before ORDER BY, and does not allow one with DISTINCT. */
 function groupConcat(texts: string, order: string, separator: string): string {
   const [, distinct = "", all = ""] = /^(\s*DISTINCT\b)?(.*)$/is.exec(texts)!;
   const parts = splitList(all);
   const sorted = order === "" ? "" : ` ORDER BY ${order.trim()}`;
-  // SQLite's way to say what stands between.
+  // This call already passes the separator in SQLite's syntax.
   if (parts.length === 2 && parts[1]!.startsWith("'") && separator === "") {
     return `group_concat(${texts}${sorted})`;
   }
@@ -210,7 +219,10 @@ function groupConcat(texts: string, order: string, separator: string): string {
   return own("group_texts", [`json_group_array(${joined}${sorted})`, separator]);
 }
 
-/** Those that mean the same in both, or have another letter. MySQL's `%M` is the name of a month, SQLite's the minutes. */
+/**
+ * Maps MySQL format specifiers to their SQLite equivalents. For example, `%M` is the month name in MySQL but
+ * the minute in SQLite.
+ */
 const FORMATS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     ["%d", "%H", "%I", "%j", "%m", "%p", "%S", "%w", "%Y", "%%"].map((each) => [each, each]),
@@ -221,7 +233,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   "%T": "%H:%M:%S",
 };
 
-/** SQLite has no names of days and months, nor numbers without a zero in front. */
+/** Uses `strftime` where possible. It lacks day names, month names and unpadded numbers. */
 function dateTimeFormat(name: string, dateTime: string, format: string): string {
   const isKnown = /^\s*'(?:[^']|'')*'\s*$/.test(format) &&
     (format.match(/%./g) ?? []).every((letter) => Object.hasOwn(FORMATS, letter));

@@ -1,6 +1,7 @@
 /**
- * MySQL's `information_schema` as queries on what SQLite says of its own schema: they run beside the client's query, on the same
- * state. A statement that names a table of it gets these queries in front.
+ * Implements MySQL's `information_schema` as common table expressions over SQLite's schema. They are
+ * prepended to any statement that names one of its tables, so they read the same state as the rest of the
+ * statement.
  */
 import { MysqlFailure } from "../failure.ts";
 import { quoted } from "./literals.ts";
@@ -9,7 +10,7 @@ import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.
 import { type Columns, empty, isSystemSchema, SERVER_TABLES, systemTables } from "./server_tables.ts";
 import { positionOf, splitList } from "./top_level.ts";
 
-/** What the tables below are made of: SQLite's facts with one name each. */
+/** Named queries over SQLite's schema, on which the tables below are built. */
 const FACTS: Readonly<Record<string, string>> = {
   schema_tables: `SELECT l.name, l.type, l.wr, s.sql AS definition FROM pragma_table_list l
     LEFT JOIN main.sqlite_schema s ON s.name = l.name AND s.type = 'table' AND l.type = 'table'
@@ -60,7 +61,7 @@ const FACTS: Readonly<Record<string, string>> = {
   schema_checks: `SELECT t.name AS of_table, c.value ->> 0 AS name, c.value ->> 1 AS condition
     FROM schema_tables t JOIN json_each(${PREFIX}checks(t.definition, t.name)) c WHERE t.type = 'table'`,
 
-  // What AUTO_INCREMENT has given last.
+  // The last AUTO_INCREMENT value of each table.
   schema_counters: "$counters",
 
   schema_references:
@@ -70,15 +71,18 @@ const FACTS: Readonly<Record<string, string>> = {
     FROM schema_tables t JOIN pragma_foreign_key_list(t.name) f WHERE t.type = 'table'`,
 };
 
-/** Each row of COLUMNS looks up its keys here: made anew for each, 200 tables would take twice as long. */
+/**
+ * This query is materialized because every row of COLUMNS reads it. Otherwise a schema with 200 tables would
+ * take twice as long.
+ */
 const RUN_ONCE = "schema_keys";
 
-/** Stands for the name of the database, as a literal. */
+/** A placeholder for the database name as a SQL literal. */
 const DATABASE = "$database";
-/** SQLite says so in the text of the table only. */
+/** The arguments for functions that extract column details found only in the CREATE TABLE text. */
 const OF_COLUMN = "(definition, c.name)";
 const IGNORES_CASE = `${PREFIX}ignores_case${OF_COLUMN}`;
-/** What `ON UPDATE CURRENT_TIMESTAMP` has become: see `definition/names.ts`. */
+/** Matches the triggers that implement `ON UPDATE CURRENT_TIMESTAMP`. See `definition/names.ts`. */
 const KEEPS_TIME =
   "k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%' AND k.sql LIKE '%= CURRENT_TIMESTAMP WHERE rowid = new.rowid; END'";
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
@@ -106,7 +110,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     TABLE_NAME: "of_table",
     COLUMN_NAME: "name",
     ORDINAL_POSITION: "position",
-    // SQLite keeps the text of an expression, MySQL the value of a constant.
+    // SQLite reports a default as SQL text, whereas MySQL reports the value of a constant.
     COLUMN_DEFAULT:
       `CASE WHEN upper(default_text) = 'NULL' THEN NULL WHEN default_text LIKE 'CURRENT_TIMESTAMP' THEN default_text || size WHEN default_text LIKE '''%''' AND NOT is_computed THEN replace(substr(default_text, 2, length(default_text) - 2), '''''', '''') ELSE default_text END`,
     IS_NULLABLE: "iif(is_filled OR is_rowid, 'NO', 'YES')",
@@ -243,7 +247,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
   }, "schema_checks"],
 };
 
-/** Those about the server are the same, whatever database is asked. */
+/** Includes the server tables, which are the same for every database. */
 const ALL_TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]>> = {
   ...SERVER_TABLES,
   ...TABLES,
@@ -251,16 +255,19 @@ const ALL_TABLES: Readonly<Record<string, readonly [columns: Columns, from?: str
 
 const NO_COUNTERS = "SELECT NULL AS name, NULL AS seq WHERE 0";
 
-/** Strings and quoted names, which may say anything, and its tables: `translate` writes their names without quotes. */
+/**
+ * Matches `information_schema` tables, which `translate` leaves unquoted. It also matches strings and quoted
+ * names so that their contents are skipped.
+ */
 const QUOTED_OR_TABLE = /'[^']*'|"[^"]*"|`[^`]*`|\binformation_schema\.(\w+)/gi;
 
-/** Whether a statement names one of its tables. */
+/** Whether a statement names an `information_schema` table. */
 export function asksForSchema(text: string): boolean {
   if (!/information_schema\./i.test(text)) return false;
   return [...text.matchAll(QUOTED_OR_TABLE)].some(([, table]) => table !== undefined);
 }
 
-/** The tables of it that a text names, in capitals. */
+/** Returns the uppercase names of the `information_schema` tables in a statement. */
 function tablesIn(text: string): ReadonlySet<string> {
   const names = [...text.matchAll(QUOTED_OR_TABLE)].map(([, table]) => table?.toUpperCase());
   return new Set(names.filter((name) => name !== undefined));
@@ -271,19 +278,22 @@ export function databaseTablesIn(text: string): readonly string[] {
   return [...tablesIn(text)].filter((name) => Object.hasOwn(TABLES, name));
 }
 
-/** What the tables are filled with besides the schema that SQLite keeps. */
+/** The inputs to the tables, in addition to SQLite's schema. */
 export interface SchemaFacts {
-  /** What the tables are said to be in. */
+  /** The database name to report. */
   readonly database: string;
-  /** It has the table in which SQLite keeps the numbers of AUTO_INCREMENT. */
+  /** Whether the database has a `sqlite_sequence` table. */
   readonly hasCounters: boolean;
-  /** By the placeholders in `server_tables.ts`, as JSON. */
+  /** The values of the placeholders in `server_tables.ts`, which are inserted as JSON. */
   readonly server: ReadonlyMap<string, unknown>;
-  /** Rows of all databases, by the name of the table: SQLite's name of the parameter that has them as JSON. */
+  /** Maps a table name to the SQLite parameter that holds its rows from all databases as JSON. */
   readonly gathered: ReadonlyMap<string, string> | undefined;
 }
 
-/** The statement with the queries in front that it needs. @param text SQLite's */
+/**
+ * Prepends the common table expressions that the statement needs.
+ * @param text the statement in SQLite syntax
+ */
 export function withSchema(text: string, facts: SchemaFacts): string {
   const { database, hasCounters, server, gathered } = facts;
   const own = text.replace(
@@ -324,7 +334,10 @@ function tableText(name: string, gathered: string | undefined): string {
 
 const COLUMN = /^(?:[\w`]+\s*\.\s*)*`?([A-Za-z_]\w*)`?$/;
 
-/** A client's own query as MySQL reads it: a column of the answer is called as the client wrote it, and HAVING without groups is about the answer. */
+/**
+ * Applies MySQL's rules to a client's query: result columns are named as the client wrote them, and HAVING
+ * without GROUP BY filters the result.
+ */
 export function asMysqlReads(text: string): string {
   const having = positionOf("HAVING", text);
   const isAboutResponse = having >= 0 && positionOf("GROUP", text) < 0;

@@ -1,28 +1,31 @@
-/** Which id a client hears of an INSERT, and what LAST_INSERT_ID() says from then on. */
+/** Determines the id that an INSERT reports and the new value of LAST_INSERT_ID(). */
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { type InsertHead, mapRows, rowsOf } from "./stored_values.ts";
 
 type Integer = number | bigint;
 
 export interface InsertedIds {
-  /** Of the first row that was given one, else of the last row; 0 where none is known. */
+  /** The first generated id, or else the id of the last row, or 0 if unknown. */
   readonly insertId: Integer;
-  /** What the statement has generated; undefined: nothing. */
+  /** The first id that the statement generated, if any. */
   readonly generated: Integer | undefined;
 }
 
-/** What SQLite says of one row that an INSERT has written. */
+/** A row written by an INSERT, as reported by SQLite. */
 export interface WrittenRow {
   readonly id: Integer;
-  /** There was such a row before. */
+  /** Whether an existing row was updated. */
   readonly isUpdated: boolean;
 }
 
-/** Whose rows are looked at one by one: a dump has many, and all have ids or none. */
+/**
+ * In longer statements, only the first row is inspected. These are usually dumps, in which either all rows
+ * have ids or none do.
+ */
 const TEXT_LENGTH_MAX = 10_000;
 const IS_GENERATED = /^(?:|NULL|DEFAULT|nullif\(0, 0 \* \?\d+\))$/i;
 
-/** Of each row, or of the first for all: whether its id is left to the server. */
+/** Returns whether the server generates the id of each row. A single element applies to all rows. */
 export function leavesId(
   text: string,
   { columns, source, rest }: InsertHead,
@@ -47,9 +50,8 @@ export function leavesId(
 const ZERO = /^'?0'?$/;
 
 /**
- * The statement with ids of 0 left to the server: so MySQL reads them, unless its mode is NO_AUTO_VALUE_ON_ZERO.
- *
- * @returns undefined where the first row has another id, or none
+ * Rewrites ids of 0 so that the server generates them, as MySQL does unless NO_AUTO_VALUE_ON_ZERO is set.
+ * @returns undefined unless the first row has an id of 0
  */
 export function withoutZeroIds(
   text: string,
@@ -62,7 +64,7 @@ export function withoutZeroIds(
   const isZero = (value: string): boolean =>
     ZERO.test(value.startsWith("?") ? String(parameters[Number(value.slice(1)) - 1]) : value);
   if (!isZero(rowsOf(rest).next().value?.[place] ?? "")) return undefined;
-  // A parameter must stay in the text, or the others would have wrong numbers.
+  // The parameter must remain in the statement, or the other parameters would be misnumbered.
   const left = mapRows(rest, (column, value) => {
     if (column !== place || !isZero(value)) return undefined;
     return value.startsWith("?") ? `nullif(0, 0 * ${value})` : "NULL";
@@ -70,7 +72,7 @@ export function withoutZeroIds(
   return text.slice(0, text.length - rest.length) + left;
 }
 
-/** Of rows that were all new: SQLite counts them in their order. */
+/** Computes the ids when all rows are new, in which case SQLite numbers them consecutively. */
 export function idsOfNew(isGenerated: boolean, count: Integer, last: Integer): InsertedIds {
   if (count === 0) return { insertId: 0, generated: undefined };
   if (!isGenerated) return { insertId: last, generated: undefined };
@@ -78,7 +80,7 @@ export function idsOfNew(isGenerated: boolean, count: Integer, last: Integer): I
   return { insertId: first, generated: first };
 }
 
-/** Of rows that are known one by one. */
+/** Computes the ids from the individual rows written. */
 export function idsOfRows(rows: readonly WrittenRow[], isGenerated: readonly boolean[]): InsertedIds {
   const isOneByOne = rows.length === isGenerated.length;
   const generated = rows.find(({ isUpdated }, at) => !isUpdated && isGenerated[isOneByOne ? at : 0] === true)

@@ -1,10 +1,13 @@
-/** Values and names in SQLite's quotes. What clients send is read as binary strings: one character for each byte. */
+/**
+ * Quoting of values and names for SQLite. Client input is handled as binary strings, with one character per
+ * byte.
+ */
 import { Buffer } from "node:buffer";
 
 const HAS_HIGH_BYTES = /[\x80-\xff]/;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** @returns the text of a binary string; undefined where its bytes are not UTF-8 */
+/** Decodes a binary string as UTF-8. Returns undefined if it is invalid. */
 export function toText(binary: string): string | undefined {
   if (!HAS_HIGH_BYTES.test(binary)) return binary;
   try {
@@ -14,43 +17,43 @@ export function toText(binary: string): string | undefined {
   }
 }
 
-/** The bytes of a text, one character for each. */
+/** Encodes a string as UTF-8 and returns it as a binary string. */
 export function toBinary(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
-/** A text. SQLite would end it at a NUL: a client's string with one in it is cast. */
+/** Returns a string literal. SQLite would end a literal at a NUL, so such a string is cast from a blob. */
 export function quoted(value: string): string {
   if (value.includes("\0")) return `CAST(${blob(Buffer.from(value, "latin1"))} AS TEXT)`;
   return `'${value.replaceAll("'", "''")}'`;
 }
 
-/** The name of a table or a column. */
+/** Quotes a table or column name. */
 export function quotedName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
-/** Of a pattern: a name as a client writes it, with backticks or without. */
+/** A regular expression fragment that matches a name with or without backticks. */
 export const NAME = "(?:`(?:[^`]|``)+`|[\\w$\\x80-\\uffff]+)";
 
-/** The name without its quotes. */
+/** Returns the name without its quotes. */
 export function plainName(text: string): string {
   const [quote = ""] = text;
   if (quote !== "`" && quote !== "'") return text;
   return text.slice(1, -1).replaceAll(quote + quote, quote);
 }
 
-/** Of `@name`, in small letters; undefined for `@@name`, which is a setting. */
+/** Returns the lowercase name of the user variable `@name`, or undefined for the system variable `@@name`. */
 export function ownVariable(text: string): string | undefined {
   return text.startsWith("@@") ? undefined : plainName(text.slice(1)).toLowerCase();
 }
 
-/** The name in backticks, which both MySQL and SQLite read. */
+/** Quotes a name with backticks, which both MySQL and SQLite accept. */
 export function inBackticks(name: string): string {
   return `\`${name.replaceAll("`", "``")}\``;
 }
 
-/** Words that can be names for MySQL, such as behind a point, and never are for SQLite. */
+/** SQLite's reserved words. MySQL accepts them as names in some positions, such as after a dot. */
 const RESERVED: ReadonlySet<string> = new Set(
   ("ADD ALL ALTER AND AS AUTOINCREMENT BETWEEN CASE CHECK COLLATE COMMIT CONSTRAINT CREATE DEFAULT DEFERRABLE DELETE DISTINCT " +
     "DROP ELSE ESCAPE EXISTS FOREIGN FROM GROUP HAVING IN INDEX INSERT INTERSECT INTO IS ISNULL JOIN LIMIT NOT NOTHING NOTNULL " +
@@ -58,7 +61,7 @@ const RESERVED: ReadonlySet<string> = new Set(
     .split(" "),
 );
 
-/** A name as a client wrote it, in backticks where SQLite would not take it for one. */
+/** Adds backticks to a name that is reserved in SQLite. */
 export function asName(text: string): string {
   return RESERVED.has(text.toUpperCase()) ? inBackticks(text) : text;
 }

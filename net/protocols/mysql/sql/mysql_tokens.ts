@@ -1,17 +1,15 @@
 /**
- * The tokens of a MySQL text. Texts are *binary strings* here, one character for each byte: clients write blobs into them as they
- * are, which no decoder for UTF-8 would let pass. All that MySQL's syntax is made of is ASCII, so nothing else needs to be known.
+ * Tokenizes MySQL statements. The input is a *binary string* with one character per byte, because clients
+ * embed raw blobs that are not valid UTF-8. MySQL's syntax is entirely ASCII, so no decoding is needed.
  */
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import type { DateTimeKind } from "./stored_date_times.ts";
 
 /**
- * - `string`: its value, whatever quotes and escapes it was written with.
- * - `blob`: its hexadecimal digits.
- * - `name`: in backticks, as written.
- * - `group`: a parenthesis with all that is in it; see `grammar/statement.ts`.
- * - `parameter`: which of the client's values, from 0.
- * - `sqlite`: SQLite's text already.
+ * The kind determines what a token's `text` holds. For `string`, it is the unescaped value; for `blob`, the
+ * hexadecimal digits; for `name`, the name in backticks; for `parameter`, the zero-based index; and for
+ * `sqlite`, text that is already translated. A `group` is a pair of parentheses with its contents (see
+ * `grammar/statement.ts`).
  */
 export type TokenKind =
   | "word"
@@ -28,23 +26,23 @@ export type TokenKind =
 export interface MysqlToken {
   readonly kind: TokenKind;
   readonly text: string;
-  /** A word in capitals, or a sign; empty for all others. */
+  /** The uppercase word or the symbol. Empty for other kinds of token. */
   readonly word: string;
-  /** White space before it; a comment is one space. */
+  /** The whitespace before the token. A comment counts as one space. */
   readonly gap: string;
-  /** Where it is in the text. */
+  /** The token's offset in the input. */
   readonly start: number;
   readonly end: number;
-  /** Of a group; others have none. */
+  /** The contents of a group. Empty for other kinds of token. */
   readonly inner: readonly MysqlToken[];
-  /** Of a parameter that is compared with a column of days or moments. */
+  /** Set on a parameter that is compared with a date or datetime column. */
   readonly moment?: DateTimeKind;
 }
 
-/** What is in a token that is no group. */
+/** The shared `inner` value for tokens that are not groups. */
 export const NOTHING_INSIDE: readonly MysqlToken[] = [];
 
-/** Sticky, tried in this order where a token begins with such a character. */
+/** Sticky token patterns, tried in order. Each applies only if the token's first character matches `first`. */
 const PATTERNS: readonly (readonly [TokenKind, first: RegExp, whole: RegExp])[] = [
   ["blob", /[xX0]/, /[xX]'([0-9A-Fa-f]*)'|0x([0-9A-Fa-f]+)/y],
   ["variable", /@/, /@(?:`[^`]+`|@?[\w$.]*)/y],
@@ -53,7 +51,10 @@ const PATTERNS: readonly (readonly [TokenKind, first: RegExp, whole: RegExp])[] 
   ["name", /`/, /`[^`]*`(?:`[^`]*`)*/y],
   ["symbol", /[^]/, /<=>|<>|!=|<=|>=|&&|\|\||:=|->>?|[^]/y],
 ];
-/** By the code of the first character: most of a long text are numbers, commas and strings. */
+/**
+ * The patterns indexed by first character, for speed. Long statements consist mostly of numbers, commas and
+ * strings.
+ */
 const PATTERNS_FOR = Array.from(
   { length: 256 },
   (_, code) => PATTERNS.filter(([, first]) => first.test(String.fromCharCode(code))),
@@ -65,10 +66,10 @@ const BEGINS_GAP = Array.from(
 
 const BITS = /[bB]'([01]{0,64})'/y;
 const SPACE = /[ \t\n\r\f]+/y;
-/** MySQL wants white space behind `--`; without it, it is two signs. */
+/** In MySQL, `--` starts a comment only if whitespace follows. Otherwise it is two minus signs. */
 const LINE_COMMENT = /(?:#|--(?=[\0-\x20]|$))[^\n]*/y;
 const VERSION_COMMENT = /\/\*!(\d{5,6})?/y;
-/** 8.0.36, which the server says it is. */
+/** The version that the server reports, 8.0.36. */
 const VERSION_NUMBER = 80_036;
 const SPECIAL = { "'": /['\\]/g, '"': /["\\]/g };
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -78,45 +79,54 @@ const ESCAPES: Readonly<Record<string, string>> = {
   r: "\r",
   t: "\t",
   Z: "\x1a",
-  // They are for LIKE, which removes the backslash itself.
+  // These escapes are preserved for LIKE, which removes the backslash itself.
   "%": "\\%",
   _: "\\_",
 };
 
-/** The rest of a longer gap says nothing, and patterns that look for white space would look at each part of it again. */
+/**
+ * Longer whitespace is truncated, because regular expressions that match whitespace would rescan it from
+ * every position.
+ */
 const GAP_LENGTH_MAX = 100;
 
-/** Of a word, a name or a number: patterns would begin at each letter of a longer one. MySQL's names have 64. */
+/**
+ * The maximum length of a word, name or number. Regular expressions would rescan a longer one from every
+ * position. MySQL limits names to 64 characters.
+ */
 const NAME_LENGTH_MAX = 256;
 
-/** Reads one token after the other; looks at nothing before it is asked for. */
+/** Reads tokens lazily, one at a time. */
 export class MysqlTokens {
   readonly #text: string;
   #ahead: MysqlToken | undefined;
   #isAhead = false;
   #position = 0;
-  /** Behind `/*!50100`, which is no comment for that version and later ones. */
+  /**
+   * Whether the position is inside a comment such as `/*!50100`, whose contents that version and later ones
+   * execute.
+   */
   #isInVersionComment = false;
 
   constructor(text: string) {
     this.#text = text;
   }
 
-  /** @throws MysqlFailure when a string, a name or a comment does not end */
+  /** @throws MysqlFailure for an unterminated string, name or comment */
   next(): MysqlToken | undefined {
     if (!this.#isAhead) return this.#read();
     this.#isAhead = false;
     return this.#ahead;
   }
 
-  /** The token that `next` will give. */
+  /** Returns the next token without consuming it. */
   peek(): MysqlToken | undefined {
     if (!this.#isAhead) this.#ahead = this.#read();
     this.#isAhead = true;
     return this.#ahead;
   }
 
-  /** What the client wrote. */
+  /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string {
     return this.#text.slice(start, end);
   }
@@ -138,7 +148,7 @@ export class MysqlTokens {
     return undefined;
   }
 
-  /** @returns white space as it is, a space for a comment, nothing where a token begins */
+  /** @returns the skipped whitespace, a space for a comment, or an empty string at the start of a token */
   #skipGap(): string {
     if (!BEGINS_GAP[this.#text.charCodeAt(this.#position)]) return "";
     const space = this.#match(SPACE);

@@ -3,11 +3,9 @@ import type { ServerFacts } from "./sql_writer.ts";
 import { comparedDateTime, type DateTimeKind } from "./stored_date_times.ts";
 
 /**
- * What one of SQLite's parameters stands for:
- *
- * - a text or a blob: a literal of the client's that is too long for SQLite's texts
- * - `value`: the client's own parameter of that number, from 0, as a column of this kind has it
- * - `variable`, `fact`, `own`, `lock`: what the connection says whenever the statement runs; see `ServerFacts`
+ * The source of a SQLite parameter's value. A string or blob is a literal that is too long to inline. `value`
+ * is the zero-based index of a client parameter, optionally converted to a date column's format. `variable`,
+ * `fact`, `own` and `lock` are read from the connection on each run (see `ServerFacts`).
  */
 export type ParameterSource =
   | string
@@ -18,26 +16,32 @@ export type ParameterSource =
   | { readonly own: string }
   | LockCall;
 
-/** `GET_LOCK('name', 10)` and its family, with literals or the client's parameters. */
+/** A call such as `GET_LOCK('name', 10)`, whose arguments are literals or client parameters. */
 export interface LockCall {
-  /** Its name in capitals. */
+  /** The uppercase function name. */
   readonly lock: string;
   readonly values: readonly (string | number | { readonly value: number })[];
 }
 
 export type KnownKind = "variable" | "fact" | "own";
 
-/** The parameters of one statement, numbered: functions that are replaced may repeat a value, or turn two around. */
+/**
+ * Collects the parameters of one statement. They are numbered because translated functions may repeat or
+ * reorder their arguments.
+ */
 export class ParameterSources {
   readonly all: ParameterSource[] = [];
-  /** Numbers of those that the connection knows, by their names: a statement may ask for one in each of its rows. */
+  /**
+   * The parameter numbers of connection values by name, so that a value used in every row needs only one
+   * parameter.
+   */
   readonly #known = new Map<string, number>();
-  /** @returns SQLite's name for it */
+  /** @returns the SQLite placeholder, such as `?1` */
   add(source: ParameterSource): string {
     return `?${this.all.push(source)}`;
   }
 
-  /** @param number of the client's value, from 0 */
+  /** @param number the zero-based index of the client's parameter */
   addValue(number: number, moment?: DateTimeKind): string {
     return this.add(moment === undefined ? { value: number } : { value: number, moment });
   }
@@ -53,7 +57,7 @@ export class ParameterSources {
   }
 }
 
-/** @param values the client's */
+/** @param values the parameter values that the client sent */
 export function valuesOf(
   sources: readonly ParameterSource[],
   values: readonly SqlParameter[],
@@ -74,7 +78,7 @@ export function valuesOf(
 
 const CHUNK = /'[^']*'|`[^`]*`|"[^"]*"|\?(\d+)/g;
 
-/** The text with its parameters as literals: for statements that SQLite never sees, such as SET and KILL. */
+/** Inlines the parameters as literals, for statements such as SET and KILL that never reach SQLite. */
 export function withValues(text: string, values: readonly SqlParameter[]): string {
   return text.replace(CHUNK, (chunk, number?: string) => {
     if (number === undefined) return chunk;

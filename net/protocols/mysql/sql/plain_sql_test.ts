@@ -64,14 +64,14 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
       of("(", e, space, comparisonOrBitwise, space, e, ")"),
       of("(", e, comparisonOrBitwise, e, ")"),
       of("(", e, ")"),
-      // MySQL compares a column of texts and a number as numbers.
+      // MySQL compares a text column with a number numerically.
       of("((", e, fc.constantFrom(") < (", ") >= ("), e, "))"),
       of("- ", e),
       of("NOT ", e),
       of(
         "j",
         fc.constantFrom("->", "->>", " -> ", " ->> "),
-        // A path with `$` gives what MySQL gives: see `grammar/json_values.ts`.
+        // A path that starts with `$` gets MySQL's semantics. See `grammar/json_values.ts`.
         fc.constantFrom("'a'", "0"),
       ),
       of("CASE WHEN ", e, " THEN ", e, " ELSE ", e, " END"),
@@ -115,7 +115,7 @@ const statement = fc.tuple(
   fc.infiniteStream(expression),
 ).map(([form, expressions]) => form.replace(/\bE\b/g, () => expressions.next().value!));
 
-/** What SQLite answers, with the names of the columns; the database is as before afterwards. */
+/** Runs a statement in SQLite, returns its rows or whether it failed, and rolls it back. */
 function respond(database: DatabaseSync, sql: string): unknown {
   database.exec("SAVEPOINT s");
   try {
@@ -129,7 +129,10 @@ function respond(database: DatabaseSync, sql: string): unknown {
   }
 }
 
-/** @returns undefined for what is refused: two signs of a statement may be a comment, and hide a parenthesis */
+/**
+ * @returns undefined if the statement is rejected, for example because two operators form a comment that
+ * hides a parenthesis
+ */
 function translated(sql: string): string | undefined {
   try {
     const { text, more } = new Script(Buffer.from(sql).toString("latin1"), NO_FACTS).next()!;

@@ -1,25 +1,28 @@
 import { plainName, toText } from "./literals.ts";
 
-/** A table of a query's FROM. */
+/** A table in a query's FROM clause. */
 export interface TableAlias {
-  /** In small letters; empty for a query. */
+  /** The lowercase table name, or empty for a subquery. */
   readonly table: string;
-  /** What the query calls it. */
+  /** The name by which the query refers to the table. */
   readonly alias: string;
 }
 
-/** What a query calls its tables. SQLite knows columns by the tables that keep them, and forgets these names. */
+/** The table aliases of a query. SQLite reports only the real table of each result column. */
 export interface QueryTables {
   readonly aliases: readonly TableAlias[];
-  /** What stands in front of each column of the answer, empty for an expression; nothing at all where a `*` stands for several. */
+  /**
+   * The qualifier of each result column, or an empty string for an expression. The list is empty if the query
+   * uses `*`.
+   */
   readonly written: readonly (string | undefined)[];
   /** See `expression_types.ts`. */
   readonly types: string;
-  /** Of a UNION, which has columns of its own. */
+  /** Whether the query is a UNION or similar, whose columns belong to no table. */
   readonly isCombined: boolean;
 }
 
-/** Gathers them while a query is read. */
+/** Collects `QueryTables` while a query is translated. */
 export class QueryTablesReader implements QueryTables {
   readonly aliases: TableAlias[] = [];
   written: (string | undefined)[] = [];
@@ -27,17 +30,16 @@ export class QueryTablesReader implements QueryTables {
   #isWhole = false;
   isCombined = false;
 
-  /** @param name empty for a query in parentheses */
+  /** @param name the table name, or empty for a subquery */
   table(name: string, alias: string | undefined): void {
     const table = textOf(name);
     this.aliases.push({ table: table.toLowerCase(), alias: alias === undefined ? table : textOf(alias) });
   }
 
   /**
-   * The columns of the answer are those of the first SELECT.
-   *
-   * @param qualifiers of each the name in front of its point; empty for an expression
-   * @param types of expressions
+   * Records the result columns. Only the first SELECT determines them.
+   * @param qualifiers the table qualifier of each column, or an empty string for an expression
+   * @param types the types of the expressions
    */
   columns(qualifiers: readonly (string | undefined)[], hasStar: boolean, types = ""): void {
     if (this.#isWhole) return;

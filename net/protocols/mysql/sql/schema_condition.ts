@@ -1,17 +1,16 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 
-/** Strings, names, parameters, words and signs. */
+/** Matches a string, name, parameter, word or symbol. */
 const TOKEN = /'(?:[^']|'')*'|"[^"]*"|`[^`]*`|\?\d+|[\w$\x80-\uffff]+|[^\s]/g;
 /** Columns of `information_schema` that hold the name of a database. */
 const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
 const COMPARES = /^(?:=|LIKE|IN)$/;
 
 /**
- * The databases that a query on `information_schema` is about: those that such a column is compared with.
- *
- * @param text SQLite's, as `translate` writes it
- * @param parameters of the text, in their order
- * @returns those of `databases`; undefined where it may be any
+ * Returns the databases that an `information_schema` query selects by comparing a schema column with a value.
+ * @param text the output of `translate`
+ * @param parameters the statement's parameters in order
+ * @returns a subset of `databases`, or undefined if the query may match any database
  */
 export function schemasOf(
   text: string,
@@ -44,7 +43,7 @@ export function schemasOf(
   return isNamed ? [...found] : undefined;
 }
 
-/** A name or a word in capitals; nothing for a string. */
+/** Returns a name or keyword in uppercase, or an empty string for a string literal. */
 function wordOf(token: string): string {
   return token.startsWith("'") ? "" : token.replace(/^[`"]|[`"]$/g, "").toUpperCase();
 }
@@ -53,13 +52,13 @@ function textOf(token: string): string | undefined {
   return token.startsWith("'") ? token.slice(1, -1).replaceAll("''", "'") : undefined;
 }
 
-/** The table behind `information_schema`, and what the query calls it. */
+/** Returns the table name that follows `information_schema`, and its alias. */
 function namesAt(words: readonly string[], at: number): string[] {
   const alias = words[at + 3] === "AS" ? words[at + 4] : words[at + 3];
   return [words[at + 2] ?? "", alias ?? ""];
 }
 
-/** One value, or those of a list. */
+/** Returns the single value or the parenthesized list of values at `start`. */
 function valuesFrom(tokens: readonly string[], start: number): string[] {
   if (tokens[start] !== "(") return [tokens[start] ?? ""];
   const end = tokens.indexOf(")", start);

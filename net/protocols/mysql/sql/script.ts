@@ -5,7 +5,10 @@ import { readStatement, type Statement } from "./grammar/statement.ts";
 import { MysqlTokens } from "./mysql_tokens.ts";
 import { type ServerFacts, translate, type Translated } from "./translate.ts";
 
-/** What the client has given a name with PREPARE. @throws MysqlFailure where there is none, or several statements */
+/**
+ * Returns the statement that the client named with PREPARE.
+ * @throws MysqlFailure if there is no such statement or it is itself an EXECUTE
+ */
 export function preparedScript(name: string, facts: ServerFacts): Script {
   const text = facts.own(preparedName(name));
   if (typeof text !== "string") {
@@ -15,18 +18,18 @@ export function preparedScript(name: string, facts: ServerFacts): Script {
   return new Script(toBinary(text), facts, true);
 }
 
-/** The statements of a client's text one by one: what one of them changes, such as the database, the next one is told. */
+/** Translates a client's statements one at a time, so that each sees the effects of earlier ones, such as USE. */
 export class Script {
   readonly #tokens: MysqlTokens;
   readonly #facts: ServerFacts;
   readonly #isPrepared: boolean;
-  /** Read, and not translated yet. */
+  /** A statement that has been read but not yet translated. */
   #statement: Statement | undefined;
   #last: Statement | undefined;
 
   /**
-   * @param text a binary string: one character for each byte
-   * @param isPrepared a `?` stands for a value that the client will send
+   * @param text a binary string with one character per byte
+   * @param isPrepared whether `?` placeholders are allowed
    */
   constructor(text: string, facts: ServerFacts, isPrepared = false) {
     this.#tokens = new MysqlTokens(text);
@@ -39,7 +42,10 @@ export class Script {
     return this.#tokens.peek() !== undefined;
   }
 
-  /** @returns undefined at the end @throws TableNeeded: the next call gives the same statement */
+  /**
+   * @returns undefined after the last statement
+   * @throws TableNeeded, in which case the next call retries the same statement
+   */
   next(): Translated | undefined {
     if (this.#statement === undefined && !this.hasNext) return undefined;
     this.#statement ??= readStatement(this.#tokens, this.#isPrepared);
@@ -48,7 +54,7 @@ export class Script {
     return translated;
   }
 
-  /** The statement that `next` gave, translated with what is known by now. */
+  /** Translates the last statement again, using the table definitions loaded since. */
   again(): Translated {
     return translate(this.#last!, this.#facts);
   }

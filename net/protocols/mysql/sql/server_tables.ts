@@ -1,17 +1,17 @@
 /**
- * Tables of `information_schema`, `mysql` and `performance_schema` that are about the server and not about one database. What begins with `$`
- * stands for facts of the server, as JSON: see `schema_browser.ts`.
+ * The tables of `information_schema`, `mysql` and `performance_schema` that describe the server rather than
+ * one database. Names that start with `$` are placeholders for JSON that `schema_browser.ts` supplies.
  */
 import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 
-/** Columns in their order, each with what it shows. */
+/** Maps each column name to its SQL expression, in column order. */
 export type Columns = Readonly<Record<string, string>>;
 
 export function empty(names: string): Columns {
   return Object.fromEntries(names.split(" ").map((name) => [name, "NULL"]));
 }
 
-/** What this server has not got, as tables without rows. */
+/** Defines empty tables for features that this server lacks. */
 function nothingIn(tables: Readonly<Record<string, string>>): Record<string, [Columns, string]> {
   return Object.fromEntries(
     Object.entries(tables).map(([name, columns]) => [name, [empty(columns), "(SELECT 1) WHERE 0"]]),
@@ -25,7 +25,7 @@ const VARIABLES: readonly [Columns, string] = [
 const STATUS: readonly [Columns, string] = [VARIABLES[0], "json_each($status)"];
 
 const GRANTEE = `'''' || (value ->> 'user') || '''@''' || (value ->> 'host') || ''''`;
-/** Each grant of each user, with the names of its privileges. */
+/** One row for each privilege in each grant of each user. */
 const GRANTS = `(SELECT ${GRANTEE} AS grantee, p.value ->> 'database' AS in_database, n.value AS privilege,
     iif(a.value ->> 'isAdmin', 'YES', 'NO') AS is_grantable
   FROM json_each($accounts) a, json_each(a.value, '$.grants') p, json_each(p.value, '$.privileges') n)`
@@ -34,7 +34,7 @@ const GRANTS = `(SELECT ${GRANTEE} AS grantee, p.value ->> 'database' AS in_data
     "(a.value ->> 'host')",
   );
 
-/** Y or N, as `mysql.user` and `mysql.db` have it. */
+/** Builds the Y/N privilege columns of `mysql.user` and `mysql.db`. */
 const has = (value: string, names: string): Columns =>
   Object.fromEntries(
     names.split(" ").map((name) => [
@@ -124,7 +124,7 @@ export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, 
     Grant_priv: "iif(account ->> 'isAdmin', 'Y', 'N')",
     ssl_type: "''",
     plugin: "'caching_sha2_password'",
-    // Nobody needs to see it.
+    // Password digests are never exposed.
     authentication_string: "''",
     password_expired: "'N'",
     account_locked: "'N'",
@@ -188,12 +188,12 @@ export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, 
 
 const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set(["INFORMATION_SCHEMA", "MYSQL", "PERFORMANCE_SCHEMA"]);
 
-/** Whether MySQL keeps its own tables in it: tools choose such a database, and no file is behind it. */
+/** Whether the name is a MySQL system schema. Tools may select one even though no database file exists for it. */
 export function isSystemSchema(database: string): boolean {
   return SYSTEM_SCHEMAS.has(database.toUpperCase());
 }
 
-/** Tables of `mysql` or `performance_schema`, as clients call them. */
+/** Returns the client-visible table names of `mysql` or `performance_schema`. */
 export function systemTables(database: string): readonly string[] {
   const start = `${database.toUpperCase()}_`;
   return Object.keys(SERVER_TABLES).filter((name) => name.startsWith(start)).map((name) =>
@@ -201,7 +201,7 @@ export function systemTables(database: string): readonly string[] {
   );
 }
 
-/** What `mysql.user` is called here; undefined for tables of a client's own database of that name. */
+/** Returns the internal name of a system table such as `mysql.user`, or undefined for an ordinary table. */
 export function serverTable(database: string, table: string): string | undefined {
   if (!isSystemSchema(database)) return undefined;
   const schema = database.toUpperCase();

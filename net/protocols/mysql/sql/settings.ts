@@ -1,10 +1,13 @@
-/** `SET`: what clients set, and `@@name`: what they ask for. */
+/** Handles system variables, which clients write with `SET` and read as `@@name`. */
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { DEFAULTS, isKnown } from "./system_variables.ts";
 import { splitList } from "./top_level.ts";
 
 export interface Setting {
-  /** In small letters; `names` for SET NAMES, `transactions` for SET SESSION TRANSACTION, `transaction` for the next one. */
+  /**
+   * The lowercase name. It is `names` for SET NAMES, `transactions` for SET SESSION TRANSACTION, and
+   * `transaction` for SET TRANSACTION.
+   */
   readonly name: string;
   readonly value: string;
 }
@@ -14,7 +17,7 @@ const TRANSACTION = /^((?:session|global|local)\s+)?transaction\s+([^]*)$/i;
 const NAMES = /^(?:names|character\s+set|charset)\s+([^]*)$/i;
 const QUOTED = /^'((?:[^']|'')*)'$/;
 
-/** The settings of a SET, as SQLite reads its quotes. */
+/** Parses the assignments of a SET statement that uses SQLite quoting. */
 export function settingsOf(text: string): readonly Setting[] {
   return splitList(text.replace(/^set\s+/i, "")).map((part) => {
     const [, scope, level] = TRANSACTION.exec(part) ?? [];
@@ -30,10 +33,10 @@ export function settingsOf(text: string): readonly Setting[] {
   });
 }
 
-/** What a client sets may be repeated to it, but not kept at any length. */
+/** Longer values are not stored, which bounds a connection's memory use. */
 const VALUE_LENGTH_MAX = 1_024;
 
-/** Variables of one connection: what MySQL's clients ask for, and what they have set. */
+/** The system variables of one connection: the defaults and the client's overrides. */
 export class Variables {
   readonly #own = new Map<string, string | number>();
 
@@ -41,14 +44,17 @@ export class Variables {
     return this.#own.get(name) ?? (Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined);
   }
 
-  /** Those of parts that this server has not got are accepted and forgotten. @throws MysqlFailure for others that are unknown */
+  /**
+   * Sets a variable. Variables for features that this server lacks are accepted and ignored.
+   * @throws MysqlFailure for an unknown variable
+   */
   set(name: string, value: string): void {
-    // Scripts put back what they could not read before.
+    // Allow DEFAULT for any name, because scripts restore variables that they could not read earlier.
     if (!isKnown(name) && value.toUpperCase() !== "DEFAULT") {
       throw new MysqlFailure(1193, "HY000", `Unknown system variable '${name}'`);
     }
     const initial = Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined;
-    // So are expressions, such as one that adds a word to `sql_mode`.
+    // Expressions, such as one that appends to `sql_mode`, are also ignored.
     if (initial === undefined || value.length > VALUE_LENGTH_MAX || value.startsWith("(")) return;
     if (value.toUpperCase() === "DEFAULT") this.#own.delete(name);
     else this.#own.set(name, typeof initial === "number" ? numberOf(value) ?? initial : value);
@@ -59,7 +65,7 @@ export class Variables {
   }
 }
 
-/** Of what clients write for a number or a switch. */
+/** Parses an integer or a boolean keyword such as ON. */
 function numberOf(value: string): number | undefined {
   if (/^(?:on|true)$/i.test(value)) return 1;
   if (/^(?:off|false)$/i.test(value)) return 0;

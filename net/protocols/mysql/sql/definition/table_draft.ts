@@ -1,4 +1,4 @@
-/** A table while ALTER TABLE changes it: its columns and constraints. */
+/** A mutable copy of a table's columns and constraints, to which ALTER TABLE applies its changes. */
 import type { ColumnSource } from "../../../../../core/base/schema_statements.ts";
 import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
@@ -28,9 +28,9 @@ export class TableDraft {
   constraints: ConstraintText[];
   readonly #options: string;
   readonly #before: string;
-  /** By the names of columns in small letters. */
+  /** The source of each column's values when the table is rebuilt, keyed by lowercase column name. */
   readonly #sources = new Map<string, ColumnSource>();
-  /** What counted before DROP PRIMARY KEY, and how. */
+  /** The AUTO_INCREMENT column and its key clause before DROP PRIMARY KEY. */
   #counter: readonly [column: string, key: Part] | undefined;
 
   constructor(table: string, text: TableText) {
@@ -69,7 +69,7 @@ export class TableDraft {
     return column;
   }
 
-  /** What MySQL keeps of a column that gets a new definition: its keys, and what it refers to. */
+  /** Replaces a column's definition. As in MySQL, the column keeps its keys and foreign keys. */
   change(name: string, { text, behind, isCollated }: NewColumn): ColumnText {
     const at = this.#index(name);
     const old = this.columns[at]!;
@@ -98,7 +98,7 @@ export class TableDraft {
     return next;
   }
 
-  /** MySQL's tables have a collation; here it is that of their texts. */
+  /** SQLite has no table collation, so it is inferred from the table's text columns. */
   get #ignoresCase(): boolean {
     const texts = this.columns.filter(isText);
     return texts.length === 0 || texts.some(hasNoCase);
@@ -144,8 +144,8 @@ export class TableDraft {
   }
 
   /**
-   * Whether it gives out numbers. A table of an older version of walraft, or of SQLite, has a key that gives numbers of deleted rows
-   * again: from now on it does not.
+   * Whether the table generates ids. A plain INTEGER PRIMARY KEY, created by SQLite or an older walraft,
+   * reuses the ids of deleted rows, so this method also adds AUTOINCREMENT to it.
    */
   counts(): boolean {
     if (this.columns.some(isCounter)) return true;
@@ -179,7 +179,7 @@ export class TableDraft {
     }));
   }
 
-  /** @param text as in CREATE TABLE */
+  /** @param text the constraint as written in CREATE TABLE */
   constrain(text: string): ConstraintText {
     const added = constraintText(text);
     for (const name of added.columns) {
@@ -202,7 +202,7 @@ export class TableDraft {
     return this.constraints.at(-1)!;
   }
 
-  /** No part of a primary key is NULL. */
+  /** Makes a primary key column NOT NULL. */
   #fill(name: string): void {
     const at = this.#index(name);
     const column = this.columns[at]!;
@@ -217,7 +217,7 @@ export class TableDraft {
     return [...this.columns.flatMap(({ parts }) => parts), ...this.constraints];
   }
 
-  /** @returns whether there was a constraint of that name and of one of these kinds */
+  /** Drops the named constraint if its kind matches `kinds`, and returns whether it existed. */
   release(name: string, kinds: RegExp): boolean {
     const isMeant = (part: Part): boolean =>
       kinds.test(part.kind) && part.name !== undefined && isSame(part.name, name);
@@ -230,7 +230,7 @@ export class TableDraft {
     return true;
   }
 
-  /** @returns undefined where nothing has changed; else the parameters of REDEFINE_TABLE */
+  /** @returns the parameters of REDEFINE_TABLE, or undefined if nothing changed */
   finish(): readonly [table: string, definition: string, sources: string] | undefined {
     if (this.columns.length === 0) {
       throw new MysqlFailure(1090, "42000", "You can't delete all columns with ALTER TABLE; use DROP TABLE");
@@ -242,7 +242,10 @@ export class TableDraft {
     return [this.table, withoutTable(text, this.table), JSON.stringify([...this.#sources.values()])];
   }
 
-  /** A column that counts is the key of the table for SQLite; another primary key is a unique one. */
+  /**
+   * SQLite requires the AUTO_INCREMENT column to be the primary key, so any other primary key becomes a
+   * unique key.
+   */
   #settleCounter(): void {
     const [former, key] = this.#counter ?? [];
     if (former !== undefined && this.find(former) >= 0 && !this.columns.some(isCounter)) {

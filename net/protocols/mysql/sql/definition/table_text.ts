@@ -1,4 +1,4 @@
-/** The definition of a table that SQLite keeps, taken to pieces and put together again. */
+/** Parses a table definition stored by SQLite into its parts, and reassembles it. */
 import { quotedName } from "../literals.ts";
 import { type DefinitionToken, definitionTokens, nameOf, partsOf, textOf } from "./definition_tokens.ts";
 
@@ -14,11 +14,11 @@ export type PartKind =
   | "GENERATED"
   | "FOREIGN";
 
-/** A constraint of a column or of a table. */
+/** A column constraint or table constraint. */
 export interface Part {
-  /** Its first word; `AS` is GENERATED. */
+  /** The constraint's first keyword. `AS` is reported as GENERATED. */
   readonly kind: PartKind;
-  /** Behind CONSTRAINT. */
+  /** The name given with CONSTRAINT. */
   readonly name: string | undefined;
   readonly text: string;
 }
@@ -29,7 +29,7 @@ export interface ColumnText {
   readonly parts: readonly Part[];
 }
 
-/** Its columns are those of a key; a CHECK has none. */
+/** A table constraint with its key columns. A CHECK has no columns. */
 export interface ConstraintText extends Part {
   readonly columns: readonly string[];
 }
@@ -37,7 +37,7 @@ export interface ConstraintText extends Part {
 export interface TableText {
   readonly columns: readonly ColumnText[];
   readonly constraints: readonly ConstraintText[];
-  /** `STRICT`, `WITHOUT ROWID` */
+  /** Table options such as `STRICT` and `WITHOUT ROWID`. */
   readonly options: string;
 }
 
@@ -48,7 +48,7 @@ const STARTS: ReadonlySet<string> = new Set(
 );
 const CONSTRAINTS = /^(?:CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/;
 
-/** @param sql a CREATE TABLE */
+/** @param sql a CREATE TABLE statement */
 export function tableText(sql: string): TableText {
   const tokens = definitionTokens(sql);
   const at = tokens.findIndex(({ inner }) => inner !== undefined);
@@ -61,12 +61,12 @@ export function tableText(sql: string): TableText {
   return { columns, constraints, options: textOf(sql, tokens.slice(at + 1)) };
 }
 
-/** @param text a column of a CREATE TABLE */
+/** @param text a column definition as written in CREATE TABLE */
 export function columnText(text: string): ColumnText {
   return columnOf(text, definitionTokens(text));
 }
 
-/** @param text a constraint of a CREATE TABLE */
+/** @param text a table constraint as written in CREATE TABLE */
 export function constraintText(text: string): ConstraintText {
   return constraintOf(text, definitionTokens(text));
 }
@@ -88,7 +88,10 @@ function columnOf(text: string, tokens: Tokens): ColumnText {
   return { name: nameOf(tokens[0]!.text), type: textOf(text, tokens.slice(1, starts[0])), parts };
 }
 
-/** Some words stand within a part as well: `SET NULL`, `SET DEFAULT`, `NOT DEFERRABLE`, `ALWAYS AS`. */
+/**
+ * Whether a constraint starts at `at`. Some keywords also occur inside one: `SET NULL`, `SET DEFAULT`, `NOT
+ * DEFERRABLE`, `ALWAYS AS`.
+ */
 function beginsPart(tokens: Tokens, at: number): boolean {
   const { word } = tokens[at]!;
   const before = at === 1 ? "" : tokens[at - 1]!.word;
@@ -111,7 +114,7 @@ function constraintOf(text: string, tokens: Tokens): ConstraintText {
   };
 }
 
-/** What follows the name of the table in CREATE TABLE. */
+/** Returns the part of CREATE TABLE that follows the table name. */
 export function definitionOf({ columns, constraints, options }: TableText): string {
   const own = columns.map(({ name, type, parts }) =>
     [quotedName(name), type, ...parts.map(partText)].filter((text) => text !== "").join(" ")

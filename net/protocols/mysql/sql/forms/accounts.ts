@@ -1,4 +1,4 @@
-/** Statements about users and what they may do, as data: SQLite knows no users. */
+/** Parses statements about users and privileges into data structures, because SQLite has no users. */
 import { PERMISSIONS, type Right } from "../../../../common/principal.ts";
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import { accountAt, type AccountName, type NamedAccount, namedAccount, textOf } from "../grammar/account.ts";
@@ -7,11 +7,14 @@ import type { Token } from "../grammar/statement.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 export interface Privileges {
-  /** As in a `Grant`. */
+  /** A database name or pattern, as in `Grant`. */
   readonly database: string;
-  /** The most that GRANT gives, and the least that REVOKE takes; undefined where a right of walraft's is not touched. */
+  /**
+   * The highest permission that GRANT gives, or the lowest that REVOKE removes. Undefined if no walraft
+   * permission is affected.
+   */
   readonly right: Right | undefined;
-  /** Everything, with the right to give it to others. */
+  /** Whether the statement covers all privileges on all databases WITH GRANT OPTION. */
   readonly isAdmin: boolean;
 }
 
@@ -29,7 +32,7 @@ export type AccountStatement =
   | { readonly kind: "rename"; readonly names: readonly (readonly [from: AccountName, to: AccountName])[] }
   | {
     readonly kind: "grant" | "revoke";
-    /** Undefined: all, with REVOKE. */
+    /** Undefined if REVOKE removes all privileges. */
     readonly privileges: Privileges | undefined;
     readonly accounts: readonly NamedAccount[];
   }
@@ -52,7 +55,7 @@ const PRIVILEGES: ReadonlyMap<string, Right | undefined> = new Map([
     "TRIGGER",
     "CREATE VIEW",
   ].map((name) => [name, SCHEMA] as const),
-  // What these allow is free for all here, or not there at all.
+  // These privileges cover features that are either unrestricted or unavailable on this server.
   ...[
     "USAGE",
     "CREATE TEMPORARY TABLES",
@@ -70,7 +73,7 @@ const PRIVILEGES: ReadonlyMap<string, Right | undefined> = new Map([
   ].map((name) => [name, undefined] as const),
 ]);
 
-/** CREATE USER and ALTER USER. */
+/** Parses CREATE USER and ALTER USER. */
 export function defineAccounts(writer: SqlWriter, tokens: Tokens): void {
   const kind = tokens[0]!.word === "CREATE" ? "create" : "alter";
   const isConditional = isNext(tokens, 2, "IF");
@@ -94,7 +97,7 @@ export function renameAccounts(writer: SqlWriter, tokens: Tokens): void {
   writer.account = { kind: "rename", names };
 }
 
-/** `SET PASSWORD FOR 'wp'@'%' = 'secret'`, also in the old form `PASSWORD('secret')`. */
+/** Parses `SET PASSWORD FOR 'wp'@'%' = 'secret'`, including the older `PASSWORD('secret')` form. */
 export function setPassword(writer: SqlWriter, tokens: Tokens): void {
   const [names, values] = cutAt(tokens.slice(2), "=");
   const name = names[0]?.word === "FOR" ? accountAt(names, 1).name : undefined;
@@ -145,7 +148,7 @@ function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: 
   return { database, right, isAdmin: isAll && hasOption && database === "*" };
 }
 
-/** Of `*.*`, `wp.*`, or with a pattern `wp\_%`.* */
+/** Returns the database named by `*.*`, `wp.*` or a pattern such as `wp\_%.*`. */
 function databaseOf(place: Tokens, current: string): string {
   const tokens = place[0]?.word === "TABLE" ? place.slice(1) : place;
   const [database, , table] = tokens;

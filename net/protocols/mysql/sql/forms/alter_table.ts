@@ -1,4 +1,7 @@
-/** ALTER TABLE, and other statements that change a table which is there. What SQLite runs for them depends on the table. */
+/**
+ * Translates ALTER TABLE and similar statements into a list of changes. The SQLite statements are planned
+ * later, because they depend on the table's current definition.
+ */
 import { syntaxFailure } from "../../failure.ts";
 import type { NewColumn, NewKey, TableChange } from "../definition/table_change.ts";
 import { type AlterAction, alterTableOf } from "../grammar/alter_actions.ts";
@@ -71,7 +74,7 @@ function newColumn(writer: SqlWriter, column: ColumnDefinition): NewColumn {
   return { text: text(own), keepsTime, isUnique, isCollated, behind };
 }
 
-/** @param condition SQLite's `WHERE …`, or nothing */
+/** @param condition the `WHERE …` clause of a partial index, or an empty string */
 export function newKey(writer: SqlWriter, { kind, name, columns }: KeyDefinition, condition = ""): NewKey {
   return {
     isUnique: kind === "UNIQUE",

@@ -1,4 +1,7 @@
-/** `SET a = 1, b = a`: MySQL assigns from left to right, and SQLite all at once. */
+/**
+ * Translates assignment lists such as `SET a = 1, b = a`. MySQL assigns from left to right, whereas SQLite
+ * assigns simultaneously.
+ */
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
 import { tableText } from "../definition/table_text.ts";
@@ -11,13 +14,13 @@ import type { SqlWriter } from "../sql_writer.ts";
 type Tokens = readonly Token[];
 
 export interface Assignment {
-  /** The name in front of the column's point. */
+  /** The column's table qualifier, if any. */
   readonly table: Token | undefined;
   readonly column: Token;
   readonly value: Tokens;
 }
 
-/** @throws MysqlFailure for what is none */
+/** @throws MysqlFailure if the tokens are not a list of assignments */
 export function assignmentsOf(tokens: Tokens): readonly Assignment[] {
   if (tokens.length === 0) throw syntaxFailure("SET needs a column");
   return listOf(tokens).map((part) => {
@@ -30,7 +33,10 @@ export function assignmentsOf(tokens: Tokens): readonly Assignment[] {
   });
 }
 
-/** `SET a = DEFAULT`: the table says what that is. @throws TableNeeded */
+/**
+ * Replaces DEFAULT in `SET a = DEFAULT` with the column's default expression.
+ * @throws TableNeeded
+ */
 export function withDefaults(
   writer: SqlWriter,
   table: Omit<TableName, "end">,
@@ -48,16 +54,19 @@ export function withDefaults(
 
 export const isDefault = (value: Tokens): boolean => value.length === 1 && value[0]!.word === "DEFAULT";
 
-/** Functions that say another thing each time: what they have said cannot be repeated. */
+/** Functions that may return a different value on each call, so their calls must not be duplicated. */
 const CHANGES: ReadonlySet<string> = new Set(["RAND", "RANDOM", "UUID", "RANDOMBLOB", "LAST_INSERT_ID"]);
 
 interface Assigned {
   readonly value: Tokens;
-  /** Tokens in it, at any depth. */
+  /** The number of tokens in the value, including nested tokens. */
   readonly size: number;
 }
 
-/** Each value with what was assigned in front of it. @param tables what the statement calls the table whose columns they are */
+/**
+ * Substitutes the values of earlier assignments into later ones.
+ * @param tables the name and alias of the target table
+ */
 export function inOrder(assignments: readonly Assignment[], tables: readonly Token[]): readonly Assignment[] {
   if (assignments.length < 2) return assignments;
   const earlier = new Earlier(tables);
@@ -68,11 +77,11 @@ export function inOrder(assignments: readonly Assignment[], tables: readonly Tok
   });
 }
 
-/** What was assigned already. */
+/** Tracks the assignments processed so far. */
 class Earlier {
   readonly #assigned = new Map<string, Assigned>();
   readonly #tables: ReadonlySet<string>;
-  /** Tokens that were put in the place of columns: each may hold those of others twice. */
+  /** The total number of substituted tokens. It is limited because each substitution can double the size. */
   #size = 0;
 
   constructor(tables: readonly Token[]) {
@@ -84,7 +93,10 @@ class Earlier {
     if (!isItself) this.#assigned.set(nameOf(column), { value, size: sizeOf(value) });
   }
 
-  /** @param isInQuery the tokens are those of a subquery, in which a name alone may be another table's column */
+  /**
+   * @param isInQuery whether the tokens are in a subquery, where an unqualified name may belong to another
+   * table
+   */
   replaced(tokens: Tokens, isInQuery: boolean): Tokens {
     if (this.#assigned.size === 0) return tokens;
     let out: Token[] | undefined;
@@ -130,7 +142,10 @@ function sizeOf(tokens: Tokens): number {
   return tokens.reduce((sum, { inner }) => sum + 1 + (inner.length === 0 ? 0 : sizeOf(inner)), 0);
 }
 
-/** The list behind SET. @param tables what the statement calls the table whose columns they are */
+/**
+ * Returns the assignment list that follows SET.
+ * @param tables the name and alias of the target table
+ */
 export function assignmentsText(
   writer: SqlWriter,
   assignments: readonly Assignment[],
@@ -143,7 +158,10 @@ export function assignmentsText(
   return text;
 }
 
-/** `SET id = LAST_INSERT_ID(id)`: the client asks for the value afterwards. */
+/**
+ * Translates an assigned value. For `SET id = LAST_INSERT_ID(id)`, it also records the column so that the
+ * client can read the value later.
+ */
 export function valueText(writer: SqlWriter, column: Token, value: Tokens): string {
   const [name, values] = value;
   const keepsId = name?.word === "LAST_INSERT_ID" && value.length === 2 && values!.inner.length > 0;

@@ -1,10 +1,13 @@
-/** `CALL orders.buy('{"item":7}')`. MySQL's tools take what stands before a dot for a database, so `orders_buy` is the same. */
+/**
+ * Translates `CALL orders.buy('{"item":7}')`. MySQL tools treat the part before the dot as a database, so
+ * `orders_buy` is also accepted.
+ */
 import { syntaxFailure } from "../../failure.ts";
 import type { Token } from "../grammar/statement.ts";
 import { plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
-/** The first "_" of a name without a dot is behind the module. */
+/** In a name without a dot, the first underscore ends the module name. */
 const PROCEDURE = /^([A-Za-z_]\w*)\.([A-Za-z_]\w*)$|^([A-Za-z][A-Za-z0-9]*)_([A-Za-z_]\w*)$/;
 /** The optional second argument. */
 const JSON_MODE = /^(?:plain|tagged)$/i;

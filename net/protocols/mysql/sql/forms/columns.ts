@@ -1,4 +1,4 @@
-/** Columns of CREATE TABLE and ALTER TABLE as SQLite declares them. */
+/** Translates the column definitions of CREATE TABLE and ALTER TABLE to SQLite syntax. */
 import { syntaxFailure } from "../../failure.ts";
 import type { ColumnDefinition, ColumnPart, ColumnType } from "../grammar/column_definition.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -8,14 +8,14 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { wordsOf } from "./query.ts";
 
 export interface SqliteColumn {
-  /** Without quotes. */
+  /** The unquoted name. */
   readonly name: string;
   readonly text: string;
-  /** It gives out its own numbers. */
+  /** Whether the column is AUTO_INCREMENT. */
   readonly counts: boolean;
-  /** It keeps the time of the row's last change. */
+  /** Whether the column has ON UPDATE CURRENT_TIMESTAMP. */
   readonly keepsTime: boolean;
-  /** It is a key, too: an index of its own, which clients can drop by its name. */
+  /** Whether the column is UNIQUE. It then gets a separate index, which clients can drop by name. */
   readonly isUnique: boolean;
 }
 
@@ -23,8 +23,8 @@ const IS_TEXT = /CHAR|TEXT$|^(?:ENUM|SET)$/;
 const IS_INTEGER = /^(?:\w*INT\w*|SERIAL)\b/;
 
 /**
- * @param key the columns of the primary key, in small letters, where it is a part of its own
- * @param collation that of the table
+ * @param key the lowercase column names of a table-level PRIMARY KEY
+ * @param collation the table's collation
  */
 export function columnText(
   writer: SqlWriter,
@@ -36,7 +36,7 @@ export function columnText(
   const name = plainName(column.name.text);
   const has = (kind: ColumnPart["kind"]): boolean => column.parts.some((part) => part.kind === kind);
   const keepsTime = has("ON UPDATE");
-  // What SQLite has more than MySQL follows it: ON CONFLICT.
+  // UNIQUE stays inline if a SQLite-only clause such as ON CONFLICT follows it.
   const isUnique = column.parts.some(({ kind }, at) =>
     kind === "UNIQUE" && column.parts[at + 1]?.kind !== "OTHER"
   );
@@ -47,7 +47,7 @@ export function columnText(
     if (!IS_INTEGER.test(column.type?.name ?? "")) {
       throw syntaxFailure(`AUTO_INCREMENT needs an integer: ${name} ${column.type?.name ?? ""}`);
     }
-    // Only a key of this very type counts by itself, and only with the last word it gives no number twice.
+    // Only an INTEGER PRIMARY KEY generates ids, and only AUTOINCREMENT prevents their reuse.
     const others = rest.filter((chunk) => chunk !== "PRIMARY KEY");
     return {
       name,
@@ -59,7 +59,7 @@ export function columnText(
       isUnique: false,
     };
   }
-  // SQLite gives values to a key of this type, and lets all others be NULL.
+  // SQLite generates values for an INTEGER key, but allows NULL in keys of other types.
   const isRowid = column.type?.tokens.length === 1 && column.type.name === "INTEGER" && key.length < 2;
   const isKey = has("PRIMARY KEY") || key.includes(name.toLowerCase());
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
@@ -69,8 +69,8 @@ export function columnText(
 }
 
 /**
- * A client that finds another type than it has written makes the column anew, and its values are lost. Where SQLite needs another
- * one, the client's is the name of a constraint.
+ * Records the client's type as a constraint name when SQLite needs a different type. A client that reads back
+ * a different type would recreate the column and lose its values.
  */
 function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): string {
   const type = name === "SERIAL" ? "bigint" : name === "INTEGER" ? "int" : name.toLowerCase();
@@ -81,19 +81,19 @@ function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): str
   return own === "int" ? "" : ` CONSTRAINT ${inBackticks(own)}`;
 }
 
-/** Texts do, unless the column or its table say otherwise. */
+/** Text columns are case-insensitive unless the column or the table specifies otherwise. */
 function ignoresCase({ type, parts }: ColumnDefinition, collation: string): boolean {
   if (!IS_TEXT.test(type?.name ?? "") || type!.further.includes("BINARY")) return false;
   const charset = parts.find(({ kind }) => kind === "CHARSET")?.value[0]?.text;
   return !isExact(charset ?? collation);
 }
 
-/** `utf8mb4_bin`, `utf8mb4_0900_as_cs`, `binary` */
+/** Whether the collation is case-sensitive, such as `utf8mb4_bin`, `utf8mb4_0900_as_cs` or `binary`. */
 export function isExact(collation: string): boolean {
   return /(?:^binary|_bin|_cs)$/i.test(collation);
 }
 
-/** As SQLite says it; nothing for what it has no word for, and needs none. */
+/** Translates a column attribute. Returns an empty list for attributes that SQLite does not need. */
 function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart): readonly string[] {
   switch (kind) {
     case "AUTO_INCREMENT":
@@ -121,10 +121,13 @@ function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart): reado
   return [writer.expression(tokens).trim()];
 }
 
-/** `REFERENCES t (a) ON DELETE CASCADE`. @param tokens behind the first word */
+/**
+ * Translates a clause such as `REFERENCES t (a) ON DELETE CASCADE`.
+ * @param tokens the tokens after REFERENCES
+ */
 export function referencesText(writer: SqlWriter, tokens: readonly Token[]): string {
   const { database, table, end } = tableNameAt(tokens, 0);
-  // A table refers to others of its database only.
+  // A foreign key can reference only a table in the same database.
   if (database !== undefined) writer.table(database, table);
   const rest = tokens.slice(end).map(({ kind, gap, text, inner }) =>
     kind === "group" ? `${gap}(${wordsOf(inner)})` : gap + text
@@ -132,7 +135,7 @@ export function referencesText(writer: SqlWriter, tokens: readonly Token[]): str
   return `REFERENCES ${asName(table.text)}${rest.join("")}`;
 }
 
-/** The type, and what makes up for what it does not say. */
+/** Returns the SQLite type, plus any constraints needed to preserve the MySQL type's meaning. */
 function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly string[] {
   const { name, size, further, tokens } = type;
   switch (name) {
@@ -140,7 +143,7 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
       return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.group(size)})`];
     case "SET":
       return [`text${nameOfType(writer, type)} NULL`];
-    // SQLite would take a text of digits for a number.
+    // With these type names, SQLite would convert a string of digits to a number.
     case "BINARY":
     case "VARBINARY":
       return [`blob${nameOfType(writer, type)} NULL`];
@@ -148,7 +151,7 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
   const own = tokens[0]!.word === "NATIONAL" ? tokens.slice(1) : tokens;
   const words = own.map((token) => token.kind === "group" ? writer.group(token) : token.text);
   if (size === undefined || further.length === 0) return [words.join(" ").replaceAll(" (", "(")];
-  // Nothing can follow the size.
+  // SQLite allows nothing after the size.
   const named = words.slice(0, own.indexOf(size)).join(" ");
   const signs = words.slice(own.indexOf(size) + 1).filter((word) => !/^ZEROFILL$/i.test(word));
   return [/INT$/.test(name) ? [named, ...signs].join(" ") : named + writer.group(size)];

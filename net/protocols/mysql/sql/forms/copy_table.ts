@@ -1,4 +1,7 @@
-/** CREATE TABLE … LIKE: from what SQLite says of the other table, as MySQL without its foreign keys. */
+/**
+ * Translates CREATE TABLE … LIKE using the source table's stored schema. As in MySQL, foreign keys are not
+ * copied.
+ */
 import type { TableName } from "../grammar/tables.ts";
 import { inBackticks, plainName, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
@@ -22,7 +25,7 @@ export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isC
       writer.add(`CREATE TABLE ${condition}${table} ${withoutForeignKeys(text.replace(TABLE, ""))}`);
     } else if (type === "index") {
       const [head, unique = ""] = INDEX.exec(text) ?? [""];
-      // `t.k` is the key `k` of the table `t`.
+      // The index `t.k` is key `k` of table `t`.
       const key = toBinary(name).replace(`${plainName(from.table.text)}.`, "");
       const own = inBackticks(`${plainName(to.table.text)}.${key}`);
       writer.add(`CREATE ${unique}INDEX ${condition}${own} ON ${to.table.text} ${text.slice(head.length)}`);

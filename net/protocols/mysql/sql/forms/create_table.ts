@@ -12,7 +12,10 @@ import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
 import { resultText, wordsOf } from "./query.ts";
 
-/** The table, its indexes, what keeps the time of changes, and where it begins to count, in this order. @param start behind CREATE TABLE */
+/**
+ * Emits the table, its indexes, its ON UPDATE triggers and its initial AUTO_INCREMENT value, in that order.
+ * @param start the position after CREATE TABLE
+ */
 export function createTable(
   writer: SqlWriter,
   tokens: readonly Token[],
@@ -68,7 +71,10 @@ function withReferenceNames(table: Token, keys: readonly KeyDefinition[]): reado
 const namesOf = ({ columns }: KeyDefinition): readonly string[] =>
   columns.map(({ column }) => plainName(column?.text ?? ""));
 
-/** As in MySQL, rows are found by what they refer with: else a change there would read all of them. */
+/**
+ * As in MySQL, foreign key columns get an index. Otherwise each change to the parent table would scan the
+ * child table.
+ */
 function keysOfReferences(
   keys: readonly KeyDefinition[],
   columns: readonly SqliteColumn[],
@@ -85,7 +91,10 @@ function keyOfColumn(column: Token): KeyDefinition {
   return { kind: "UNIQUE", name: undefined, columns, rest: NO_TOKENS };
 }
 
-/** What follows the columns is SQLite's. */
+/**
+ * Whether the key becomes a separate index. A UNIQUE key with trailing SQLite clauses stays in the table
+ * definition.
+ */
 function isIndex({ kind, rest }: KeyDefinition): boolean {
   if (kind === "UNIQUE") return rest.length === 0;
   return kind === "INDEX" || kind === "FULLTEXT" || kind === "SPATIAL";
@@ -103,12 +112,12 @@ function constraints(
     if (key.kind !== "PRIMARY") return [constraintText(writer, key)];
     const list = keyColumnsText(writer, key.columns);
     if (counter === undefined) return [`PRIMARY KEY (${list})${writer.expression(key.rest)}`];
-    // The column that counts is the key of the table already.
+    // The AUTO_INCREMENT column is already the primary key.
     return keyNames.length > 1 || keyNames[0] !== counter ? [`UNIQUE (${list})`] : [];
   });
 }
 
-/** `CREATE TABLE t (…) SELECT …`: the columns of the answer, and no keys. */
+/** Translates `CREATE TABLE t SELECT …`. The table gets the query's columns and no keys. */
 function filledTable(writer: SqlWriter, { columns, keys, query }: TableDefinition, named: string): void {
   if (columns.length > 0 || keys.length > 0) {
     throw unsupported("CREATE TABLE with columns and a query (say CREATE TABLE, then INSERT … SELECT)");

@@ -13,8 +13,8 @@ const CLAUSES: ReadonlySet<string> = new Set("FROM USING WHERE ORDER LIMIT RETUR
 const OPTIONS = /^(?:LOW_PRIORITY|QUICK|IGNORE)$/;
 
 /**
- * - `DELETE FROM t WHERE …`
- * - `DELETE a, b FROM t a JOIN u b …`, `DELETE FROM a, b USING t a JOIN u b …`: rows of the tables in front
+ * Translates `DELETE FROM t WHERE …` and the multi-table forms `DELETE a, b FROM t a JOIN u b …` and `DELETE
+ * FROM a, b USING t a JOIN u b …`, which delete from the tables listed first.
  */
 export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   const first = tokens.findIndex(({ word }, at) => at > 0 && !OPTIONS.test(word));
@@ -41,7 +41,7 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   writer.add(text);
 }
 
-/** `t`, `db.t`, `t.*` */
+/** Returns the table name in `t`, `db.t` or `t.*`. */
 function nameIn(tokens: Tokens): Token {
   const name = tokens.findLast(({ kind }) => kind === "name" || kind === "word");
   if (name === undefined) throw syntaxFailure("DELETE needs the names of tables");

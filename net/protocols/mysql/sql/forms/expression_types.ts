@@ -1,4 +1,7 @@
-/** Types of an answer's columns that are no column of a table: SQLite knows none for them, and clients make other values of a text. */
+/**
+ * Infers the types of computed result columns. SQLite reports no type for them, and clients need one to
+ * convert strings to dates or JSON.
+ */
 import { listOf } from "../grammar/clauses.ts";
 import { asJson } from "../grammar/json_values.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -10,7 +13,7 @@ const NAMES: readonly (readonly [type: string, functions: string])[] = [
     "datetime",
     "NOW CURRENT_TIMESTAMP LOCALTIME LOCALTIMESTAMP SYSDATE UTC_TIMESTAMP FROM_UNIXTIME CONVERT_TZ TIMESTAMP",
   ],
-  // A moment or a day, as their values are.
+  // These return a datetime or a date, depending on their arguments.
   ["datetime", "ADDDATE DATE_ADD DATE_SUB STR_TO_DATE SUBDATE TIMESTAMPADD"],
   ["date", "CURDATE CURRENT_DATE DATE FROM_DAYS LAST_DAY MAKEDATE UTC_DATE"],
   ["time", "CURRENT_TIME CURTIME MAKETIME SEC_TO_TIME TIME TIMEDIFF UTC_TIME"],
@@ -22,13 +25,13 @@ const NAMES: readonly (readonly [type: string, functions: string])[] = [
 const TYPES: ReadonlyMap<string, string> = new Map(
   NAMES.flatMap(([type, functions]) => functions.split(" ").map((name) => [name, type] as const)),
 );
-/** Their values are those of a column, or of another function. */
+/** Functions that return the same type as their first argument. */
 const PASSES_THROUGH: ReadonlySet<string> = new Set(
   "ANY_VALUE COALESCE GREATEST IFNULL LEAST MAX MIN NULLIF".split(" "),
 );
 const CAST_TYPE = /^(?:DATE|DATETIME|TIME|JSON|DECIMAL)$/;
 
-/** @returns one for each column, with commas between; empty where none is known */
+/** @returns the column types separated by `|`, or an empty string if none is known */
 export function expressionTypes(columns: readonly Tokens[]): string {
   const types = columns.map(typeOf);
   return types.some((type) => type !== "") ? types.join("|") : "";
@@ -54,7 +57,7 @@ function typeOf(column: Tokens): string {
     return isFormatted ? "" : TYPES.get(name.word) ?? "";
   }
   const [first = []] = listOf(values.inner);
-  // Of a column only its values tell whether it holds moments.
+  // For a plain column, only the values show whether it holds datetimes.
   return first.some(({ kind }) => kind === "group") ? typeOf(first) : "datetime";
 }
 

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { NO_FACTS } from "../../../../../tests/support/mysql_facts.ts";
 import { Script } from "../script.ts";
 
-/** All that SQLite is to run for one statement. */
+/** Returns all SQLite statements that one MySQL statement translates to. */
 function inSqlite(text: string): readonly string[] {
   const { text: first, more } = new Script(Buffer.from(text).toString("latin1"), NO_FACTS, true).next()!;
   return [first, ...more.map((each) => each.text)];
@@ -33,7 +33,7 @@ Deno.test("types that only MySQL has", () => {
     "`it's` enum('x','it''s') NOT NULL DEFAULT 'x', c set('x','y'), " +
     "at timestamp NULL DEFAULT NULL ON UPDATE CURRENT_TIMESTAMP, FULLTEXT KEY id (c) COMMENT 'x') ENGINE=InnoDB";
   using database = new DatabaseSync(":memory:");
-  // Programs say so whenever they start.
+  // Applications repeat this statement on every startup.
   for (const each of [...inSqlite(text), ...inSqlite(text)]) database.exec(each);
   database.exec("INSERT INTO `a b` (id) VALUES (1); UPDATE `a b` SET c = 'x,y'");
   const row = database.prepare("SELECT id, a, `it's`, c, at > '2020' AS changed FROM `a b`").get();

@@ -1,4 +1,7 @@
-/** HAVING without groups is a condition on the columns of the answer: SQLite has it only where rows are counted or summed up. */
+/**
+ * In MySQL, HAVING without GROUP BY filters on the result columns. SQLite allows HAVING only in aggregate
+ * queries.
+ */
 import { type Clause, listOf } from "../grammar/clauses.ts";
 import { grouped, made, type Token } from "../grammar/statement.ts";
 import { isName } from "../grammar/tables.ts";
@@ -9,7 +12,7 @@ type Tokens = readonly Token[];
 const SUMS_UP =
   /^(?:AVG|BIT_AND|BIT_OR|BIT_XOR|COUNT|GROUP_CONCAT|JSON_ARRAYAGG|JSON_OBJECTAGG|MAX|MIN|STD|STDDEV|SUM|TOTAL|VARIANCE|VAR_POP)$/;
 
-/** The same clauses with such a condition as a part of WHERE. */
+/** Moves the HAVING condition of a non-aggregate query into its WHERE clause. */
 export function withoutHaving(clauses: readonly Clause[]): readonly Clause[] {
   const at = clauses.findIndex(({ name }) => name === "HAVING");
   if (at < 0) return clauses;
@@ -38,7 +41,7 @@ function sumsUp(tokens: Tokens): boolean {
   );
 }
 
-/** What each name in the answer stands for. */
+/** Maps each column alias to its expression. */
 function columnsOf(tokens: Tokens): ReadonlyMap<string, Tokens> {
   const columns = new Map<string, Tokens>();
   for (const column of listOf(tokens)) {

@@ -1,4 +1,4 @@
-/** INSERT and REPLACE, with all that MySQL can say of the rows and SQLite cannot. */
+/** Translates INSERT and REPLACE, including the MySQL forms that SQLite lacks. */
 import { syntaxFailure } from "../../failure.ts";
 import { tableText } from "../definition/table_text.ts";
 import { type Clause, clausesOf, listOf, NO_TOKENS } from "../grammar/clauses.ts";
@@ -13,28 +13,28 @@ import { resultColumns, resultText, wordsOf } from "./query.ts";
 type Tokens = readonly Token[];
 
 const CLAUSES: ReadonlySet<string> = new Set(["SET", "VALUES", "VALUE", "SELECT", "WITH", "DEFAULT"]);
-/** `SET a = DEFAULT` has a word of the others in it. */
+/** The SET form is split only at SET, because `SET a = DEFAULT` contains another clause keyword. */
 const ONLY_SET: ReadonlySet<string> = new Set(["SET"]);
 const ENDS: ReadonlySet<string> = new Set(["ON", "RETURNING"]);
-/** When MySQL should write, which it decides by itself. */
+/** MySQL's scheduling hints, which are ignored. */
 const PRIORITY = /^(?:LOW_PRIORITY|DELAYED|HIGH_PRIORITY)$/;
 const IS_QUERY: ReadonlySet<string> = new Set(["SELECT", "WITH"]);
 
-/** What is inserted where. */
+/** A parsed INSERT or REPLACE. */
 export interface Insert {
-  /** `INSERT OR IGNORE`, `REPLACE` */
+  /** The leading keywords, such as `INSERT OR IGNORE` or `REPLACE`. */
   readonly verb: string;
   readonly name: TableName;
-  /** SQLite's: `INSERT INTO t AS x`. */
+  /** The alias in SQLite's `INSERT INTO t AS x`. */
   readonly alias: Token | undefined;
-  /** Undefined where the values are for all columns in their order. */
+  /** Undefined if the statement has no column list. */
   readonly columns: readonly Token[] | undefined;
-  /** Values, row by row; undefined where a query gives them. */
+  /** The values of each row, or undefined if a query supplies them. */
   readonly rows: readonly (readonly Tokens[])[] | undefined;
   readonly query: Tokens;
-  /** MySQL 8's name of the new row, and of its columns. */
+  /** MySQL 8's alias for the new row and its columns. */
   readonly row: RowName | undefined;
-  /** ON DUPLICATE KEY UPDATE, ON CONFLICT, RETURNING. */
+  /** The ON DUPLICATE KEY UPDATE, ON CONFLICT and RETURNING clauses. */
   readonly rest: readonly Clause[];
 }
 
@@ -81,7 +81,7 @@ function spaced(text: string): string {
   return text.startsWith(" ") ? text : ` ${text}`;
 }
 
-/** @throws MysqlFailure for what is no INSERT */
+/** @throws MysqlFailure if the statement is malformed */
 export function insertOf(tokens: Tokens): Insert {
   let verb = tokens[0]!.word;
   let at = 1;
@@ -102,7 +102,7 @@ export function insertOf(tokens: Tokens): Insert {
     ? tokens[at++]!
     : undefined;
   const columns = list === undefined ? undefined : listOf(list.inner).map(columnOf);
-  // The values that follow ON are no clauses: `ON DUPLICATE KEY UPDATE a = VALUES(a)`.
+  // Split at ON first, because the VALUES in `ON DUPLICATE KEY UPDATE a = VALUES(a)` does not start a clause.
   const clauses = clausesOf(tokens.slice(at), ENDS);
   const rest = clauses.filter((clause) => clause.name !== "");
   const source = clauses[0]?.name === "" ? clauses[0].body : NO_TOKENS;
@@ -126,7 +126,7 @@ function givenRows(
   if (clause === undefined) throw syntaxFailure("INSERT needs VALUES, SET or a query");
   const { name, body } = clause;
   if (isQuery) return { columns, rows: undefined, row: undefined };
-  // `AS new (a, b)` stands behind the values.
+  // A row alias such as `AS new (a, b)` follows the values.
   const as = body.findIndex(({ word }) => word === "AS");
   const own = as < 0 ? body : body.slice(0, as);
   const row = as < 0 ? undefined : {
@@ -151,7 +151,10 @@ function givenRows(
   return { columns, rows, row };
 }
 
-/** A dump of MariaDB has the values of generated columns, too. They are dropped where the table is known: see `ClientSession.again`. */
+/**
+ * MariaDB dumps include values for generated columns. They are dropped once the table is known; see
+ * `KnownTables.again`.
+ */
 function withoutGenerated(writer: SqlWriter, { name, rows }: Insert): Insert["rows"] {
   const sql = rows === undefined ? undefined : writer.knownTable(name)?.schema[0]?.sql;
   if (sql === undefined) return rows;
@@ -159,7 +162,7 @@ function withoutGenerated(writer: SqlWriter, { name, rows }: Insert): Insert["ro
   return rows!.map((row) => row.length === isGiven.length ? row.filter((_, at) => isGiven[at]) : row);
 }
 
-/** All columns of a table, in their order. */
+/** Returns all columns of a table in order. */
 function columnsOf(writer: SqlWriter, name: TableName): readonly Token[] {
   return writer.tableFacts(name).columns.map((column) => made("sqlite", inBackticks(toBinary(column))));
 }
@@ -169,7 +172,10 @@ interface Block {
   readonly rows: readonly (readonly Tokens[])[];
 }
 
-/** SQLite gives a column its default where it is left out: rows in which others are belong to a statement of their own. */
+/**
+ * SQLite applies a default only to an omitted column, so consecutive rows that use the same defaults are
+ * grouped into one statement.
+ */
 function withoutDefaults(columns: readonly Token[], rows: readonly (readonly Tokens[])[]): readonly Block[] {
   const blocks: {
     readonly key: string;
@@ -185,7 +191,7 @@ function withoutDefaults(columns: readonly Token[], rows: readonly (readonly Tok
   return blocks;
 }
 
-/** SQLite would take the ON behind a table for that of a join. */
+/** Adds `WHERE TRUE`, because SQLite would parse an ON directly after a table as a join condition. */
 function withWhere(query: Tokens): Tokens {
   const has = (...words: readonly string[]): boolean => query.some(({ word }) => words.includes(word));
   if (!has("FROM") || has("WHERE", "GROUP", "ORDER", "LIMIT", "HAVING")) return query;

@@ -1,4 +1,7 @@
-/** UPDATE and DELETE of rows that a join, an order or a limit finds: a query finds the numbers of the rows first. */
+/**
+ * Supports UPDATE and DELETE with a join, ORDER BY or LIMIT by first selecting the rowids of the affected
+ * rows.
+ */
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import type { Clause } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -7,17 +10,20 @@ import { inBackticks, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { tableText, wordsOf } from "./query.ts";
 
-/** Keeps the rows of several tables until all of them are written; it is gone when the statement has ended. */
+/** A scratch table that holds the matched rows of a multi-table write. It is dropped when the statement ends. */
 export const FOUND_ROWS_TABLE = inBackticks("walraft found rows");
 
 const nameOf = (token: Token): string => plainName(token.text).toLowerCase();
 
-/** What a statement calls a table. */
+/** Returns the table's alias or name, quoted. */
 export function calledAs({ table, alias }: TableItem): string {
   return inBackticks(plainName((alias ?? table).text));
 }
 
-/** A table to write to, under its name. @param name without it, the first one that is a table */
+/**
+ * Finds the table to write to.
+ * @param name the table's alias or name; if undefined, the first item that is a table is used
+ */
 export function targetOf(items: readonly TableItem[], name: Token | undefined): TableItem {
   const tables = items.filter(({ table }) => table.kind !== "group");
   const found = name === undefined
@@ -28,12 +34,12 @@ export function targetOf(items: readonly TableItem[], name: Token | undefined): 
   return found;
 }
 
-/** `main.t AS x`, without what joins it to others. */
+/** Returns a table reference such as `main.t AS x` without its join clauses. */
 export function aloneText(writer: SqlWriter, item: TableItem): string {
   return tableText(writer, { ...item, join: [], rest: [] }).trim();
 }
 
-/** The query's clauses behind SELECT: its tables, and what says which of their rows. */
+/** Returns the FROM, WHERE, ORDER BY and LIMIT clauses that select the affected rows. */
 export function foundText(
   writer: SqlWriter,
   items: readonly TableItem[],
@@ -48,7 +54,7 @@ export function foundText(
   return text;
 }
 
-/** @throws MysqlFailure for RETURNING, which is SQLite's, with what is MySQL's */
+/** @throws MysqlFailure if SQLite's RETURNING is combined with a MySQL-only form */
 export function mustNotReturn(clauses: readonly Clause[]): void {
   if (clauses.some(({ name }) => name === "RETURNING")) throw unsupported("RETURNING with several tables");
 }

@@ -1,4 +1,4 @@
-/** Keys of a table as indexes of their own. */
+/** Translates table keys into separate indexes. */
 import type { KeyColumn, KeyDefinition } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
 import { freeName, ownName } from "../definition/names.ts";
@@ -6,12 +6,12 @@ import { asName, inBackticks, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { referencesText } from "./columns.ts";
 
-/** The name of its index. */
+/** Returns the quoted name of the key's index. */
 function keyName(table: Token, name: string): string {
   return inBackticks(ownName(plainName(table.text), name));
 }
 
-/** `a, b DESC`: SQLite's keys have whole texts. */
+/** Returns a column list such as `a, b DESC`. Prefix lengths are dropped because SQLite indexes whole values. */
 export function keyColumnsText(writer: SqlWriter, columns: readonly KeyColumn[]): string {
   return columns.map((column) => keyColumnText(writer, column)).join(", ");
 }
@@ -21,9 +21,8 @@ export function keyColumnText(writer: SqlWriter, { column, rest }: KeyColumn): s
 }
 
 /**
- * The indexes of a new table. A key without a name has that of its first column.
- *
- * @param condition `IF NOT EXISTS `, or nothing
+ * Returns the CREATE INDEX statements for a new table. An unnamed key is named after its first column.
+ * @param condition `IF NOT EXISTS ` or an empty string
  */
 export function indexTexts(
   writer: SqlWriter,
@@ -55,7 +54,7 @@ function indexText(
   } (${columns})`;
 }
 
-/** A constraint within CREATE TABLE. */
+/** Returns the key as a table constraint for CREATE TABLE. */
 export function constraintText(writer: SqlWriter, key: KeyDefinition): string {
   const name = key.name === undefined ? "" : `CONSTRAINT ${key.name.text} `;
   if (key.kind === "CHECK") return `${name}CHECK${writer.expression(key.rest)}`;

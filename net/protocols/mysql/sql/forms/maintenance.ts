@@ -1,4 +1,7 @@
-/** CHECK TABLE and its family, as queries whose rows have MySQL's columns. SQLite needs little of it. */
+/**
+ * Translates CHECK TABLE and related statements into queries with MySQL's result columns. Most of them have
+ * nothing to do in SQLite.
+ */
 import { unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
 import { listOf } from "../grammar/clauses.ts";
@@ -10,14 +13,14 @@ import type { SqlWriter } from "../sql_writer.ts";
 type Tokens = readonly Token[];
 
 interface Named {
-  /** `shop.t`, as a literal. */
+  /** The qualified name, such as `shop.t`, as a SQL literal. */
   readonly title: string;
-  /** As a literal. */
+  /** The table name as a SQL literal. */
   readonly name: string;
   readonly token: Token;
 }
 
-/** What a file never needs here, and what to say then. */
+/** Operations that are no-ops on this server, with the note that each returns. */
 const NOTES: ReadonlyMap<string, string> = new Map([
   ["OPTIMIZE", "Free pages are used again without it"],
   ["ANALYZE", "Queries are planned without it"],
@@ -52,7 +55,7 @@ export function maintain(writer: SqlWriter, tokens: Tokens): void {
   writer.add(rows.flat().join(" UNION ALL "));
 }
 
-/** The same for the same rows, in whatever order; other numbers than MySQL's. */
+/** Translates CHECKSUM TABLE. The checksum is independent of row order, and differs from MySQL's. */
 export function checksum(writer: SqlWriter, tokens: Tokens): void {
   const rows = tablesOf(writer, tokens).map(({ title, token }) => {
     const { columns } = writer.tableFacts({ database: databaseOf(tokens), table: token });

@@ -1,4 +1,4 @@
-/** What ON DUPLICATE KEY UPDATE calls the values of the row that met a key, beside `VALUES(a)`. */
+/** Resolves references to the new row in ON DUPLICATE KEY UPDATE, other than `VALUES(a)`. */
 import { clausesOf, listOf } from "../grammar/clauses.ts";
 import { grouped, made, type Token } from "../grammar/statement.ts";
 import { isName } from "../grammar/tables.ts";
@@ -18,13 +18,13 @@ const nameOf = ({ text }: Token): string => plainName(text).toLowerCase();
 
 export class NewRow {
   readonly #row: RowName | undefined;
-  /** By `table.column`, and by a column's new name alone. */
+  /** The inserted columns, keyed by `table.column` and by unqualified column alias. */
   readonly #columns = new Map<string, Token>();
 
   /**
-   * @param query where the rows come from one: `… SELECT s.a FROM s ON DUPLICATE KEY UPDATE a = s.a`
-   * @param columns those that are inserted
-   * @param table what is written to
+   * @param query the source query, if any, as in `… SELECT s.a FROM s ON DUPLICATE KEY UPDATE a = s.a`
+   * @param columns the inserted columns
+   * @param table the target table
    */
   constructor(row: RowName | undefined, query: Tokens, columns: readonly Token[], table: Token) {
     this.#row = row;
@@ -42,7 +42,7 @@ export class NewRow {
     }
   }
 
-  /** The value with SQLite's `excluded.a`. */
+  /** Rewrites references to the new row as SQLite's `excluded.a`. */
   in(value: Tokens): Tokens {
     if (this.#row === undefined && this.#columns.size === 0) return value;
     const out: Token[] = [];
@@ -56,7 +56,7 @@ export class NewRow {
       } else if (token.kind === "group") out.push(grouped(this.in(token.inner), token.gap));
       else {
         out.push(token);
-        // A column of another table.
+        // Copy another table's qualified column unchanged.
         if (column !== undefined) out.push(value[++at]!, value[++at]!);
       }
     }

@@ -1,4 +1,7 @@
-/** `PREPARE s FROM …`, `EXECUTE s USING @a`: scripts run what they have put together. Its text is kept like a variable. */
+/**
+ * Supports `PREPARE s FROM …` and `EXECUTE s USING @a`, which scripts use for dynamic SQL. The statement text
+ * is stored like a user variable.
+ */
 import { syntaxFailure } from "../../failure.ts";
 import type { Token } from "../grammar/statement.ts";
 import { plainName } from "../literals.ts";
@@ -6,7 +9,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
 
-/** No variable of a client's has a space in front. */
+/** The leading space prevents collisions with user variables. */
 export function preparedName(name: string): string {
   return ` ${plainName(name).toLowerCase()}`;
 }
@@ -19,7 +22,7 @@ export function prepare(writer: SqlWriter, [, name, from, ...value]: Tokens): vo
   writer.add(`SELECT ${writer.expression(value)}`);
 }
 
-/** DEALLOCATE PREPARE s, DROP PREPARE s */
+/** Translates `DEALLOCATE PREPARE s` and `DROP PREPARE s`. */
 export function deallocate(writer: SqlWriter, tokens: Tokens): void {
   const name = tokens[2];
   if (name === undefined || tokens[1]?.word !== "PREPARE") {

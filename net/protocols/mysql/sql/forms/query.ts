@@ -1,4 +1,4 @@
-/** SELECT, and what stands in its place: a UNION, WITH, VALUES. */
+/** Translates queries: SELECT, UNION, WITH and VALUES. */
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import { type Clause, clausesOf, isNext, listOf } from "../grammar/clauses.ts";
 import { isName, type TableItem, tablesOf } from "../grammar/tables.ts";
@@ -16,34 +16,34 @@ const CLAUSES: ReadonlySet<string> = new Set(
   "SELECT FROM WHERE GROUP HAVING WINDOW ORDER LIMIT UNION EXCEPT INTERSECT VALUES INTO FOR LOCK PROCEDURE"
     .split(" "),
 );
-/** How MySQL should run a query, between SELECT and its columns. */
+/** MySQL execution hints that appear between SELECT and the column list. */
 const NEEDLESS_OPTIONS: ReadonlySet<string> = new Set(
   ("ALL HIGH_PRIORITY SQL_BIG_RESULT SQL_BUFFER_RESULT SQL_CACHE SQL_CALC_FOUND_ROWS SQL_NO_CACHE SQL_SMALL_RESULT " +
     "STRAIGHT_JOIN").split(" "),
 );
 const COMBINES: ReadonlySet<string> = new Set(["UNION", "EXCEPT", "INTERSECT"]);
-/** MySQL cuts longer ones. */
+/** MySQL truncates longer column names. */
 const COLUMN_NAME_MAX = 256;
 const INTEGER_DIGITS = 18;
 
-/** A query inside of another statement. */
+/** Translates a subquery. */
 export function queryText(writer: SqlWriter, tokens: Tokens): string {
   return written(writer, clausesOf(tokens, CLAUSES), false);
 }
 
-/** A query whose rows are the answer, or are inserted: its columns have the names that the client gave them. */
+/** Translates a query whose rows are returned or inserted, preserving the column names that the client wrote. */
 export function resultText(writer: SqlWriter, tokens: Tokens): string {
   return written(writer, clausesOf(tokens, CLAUSES), true);
 }
 
-/** The client's own query. */
+/** Translates a top-level query. */
 export function query(writer: SqlWriter, tokens: Tokens): void {
   const clauses = clausesOf(tokens, CLAUSES);
   const { prefix } = writer;
   writer.into = variablesOf(clauses);
   writer.add(written(writer, clauses, true));
   if (!clauses.some(({ name, body }) => name === "SELECT" && body[0]?.word === COUNTS_ALL)) return;
-  // What FOUND_ROWS() says: how many rows there are without the limit.
+  // Count the rows without the LIMIT for FOUND_ROWS().
   writer.prefix = prefix;
   writer.into = FOUND_ROWS;
   const all = clauses.filter(({ name }) => name !== "LIMIT" && name !== "ORDER");
@@ -52,7 +52,7 @@ export function query(writer: SqlWriter, tokens: Tokens): void {
 
 const COUNTS_ALL = "SQL_CALC_FOUND_ROWS";
 
-/** SELECT … INTO @a, @b */
+/** Returns the variables in `SELECT … INTO @a, @b`. */
 function variablesOf(clauses: readonly Clause[]): readonly string[] | undefined {
   const into = clauses.find(({ name }) => name === "INTO");
   return into && listOf(into.body).map(([variable]) => {
@@ -95,7 +95,7 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
       return "";
     case "PROCEDURE":
       throw unsupported("SELECT … PROCEDURE");
-    // A transaction fails if what it has read was changed by others before it writes: nothing needs to be locked.
+    // Row locks are unnecessary, because a transaction fails if data that it read changes before it writes.
     case "FOR":
     case "LOCK":
       return "";
@@ -103,19 +103,19 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
   return wordsOf(head) + writer.expression(body);
 }
 
-/** The words of a clause's beginning as they are. */
+/** Returns the tokens' text without translating it. */
 export function wordsOf(tokens: Tokens): string {
   let text = "";
   for (const token of tokens) text += token.gap + token.text;
   return text;
 }
 
-/** `LIMIT 5, 18446744073709551615`: all that follow. */
+/** MySQL's idiom for no limit, `LIMIT 5, 18446744073709551615`, becomes -1 in SQLite. */
 function withoutEnd(token: Token): Token {
   return token.kind === "number" && token.text.length > INTEGER_DIGITS ? { ...token, text: "-1" } : token;
 }
 
-/** What follows UNION: ALL, and queries in parentheses, which SQLite does not take there. */
+/** Translates what follows UNION. SQLite does not accept a parenthesized query there, so it becomes a subquery. */
 function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string {
   let text = "";
   for (const token of body) {
@@ -133,11 +133,11 @@ function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string 
   return text;
 }
 
-/** `WITH a AS (…), b (c) AS (…)` */
+/** Translates `WITH a AS (…), b (c) AS (…)`. */
 export function withText(writer: SqlWriter, tokens: Tokens): string {
   const first = tokens[1]?.word === "RECURSIVE" ? 2 : 1;
   const queries = listOf(tokens.slice(first));
-  // One may name another that stands behind it.
+  // Register all names first, because a query may refer to a later one.
   for (const [name] of queries) {
     if (name !== undefined) writer.queries.add(plainName(name.text).toLowerCase());
   }
@@ -160,7 +160,10 @@ function select(writer: SqlWriter, { head, body }: Clause, isResponse: boolean):
   return text + (isResponse ? resultColumns(writer, all) : writer.expression(all));
 }
 
-/** MySQL calls a column of the answer what the client wrote, whatever SQLite reads instead. */
+/**
+ * Translates the result columns. MySQL names a column after the expression as the client wrote it, so
+ * rewritten expressions get an alias.
+ */
 export function resultColumns(writer: SqlWriter, tokens: Tokens): string {
   const columns = listOf(tokens);
   writer.tables.columns(
@@ -184,7 +187,7 @@ export function resultColumns(writer: SqlWriter, tokens: Tokens): string {
   return text;
 }
 
-/** What stands in front of a column's point; empty for a parenthesis; undefined for all others. */
+/** Returns a column's table qualifier, an empty string for a parenthesized expression, or otherwise undefined. */
 function qualifierOf(column: Tokens): string | undefined {
   const [first, point, , next] = column;
   if (first?.kind === "group") return "";
@@ -199,7 +202,7 @@ export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false):
   return text;
 }
 
-/** @param isResponse its columns are those that the client gets */
+/** @param isResponse whether the table's columns are returned to the client */
 export function tableText(writer: SqlWriter, item: TableItem, isResponse = false): string {
   const { join, database, table, values, alias, rest } = item;
   let text = "";

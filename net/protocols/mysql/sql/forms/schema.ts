@@ -1,4 +1,4 @@
-/** Statements that make, drop and rename what a database has, but for CREATE TABLE and ALTER TABLE. */
+/** Translates schema statements other than CREATE TABLE and ALTER TABLE. */
 import { syntaxFailure } from "../../failure.ts";
 import { isNext, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { keyColumnsOf } from "../grammar/key_definition.ts";
@@ -13,7 +13,7 @@ import { resultText, wordsOf } from "./query.ts";
 
 type Tokens = readonly Token[];
 
-/** @param statement writes those in a trigger */
+/** @param statement translates each statement in a trigger body */
 export function create(writer: SqlWriter, tokens: Tokens, statement: (tokens: Tokens) => string): void {
   writer.isDefinition = true;
   let at = isNext(tokens, 1, "OR", "REPLACE") ? 3 : 1;
@@ -39,7 +39,7 @@ export function create(writer: SqlWriter, tokens: Tokens, statement: (tokens: To
   writer.add(writer.plain(tokens));
 }
 
-/** Of a view or a trigger: how MySQL should run it, and for whom. */
+/** Skips the ALGORITHM, DEFINER and SQL SECURITY options of a view or trigger. */
 function behindOptions(tokens: Tokens, start: number): number {
   let at = start;
   for (;;) {
@@ -47,7 +47,7 @@ function behindOptions(tokens: Tokens, start: number): number {
     else if (/^(?:ALGORITHM|DEFINER)$/.test(tokens[at]?.word ?? "") && tokens[at + 1]?.word === "=") {
       at += 3;
       if (tokens[at]?.kind === "group") at += 1;
-      // `root`@`localhost`
+      // Skip the host in `root`@`localhost`.
       if (tokens[at]?.kind === "variable") at += tokens[at]!.text === "@" ? 2 : 1;
     } else return at;
   }
@@ -60,7 +60,7 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
   if (as < 0) throw syntaxFailure("CREATE VIEW needs AS and a query");
   const name = writer.table(database, table).trim();
   const columns = tokens[end]?.kind === "group" ? ` (${wordsOf(tokens[end]!.inner)})` : "";
-  // `WITH CASCADED CHECK OPTION` is about writes, which SQLite's views do not take.
+  // `WITH CASCADED CHECK OPTION` is dropped because SQLite views are read-only.
   const option = isNext(tokens, tokens.length - 2, "CHECK", "OPTION")
     ? tokens.findLastIndex(({ word }) => word === "WITH")
     : undefined;
@@ -78,7 +78,7 @@ function triggerText(writer: SqlWriter, tokens: Tokens, statement: (tokens: Toke
   return writer.plain(tokens.slice(0, begin + 1)) + texts.join(";");
 }
 
-/** `CREATE UNIQUE INDEX i USING BTREE ON t (a(10), b DESC)` */
+/** Translates a statement such as `CREATE UNIQUE INDEX i USING BTREE ON t (a(10), b DESC)`. */
 function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   const index = tokens.findIndex(({ word }, at) => at >= start && word === "INDEX");
   const isConditional = isNext(tokens, index + 1, "IF", "NOT", "EXISTS");
@@ -97,7 +97,7 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   writer.alterations.push({ table: nameText(table), changes: [{ kind: "add key", key, isConditional }] });
 }
 
-/** SQLite drops one table after the other. */
+/** Translates DROP. SQLite needs a separate statement for each table. */
 export function drop(writer: SqlWriter, all: Tokens): void {
   const tokens = all[1]?.word === "TEMPORARY" ? [all[0]!, ...all.slice(2)] : all;
   const kind = tokens[1]?.word ?? "";
@@ -125,7 +125,7 @@ export function drop(writer: SqlWriter, all: Tokens): void {
   }
 }
 
-/** `RENAME TABLE a TO b, c TO d` */
+/** Translates `RENAME TABLE a TO b, c TO d`. */
 export function renameTables(writer: SqlWriter, tokens: Tokens): void {
   for (const part of listOf(tokens.slice(2))) {
     const { database, table, end } = tableNameAt(part, 0);
@@ -138,7 +138,7 @@ export function renameTables(writer: SqlWriter, tokens: Tokens): void {
   }
 }
 
-/** It begins to count anew, unlike after a DELETE. */
+/** Unlike DELETE, TRUNCATE also resets the AUTO_INCREMENT counter. */
 export function truncate(writer: SqlWriter, tokens: Tokens): void {
   const { database, table } = tableNameAt(tokens, tokens[1]?.word === "TABLE" ? 2 : 1);
   writer.add(`DELETE FROM ${writer.table(database, table).trim()}`);

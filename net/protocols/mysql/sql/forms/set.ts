@@ -1,4 +1,4 @@
-/** SET: settings of the connection, and the client's own variables. */
+/** Translates SET for system variables and user variables. */
 import { syntaxFailure } from "../../failure.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
@@ -7,7 +7,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
 
-/** One statement for each setting or variable, in their order: `SET @old = @@sql_mode, sql_mode = ''`. */
+/** Emits one statement per assignment, in order, as `SET @old = @@sql_mode, sql_mode = ''` requires. */
 export function set(writer: SqlWriter, tokens: Tokens): void {
   for (const part of listOf(tokens.slice(1))) {
     const [first, sign] = part;
@@ -31,7 +31,10 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
   }
 }
 
-/** Scripts keep settings in variables, and put them back at their end, also those that this server has not got. */
+/**
+ * Replaces unknown system variables with `missing`. Scripts save and restore settings, including some that
+ * this server lacks.
+ */
 function settable(writer: SqlWriter, tokens: Tokens, missing = "DEFAULT"): Tokens {
   return tokens.map((token) => {
     const name = token.kind === "variable" ? /^@@(?:\w+\.)?(\w+)$/.exec(token.text)?.[1] : undefined;

@@ -19,7 +19,7 @@ type Tokens = readonly Token[];
 
 const CLAUSES: ReadonlySet<string> = new Set("SET FROM WHERE ORDER LIMIT RETURNING".split(" "));
 
-/** `UPDATE t SET …`, and `UPDATE t JOIN u … SET …`, which may write to each of the tables. */
+/** Translates `UPDATE t SET …` and `UPDATE t JOIN u … SET …`, which may write to any of the joined tables. */
 export function update(writer: SqlWriter, tokens: Tokens): void {
   let start = 1;
   let verb = "UPDATE";
@@ -48,13 +48,13 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
   for (const { name, head, body } of clauses) {
     if (name === "FROM") text += wordsOf(head) + fromText(writer, body);
     else if (name === "RETURNING") text += wordsOf(head) + resultColumns(writer, body);
-    // The order says which row fails first, and all fail together here.
+    // ORDER BY is dropped. It only determines which row fails first, and the statement fails as a whole.
     else if (name !== "ORDER") text += wordsOf(head) + writer.expression(body);
   }
   writer.add(text);
 }
 
-/** The new values are found first, then written to one table after the other. */
+/** Computes all new values first, then writes them to each table in turn. */
 function joined(
   writer: SqlWriter,
   verb: string,

@@ -3,26 +3,26 @@ import { plainName, toText } from "../literals.ts";
 import { isNext } from "./clauses.ts";
 import type { Token } from "./statement.ts";
 
-/** `'wp'@'localhost'`: a user, and where its clients may come from. */
+/** An account such as `'wp'@'localhost'`: a user and the host that it may connect from. */
 export interface AccountName {
   readonly user: string;
   readonly host: string;
 }
 
-/** An account as a statement names it: undefined is that of the client itself. */
+/** An account in a statement. An undefined name means the current user. */
 export interface NamedAccount {
   readonly name: AccountName | undefined;
-  /** What follows IDENTIFIED BY; undefined where the statement says nothing of it. */
+  /** The password after IDENTIFIED BY, if any. */
   readonly password: string | undefined;
 }
 
 const ANYWHERE = "%";
-/** What an option does that changes nothing here. */
+/** Account options that can safely be ignored. */
 const HARMLESS =
   /^(?:REQUIRE NONE|PASSWORD EXPIRE(?: NEVER| DEFAULT)?|PASSWORD (?:HISTORY|REUSE INTERVAL) DEFAULT|ACCOUNT UNLOCK|COMMENT|ATTRIBUTE)(?= |$)/;
 const OWN = /^(?:CURRENT_USER|USER|SESSION_USER)$/;
 
-/** @returns the account, and where its name ends */
+/** @returns the account and the position after its name */
 export function accountAt(
   tokens: readonly Token[],
   at: number,
@@ -44,7 +44,7 @@ export function accountAt(
   return { name: { user, host: textOf(host) }, end: at + 3 };
 }
 
-/** `'wp'@'localhost' IDENTIFIED WITH caching_sha2_password BY 'secret' REQUIRE NONE` */
+/** Parses an account such as `'wp'@'localhost' IDENTIFIED WITH caching_sha2_password BY 'secret' REQUIRE NONE`. */
 export function namedAccount(tokens: readonly Token[]): NamedAccount {
   const { name, end } = accountAt(tokens, 0);
   if (!isNext(tokens, end, "IDENTIFIED")) {
@@ -60,7 +60,7 @@ export function namedAccount(tokens: readonly Token[]): NamedAccount {
   return { name, password: textOf(password) };
 }
 
-/** An option that would keep clients out is never passed over. */
+/** Rejects options that would restrict access, because ignoring them would be unsafe. */
 function mustBeHarmless(tokens: readonly Token[]): void {
   let words = tokens.map(({ word, kind }) => kind === "string" ? "" : word).filter(Boolean).join(" ");
   while (words !== "") {
@@ -70,7 +70,7 @@ function mustBeHarmless(tokens: readonly Token[]): void {
   }
 }
 
-/** @throws MysqlFailure where the bytes are no text */
+/** @throws MysqlFailure if the token is not valid UTF-8 */
 export function textOf(token: Token): string {
   const text = toText(token.kind === "string" ? token.text : plainName(token.text));
   if (text === undefined) throw syntaxFailure("Names and passwords must be UTF-8");

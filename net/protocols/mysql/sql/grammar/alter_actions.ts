@@ -1,4 +1,4 @@
-/** What an ALTER TABLE changes, one action after the other, as data. */
+/** Parses ALTER TABLE into a list of actions. */
 import { syntaxFailure } from "../../failure.ts";
 import { definitionsOf, isNext } from "./clauses.ts";
 import { type ColumnDefinition, columnOf } from "./column_definition.ts";
@@ -10,24 +10,24 @@ import { type TableOption, tableOptionsOf } from "./table_definition.ts";
 type Tokens = readonly Token[];
 
 export type AlterAction =
-  /** `isConditional` is IF NOT EXISTS, or IF EXISTS. */
+  /** `isConditional` is true for IF NOT EXISTS or IF EXISTS. */
   | { readonly kind: "add column"; readonly column: ColumnDefinition; readonly isConditional: boolean }
   | { readonly kind: "add key"; readonly key: KeyDefinition; readonly isConditional: boolean }
-  /** MODIFY and CHANGE; `name` is what the column was called. */
+  /** MODIFY or CHANGE. `name` is the column's old name. */
   | { readonly kind: "change column"; readonly name: Token; readonly column: ColumnDefinition }
   | { readonly kind: "drop column"; readonly name: Token; readonly isConditional: boolean }
   | { readonly kind: "drop key"; readonly name: Token; readonly isConditional: boolean }
-  /** All texts; a character set has a collation, too. */
+  /** Converts all text columns. `collation` may name a character set, which implies a collation. */
   | { readonly kind: "convert"; readonly collation: string }
   | { readonly kind: "drop primary key" }
-  /** `type` is FOREIGN, CHECK, or CONSTRAINT for any. */
+  /** `type` is FOREIGN, CHECK, or CONSTRAINT to match any kind. */
   | { readonly kind: "drop constraint"; readonly type: string; readonly name: Token }
-  /** Without a value, the column has none from now on. */
+  /** An undefined value drops the default. */
   | { readonly kind: "set default"; readonly name: Token; readonly value: Tokens | undefined }
   | { readonly kind: "rename column" | "rename key"; readonly name: Token; readonly to: Token }
   | { readonly kind: "rename table"; readonly to: TableName }
   | { readonly kind: "set options"; readonly options: readonly TableOption[] }
-  /** What changes how MySQL works, and not what is stored. */
+  /** An action that affects how MySQL operates but not what it stores. */
   | { readonly kind: "nothing" };
 
 export interface AlterTable {
@@ -38,7 +38,7 @@ export interface AlterTable {
 const NEEDLESS = /^(?:ALGORITHM|LOCK|FORCE|DISABLE|ENABLE|ORDER|WITH|WITHOUT|VALIDATION)$/;
 const NOTHING: AlterAction = { kind: "nothing" };
 
-/** @param tokens those of the whole statement */
+/** @param tokens the tokens of the whole statement */
 export function alterTableOf(tokens: Tokens): AlterTable {
   const table = tokens.findIndex(({ word }) => word === "TABLE");
   const name = tableNameAt(tokens, isNext(tokens, table + 1, "IF", "EXISTS") ? table + 3 : table + 1);
@@ -83,7 +83,7 @@ function actionsOf(all: Tokens): readonly AlterAction[] {
   return [{ kind: "set options", options: tableOptionsOf(part).options }];
 }
 
-/** What stands behind the first word, and behind others that may follow it. */
+/** Returns the tokens after the first keyword, skipping any of the optional `words`. */
 function behind(part: Tokens, ...words: readonly string[]): Tokens {
   let at = 1;
   for (const word of words) if (part[at]?.word === word) at += 1;
@@ -95,7 +95,7 @@ function needed(name: Token | undefined, action: string): Token {
   return name;
 }
 
-/** `ADD a INT`, `ADD (a INT, b INT)`, `ADD UNIQUE (a)` */
+/** Parses `ADD a INT`, `ADD (a INT, b INT)` or `ADD UNIQUE (a)`. */
 function add(part: Tokens, isConditional: boolean): readonly AlterAction[] {
   const isColumn = part[0]?.word === "COLUMN";
   const own = behind([part[0]!, ...part], "COLUMN");
@@ -134,7 +134,7 @@ function drop(part: Tokens, isConditional: boolean): AlterAction {
   return { kind: "drop column", name: needed(behind(part, "COLUMN")[0], "DROP"), isConditional };
 }
 
-/** `ALTER a SET DEFAULT 1`, `ALTER a DROP DEFAULT`, `ALTER INDEX i INVISIBLE` */
+/** Parses `ALTER a SET DEFAULT 1`, `ALTER a DROP DEFAULT` or `ALTER INDEX i INVISIBLE`. */
 function alterColumn(part: Tokens): AlterAction {
   const [name, action, ...rest] = behind(part, "COLUMN");
   if (name?.word === "INDEX" || name?.word === "CHECK" || name?.word === "CONSTRAINT") return NOTHING;

@@ -1,4 +1,7 @@
-/** Calls whose values stand between words instead of commas: `EXTRACT(MONTH FROM a)`, `TRIM(BOTH 'x' FROM a)`, `CAST(a AS CHAR)`. */
+/**
+ * Parses calls whose arguments are separated by keywords: `EXTRACT(MONTH FROM a)`, `TRIM(BOTH 'x' FROM a)`,
+ * `CAST(a AS CHAR)`.
+ */
 import { syntaxFailure } from "../../failure.ts";
 import { cutAt, listOf, NO_TOKENS } from "./clauses.ts";
 import { made, type Token } from "./statement.ts";
@@ -6,7 +9,7 @@ import { made, type Token } from "./statement.ts";
 type Tokens = readonly Token[];
 
 export interface Call {
-  /** In capitals. */
+  /** The uppercase function name. */
   readonly name: string;
   readonly values: readonly Tokens[];
 }
@@ -24,7 +27,10 @@ const FORMS: ReadonlyMap<string, (inner: Tokens) => Call> = new Map<string, (inn
   ["TRIM", trim],
 ]);
 
-/** The function that such a call means, with its values one by one. @param name in capitals; undefined for all others */
+/**
+ * Normalizes such a call to a function name and an argument list. Returns undefined for ordinary functions.
+ * @param name the uppercase function name
+ */
 export function callOf(name: string, inner: Tokens): Call | undefined {
   return FORMS.get(name)?.(inner);
 }
@@ -34,7 +40,10 @@ function around(word: string, inner: Tokens): readonly Tokens[] {
   return behind === undefined ? listOf(inner) : [before, behind];
 }
 
-/** `CONVERT(a USING utf8mb4)`: there is one character set only. `CONVERT(a, CHAR)` is a CAST. */
+/**
+ * The character set in `CONVERT(a USING utf8mb4)` is ignored unless it is `binary`. `CONVERT(a, CHAR)` is a
+ * CAST.
+ */
 function convert(inner: Tokens): Call {
   const [value, charset] = cutAt(inner, "USING");
   const values = charset === undefined ? listOf(inner) : [value];
@@ -42,7 +51,7 @@ function convert(inner: Tokens): Call {
   return { name: "CONVERT", values: /^binary$/i.test(charset?.[0]?.text ?? "") ? [value, charset!] : values };
 }
 
-/** `CHAR(77, 121 USING utf8mb4)`: the numbers are bytes. Without USING it may be a type. */
+/** In `CHAR(77, 121 USING utf8mb4)`, the numbers are bytes. Without USING, CHAR may be a type. */
 function characters(inner: Tokens): Call {
   const [numbers, charset] = cutAt(inner, "USING");
   return { name: charset === undefined ? "CHAR" : "CHAR_OF_BYTES", values: listOf(numbers) };
@@ -57,14 +66,17 @@ function extract(inner: Tokens): Call {
   return { name: word, values: [value] };
 }
 
-/** Its texts with DISTINCT, their order, and what stands between them; the last two may be empty. */
+/**
+ * Returns three arguments: the values with any DISTINCT, the ordering and the separator. The last two may be
+ * empty.
+ */
 function groupConcat(inner: Tokens): Call {
   const [all, separator = NO_TOKENS] = cutAt(inner, "SEPARATOR");
   const [texts, order = NO_TOKENS] = cutAt(all, "ORDER");
   return { name: "GROUP_CONCAT", values: [texts, order.slice(1), separator] };
 }
 
-/** `SUBSTRING(a FROM 2 FOR 3)`. */
+/** Splits the arguments of `SUBSTRING(a FROM 2 FOR 3)`. */
 function chunks(inner: Tokens): readonly Tokens[] {
   const [text, start] = cutAt(inner, "FROM");
   if (start === undefined) return listOf(inner);
@@ -80,7 +92,7 @@ function trim(inner: Tokens): Call {
   const side = SIDES[what[0]?.word ?? ""];
   const removed = side === undefined ? what : what.slice(1);
   if (removed.length === 0) return { name: side ?? "TRIM", values: [text] };
-  // SQLite takes each character of a longer text by itself.
+  // SQLite's trim() treats a longer string as a set of characters.
   const isOne = removed.length === 1 && removed[0]!.kind === "string" && removed[0]!.text.length === 1;
   if (!isOne) return { name: "TRIM_TEXT", values: [[made("sqlite", `'${side ?? "TRIM"}'`)], removed, text] };
   return { name: side ?? "TRIM", values: [text, removed] };

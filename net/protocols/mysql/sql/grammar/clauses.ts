@@ -1,18 +1,18 @@
 import { MysqlFailure } from "../../failure.ts";
 import type { Token } from "./statement.ts";
 
-/** What a word such as WHERE begins, up to the next one. */
+/** A clause, from a keyword such as WHERE up to the next clause keyword. */
 export interface Clause {
-  /** Its first word, in capitals; empty for what stands in front of all clauses. */
+  /** The uppercase first keyword, or empty for the tokens before the first clause. */
   readonly name: string;
-  /** `ORDER BY`, as the client wrote it. */
+  /** The leading keywords, such as `ORDER BY`, as the client wrote them. */
   readonly head: readonly Token[];
   readonly body: readonly Token[];
 }
 
 export const NO_TOKENS: readonly Token[] = [];
 
-/** Words that begin a clause in any statement that reads or writes rows, with the words that must follow some of them. */
+/** Keywords that begin a clause in a query or write. Some do so only if one of the listed words follows. */
 const HEADS: ReadonlyMap<string, readonly string[] | undefined> = new Map([
   ...("SELECT FROM WHERE HAVING LIMIT UNION EXCEPT INTERSECT SET VALUES VALUE INTO RETURNING WINDOW DEFAULT " +
     "PROCEDURE").split(" ").map((word) => [word, undefined] as const),
@@ -24,9 +24,8 @@ const HEADS: ReadonlyMap<string, readonly string[] | undefined> = new Map([
 ]);
 
 /**
- * The clauses of one statement, in their order. Parentheses are one token, so those of a subquery are not among them.
- *
- * @param names the words that begin a clause in such a statement
+ * Splits a statement into clauses. A parenthesized group is a single token, so subqueries are not split.
+ * @param names the keywords that begin a clause in this kind of statement
  */
 export function clausesOf(tokens: readonly Token[], names: ReadonlySet<string>): readonly Clause[] {
   const clauses: Clause[] = [];
@@ -50,16 +49,16 @@ export function clausesOf(tokens: readonly Token[], names: ReadonlySet<string>):
 function isHead(tokens: readonly Token[], at: number): boolean {
   const word = tokens[at]!.word;
   const next = HEADS.get(word);
-  // `USE INDEX FOR ORDER BY (i)`
+  // The ORDER BY in `USE INDEX FOR ORDER BY (i)` does not begin a clause.
   if (next !== undefined) return next.includes(tokens[at + 1]?.word ?? "") && tokens[at - 1]?.word !== "FOR";
-  // `a IS DISTINCT FROM b`
+  // The FROM in `a IS DISTINCT FROM b` does not begin a clause.
   if (word === "FROM") {
     return tokens[at - 1]?.word !== "DISTINCT" || !/^(?:IS|NOT)$/.test(tokens[at - 2]?.word ?? "");
   }
   return true;
 }
 
-/** The parts between the commas of a list; none for an empty list. */
+/** Splits a list at each separator. An empty list has no parts. */
 export function listOf(tokens: readonly Token[], separator = ","): readonly (readonly Token[])[] {
   if (tokens.length === 0) return [];
   const parts: (readonly Token[])[] = [];
@@ -73,17 +72,17 @@ export function listOf(tokens: readonly Token[], separator = ","): readonly (rea
   return parts;
 }
 
-/** Tables of InnoDB have up to 1,017 columns and 64 keys. */
+/** An InnoDB table has at most 1,017 columns and 64 keys. */
 const DEFINITIONS_MAX = 1_200;
 
-/** The columns and keys of a table, or its changes. They are compared with each other, so there may not be any number of them. */
+/** Splits a list of columns, keys or alterations. Their number is limited because they are compared pairwise. */
 export function definitionsOf(tokens: readonly Token[]): readonly (readonly Token[])[] {
   const parts = listOf(tokens);
   if (parts.length > DEFINITIONS_MAX) throw new MysqlFailure(1117, "42000", "Too many columns");
   return parts;
 }
 
-/** What is in front of a word, and behind it. */
+/** Returns the tokens before and after the first occurrence of `word`. */
 export function cutAt(
   tokens: readonly Token[],
   word: string,
@@ -92,7 +91,7 @@ export function cutAt(
   return at < 0 ? [tokens, undefined] : [tokens.slice(0, at), tokens.slice(at + 1)];
 }
 
-/** Whether the words are next, which are given in capitals. */
+/** Whether the tokens starting at `at` are the given uppercase words. */
 export function isNext(tokens: readonly Token[], at: number, ...words: readonly string[]): boolean {
   return words.every((word, offset) => tokens[at + offset]?.word === word);
 }

@@ -1,4 +1,4 @@
-/** A column of CREATE TABLE or ALTER TABLE, as data. */
+/** Parses a column definition in CREATE TABLE or ALTER TABLE. */
 import { syntaxFailure } from "../../failure.ts";
 import { isNext } from "./clauses.ts";
 import { operandEnd } from "./operators.ts";
@@ -7,20 +7,19 @@ import type { Token } from "./statement.ts";
 type Tokens = readonly Token[];
 
 export interface ColumnType {
-  /** In capitals, such as `VARCHAR` or `DOUBLE PRECISION`. */
+  /** The uppercase type name, such as `VARCHAR` or `DOUBLE PRECISION`. */
   readonly name: string;
-  /** `(10, 2)`, or the values of an ENUM. */
+  /** The size, such as `(10, 2)`, or the values of an ENUM. */
   readonly size: Token | undefined;
-  /** What follows the size, in capitals: `UNSIGNED`. */
+  /** The uppercase modifiers after the size, such as `UNSIGNED`. */
   readonly further: readonly string[];
-  /** As it was written. */
+  /** The type as the client wrote it. */
   readonly tokens: Tokens;
 }
 
 /**
- * - `DEFAULT`, `ON UPDATE`, `COMMENT`, `COLLATE`, `CHARSET`, `GENERATED`, `CHECK`, `REFERENCES`, `AFTER` have a value.
- * - `CONSTRAINT` is the name of the next part.
- * - `OTHER` is SQLite's, or a word that nobody knows.
+ * `DEFAULT`, `ON UPDATE`, `COMMENT`, `COLLATE`, `CHARSET`, `GENERATED`, `CHECK`, `REFERENCES` and `AFTER`
+ * have a value. `CONSTRAINT` names the next part. `OTHER` is SQLite syntax or an unrecognized word.
  */
 export type ColumnPartKind =
   | "NOT NULL"
@@ -44,26 +43,26 @@ export type ColumnPartKind =
 
 export interface ColumnPart {
   readonly kind: ColumnPartKind;
-  /** All of it. */
+  /** All tokens of the part, including its keywords. */
   readonly tokens: Tokens;
   readonly value: Tokens;
 }
 
 export interface ColumnDefinition {
   readonly name: Token;
-  /** SQLite's columns may have none. */
+  /** Undefined for an untyped column, which SQLite allows. */
   readonly type: ColumnType | undefined;
-  /** In the order of the text. */
+  /** The column's attributes in source order. */
   readonly parts: readonly ColumnPart[];
 }
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(" "));
 
-/** Words that a type can go on with. */
+/** Words that can continue a type. */
 const TYPE_WORDS = words(
   "ASCII BIG BINARY BYTE CHAR CHARACTER DOUBLE INT INTEGER LARGE NATIVE OBJECT PRECISION SIGNED UNICODE UNSIGNED VARCHAR VARYING ZEROFILL",
 );
-/** They belong to the name of a type, not to what follows it. */
+/** Words that are part of a type name rather than modifiers. */
 const NAME_WORDS = words("BIG CHAR CHARACTER INT INTEGER LARGE OBJECT PRECISION VARCHAR VARYING");
 /** Words that can follow a type. */
 const BEHIND_TYPE = words(
@@ -71,7 +70,10 @@ const BEHIND_TYPE = words(
     "INVISIBLE KEY NOT NULL ON PRIMARY REFERENCES SRID STORAGE UNIQUE VISIBLE",
 );
 
-/** Each kind's first words, and where it ends; the longest first. */
+/**
+ * The leading keywords of each kind of part, and a function that finds the end of its value. Longer matches
+ * come first.
+ */
 const PARTS: readonly (readonly [
   words: readonly string[],
   ColumnPartKind,
@@ -110,7 +112,10 @@ function one(_tokens: Tokens, at: number): number {
   return at + 1;
 }
 
-/** `REFERENCES t (a) MATCH FULL ON DELETE SET NULL ON UPDATE CASCADE`, from the table on. */
+/**
+ * Returns the end of a clause such as `REFERENCES t (a) MATCH FULL ON DELETE SET NULL ON UPDATE CASCADE`.
+ * `start` is at the table name.
+ */
 export function referencesEnd(tokens: Tokens, start: number): number {
   let at = start + 1;
   if (tokens[at]?.word === ".") at += 2;
@@ -124,7 +129,7 @@ export function referencesEnd(tokens: Tokens, start: number): number {
   }
 }
 
-/** @throws MysqlFailure for a type that goes on with a word that is none */
+/** @throws MysqlFailure if the type contains an unknown word */
 export function columnOf(tokens: Tokens): ColumnDefinition {
   const [name] = tokens;
   if (name === undefined || !/^(?:name|word|string)$/.test(name.kind)) {
@@ -143,7 +148,10 @@ export function columnOf(tokens: Tokens): ColumnDefinition {
   return { name, type: typeOf(tokens.slice(1, typeEnd)), parts };
 }
 
-/** SQLite takes any word for a part of a type, and any type with INT in it for a number. */
+/**
+ * Rejects unknown words, because SQLite would accept any word as part of the type and treats any type
+ * containing INT as an integer.
+ */
 function endOfType(tokens: Tokens, name: Token): number {
   for (let at = 1;; at += 1) {
     const token = tokens[at];
@@ -169,7 +177,7 @@ function typeOf(tokens: Tokens): ColumnType | undefined {
   return { name, size, further, tokens };
 }
 
-/** The first part of a kind. */
+/** Returns the first part of the given kind. */
 export function partOf({ parts }: ColumnDefinition, kind: ColumnPartKind): ColumnPart | undefined {
   return parts.find((part) => part.kind === kind);
 }

@@ -1,7 +1,7 @@
-/** `MATCH (a, b) AGAINST ('words')` without an index: a function looks for them in each row. */
+/** Translates `MATCH (a, b) AGAINST ('words')` to a function that searches each row without an index. */
 import { called, grouped, made, type Token } from "./statement.ts";
 
-/** @param text what stands behind AGAINST: the words, then how to search */
+/** @param text the group after AGAINST: the search terms followed by the search mode */
 export function searched(columns: Token, text: Token, gap: string): Token {
   const mode = text.inner.findIndex(({ word }) => word === "IN" || word === "WITH");
   const words = mode < 0 ? text.inner : text.inner.slice(0, mode);

@@ -131,7 +131,7 @@ Deno.test("an ALTER TABLE is a list of actions", () => {
   }
 });
 
-/** Each `#` becomes a name that is nowhere else. */
+/** Each `#` is replaced with a unique name. */
 const { expression } = fc.letrec<{ expression: string }>((tie) => {
   const e = tie("expression");
   const of = (...forms: readonly string[]): fc.Arbitrary<string> =>
@@ -155,7 +155,7 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
         "BINARY E",
       ),
       of("E LIKE E", "E NOT LIKE E AND E", "E IN (E, E)", "E BETWEEN E AND E", "CASE E WHEN E THEN E END"),
-      // Functions may repeat their values.
+      // Only these functions are used, because the translations of others may repeat their arguments.
       of("max(E, E, E)", "coalesce(E, E)", "CONVERT(E USING utf8)", "IF(E, E, E)"),
       of(
         "GROUP_CONCAT(DISTINCT E ORDER BY E DESC)",
@@ -191,7 +191,7 @@ Deno.test("whatever is in a statement's expressions is in SQLite's once, and not
     strictEqual(script.hasNext, false);
     const all = [{ text, sources }, ...more];
     const values = all.flatMap(({ sources }) => sources.map((source) => JSON.stringify(source))).join();
-    // Names of the answer's columns repeat what the client wrote.
+    // Remove result column aliases, which repeat what the client wrote.
     const written = all.map(({ text }) => text.replace(/ AS `(?:[^`]|``)*`/g, "")).join(";") + values;
     for (let name = 0; name < count; name += 1) {
       strictEqual(written.split(`n${name}n`).length, 2, `n${name}n in\n${sql}\n${written}`);

@@ -1,6 +1,7 @@
 /**
- * Values in JSON. For MySQL `a->'$.b'` is JSON, `"x"`, and still equal to the text `x`. SQLite knows texts only: the value is JSON where
- * a client or a function of JSON gets it, and a plain one where it is compared.
+ * Translates JSON extraction. In MySQL, `a->'$.b'` yields the JSON value `"x"`, which still equals the string
+ * `x`. SQLite has only strings, so the translation yields JSON for clients and JSON functions, and a plain
+ * value in comparisons.
  */
 import { listOf } from "./clauses.ts";
 import { primaryEnd } from "./operators.ts";
@@ -8,17 +9,17 @@ import { called, grouped, made, type Token } from "./statement.ts";
 
 type Tokens = readonly Token[];
 
-/** @returns whether the operator has a path of MySQL's behind it; SQLite also takes names and places */
+/** Whether the token is a MySQL JSON path. SQLite also accepts bare keys and array indexes. */
 export function isPath(token: Token | undefined): boolean {
   return token?.kind === "string" && token.text.startsWith("$");
 }
 
-/** `->` and JSON_EXTRACT as SQLite's operator, which gives JSON; undefined for all other expressions. */
+/** Rewrites `->` or JSON_EXTRACT as SQLite's `->`, which returns JSON. Returns undefined for other expressions. */
 export function asJson(value: Tokens): Tokens | undefined {
   const [first, second] = value;
   if (first?.word === "JSON_EXTRACT" && second?.kind === "group" && isEnd(value[2])) {
     const [document, path, ...more] = listOf(second.inner);
-    // Several values are an array already.
+    // With multiple paths, the result is already a JSON array.
     if (path === undefined || more.length > 0) return undefined;
     return [grouped(document!, first.gap), made("sqlite", "->"), ...operand(path), ...value.slice(2)];
   }
@@ -33,12 +34,12 @@ function operand(value: Tokens): Tokens {
   return primaryEnd(value, 0) >= value.length && value[0]?.word !== "NOT" ? value : [grouped(value, " ")];
 }
 
-/** Nothing follows, or the column's other name. */
+/** Whether the expression ends here or is followed only by an alias. */
 function isEnd(token: Token | undefined): boolean {
   return token === undefined || token.word === "AS" || token.kind === "name";
 }
 
-/** The document and the path of JSON_UNQUOTE(JSON_EXTRACT(document, path)), for which `->>` is short. */
+/** Returns the document and path of JSON_UNQUOTE(JSON_EXTRACT(document, path)), the long form of `->>`. */
 export function unquotedParts(inner: Tokens): readonly Tokens[] | undefined {
   const [name, values] = inner;
   if (name?.word === "JSON_EXTRACT" && values?.kind === "group" && inner.length === 2) {
@@ -51,18 +52,18 @@ export function unquotedParts(inner: Tokens): readonly Tokens[] | undefined {
     : undefined;
 }
 
-/** Texts that SQLite's `->>` gives as they are. */
+/** Strings that look like JSON literals or numbers, which SQLite's `->>` does not return as text. */
 const OTHER_VALUE = /^(?:true|false|null|[-\d.].*)$/;
 
 /**
- * The value at a path without quotes.
- *
- * @param behind what follows: a text is equal to a number that reads the same, but not larger
+ * Returns an expression for the unquoted value at a path.
+ * @param behind the tokens that follow. Equality tests compare the value as text, but ordering tests keep
+ * numbers numeric.
  */
 export function unquoted(document: Tokens, path: Tokens, behind: Tokens): Tokens {
   const [sign, text] = behind;
   if (sign?.word === "=" && text?.kind === "string" && !OTHER_VALUE.test(text.text)) {
-    // An index on this very expression can be used.
+    // The plain operator lets SQLite use an index on this expression.
     const [first, ...rest] = operand(document);
     return [{ ...first!, gap: " " }, ...rest, made("sqlite", "->>"), ...operand(path)];
   }

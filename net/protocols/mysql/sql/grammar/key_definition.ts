@@ -1,4 +1,4 @@
-/** A key, an index or a constraint of CREATE TABLE or ALTER TABLE, as data. */
+/** Parses a key, index or constraint in CREATE TABLE or ALTER TABLE. */
 import { syntaxFailure } from "../../failure.ts";
 import { listOf, NO_TOKENS } from "./clauses.ts";
 import type { Token } from "./statement.ts";
@@ -9,7 +9,7 @@ type Tokens = readonly Token[];
 export interface KeyColumn {
   /** Undefined for an expression. */
   readonly column: Token | undefined;
-  /** What MySQL's index takes of a text: `a(10)`. */
+  /** The prefix length, as in `a(10)`. */
   readonly length: Token | undefined;
   /** `DESC`, or the tokens of the expression. */
   readonly rest: Tokens;
@@ -17,10 +17,10 @@ export interface KeyColumn {
 
 export interface KeyDefinition {
   readonly kind: "PRIMARY" | "UNIQUE" | "INDEX" | "FULLTEXT" | "SPATIAL" | "FOREIGN" | "CHECK";
-  /** That of the key, or of its constraint. */
+  /** The name of the key or its constraint. */
   readonly name: Token | undefined;
   readonly columns: readonly KeyColumn[];
-  /** Behind the columns: `REFERENCES …`; of a CHECK its condition. */
+  /** The tokens after the columns, such as `REFERENCES …`, or the condition of a CHECK. */
   readonly rest: Tokens;
 }
 
@@ -34,11 +34,11 @@ const KINDS: Readonly<Record<string, KeyDefinition["kind"]>> = {
   FOREIGN: "FOREIGN",
   CHECK: "CHECK",
 };
-/** Options of an index with a value each. */
+/** Index options that take a value. */
 const OPTIONS = /^(?:USING|COMMENT|KEY_BLOCK_SIZE|PARSER)$/;
 const NEEDLESS = /^(?:VISIBLE|INVISIBLE|WITH|=)$/;
 
-/** @returns undefined for a column: SQLite's may be called `key` */
+/** @returns undefined for a column definition; SQLite allows a column named `key` */
 export function keyOf(tokens: Tokens): KeyDefinition | undefined {
   let at = 0;
   let name: Token | undefined;

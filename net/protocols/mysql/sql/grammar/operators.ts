@@ -4,7 +4,7 @@ import { isName } from "./tables.ts";
 
 type Tokens = readonly Token[];
 
-/** Words behind which an operand begins. */
+/** Keywords that are followed by an operand. */
 const BEFORE_OPERANDS: ReadonlySet<string> = new Set(
   ("ALL AND AS BETWEEN BINARY BY CASE COLLATE DISTINCT DIV ELSE ESCAPE EXISTS GLOB IN INTERVAL IS LIKE MATCH MOD NOT OR " +
     "REGEXP RLIKE THEN WHEN XOR").split(" "),
@@ -14,11 +14,11 @@ export const UNIT = /^(?:MICROSECOND|SECOND|MINUTE|HOUR|DAY|WEEK|MONTH|QUARTER|Y
 /** A type or a character set before a literal: `DATE '2020-01-02'`, `_utf8mb4'a'`. */
 const INTRODUCER = /^(?:N|DATE|TIME|TIMESTAMP|_(?:BINARY|UTF8|UTF8MB3|UTF8MB4|LATIN1|ASCII))$/;
 
-/** The other name of a column in the answer: `a + b AS c`, `a + b c`. */
+/** Returns the alias of a result column, as in `a + b AS c` or `a + b c`. */
 export function aliasOf(column: Tokens): Token | undefined {
   const [before, last] = column.slice(-2);
   if (last === undefined || !(isName(last) || last.kind === "string")) return undefined;
-  // `a - INTERVAL 1 DAY`
+  // The unit in `a - INTERVAL 1 DAY` is not an alias.
   if (UNIT.test(last.word) && column.at(-3)?.word === "INTERVAL") return undefined;
   const isAlone = isOperandEnd(before) && !/^(?:END|OVER)$/.test(last.word) && before!.word !== "OVER";
   return before!.word === "AS" || isAlone ? last : undefined;
@@ -28,7 +28,10 @@ export function isOperandEnd(token: Token | undefined): boolean {
   return token !== undefined && (token.kind !== "symbol") && !BEFORE_OPERANDS.has(token.word);
 }
 
-/** Where the operand ends that begins here: a value, a column, a call, a parenthesis or a CASE, with its sign. */
+/**
+ * Returns the end of the operand at `start`: a literal, column, call, parenthesized group or CASE, with any
+ * unary operators.
+ */
 export function operandEnd(tokens: Tokens, start: number): number {
   let at = start;
   const isBinary = (): boolean => tokens[at]?.word === "BINARY" && tokens[at - 1]?.word !== "COLLATE";

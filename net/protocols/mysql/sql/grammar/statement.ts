@@ -5,29 +5,27 @@ import { mayBeDateTime } from "../stored_date_times.ts";
 
 export type Token = MysqlToken;
 
-/** One statement of a client's text. A parenthesis is one token, so what is in a list is not nested in anything. */
+/** One statement of a client's query. Each parenthesized group is a single token that holds its contents. */
 export interface Statement {
   readonly tokens: readonly Token[];
-  /** A `?` stands for a value that the client will send. */
+  /** Whether `?` placeholders are allowed. */
   readonly isPrepared: boolean;
-  /** How many there are. */
   readonly parameterCount: number;
-  /** It has a text that is a day or a moment, or a parameter, which may be one. */
+  /** Whether the statement contains a date or datetime literal, or a parameter that could be one. */
   readonly hasDateTimes: boolean;
-  /** What the client wrote from one token to another. */
+  /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string;
 }
 
-/** SQLite would read a parameter or a quoted name where MySQL has no such thing. */
+/** Symbols that are invalid in MySQL but that SQLite could read as a parameter or a quoted name. */
 const REJECTED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
-/** TRIGGER is among the first words: `CREATE DEFINER=a@b TRIGGER`. */
+/** The number of leading tokens to search for TRIGGER, as in `CREATE DEFINER=a@b TRIGGER`. */
 const HEAD_LENGTH = 8;
 
 /**
- * The next statement, up to its semicolon.
- *
- * @param isPrepared a `?` stands for a value that the client will send
- * @throws MysqlFailure for signs that could mean another thing to SQLite, and for parentheses that do not fit
+ * Reads the next statement, up to its semicolon.
+ * @param isPrepared whether `?` placeholders are allowed
+ * @throws MysqlFailure for unbalanced parentheses, or symbols that SQLite could interpret differently
  */
 export function readStatement(source: MysqlTokens, isPrepared: boolean): Statement {
   const tokens: Token[] = [];
@@ -41,7 +39,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;
     if (word === ";" && !(isTrigger && !isEndOfBody(tokens))) break;
-    // Texts are read on the thread that sends heartbeats, as the values of other requests are.
+    // The size is limited because, as with other requests, parsing runs on the thread that sends heartbeats.
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
       isTrigger ||= word === "BEGIN" && tokens[0]?.word === "CREATE" &&
@@ -69,7 +67,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
         continue;
       }
     } else if (kind === "string") hasDateTimes ||= mayBeDateTime(token.text);
-    // `t.order` is a column, whatever its name means elsewhere.
+    // A word after a dot, as in `t.order`, is never a keyword.
     list.push(kind === "word" && list.at(-1)?.word === "." ? { ...token, word: "" } : token);
   }
   if (open.length > 0) throw syntaxFailure('The text has a "(" that is not closed');
@@ -78,24 +76,24 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   return { tokens, isPrepared, parameterCount, hasDateTimes, textOf };
 }
 
-/** The statements in a trigger end with semicolons, too; the trigger ends with `; END`. */
+/** A trigger body contains semicolons, so the statement ends only after `; END`. */
 function isEndOfBody(tokens: readonly Token[]): boolean {
   return tokens.at(-1)?.word === "END" && tokens.at(-2)?.word === ";";
 }
 
-/** A token that the client did not write. */
+/** Creates a synthetic token. */
 export function made(kind: "sqlite" | "word" | "symbol", text: string, gap = " "): Token {
   const word = kind === "word" ? text.toUpperCase() : kind === "symbol" ? text : "";
   return { kind, text, word, gap, start: 0, end: 0, inner: NOTHING_INSIDE };
 }
 
-/** Tokens in parentheses. */
+/** Wraps tokens in parentheses. */
 export function grouped(inner: readonly Token[], gap = ""): Token {
   const [start, end] = [inner[0]?.start ?? 0, inner.at(-1)?.end ?? 0];
   return { kind: "group", text: "(", word: "", gap, start, end, inner };
 }
 
-/** A call of a function. */
+/** Creates the tokens of a function call. */
 export function called(name: string, ...values: readonly (readonly Token[])[]): readonly Token[] {
   const inner = values.flatMap((value, at) => at === 0 ? value : [made("symbol", ",", ""), ...value]);
   return [made("word", name), grouped(inner)];

@@ -1,4 +1,4 @@
-/** CREATE TABLE, as data. */
+/** Parses CREATE TABLE. */
 import { syntaxFailure } from "../../failure.ts";
 import { definitionsOf, isNext, NO_TOKENS } from "./clauses.ts";
 import { type ColumnDefinition, columnOf } from "./column_definition.ts";
@@ -9,24 +9,24 @@ import { type TableName, tableNameAt } from "./tables.ts";
 type Tokens = readonly Token[];
 
 export interface TableOption {
-  /** In capitals, such as `ENGINE`, `CHARSET`, `AUTO_INCREMENT`. */
+  /** The uppercase option name, such as `ENGINE`, `CHARSET` or `AUTO_INCREMENT`. */
   readonly name: string;
   readonly value: Token;
 }
 
 export interface TableDefinition {
   readonly isTemporary: boolean;
-  /** IF NOT EXISTS. */
+  /** Whether the statement has IF NOT EXISTS. */
   readonly isConditional: boolean;
   readonly name: TableName;
   readonly columns: readonly ColumnDefinition[];
   readonly keys: readonly KeyDefinition[];
   readonly options: readonly TableOption[];
-  /** SQLite's: `STRICT, WITHOUT ROWID`. */
+  /** SQLite table options, such as `STRICT, WITHOUT ROWID`. */
   readonly ownOptions: Tokens;
-  /** CREATE TABLE … SELECT. */
+  /** The query of CREATE TABLE … SELECT. */
   readonly query: Tokens;
-  /** CREATE TABLE … LIKE. */
+  /** The source table of CREATE TABLE … LIKE. */
   readonly like: TableName | undefined;
 }
 
@@ -36,7 +36,7 @@ const OPTIONS: ReadonlySet<string> = new Set(
     "STATS_PERSISTENT STATS_SAMPLE_PAGES TABLESPACE TRANSACTIONAL TYPE UNION").split(" "),
 );
 
-/** @param start behind CREATE TABLE, and TEMPORARY */
+/** @param start the position after CREATE [TEMPORARY] TABLE */
 export function tableOf(tokens: Tokens, start: number, isTemporary: boolean): TableDefinition {
   const isConditional = isNext(tokens, start, "IF", "NOT", "EXISTS");
   const name = tableNameAt(tokens, isConditional ? start + 3 : start);
@@ -83,7 +83,7 @@ function withoutAs(tokens: Tokens): Tokens {
   return own.length === 1 && own[0]!.kind === "group" ? own[0]!.inner : own;
 }
 
-/** In any order, with commas or without, with "=" or without. */
+/** Parses table options in any order. Commas and `=` are optional. */
 export function tableOptionsOf(tokens: Tokens): Pick<TableDefinition, "options" | "ownOptions"> {
   const options: TableOption[] = [];
   const ownOptions: Token[] = [];
@@ -100,7 +100,7 @@ export function tableOptionsOf(tokens: Tokens): Pick<TableDefinition, "options" 
       at = end;
       continue;
     }
-    // Where rows are stored, and not which there are.
+    // Partitioning is ignored because it affects only where rows are stored.
     if (isNext(tokens, at, "PARTITION", "BY")) break;
     if (token.word === "DEFAULT") at += 1;
     const isSet = isNext(tokens, at, "CHARACTER", "SET");

@@ -2,39 +2,39 @@ import { syntaxFailure } from "../../failure.ts";
 import { isNext, NO_TOKENS } from "./clauses.ts";
 import type { Token } from "./statement.ts";
 
-/** A table of a FROM, an UPDATE or a DELETE. */
+/** A table reference in FROM, UPDATE or DELETE. */
 export interface TableItem {
-  /** A comma, or the words of the join in front of it; the first has none. */
+  /** The comma or join keywords before the table. Empty for the first table. */
   readonly join: readonly Token[];
   readonly database: Token | undefined;
-  /** Its name, or a parenthesis: a query, or tables that are joined first. */
+  /** The table name, or a parenthesized subquery or join. */
   readonly table: Token;
-  /** Of a function such as `json_each(a)`. */
+  /** The arguments of a table-valued function such as `json_each(a)`. */
   readonly values: Token | undefined;
   readonly alias: Token | undefined;
-  /** What follows: `ON …`, `USING (…)`. */
+  /** The trailing `ON …` or `USING (…)` clause. */
   readonly rest: readonly Token[];
 }
 
-/** The name of a table, and where it ends. */
+/** A table name and the token position after it. */
 export interface TableName {
   readonly database: Token | undefined;
   readonly table: Token;
   readonly end: number;
 }
 
-/** Words that can stand behind a table and are not its other name. */
+/** Keywords that can follow a table and are not aliases. */
 const BEHIND_TABLE: ReadonlySet<string> = new Set(
   ("CROSS EXCEPT FOR FORCE FULL GROUP HAVING IGNORE INDEXED INNER INTERSECT JOIN LEFT LIMIT LOCK NATURAL NOT ON ORDER OUTER " +
     "PARTITION RIGHT SET STRAIGHT_JOIN UNION USE USING VALUES WHERE WINDOW").split(" "),
 );
 const JOINS: ReadonlySet<string> = new Set([",", "JOIN", "INNER", "CROSS", "NATURAL", "STRAIGHT_JOIN"]);
-/** They are functions, too. */
+/** These join keywords may also be function names. */
 const SIDES: ReadonlySet<string> = new Set(["LEFT", "RIGHT", "FULL"]);
 const JOIN_WORDS: ReadonlySet<string> = new Set([...JOINS, ...SIDES, "OUTER"]);
 const HINTS: ReadonlySet<string> = new Set(["USE", "FORCE", "IGNORE"]);
 
-/** @throws MysqlFailure where there is no name */
+/** @throws MysqlFailure if there is no table name at `at` */
 export function tableNameAt(tokens: readonly Token[], at: number): TableName {
   const first = tokens[at];
   if (first === undefined || (first.kind !== "group" && !isName(first))) {
@@ -46,7 +46,7 @@ export function tableNameAt(tokens: readonly Token[], at: number): TableName {
   return { database: first, table, end: at + 3 };
 }
 
-/** @param tokens what stands behind FROM, or between UPDATE and SET */
+/** @param tokens the tokens after FROM, or between UPDATE and SET */
 export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
   const items: TableItem[] = [];
   let at = 0;
@@ -71,7 +71,7 @@ export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
   return items;
 }
 
-/** `FORCE INDEX FOR JOIN (i)`: SQLite chooses by itself. */
+/** Skips index hints such as `FORCE INDEX FOR JOIN (i)`, leaving the choice of index to SQLite. */
 function behindHints(tokens: readonly Token[], start: number): number {
   let at = start;
   while (HINTS.has(tokens[at]?.word ?? "") && /^(?:INDEX|KEY)$/.test(tokens[at + 1]?.word ?? "")) {

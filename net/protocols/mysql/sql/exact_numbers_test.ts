@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { fits, isKept, withoutZeros } from "./exact_numbers.ts";
 
-Deno.test("isKept() tells numbers that SQLite would round", () => {
+Deno.test("isKept() detects numbers that SQLite would round", () => {
   const kept = [
     "9223372036854775807",
     "0.30000000000000004",
@@ -25,7 +25,7 @@ Deno.test("isKept() tells numbers that SQLite would round", () => {
   for (const text of rounded) strictEqual(isKept(text), false, text);
 });
 
-Deno.test("fits() tells what a column keeps as MySQL would", () => {
+Deno.test("fits() reports whether a column stores a number as MySQL would", () => {
   const cases: readonly (readonly [string, string, boolean])[] = [
     ["18446744073709551615", "bigint unsigned", false],
     ["18446744073709551615", "bit(64)", false],
@@ -49,7 +49,7 @@ Deno.test("fits() tells what a column keeps as MySQL would", () => {
   for (const [text, type, expected] of cases) strictEqual(fits(text, type), expected, `${text} in ${type}`);
 });
 
-Deno.test("withoutZeros() saves whole numbers of a DECIMAL", () => {
+Deno.test("withoutZeros() preserves long integers that are written as decimals", () => {
   strictEqual(withoutZeros("12345678901234567.00"), "12345678901234567");
   for (const text of ["1.00", "12345678901234567.10", "99999999999999999999.00"]) {
     strictEqual(withoutZeros(text), text);

@@ -143,7 +143,7 @@ function translated(sql: string): string | undefined {
   }
 }
 
-Deno.test("SQL that MySQL and SQLite read alike has SQLite's answer", () => {
+Deno.test("SQL that means the same in MySQL and SQLite returns SQLite's result", () => {
   using database = new DatabaseSync(":memory:");
   database.exec(SCHEMA);
   let responded = 0;

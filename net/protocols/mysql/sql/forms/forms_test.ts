@@ -10,7 +10,7 @@ function inSqlite(text: string): readonly string[] {
   return [first, ...more.map((each) => each.text)];
 }
 
-Deno.test("a table as mysqldump writes it counts its rows and has its indexes", () => {
+Deno.test("a table from mysqldump keeps its AUTO_INCREMENT value and indexes", () => {
   const text = "CREATE TABLE `author` (`id` int(10) unsigned NOT NULL AUTO_INCREMENT, " +
     "`name` varchar(20) CHARACTER SET latin1 NOT NULL DEFAULT 'a, (b' COMMENT 'it''s, (', PRIMARY KEY (`id`), " +
     "UNIQUE KEY `by_name` (`name`(10)), KEY `both` (`name`,`id`) USING BTREE" +
@@ -27,7 +27,7 @@ Deno.test("a table as mysqldump writes it counts its rows and has its indexes", 
   );
 });
 
-Deno.test("types that only MySQL has", () => {
+Deno.test("MySQL-only column types are translated", () => {
   const text =
     "CREATE TABLE IF NOT EXISTS `a b` (id int PRIMARY KEY, a decimal(10,2) unsigned zerofill DEFAULT '0.00', " +
     "`it's` enum('x','it''s') NOT NULL DEFAULT 'x', c set('x','y'), " +
@@ -41,7 +41,7 @@ Deno.test("types that only MySQL has", () => {
   throws(() => database.exec("UPDATE `a b` SET `it's` = 'z'"), /CHECK/);
 });
 
-Deno.test("SQLite's own tables stay as they are", () => {
+Deno.test("SQLite table definitions pass through unchanged", () => {
   for (
     const text of [
       "CREATE TABLE t (a, b INT) STRICT, WITHOUT ROWID",
@@ -54,14 +54,14 @@ Deno.test("SQLite's own tables stay as they are", () => {
   throws(() => inSqlite("CREATE TABLE t (a TEXT AUTO_INCREMENT)"), { number: 1064 });
 });
 
-Deno.test("DROP TABLE takes several", () => {
+Deno.test("DROP TABLE accepts multiple tables", () => {
   deepStrictEqual(inSqlite("DROP TABLE IF EXISTS `a,b`, c"), [
     "DROP TABLE IF EXISTS `a,b`",
     "DROP TABLE IF EXISTS c",
   ]);
 });
 
-Deno.test("INSERT: pairs become columns and values; defaults are left out", () => {
+Deno.test("INSERT … SET becomes a column list, and DEFAULT values are omitted", () => {
   const cases = {
     "INSERT INTO t SET `a` = 'x, (', b = ?": "INSERT INTO t (`a`,b) VALUES ('x, (',?1)",
     "INSERT INTO t (`id`,`a`) VALUES (DEFAULT,?)": "INSERT INTO t (`a`) VALUES (?1)",

@@ -15,7 +15,7 @@ const tokensOf = (text: string): readonly Token[] => readStatement(new MysqlToke
 const textOf = (tokens: readonly Token[] = []): string =>
   tokens.map((token) => token.kind === "group" ? `(${textOf(token.inner)})` : token.text).join(" ");
 
-Deno.test("a clause ends where the next one begins, and nothing in parentheses, quotes or behind a point begins one", () => {
+Deno.test("clausesOf() ignores keywords in parentheses, in quotes and after a dot", () => {
   const text =
     "SELECT t.from, `where`, 'limit', (SELECT a FROM u WHERE b) FROM t JOIN u ON t.order = u.limit " +
     "WHERE a IS NOT DISTINCT FROM b GROUP BY t.group ORDER BY 1 LIMIT 2";
@@ -30,7 +30,7 @@ Deno.test("a clause ends where the next one begins, and nothing in parentheses, 
   ]);
 });
 
-Deno.test("tablesOf() tells joins, names and conditions apart", () => {
+Deno.test("tablesOf() separates joins, names and conditions", () => {
   const text =
     "a x USE INDEX (i), db.`b` AS y LEFT JOIN (SELECT 1) z ON LEFT(x.a, 1) = z.b STRAIGHT_JOIN c USING (d)";
   deepStrictEqual(
@@ -50,7 +50,7 @@ Deno.test("tablesOf() tells joins, names and conditions apart", () => {
   );
 });
 
-Deno.test("a table's columns, keys and options are data", () => {
+Deno.test("tableOf() parses columns, keys and options", () => {
   const text =
     "CREATE TABLE IF NOT EXISTS `t` (id bigint(20) unsigned NOT NULL AUTO_INCREMENT, `key` text, key TEXT, " +
     "a varchar(9) CHARACTER SET latin1 DEFAULT -1 ON UPDATE NOW() COMMENT 'x', PRIMARY KEY (id), KEY k (a(5) DESC, id) USING BTREE, " +
@@ -94,7 +94,7 @@ Deno.test("a table's columns, keys and options are data", () => {
   ]);
 });
 
-Deno.test("an ALTER TABLE is a list of actions", () => {
+Deno.test("alterTableOf() parses a list of actions", () => {
   const reported = (action: AlterAction): string => {
     const { kind } = action;
     const name = "name" in action ? ` ${action.name.text}` : "";
@@ -181,7 +181,7 @@ const shell = fc.constantFrom(
   "CREATE OR REPLACE VIEW v AS SELECT E FROM t",
 );
 
-Deno.test("whatever is in a statement's expressions is in SQLite's once, and nothing else is lost or doubled", () => {
+Deno.test("translation neither drops nor duplicates any part of an expression", () => {
   const property = fc.property(shell, fc.infiniteStream(expression), (form, expressions) => {
     let count = 0;
     const sql = form.replace(/\bE\b/g, () => expressions.next().value!).replace(/#/g, () => `n${count++}n`);

@@ -96,7 +96,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   JSON_TEXT_AT: (document, path) => `CAST(${unquotedAt(document, path)} AS TEXT)`,
   JSON_VALUE_AT: unquotedAt,
   JSON_TABLE: () => {
-    throw unsupported("JSON_TABLE (see json_each)");
+    throw unsupported("JSON_TABLE (use json_each)");
   },
   LAST_DAY: (dateTime) => `date(${dateTime}, 'start of month', '+1 month', '-1 day')`,
   LOG: (...[first = "", value]) => value === undefined ? `ln(${first})` : `log(${first}, ${value})`,

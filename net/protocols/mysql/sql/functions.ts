@@ -84,7 +84,7 @@ export function rewritten(name: string, values: readonly string[]): string {
   const rewrite = FUNCTIONS.get(name)!;
   if (values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${values.length} arguments`);
   if (rewrite.length === 0 || rewrite.length === values.length) return rewrite(...values);
-  throw unsupported(`${name} with ${values.length} instead of ${rewrite.length} values`);
+  throw unsupported(`${name} with ${values.length} arguments instead of ${rewrite.length}`);
 }
 
 function concatenated(values: readonly string[]): string {

@@ -144,7 +144,7 @@ export class MysqlTokens {
       this.#isInVersionComment = false;
       gap += " ";
     }
-    if (this.#isInVersionComment) throw syntaxFailure("A comment does not end");
+    if (this.#isInVersionComment) throw syntaxFailure("Unterminated comment");
     return undefined;
   }
 
@@ -161,7 +161,7 @@ export class MysqlTokens {
     }
     if (version === undefined && !this.#text.startsWith("/*", this.#position)) return "";
     const end = this.#text.indexOf("*/", this.#position + (version === undefined ? 2 : 0));
-    if (end < 0) throw syntaxFailure("A comment does not end");
+    if (end < 0) throw syntaxFailure("Unterminated comment");
     this.#position = end + 2;
     return " ";
   }
@@ -184,7 +184,7 @@ export class MysqlTokens {
       const digits = match[1] ?? match[2]!;
       return this.#token(kind, digits.length % 2 === 0 ? digits : `0${digits}`, gap, start);
     }
-    throw new Error("The last pattern fits everything");
+    throw new Error("Unreachable: the last token pattern matches any character");
   }
 
   #token(kind: TokenKind, text: string, gap: string, start: number): MysqlToken {
@@ -200,7 +200,7 @@ export class MysqlTokens {
       const at = special.exec(this.#text)?.index;
       const next = at === undefined ? undefined : this.#text[at + 1];
       if (at === undefined || (this.#text[at] === "\\" && next === undefined)) {
-        throw syntaxFailure("A string does not end");
+        throw syntaxFailure("Unterminated string");
       }
       value += this.#text.slice(from, at);
       if (this.#text[at] === quote && next !== quote) {

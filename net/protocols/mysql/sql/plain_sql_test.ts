@@ -156,5 +156,5 @@ Deno.test("SQL that means the same in MySQL and SQLite returns SQLite's result",
     }),
     { numRuns: RUNS },
   );
-  ok(responded > RUNS / 2, `${responded} statements were without an error`);
+  ok(responded > RUNS / 2, `only ${responded} statements succeeded`);
 });

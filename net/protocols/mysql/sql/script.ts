@@ -14,7 +14,7 @@ export function preparedScript(name: string, facts: ServerFacts): Script {
   if (typeof text !== "string") {
     throw new MysqlFailure(1243, "HY000", `Unknown prepared statement handler (${name}) given to EXECUTE`);
   }
-  if (/^\s*EXECUTE\b/i.test(text)) throw syntaxFailure("EXECUTE runs no other EXECUTE");
+  if (/^\s*EXECUTE\b/i.test(text)) throw syntaxFailure("EXECUTE cannot run another EXECUTE");
   return new Script(toBinary(text), facts, true);
 }
 

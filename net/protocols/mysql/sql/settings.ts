@@ -27,7 +27,7 @@ export function settingsOf(text: string): readonly Setting[] {
     const [, charset] = NAMES.exec(part) ?? [];
     if (charset !== undefined) return { name: "names", value: charset };
     const [, name, value] = ASSIGNMENT.exec(part) ?? [];
-    if (name === undefined || value === undefined) throw syntaxFailure(`Cannot read the setting ${part}`);
+    if (name === undefined || value === undefined) throw syntaxFailure(`Cannot parse the setting ${part}`);
     const unquoted = QUOTED.exec(value)?.[1]?.replaceAll("''", "'");
     return { name: name.toLowerCase(), value: unquoted ?? value };
   });

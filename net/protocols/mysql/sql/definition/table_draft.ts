@@ -294,7 +294,7 @@ function collated(column: ColumnText, ignoresCase: boolean): ColumnText {
 
 function keyOf(constraint: ConstraintText, columns: readonly string[]): ConstraintText {
   if (constraint.kind !== "PRIMARY" && constraint.kind !== "UNIQUE") {
-    throw syntaxFailure(`The columns of ${constraint.text} cannot change`);
+    throw syntaxFailure(`Cannot change the columns of ${constraint.text}`);
   }
   const start = constraint.kind === "PRIMARY" ? "PRIMARY KEY" : "UNIQUE";
   return { ...constraint, columns, text: `${start} (${columns.map(quotedName).join(", ")})` };

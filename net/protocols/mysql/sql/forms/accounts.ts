@@ -132,7 +132,7 @@ export function grant(writer: SqlWriter, tokens: Tokens): void {
 
 function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: SqlWriter): Privileges {
   const names = listOf(given).map((part) => {
-    if (part.some(({ kind }) => kind === "group")) throw unsupported("A privilege for single columns");
+    if (part.some(({ kind }) => kind === "group")) throw unsupported("A column-level privilege");
     return part.map(({ word }) => word).join(" ");
   });
   const database = databaseOf(place, writer.facts.database);
@@ -154,7 +154,7 @@ function databaseOf(place: Tokens, current: string): string {
   const [database, , table] = tokens;
   if (database?.word === "*") return tokens.length === 1 ? current : "*";
   if (database === undefined || table?.word !== "*" || tokens.length !== 3) {
-    throw unsupported("A privilege for single tables (give it for the database: ON name.*)");
+    throw unsupported("A table-level privilege (grant it on the database: ON name.*)");
   }
   return textOf(database).replaceAll(/(?<!\\)%/g, "*").replaceAll(/\\([_%])/g, "$1");
 }

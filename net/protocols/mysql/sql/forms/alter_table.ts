@@ -94,5 +94,5 @@ export function nameText(token: Token): string {
 function text(binary: string): string {
   const own = toText(binary);
   if (own !== undefined) return own;
-  throw syntaxFailure("The text is not UTF-8: say SET NAMES utf8mb4 and send that");
+  throw syntaxFailure("The statement is not valid UTF-8: run SET NAMES utf8mb4 and send UTF-8");
 }

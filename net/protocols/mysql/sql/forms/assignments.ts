@@ -27,7 +27,7 @@ export function assignmentsOf(tokens: Tokens): readonly Assignment[] {
     const sign = part.findIndex(({ word }) => word === "=" || word === ":=");
     const column = part[sign - 1];
     if (column === undefined || !isName(column) || sign + 1 === part.length) {
-      throw syntaxFailure(`SET needs a column, "=" and a value near ${part[0]?.text ?? "its end"}`);
+      throw syntaxFailure(`SET needs a column, "=" and a value near ${part[0]?.text ?? "the end"}`);
     }
     return { table: sign > 2 ? part[sign - 3] : undefined, column, value: part.slice(sign + 1) };
   });
@@ -130,7 +130,7 @@ class Earlier {
     this.#size += size;
     if (this.#size > LIMITS.requestValuesMax) throw tooLong();
     const isOther = value.some((token) => CHANGES.has(token.word) || (isInQuery && isName(token)));
-    if (isOther) throw unsupported(`SET with the new ${text} in the value of a later column`);
+    if (isOther) throw unsupported(`Using the new value of ${text} in a later assignment`);
   }
 }
 

@@ -27,7 +27,7 @@ export function call(writer: SqlWriter, [, ...tokens]: readonly Token[]): void {
     JSON_MODE.test(inner.at(-1)!.text);
   if ((hasMode ? inner.slice(0, -2) : inner).some(({ word }) => word === ",")) {
     throw syntaxFailure(
-      `${module}.${procedure} has one input, a text of JSON: JSON_OBJECT('name', value, …) makes one`,
+      `${module}.${procedure} takes one JSON string as input: build it with JSON_OBJECT('name', value, …)`,
     );
   }
   writer.add(`CALL ${module}.${procedure}${input === undefined ? "()" : writer.group(input)}`);

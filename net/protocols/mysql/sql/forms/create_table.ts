@@ -25,7 +25,9 @@ export function createTable(
   const definition = tableOf(tokens, start, isTemporary);
   const { name: { database, table }, columns, keys, isConditional, query, like } = definition;
   if (isTemporary) {
-    throw unsupported("A temporary table (make a table, and drop it at the end; or say WITH t AS (…))");
+    throw unsupported(
+      "A temporary table (create a regular table and drop it afterward, or use WITH t AS (…))",
+    );
   }
   if (like !== undefined) return copyTable(writer, definition.name, like, isConditional);
   const condition = isConditional ? "IF NOT EXISTS " : "";

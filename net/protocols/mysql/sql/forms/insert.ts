@@ -144,7 +144,7 @@ function givenRows(
   for (const token of own) {
     if (token.kind === "group") rows.push(listOf(token.inner));
     else if (token.word !== "," && token.word !== "ROW") {
-      throw syntaxFailure(`VALUES does not go on with ${token.text}`);
+      throw syntaxFailure(`Unexpected ${token.text} after VALUES`);
     }
   }
   if (rows.length === 0) throw syntaxFailure("VALUES needs values in parentheses");

@@ -30,7 +30,7 @@ export function targetOf(items: readonly TableItem[], name: Token | undefined): 
     ? tables[0]
     : tables.find((item) => nameOf(item.alias ?? item.table) === nameOf(name)) ??
       tables.find(({ table }) => nameOf(table) === nameOf(name));
-  if (found === undefined) throw syntaxFailure(`Unknown table '${name?.text ?? ""}' to write to`);
+  if (found === undefined) throw syntaxFailure(`Unknown target table '${name?.text ?? ""}'`);
   return found;
 }
 

@@ -22,8 +22,8 @@ interface Named {
 
 /** Operations that are no-ops on this server, with the note that each returns. */
 const NOTES: ReadonlyMap<string, string> = new Map([
-  ["OPTIMIZE", "Free pages are used again without it"],
-  ["ANALYZE", "Queries are planned without it"],
+  ["OPTIMIZE", "Not needed: free pages are reused automatically"],
+  ["ANALYZE", "Not needed: queries are planned without it"],
 ]);
 const OPTION = /^(?:QUICK|FAST|MEDIUM|EXTENDED|CHANGED|USE_FRM|FOR)$/;
 
@@ -81,7 +81,7 @@ function tablesOf(writer: SqlWriter, tokens: Tokens): readonly Named[] {
   return listOf(tokens.slice(startOf(tokens))).map((part) => {
     const { database, table, end } = tableNameAt(part, 0);
     const rest = part.slice(end).filter(({ word }) => !OPTION.test(word) && word !== "UPGRADE");
-    if (rest.length > 0) throw unsupported(`${rest[0]!.text} behind the name of a table`);
+    if (rest.length > 0) throw unsupported(`${rest[0]!.text} after a table name`);
     writer.table(database, table);
     const place = database === undefined ? toBinary(writer.facts.database) : plainName(database.text);
     const name = plainName(table.text);

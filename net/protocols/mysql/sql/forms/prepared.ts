@@ -16,7 +16,7 @@ export function preparedName(name: string): string {
 
 export function prepare(writer: SqlWriter, [, name, from, ...value]: Tokens): void {
   if (name === undefined || from?.word !== "FROM" || value.length !== 1) {
-    throw syntaxFailure("PREPARE needs a name, FROM, and a text or a variable");
+    throw syntaxFailure("PREPARE needs a name, FROM, and a string or a variable");
   }
   writer.into = [preparedName(name.text)];
   writer.add(`SELECT ${writer.expression(value)}`);

@@ -85,7 +85,7 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
       return wordsOf(head) + combined(writer, body, isResponse);
     case "GROUP":
       if (isNext(body, body.length - 2, "WITH", "ROLLUP")) {
-        throw unsupported("GROUP BY … WITH ROLLUP (join the totals with UNION ALL)");
+        throw unsupported("GROUP BY … WITH ROLLUP (add the totals with UNION ALL)");
       }
       break;
     case "LIMIT":
@@ -122,7 +122,7 @@ function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string 
     if (token.kind !== "group") {
       if (token.word !== "DISTINCT") text += token.gap + token.text;
       if (token.word !== "ALL" && token.word !== "DISTINCT") {
-        throw syntaxFailure(`A query does not go on with ${token.text}`);
+        throw syntaxFailure(`Unexpected ${token.text} in the query`);
       }
       continue;
     }

@@ -129,7 +129,7 @@ export function drop(writer: SqlWriter, all: Tokens): void {
 export function renameTables(writer: SqlWriter, tokens: Tokens): void {
   for (const part of listOf(tokens.slice(2))) {
     const { database, table, end } = tableNameAt(part, 0);
-    if (part[end]?.word !== "TO") throw syntaxFailure(`RENAME TABLE needs TO behind ${table.text}`);
+    if (part[end]?.word !== "TO") throw syntaxFailure(`RENAME TABLE needs TO after ${table.text}`);
     const to = tableNameAt(part, end + 1);
     if (to.database !== undefined) writer.table(to.database, to.table);
     writer.table(database, table);

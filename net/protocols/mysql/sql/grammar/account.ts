@@ -33,14 +33,14 @@ export function accountAt(
     if (isCall || first.word === "CURRENT_USER") return { name: undefined, end: at + (isCall ? 2 : 1) };
   }
   if (first === undefined || !/^(?:name|word|string)$/.test(first.kind)) {
-    throw syntaxFailure("The name of a user is missing: write 'name'@'host'");
+    throw syntaxFailure("The user name is missing: write 'name'@'host'");
   }
   const user = textOf(first);
   const sign = tokens[at + 1];
   if (sign?.kind !== "variable") return { name: { user, host: ANYWHERE }, end: at + 1 };
   if (sign.text !== "@") return { name: { user, host: plainName(sign.text.slice(1)) }, end: at + 2 };
   const host = tokens[at + 2];
-  if (host === undefined) throw syntaxFailure(`The host is missing behind ${user}@`);
+  if (host === undefined) throw syntaxFailure(`The host is missing after ${user}@`);
   return { name: { user, host: textOf(host) }, end: at + 3 };
 }
 

@@ -133,7 +133,7 @@ export function referencesEnd(tokens: Tokens, start: number): number {
 export function columnOf(tokens: Tokens): ColumnDefinition {
   const [name] = tokens;
   if (name === undefined || !/^(?:name|word|string)$/.test(name.kind)) {
-    throw syntaxFailure(`A column needs a name: ${name?.text ?? "nothing is there"}`);
+    throw syntaxFailure(`A column needs a name: found ${name?.text ?? "nothing"}`);
   }
   const typeEnd = endOfType(tokens, name);
   const parts: ColumnPart[] = [];
@@ -160,7 +160,7 @@ function endOfType(tokens: Tokens, name: Token): number {
     if (isEnd) return at;
     if (at > 1 && token.kind !== "group" && !TYPE_WORDS.has(token.word)) {
       throw syntaxFailure(
-        `The type of the column ${name.text} goes on with ${token.text}, which is no part of a type`,
+        `Unexpected ${token.text} in the type of column ${name.text}`,
       );
     }
   }

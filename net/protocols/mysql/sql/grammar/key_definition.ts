@@ -48,7 +48,7 @@ export function keyOf(tokens: Tokens): KeyDefinition | undefined {
   }
   const kind = KINDS[tokens[at]?.word ?? ""];
   if (kind === undefined) {
-    if (at > 0) throw syntaxFailure(`A constraint does not begin with ${tokens[at]?.text ?? "its end"}`);
+    if (at > 0) throw syntaxFailure(`Expected a constraint type but found ${tokens[at]?.text ?? "nothing"}`);
     return undefined;
   }
   if (kind === "CHECK") return { kind, name, columns: [], rest: tokens.slice(at + 1) };

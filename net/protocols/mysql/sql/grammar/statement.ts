@@ -54,13 +54,13 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
       }
       if (word === ")") {
         const closed = open.pop();
-        if (closed === undefined) throw syntaxFailure('The text has a ")" that closes nothing');
+        if (closed === undefined) throw syntaxFailure('The statement has an unmatched ")"');
         closed.group.end = token.end;
         list = closed.list;
         continue;
       }
       if (REJECTED_SYMBOLS.has(word) || (word === "?" && !isPrepared)) {
-        throw syntaxFailure(`The text has a "${word}" outside of a string`);
+        throw syntaxFailure(`The statement has a "${word}" outside of a string`);
       }
       if (word === "?") {
         list.push({ ...token, kind: "parameter", text: String(parameterCount++), word: "" });
@@ -70,7 +70,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
     // A word after a dot, as in `t.order`, is never a keyword.
     list.push(kind === "word" && list.at(-1)?.word === "." ? { ...token, word: "" } : token);
   }
-  if (open.length > 0) throw syntaxFailure('The text has a "(" that is not closed');
+  if (open.length > 0) throw syntaxFailure('The statement has an unclosed "("');
   const textOf = (start: number, end: number): string => source.textOf(start, end);
   hasDateTimes ||= parameterCount > 0;
   return { tokens, isPrepared, parameterCount, hasDateTimes, textOf };

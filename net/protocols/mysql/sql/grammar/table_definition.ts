@@ -108,12 +108,12 @@ export function tableOptionsOf(tokens: Tokens): Pick<TableDefinition, "options" 
       tokens[at + 1]?.word === "DIRECTORY";
     const name = isSet ? "CHARSET" : isDirectory ? "DIRECTORY" : tokens[at]?.word ?? "";
     if (!isDirectory && !OPTIONS.has(name)) {
-      throw syntaxFailure(`A table has no option ${tokens[at]?.text ?? "behind DEFAULT"}`);
+      throw syntaxFailure(`Unknown table option ${tokens[at]?.text ?? "after DEFAULT"}`);
     }
     at += isSet || isDirectory ? 2 : 1;
     if (tokens[at]?.word === "=") at += 1;
     const value = tokens[at++];
-    if (value === undefined) throw syntaxFailure(`The option ${name} of a table needs a value`);
+    if (value === undefined) throw syntaxFailure(`The table option ${name} needs a value`);
     options.push({ name, value });
   }
   return { options, ownOptions };

@@ -38,11 +38,11 @@ const HINTS: ReadonlySet<string> = new Set(["USE", "FORCE", "IGNORE"]);
 export function tableNameAt(tokens: readonly Token[], at: number): TableName {
   const first = tokens[at];
   if (first === undefined || (first.kind !== "group" && !isName(first))) {
-    throw syntaxFailure(`The name of a table is missing before ${first?.text ?? "the end"}`);
+    throw syntaxFailure(`A table name is missing before ${first?.text ?? "the end"}`);
   }
   if (tokens[at + 1]?.word !== ".") return { database: undefined, table: first, end: at + 1 };
   const table = tokens[at + 2];
-  if (table === undefined) throw syntaxFailure(`The name of a table is missing behind ${first.text}.`);
+  if (table === undefined) throw syntaxFailure(`A table name is missing after ${first.text}.`);
   return { database: first, table, end: at + 3 };
 }
 

@@ -1,4 +1,4 @@
-/** Users with passwords of their own, as installers create them. */
+/** Tests user accounts with passwords, as installers create them. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withServer } from "./with_server.ts";
@@ -41,7 +41,7 @@ Deno.test("what installers say creates a user that may use its database and no o
     ]);
 
     await admin.run("REVOKE INSERT, DELETE ON wp.* FROM wp@localhost");
-    // A connection keeps what it was given when it began.
+    // A connection keeps the permissions that it had at login.
     const reader = (await logIn(port, "wp", "geheim ü"))!;
     deepStrictEqual(await reader.rows("SELECT id FROM wp.posts"), [["1"]]);
     strictEqual(await errorOf(reader, "INSERT INTO wp.posts VALUES (2)"), 1044);

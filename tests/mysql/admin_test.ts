@@ -1,4 +1,4 @@
-/** What tools and admins ask of a server besides its data. */
+/** Tests the metadata and maintenance statements that tools and administrators use. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
@@ -74,7 +74,7 @@ Deno.test("a query on information_schema sees all databases, one or several", as
       "%",
       "Y",
     ]]);
-    // Tools choose such a database.
+    // Tools select system schemas with USE.
     await client.run("USE mysql");
     deepStrictEqual(await client.rows("SELECT User FROM user"), [["anyone"]]);
     deepStrictEqual(
@@ -87,7 +87,7 @@ Deno.test("a query on information_schema sees all databases, one or several", as
     const rejected = await client.query("CREATE TABLE mine (a INT)");
     strictEqual("error" in rejected && rejected.error, 1044);
     await client.run("USE main");
-    // A database of the client's own may have that name.
+    // A user database may have the name of a system schema.
     await client.run(
       "CREATE DATABASE mysql",
       "CREATE TABLE mysql.own (a INT)",

@@ -1,4 +1,4 @@
-/** Tables before and after ALTER TABLE, as MySQL's clients see them. */
+/** Captures tables as MySQL clients see them before and after ALTER TABLE. */
 import type { PacketClient } from "./packet_client.ts";
 
 const SETUP = [
@@ -31,11 +31,14 @@ const QUESTIONS = {
     ORDER BY TABLE_NAME, CONSTRAINT_NAME, ORDINAL_POSITION`,
 };
 
-/** The number of an error, or the rows, one text for each. */
+/** An error number, or the result rows with one string per row. */
 export type Said = number | readonly string[];
 export type State = Readonly<Record<string, Said>>;
 
-/** MariaDB writes the width of whole numbers, and MySQL no more; and a number with all decimals of its column. */
+/**
+ * Normalizes MariaDB's output. Unlike current MySQL, it prints integer display widths. It also pads decimals
+ * to the column's scale.
+ */
 function plain(value: string | null): string {
   if (value === null) return "NULL";
   if (/^-?\d+\.\d+$/.test(value)) return String(Number(value));
@@ -48,7 +51,7 @@ async function ask(client: PacketClient, sql: string): Promise<Said> {
   return "rows" in response ? response.rows.map((row) => row.map(plain).join(" | ")) : [];
 }
 
-/** What each client's tables look like, while nothing has changed them. */
+/** The initial state for each client, kept as long as its tables are unchanged. */
 const fresh = new WeakMap<PacketClient, State>();
 
 async function look(client: PacketClient): Promise<State> {
@@ -57,7 +60,10 @@ async function look(client: PacketClient): Promise<State> {
   return responses;
 }
 
-/** What the statements say, and all that is different afterwards. @param text several with `;` between them */
+/**
+ * Runs statements and returns their outcomes and every resulting difference.
+ * @param text statements separated by `;`
+ */
 export async function stateAfter(client: PacketClient, text: string): Promise<State> {
   if (!fresh.has(client)) await client.run(...SETUP);
   const before = fresh.get(client) ?? await look(client);

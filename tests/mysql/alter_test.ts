@@ -1,4 +1,4 @@
-/** Tables that are there change as MySQL's clients say, and nothing is lost. */
+/** Tests that ALTER TABLE applies the requested changes without losing data. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { type State, stateAfter } from "./alter_state.ts";
 import type { PacketClient } from "./packet_client.ts";
@@ -110,7 +110,7 @@ Deno.test("what a dump needs: no trigger for ON UPDATE, and values for generated
   await withClient(async (client) => {
     await client.run(...FAMILY, "DELETE FROM shop");
     deepStrictEqual((await client.rows("SHOW TRIGGERS")).map(([name]) => name), ["noted", "other"]);
-    // As MariaDB's mysqldump writes it.
+    // This is how MariaDB's mysqldump writes the rows.
     await client.run("INSERT INTO shop VALUES (7,'a','n',5,99,NULL,'large'),(8,'b','m',6,99,NULL,'small')");
     deepStrictEqual(await client.rows("SELECT id, size, twice, kind FROM shop"), [
       ["7", "5", "10", "large"],

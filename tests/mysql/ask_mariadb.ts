@@ -1,11 +1,12 @@
 /**
- * Asks a MariaDB for the answers that tests compare with: `deno run -A tests/mysql/ask_mariadb.ts PORT`, as root without a password. For
- * a new expression, or a new change of a table, add it to the file with any answer.
+ * Records the expected results from a MariaDB server, connecting as root without a password: `deno run -A
+ * tests/mysql/ask_mariadb.ts PORT`. To add an expression or a table change, first add it to the JSON file
+ * with any result.
  */
 import { stateAfter } from "./alter_state.ts";
 import { PacketClient } from "./packet_client.ts";
 
-/** Replaces each answer of a file. */
+/** Replaces every recorded result in a file. */
 async function askAgain(name: string, ask: (question: string) => Promise<unknown>): Promise<void> {
   const file = new URL(name, import.meta.url);
   const responses: Record<string, unknown> = {};

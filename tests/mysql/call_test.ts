@@ -1,4 +1,4 @@
-/** `CALL` as MySQL's clients say it, and as they read its answer. */
+/** Tests `CALL` through the MySQL protocol. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { deployment } from "../support/module_text.ts";
 import type { PacketClient } from "./packet_client.ts";

@@ -1,10 +1,10 @@
-/** An UPDATE counts the rows that it changes, or those that it finds where the client has asked for that. */
+/** Tests that an UPDATE reports changed rows, or matched rows if the client requests that. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
-/** One after the other, with how many rows each changes and finds: MariaDB's numbers. */
+/** Statements to run in order, with the changed and matched row counts that MariaDB reports. */
 const UPDATES: readonly (readonly [sql: string, changed: number, found: number])[] = [
   ["UPDATE t SET name = 'Ann'", 1, 2],
   ["UPDATE t SET name = 'Ann'", 0, 2],

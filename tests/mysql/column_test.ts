@@ -1,4 +1,4 @@
-/** The columns of an answer say where they come from: clients tell those of one name apart by it. */
+/** Tests the origin of result columns, which clients use to distinguish columns with the same name. */
 import { deepStrictEqual } from "node:assert/strict";
 import { ColumnFlag } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Result } from "./packet_client.ts";
@@ -24,7 +24,7 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
     ",,,COUNT(*),",
     ",,,1,",
   ],
-  // One table twice.
+  // The same table appears twice.
   "SELECT * FROM u2 p LEFT JOIN u2 q ON p.id = q.id": [
     "main,p,u2,id,id",
     "main,p,u2,name,name",
@@ -69,7 +69,7 @@ const FLAGS = [["filled", ColumnFlag.notNull], ["key", ColumnFlag.primaryKey], [
   ColumnFlag.autoIncrement,
 ]] as const;
 
-/** Of each column what an answer says of it. */
+/** Summarizes the flags of each result column. */
 function flagsOf(response: Result): string {
   if (!("columns" in response)) return JSON.stringify(response);
   return response.columns.map(({ flags }) =>

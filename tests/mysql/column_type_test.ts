@@ -1,4 +1,4 @@
-/** Columns of an answer have the type that they were declared with, as long as their values do. */
+/** Tests that result columns report their declared type as long as their values fit it. */
 import { deepStrictEqual } from "node:assert/strict";
 import { ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Result } from "./packet_client.ts";
@@ -77,7 +77,7 @@ Deno.test("columns announce the types of expressions, and of values that do not 
       deepStrictEqual(typesOf(await client.query(sql)), types, sql);
       deepStrictEqual(typesOf(await (await client.prepare(sql))()), types, sql);
     }
-    // As a program may write them that speaks another protocol.
+    // A client of another protocol could write such values.
     await client.run("UPDATE t SET n = 'x' || n, j = '{' || j, price = price / 7, at = 'soon' || ''");
     deepStrictEqual(typesOf(await client.query("SELECT n, j, price, at FROM t")), "text text double text");
   });

@@ -1,4 +1,4 @@
-/** Values are stored as the types of their columns have them, or refused: as the client's `sql_mode` says. */
+/** Tests that values are converted to their column types or rejected, depending on `sql_mode`. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -7,7 +7,10 @@ const TABLE =
   `CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, v VARCHAR(5), c CHAR(3), i INT, u INT UNSIGNED, tiny TINYINT,
   price DECIMAL(5,2), day DATE, at DATETIME, at3 DATETIME(3), j JSON, f DOUBLE, big TEXT)`;
 
-/** What a value becomes, or the number of its error: those of MariaDB, but for JSON, which has a type in MySQL only. */
+/**
+ * The stored value or error number for each input. They match MariaDB, except for JSON, which is a distinct
+ * type only in MySQL.
+ */
 const CASES:
   readonly (readonly [column: string, value: string, strict: string | number, loose: string | number])[] = [
     ["v", "'abcdef'", 1406, "abcde"],
@@ -41,7 +44,7 @@ const CASES:
     ["big", "'it''s, (any) text'", "it's, (any) text", "it's, (any) text"],
   ];
 
-/** By INSERT, by UPDATE, and with the value as a parameter. */
+/** Writes the value with INSERT, with UPDATE and as a parameter, and returns each outcome. */
 async function stored(
   client: PacketClient,
   column: string,

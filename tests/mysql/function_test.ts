@@ -1,4 +1,4 @@
-/** Functions give what MariaDB gives: its answers are in `mariadb_answers.json`, see `ask_mariadb.ts`. */
+/** Compares functions with the MariaDB results that `ask_mariadb.ts` recorded in `mariadb_answers.json`. */
 import { deepStrictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
@@ -10,7 +10,7 @@ const RESPONSES = JSON.parse(
 
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.(\d+))?$/;
 
-/** MariaDB writes a number with as many decimals as its type has, and JSON with spaces. */
+/** Ignores formatting differences: MariaDB pads numbers to their type's scale and adds spaces to JSON. */
 function isSame(given: ResponseText, expected: ResponseText): boolean {
   if (given === null || expected === null) return given === expected;
   const [isNumber, decimals = ""] = NUMBER.exec(expected) ?? [];

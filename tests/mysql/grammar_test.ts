@@ -1,4 +1,4 @@
-/** Statements as programs for MySQL write them, with the answers that MySQL gives. */
+/** Tests statements as MySQL applications write them, against the results that MySQL returns. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -10,7 +10,7 @@ const TABLES = [
   "INSERT INTO b VALUES (1, 1, 5), (2, 1, 6), (3, 2, 7)",
 ];
 
-/** Runs each query: the expected rows as `1 Ann|2 Bob`. */
+/** Runs each query and compares its rows with a string such as `1 Ann|2 Bob`. */
 async function responses(client: PacketClient, cases: Readonly<Record<string, string>>): Promise<void> {
   for (const [sql, expected] of Object.entries(cases)) {
     const rows = await client.rows(sql);
@@ -18,7 +18,7 @@ async function responses(client: PacketClient, cases: Readonly<Record<string, st
   }
 }
 
-/** What a statement changes, and the number of rows that it says. */
+/** Runs a write and returns its row count, or the serialized response if it has none. */
 async function changed(client: PacketClient, sql: string): Promise<number | string> {
   const response = await client.query(sql);
   return "changes" in response ? response.changes : JSON.stringify(response);
@@ -82,7 +82,7 @@ Deno.test("UPDATE and DELETE take joins, an order and a limit, and write to seve
     strictEqual(await changed(client, "DELETE FROM b WHERE v > 0 ORDER BY id DESC LIMIT 1"), 1);
     strictEqual(await changed(client, "DELETE b FROM b INNER JOIN a ON a.id = b.a_id WHERE b.id = 1"), 1);
     await client.run("INSERT INTO b VALUES (9, 3, 0)", "BEGIN");
-    // Also within a transaction of the client's.
+    // A multi-table DELETE also works inside the client's transaction.
     strictEqual(await changed(client, "DELETE FROM a, b USING a JOIN b ON a.id = b.a_id WHERE a.id = 3"), 2);
     await responses(client, { "SELECT id, n FROM a": "1 1|2 0", "SELECT id FROM b": "2" });
     match(String(await changed(client, "DELETE a, b FROM a JOIN b ON missing")), /1054/);
@@ -166,7 +166,7 @@ Deno.test("variables of the client keep values of any type, and are parameters",
     match(JSON.stringify(await client.query("SELECT id INTO @x FROM a")), /1172/);
     match(JSON.stringify(await client.query("SELECT id, t INTO @x FROM a LIMIT 1")), /1222/);
     match(JSON.stringify(await client.query("SELECT @n := @n + 1 FROM a")), /1235.*@a := /);
-    // Scripts put settings back at their end.
+    // Scripts restore their settings when they finish.
     await client.run("SET @old = @@sql_mode, sql_mode = ''", "SET @log = @@sql_log_bin, sql_log_bin = 0");
     await responses(client, { "SELECT 0 || 2, @@sql_mode": "1 " });
     await client.run("SET sql_mode = @old", "SET sql_log_bin = @log");

@@ -1,4 +1,4 @@
-/** What a client hears of the rows that it writes. */
+/** Tests the ids, counts and errors that writes report to the client. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
@@ -10,7 +10,7 @@ const TABLES = [
   "INSERT INTO counter VALUES (9007199254740993)",
 ];
 
-/** Statement, insert id, changed rows, and what LAST_INSERT_ID() says afterwards; as MySQL answers. */
+/** Each statement with its insert id, row count and subsequent LAST_INSERT_ID(), as MySQL reports them. */
 const CASES: readonly (readonly [sql: string, insertId: number, changes: number, last: string])[] = [
   ["INSERT INTO tag (name) VALUES ('a'), ('b')", 1, 2, "1"],
   ["INSERT INTO tag (name) VALUES ('c')", 3, 1, "3"],
@@ -27,7 +27,7 @@ const CASES: readonly (readonly [sql: string, insertId: number, changes: number,
   ["INSERT INTO tag (id, name) SELECT 50, 'q' UNION SELECT 51, 'r'", 51, 2, "44"],
   ["INSERT INTO tag (name) VALUES ('a') ON CONFLICT (name) DO UPDATE SET n = 5", 1, 2, "44"],
   ["INSERT INTO tag (name) VALUES ('a') ON CONFLICT DO NOTHING", 0, 0, "44"],
-  // Tables that give no numbers.
+  // These tables do not generate ids.
   ["INSERT INTO plain VALUES (1)", 0, 1, "44"],
   ["INSERT INTO plain VALUES (1), (2)", 0, 2, "44"],
   ["INSERT INTO word VALUES ('a', 1)", 0, 1, "44"],
@@ -141,7 +141,7 @@ Deno.test("an upsert tells a new row from a changed one, also when both have the
     );
     deepStrictEqual(await upsert("a"), { changes: 1, insertId: 1 });
     deepStrictEqual(await upsert("a"), { changes: 2, insertId: 1 });
-    // An update takes a number, too.
+    // An upsert that updates also consumes an id.
     deepStrictEqual(await upsert("b"), { changes: 1, insertId: 3 });
     deepStrictEqual(await upsert("a"), { changes: 2, insertId: 1 });
   });
@@ -186,7 +186,7 @@ Deno.test("a number with more digits than are kept is refused, and never rounded
     strictEqual(await errorOf(insert("a", long, "1")), 1264);
     strictEqual(await errorOf(insert("a", "1", "12345678901234567.89")), 1264);
     strictEqual(await errorOf(insert(long, "5", "1.50")), undefined);
-    // What is only compared may have any number of digits.
+    // A number that is only compared may have any number of digits.
     await client.run("UPDATE u SET ratio = 2 WHERE fp < 18446744073709551615");
     deepStrictEqual(await client.rows(`SELECT ratio FROM u WHERE code = '${long}'`), [["2"]]);
   });

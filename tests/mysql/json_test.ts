@@ -1,4 +1,4 @@
-/** A value in JSON is JSON for the client, and a plain value where it is compared, as in MySQL. */
+/** Tests that, as in MySQL, an extracted value is JSON in a result and a plain value in a comparison. */
 import { deepStrictEqual, match } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 

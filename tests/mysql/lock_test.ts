@@ -1,4 +1,4 @@
-/** Named locks, by which programs agree who does something. */
+/** Tests named locks, which applications use to coordinate work. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -23,7 +23,7 @@ Deno.test("GET_LOCK: one connection has a lock, the next one gets it when it is 
     second.close();
     const response = await gone;
     deepStrictEqual("rows" in response && response.rows, [["1"]]);
-    // Taken twice, it is given back twice; then there is none.
+    // A lock acquired twice must be released twice. A third release returns NULL.
     await first.run("DO GET_LOCK('a', 0)");
     deepStrictEqual(await first.rows("SELECT RELEASE_LOCK('a'), RELEASE_LOCK('a'), RELEASE_LOCK('a')"), [[
       "1",

@@ -1,4 +1,7 @@
-/** Days and moments are compared as their columns have them, whatever text a client sends: the answers are MariaDB's. */
+/**
+ * Tests that dates and datetimes compare by value, whatever format the client sends. The expected results
+ * come from MariaDB.
+ */
 import { deepStrictEqual, match } from "node:assert/strict";
 import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -11,7 +14,7 @@ const ROWS = [
   "CREATE VIEW v AS SELECT id, day, at FROM e",
 ];
 
-/** Conditions, and the rows that they find. */
+/** Each condition with the ids of the rows that it matches. */
 const CASES: Readonly<Record<string, string>> = {
   "at = '2026-01-02'": "2",
   "e.at = '2026-01-02'": "2",
@@ -50,7 +53,7 @@ async function found(client: PacketClient, condition: string, table = "e"): Prom
   return rows.flat().join(" ");
 }
 
-/** The same with each text as a parameter. */
+/** Like `found`, but passes each string as a parameter. */
 async function foundPrepared(client: PacketClient, condition: string): Promise<string> {
   const values = [...condition.matchAll(/'([^']*)'/g)].map(([, value]) => value!);
   const sql = `SELECT id FROM e WHERE ${condition.replace("TIMESTAMP '", "'").replaceAll(/'[^']*'/g, "?")}`;

@@ -12,12 +12,12 @@ import {
 } from "../../net/protocols/mysql/packets/protocol.ts";
 import { sha256 } from "../../net/server/service/tokens.ts";
 
-/** Behind the protocol, the version with its zero, and the id of the connection. */
+/** The nonce follows the protocol version, the NUL-terminated server version and the connection id. */
 const NONCE_AT = 1 + VERSION.length + 1 + 4;
 const NONCE_REST_AT = NONCE_AT + 27;
 const LOGIN = Capability.protocol41 | Capability.secureConnection | Capability.pluginAuth;
 
-/** What a client reads of a column, by the names of MySQL's protocol. */
+/** A column definition, with the field names of the MySQL protocol. */
 export interface Column {
   readonly schema: string;
   readonly table: string;
@@ -33,7 +33,7 @@ export type Result =
   | { readonly columns: readonly Column[]; readonly rows: readonly (readonly (string | null)[])[] }
   | { readonly error: number; readonly message: string };
 
-/** Speaks packets, sound ones and others. */
+/** A packet-level MySQL client that can send both valid and malformed packets. */
 export class PacketClient {
   readonly #socket: Deno.TcpConn;
   readonly #reader = new PacketReader(1 << 24);
@@ -49,7 +49,7 @@ export class PacketClient {
     return new PacketClient(await Deno.connect({ hostname: "127.0.0.1", port }));
   }
 
-  /** @returns the answer: 0 for OK, 255 for an error */
+  /** @returns the first byte of the response: 0 for OK, 255 for an error */
   async logIn(
     user: string,
     password = "",
@@ -80,7 +80,7 @@ export class PacketClient {
       await this.send(packet(proof, response.number + 1));
       response = await this.next();
     }
-    // The password was right; OK follows.
+    // The password was correct, and an OK packet follows.
     if (response?.payload[0] === 1) {
       this.loginSteps.push("fast authentication");
       response = await this.next();
@@ -88,26 +88,26 @@ export class PacketClient {
     return response?.payload[0];
   }
 
-  /** @returns the first byte of the answer; undefined at the end */
+  /** @returns the first byte of the response, or undefined if the connection closed */
   async ask(command: number, body: string | Uint8Array = ""): Promise<number | undefined> {
     await this.send(packet(Buffer.concat([Uint8Array.of(command), Buffer.from(body)]), 0));
     return (await this.next())?.payload[0];
   }
 
-  /** Sends a text and reads its whole answer. */
+  /** Sends a query and reads its complete response. */
   async query(sql: string): Promise<Result> {
     await this.send(packet(Buffer.concat([Uint8Array.of(Command.query), Buffer.from(sql)]), 0));
     return await this.#respond(readTextRow);
   }
 
-  /** The rows of a query; an error is thrown. */
+  /** Returns the rows of a query, or throws if it fails. */
   async rows(sql: string): Promise<readonly (readonly (string | null)[])[]> {
     const response = await this.query(sql);
     if ("rows" in response) return response.rows;
     throw new Error(`${sql}: ${JSON.stringify(response)}`);
   }
 
-  /** Statements that must succeed. */
+  /** Runs statements and throws if any fails. */
   async run(...texts: readonly string[]): Promise<void> {
     for (const sql of texts) {
       const response = await this.query(sql);
@@ -115,7 +115,7 @@ export class PacketClient {
     }
   }
 
-  /** @returns what executes the statement, with all values as texts */
+  /** @returns a function that executes the statement, sending all values as strings */
   async prepare(
     sql: string,
   ): Promise<
@@ -177,7 +177,7 @@ export class PacketClient {
     }
   }
 
-  /** One value in one row. */
+  /** Returns the first column of the first row. */
   async value(sql: string): Promise<string> {
     return (await this.rows(sql))[0]![0]!;
   }

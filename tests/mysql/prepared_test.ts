@@ -1,4 +1,4 @@
-/** A prepared statement is right with every run, not only with the first. */
+/** Tests that a prepared statement is correct on every run, not just the first. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 

@@ -1,4 +1,4 @@
-/** What tools read of a server's schema. */
+/** Tests the schema metadata that tools read. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
@@ -59,7 +59,7 @@ Deno.test("only a condition on information_schema chooses another database: no v
     ) deepStrictEqual(await tablesOf(condition), [["only_a"], ["only_b"]], condition);
     deepStrictEqual(await tablesOf("TABLE_SCHEMA = 'nothing'"), []);
 
-    // These are no questions about the schema at all.
+    // These statements do not query the schema.
     await client.run(
       "WITH n AS (SELECT 1) DELETE FROM t WHERE `schema`='b' AND v='information_schema'",
       "INSERT INTO t SELECT 'b', 'information_schema.tables', \"schema = 'b'\"",
@@ -87,7 +87,7 @@ Deno.test("only a condition on information_schema chooses another database: no v
       [["b"]],
     );
 
-    // A column of the client's own table is none of information_schema.
+    // A column of a user table is not an information_schema column.
     const joined = "FROM note n JOIN information_schema.TABLES i ON i.TABLE_NAME = 'note' WHERE";
     deepStrictEqual(await client.rows(`SELECT n.of ${joined} n.table_schema = 'b'`), [["a"]]);
     const rejected = await client.query(`SELECT n.of ${joined} i.table_schema = 'b'`);
@@ -112,7 +112,7 @@ Deno.test("names may have any character, wherever they stand", async () => {
       deepStrictEqual(await client.rows(`SELECT DISTINCT ${t} FROM v`), [[name]]);
       const [[shown, made]] = await client.rows(`SHOW CREATE TABLE ${t}`) as [[string, string]];
       strictEqual(shown, name);
-      // It makes the same table again.
+      // The output recreates the same table.
       await client.run("USE copy", made);
       deepStrictEqual(await client.rows(`SHOW CREATE TABLE ${t}`), [[name, made]]);
       await client.run("USE main");

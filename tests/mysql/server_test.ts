@@ -20,7 +20,7 @@ Deno.test("the user is the id of a token, or admin, and the token is the passwor
     for (
       const [user, password, plugin, expected] of [
         ["admin", TOKEN, undefined, OK],
-        // As clients of MariaDB begin: they are asked for the other proof.
+        // MariaDB clients start with this plugin and are asked to switch.
         ["admin", TOKEN, "mysql_native_password", OK],
         [id, token, undefined, OK],
         [id, TOKEN, undefined, ERROR],
@@ -137,7 +137,7 @@ Deno.test("whatever clients send, the server answers or closes, and goes on for 
     let responses = 0;
     for (let connection = 0; connection < 60; connection += 1) {
       const client = await PacketClient.connect(port);
-      // Some are not even polite at the door.
+      // Some clients skip the login.
       if (connection % 4 > 0) await client.logIn("anyone");
       for (let round = 0; round < 12; round += 1) {
         const body = Uint8Array.from({ length: pick(40) }, () => random.next() < 0.5 ? 0 : pick(256));
@@ -150,12 +150,12 @@ Deno.test("whatever clients send, the server answers or closes, and goes on for 
         ][pick(5)]!;
         const payload = random.next() < 0.5 ? new TextEncoder().encode(text) : body;
         const bytes = packet(Uint8Array.of(commands[pick(commands.length)]!, ...payload), pick(2));
-        // Of the wrong length: what follows is read as a head. Nobody waits for an answer to that.
+        // With a wrong length, the following bytes are read as a header, so no response is expected.
         const isCut = random.next() < 0.05;
         if (isCut) bytes[0] = pick(256);
         try {
           await client.send(bytes);
-          // What has no answer gets one behind it.
+          // Follow with a ping, because some commands have no response.
           await client.send(packet(Uint8Array.of(Command.ping), 0));
           if (isCut || await client.next() === undefined) break;
         } catch {
@@ -185,7 +185,7 @@ Deno.test("a payload that is announced too large ends its connection, and costs 
   await withServer(undefined, async (port) => {
     const stranger = await PacketClient.connect(port);
     await stranger.next();
-    // 16 MiB before the login.
+    // Announce 16 MiB before logging in.
     await stranger.send(Uint8Array.of(0xff, 0xff, 0xff, 1, 0));
     strictEqual(await stranger.next(), undefined);
     stranger.close();

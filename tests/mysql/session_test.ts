@@ -1,4 +1,4 @@
-/** What a connection keeps from one statement to the next. */
+/** Tests the state that a connection keeps between statements. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "./packet_client.ts";
@@ -22,7 +22,7 @@ Deno.test("USE keeps the settings of a connection: foreign keys, autocommit, rea
     await client.run(...CHILD_FIRST);
     await client.ask(Command.useDatabase, "blog");
     await client.run(...CHILD_FIRST);
-    // Nor does a statement that names another database begin anew.
+    // The settings also apply to a statement that names another database.
     await client.run("INSERT INTO shop.child VALUES (2, 2)", "SET foreign_key_checks = 1");
     for (const sql of ["INSERT INTO shop.child VALUES (3, 3)", "INSERT INTO child VALUES (3, 3)"]) {
       const response = await client.query(sql);

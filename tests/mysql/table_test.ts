@@ -1,4 +1,4 @@
-/** Tables as MySQL's programs make them, and the values that they keep. */
+/** Tests tables as MySQL applications create them, and the values that they store. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -69,7 +69,7 @@ Deno.test("AUTO_INCREMENT gives no number twice, and begins where it is told", a
       "CREATE TABLE `it's` (id INT AUTO_INCREMENT PRIMARY KEY, a TEXT)",
       "CREATE TABLE u (id BIGINT(20) UNSIGNED NOT NULL AUTO_INCREMENT, a TEXT, PRIMARY KEY (id)) ENGINE=InnoDB AUTO_INCREMENT=1000",
       "CREATE TABLE IF NOT EXISTS u (id INT AUTO_INCREMENT PRIMARY KEY) AUTO_INCREMENT=5",
-      // The key is another one, or has further columns.
+      // Here the primary key is not the AUTO_INCREMENT column alone.
       "CREATE TABLE v (name TEXT DEFAULT 'n', id INT AUTO_INCREMENT, a TEXT, PRIMARY KEY (name, id), KEY (id))",
     );
     deepStrictEqual([
@@ -94,7 +94,7 @@ Deno.test("AUTO_INCREMENT gives no number twice, and begins where it is told", a
       await client.rows("SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_NAME = 'it\\'s'"),
       [["51"]],
     );
-    // Only this one begins anew, and says that it has changed nothing.
+    // Only TRUNCATE resets the counter, and it reports no changed rows.
     deepStrictEqual(await client.query("TRUNCATE TABLE `it's`"), { changes: 0, insertId: 0 });
     await client.run("TRUNCATE u");
     deepStrictEqual([await add("`it's`"), await add("u")], [1, 1]);
@@ -110,9 +110,9 @@ Deno.test("TRUNCATE, and tables in another database, where nothing has counted y
       "TRUNCATE t",
     );
     deepStrictEqual(await client.rows("SELECT count(*) FROM t"), [["0"]]);
-    // A table without such a column has no next number, as in MySQL.
+    // As in MySQL, the option has no effect without an AUTO_INCREMENT column.
     await client.run("ALTER TABLE t AUTO_INCREMENT = 5");
-    // As an older version made them.
+    // Older versions created tables in this form.
     await client.run(
       "CREATE TABLE old (id INTEGER PRIMARY KEY, a TEXT)",
       "INSERT INTO old (a) VALUES ('x'), ('y')",

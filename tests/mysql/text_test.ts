@@ -1,4 +1,4 @@
-/** Texts are compared as their column says. */
+/** Tests that strings are compared using their column's collation. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
@@ -54,7 +54,7 @@ Deno.test("texts take no notice of the case, unless their column or table does",
         ["e", null],
       ],
     );
-    // What it says of a table makes the same table again.
+    // The output of SHOW CREATE TABLE recreates the same table.
     const text = (await client.rows("SHOW CREATE TABLE t"))[0]![1]!;
     await client.run(text.replace("`t`", "`again`"), "INSERT INTO again SELECT * FROM t");
     deepStrictEqual([await found("a = 'ANN'", "again"), await found("b = 'ANN'", "again")], ["1", "0"]);

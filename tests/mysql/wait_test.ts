@@ -1,4 +1,4 @@
-/** One database has one writer: who waits for it. */
+/** Tests waiting for a database's write lock. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";

@@ -8,7 +8,7 @@ import { openAccess } from "../support/open_access.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { PacketClient } from "./packet_client.ts";
 
-/** Serves a node of one, and says what the server calls a defect. */
+/** Runs a MySQL server on a single node, and fails if the server logs an internal error. */
 export async function withServer(
   token: string | undefined,
   use: (port: number, access: ReturnType<typeof openAccess>) => Promise<void>,
@@ -33,7 +33,7 @@ export async function withServer(
   deepStrictEqual(failures, []);
 }
 
-/** One client of a server without tokens. */
+/** Connects one client to a server that requires no token. */
 export async function withClient(
   use: (client: PacketClient, port: number) => Promise<void>,
   engine?: EngineName,

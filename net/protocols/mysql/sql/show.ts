@@ -1,4 +1,4 @@
-/** SHOW and DESCRIBE as queries on `information_schema`. */
+/** Translates SHOW and DESCRIBE into queries on `information_schema`. */
 import { unsupported } from "../failure.ts";
 import { plainName, quoted, quotedName } from "./literals.ts";
 import { ENGINE, EXACT_COLLATION } from "./system_variables.ts";
@@ -8,11 +8,11 @@ import { positionOf } from "./top_level.ts";
 export interface Shown {
   /** A query for `withSchema`. */
   readonly text: string;
-  /** The database it is about; undefined: that of the client. */
+  /** The database to query, or undefined for the client's current database. */
   readonly database: string | undefined;
 }
 
-/** What a statement names, without quotes. */
+/** The unquoted names in a SHOW statement. */
 interface Named {
   readonly table: string;
   readonly database: string;
@@ -24,7 +24,7 @@ const TABLE = `\\s+(?:main\\s*\\.\\s*)?(?<table>${NAME})`;
 const IN_DATABASE = `(?:\\s+(?:FROM|IN)\\s+(?<database>${NAME}))?`;
 const OF_TABLE = `\\s+(?:FROM|IN)${TABLE}${IN_DATABASE}`;
 
-/** Fails with SQLite's error where there is no such table. */
+/** A condition that selects the table, and fails with SQLite's error if the table does not exist. */
 const ofTable = ({ table }: Named): string =>
   `TABLE_NAME = ${quoted(table)} AND (SELECT 1 FROM main.${quotedName(table)} LIMIT 0) IS NULL`;
 
@@ -43,12 +43,12 @@ const INDEXES = (named: Named): string =>
     ofTable(named)
   } ORDER BY NON_UNIQUE, INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX`;
 
-/** MySQL reads it again: names in backticks, and backslashes twice. */
+/** The output must be valid MySQL, so names get backticks and backslashes are doubled. */
 const inTicks = (value: string): string => `'\`' || replace(${value}, '\`', '\`\`') || '\`'`;
 const escaped = (value: string): string => `replace(${value}, '\\', '\\\\')`;
 const NAMES = `group_concat(${inTicks("COLUMN_NAME")}, ',' ORDER BY`;
 
-/** One line for each column and key: SQLAlchemy and JDBC's drivers read them. */
+/** Emits one line per column and key, the format that SQLAlchemy and JDBC drivers parse. */
 const CREATE_TABLE = (named: Named): string =>
   `SELECT ${quoted(named.table)} AS "Table", CASE WHEN EXISTS
       (SELECT 1 FROM information_schema.VIEWS WHERE TABLE_NAME = ${quoted(named.table)})
@@ -102,7 +102,7 @@ const VIEW_TEXT = ({ table }: Named): string =>
   }
     FROM information_schema.VIEWS WHERE TABLE_NAME = ${quoted(table)})`;
 
-/** Each head of a statement, and what it asks for. */
+/** The pattern of each SHOW variant and the query that implements it. */
 const FORMS: readonly (readonly [head: string, select: (named: Named) => string])[] = [
   ["(?:DATABASES|SCHEMAS)", () => `SELECT SCHEMA_NAME AS "Database" FROM information_schema.SCHEMATA`],
   [
@@ -164,9 +164,9 @@ const SHOW = /^SHOW\s+(?:(EXTENDED\s+)?(FULL\s+)?)(?:(?:GLOBAL|SESSION|LOCAL)\s+
 const PATTERNS = FORMS.map(([head, select]) => [new RegExp(`^${head}$`, "i"), select] as const);
 
 /**
- * @param text SHOW, DESCRIBE or EXPLAIN, in SQLite's words
- * @param current the client's database
- * @returns undefined where it is none of them: EXPLAIN of a query
+ * @param text a SHOW, DESCRIBE or EXPLAIN statement with SQLite quoting
+ * @param current the client's current database
+ * @returns undefined for any other statement, including EXPLAIN of a query
  */
 export function shown(text: string, current: string): Shown | undefined {
   const described = DESCRIBE.exec(text)?.groups;
@@ -197,7 +197,7 @@ export function shown(text: string, current: string): Shown | undefined {
   throw unsupported(`SHOW ${head}`);
 }
 
-/** LIKE is about the first column. */
+/** Applies a WHERE or LIKE filter. LIKE matches against the first column. */
 function filtered(select: string, like: string | undefined, where: string | undefined): string {
   if (where !== undefined) return `SELECT * FROM (${select}) WHERE ${where}`;
   if (like === undefined) return select;

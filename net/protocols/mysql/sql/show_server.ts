@@ -1,4 +1,4 @@
-/** SHOW about the server: what it has, who uses it, and what it has not got. */
+/** The SHOW statements that describe the server rather than a database. */
 
 const columns = (pairs: string): string =>
   pairs.split(", ").map((pair) => {
@@ -6,7 +6,7 @@ const columns = (pairs: string): string =>
     return `${name} AS "${title}"`;
   }).join(", ");
 
-/** Columns without rows: this server has nothing of that kind, and tools go on. */
+/** Returns an empty result for a feature that this server lacks, so that tools do not fail. */
 const nothing = (names: string) => () =>
   `SELECT ${names.split(" ").map((name) => `NULL AS "${name.replaceAll("+", " ")}"`).join(", ")} WHERE 0`;
 
@@ -25,7 +25,7 @@ const REPLICA = nothing(
 );
 const IN_DATABASE = "(?:\\s+(?:FROM|IN)\\s+(?<database>`(?:[^`]|``)+`|'(?:[^']|'')+'|[^\\s`'(),;.]+))?";
 
-/** What GRANT takes, in the words of MySQL. Some tools fail where a context is missing. */
+/** The privileges that GRANT accepts, with MySQL's descriptions. Some tools fail if a context is missing. */
 const PRIVILEGES: readonly (readonly [name: string, about: string, comment: string])[] = [
   ["Alter", "Tables", "To alter the table"],
   ["Create", "Databases,Tables,Indexes", "To create new databases and tables"],
@@ -53,7 +53,7 @@ const PRIVILEGES: readonly (readonly [name: string, about: string, comment: stri
   ["Usage", "Server Admin", "No privileges - allow connect only"],
 ];
 
-/** As in `show.ts`. */
+/** These have the same format as `FORMS` in `show.ts`. */
 export const SERVER_FORMS: readonly (readonly [head: string, select: () => string])[] = [
   ["VARIABLES", from("SESSION_VARIABLES", "VARIABLE_NAME > Variable_name, VARIABLE_VALUE > Value")],
   ["STATUS", from("SESSION_STATUS", "VARIABLE_NAME > Variable_name, VARIABLE_VALUE > Value")],

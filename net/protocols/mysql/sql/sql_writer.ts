@@ -1,6 +1,6 @@
 /**
- * Tokens of MySQL's as SQLite's text. Literals are read as the client meant them and written as SQLite reads them: passed on unchanged,
- * a `\'` inside of a value would end the string and let the rest of it run as SQL.
+ * Writes MySQL tokens as SQLite SQL. Literals are decoded and requoted, because a `\'` passed through
+ * unchanged would end the string in SQLite and let the rest of the value run as SQL.
  */
 import { Buffer } from "node:buffer";
 import { LIMITS } from "../../../../core/base/limits.ts";
@@ -30,32 +30,35 @@ import { QueryTablesReader } from "./query_tables.ts";
 import { serverTable } from "./server_tables.ts";
 import { asOperand } from "./top_level.ts";
 
-/** What a text can ask the server for. */
+/** The server and connection state that a statement can read. */
 export interface ServerFacts {
-  /** The database the client has chosen. */
+  /** The client's current database. */
   readonly database: string;
-  /** Of `@@name`; undefined where there is no such variable. */
+  /** Returns the value of `@@name`, or undefined for an unknown variable. */
   variable(name: string): string | number | undefined;
-  /** Of functions without arguments, such as `DATABASE()`, by their names in capitals. */
+  /** Returns the value of a function without arguments, such as `VERSION()`, given its uppercase name. */
   fact(name: string): string | number | bigint | undefined;
-  /** Of `@name`, which the client has set; null where it has not. */
+  /** Returns the value of the user variable `@name`, or null if it is unset. */
   own(name: string): SqlParameter;
-  /** What a named lock has answered to the statement that runs. */
+  /** Returns the result of a lock function in the current statement. */
   lock(call: LockCall): SqlParameter;
-  /** Undefined where it is not known yet, see `TableNeeded`. */
+  /** Returns a table's definition, or undefined if it is not loaded yet. See `TableNeeded`. */
   table(database: string, name: string): TableFacts | undefined;
-  /** The same of what a table keeps in columns of days and moments; empty where there is no such table. */
+  /**
+   * Returns a table's date and datetime columns, or undefined if they are not loaded yet. The map is empty if
+   * the table does not exist.
+   */
   moments(database: string, name: string): DateTimeColumns | undefined;
 }
 
-/** A table that is there. */
+/** The definition of an existing table. */
 export interface TableFacts {
   readonly columns: readonly string[];
-  /** How SQLite says that the table, its indexes and its triggers were made, in this order. */
+  /** The CREATE statements of the table, its indexes and its triggers, in that order. */
   readonly schema: readonly { readonly type: string; readonly name: string; readonly sql: string }[];
 }
 
-/** The translation can only go on when it knows a table. Then the same statement is translated again. */
+/** Thrown when translation needs a table's definition. The caller loads it and translates the statement again. */
 export class TableNeeded extends Error {
   override readonly name = "TableNeeded";
 
@@ -64,11 +67,11 @@ export class TableNeeded extends Error {
   }
 }
 
-/** For SQLite, with what its parameters `?1`, `?2` and so on stand for. */
+/** A SQLite statement with the sources of its parameters `?1`, `?2` and so on. */
 export interface SqliteStatement {
   readonly text: string;
   readonly sources: readonly ParameterSource[];
-  /** What keeps the values of its only row: the client's variables, or FOUND_ROWS(). */
+  /** Where to store the single result row: in user variables or in FOUND_ROWS(). */
   readonly into: readonly string[] | typeof FOUND_ROWS | undefined;
 }
 
@@ -76,38 +79,38 @@ export const FOUND_ROWS = "FOUND_ROWS";
 
 type Tokens = readonly Token[];
 
-/** SQLite takes texts of 4 MiB; one with more literals than that is for several statements. */
+/** Longer literals become parameters, because a SQLite statement is limited to 4 MiB. */
 const LITERAL_LENGTH_MAX = 64 * 1024;
 const BEGINS_QUERY: ReadonlySet<string> = new Set(["SELECT", "WITH", "VALUES"]);
-/** Words and signs with which the pattern of a LIKE goes on. */
+/** Operators that continue the pattern expression of a LIKE. */
 const IN_PATTERN: ReadonlySet<string> = new Set([..."|+-*/%&~<>", "||", "<=", ">=", "COLLATE"]);
-/** Signs that ask which side is larger. */
+/** The ordering comparison operators. */
 const ORDERS: ReadonlySet<string> = new Set(["<", ">", "<=", ">="]);
-/** Words that mean something to SQLite only where a statement is no query. */
+/** SQLite keywords that are treated as names in queries and writes. */
 const NAMES: ReadonlySet<string> = new Set(["COMMIT", "TRANSACTION"]);
 const ROWS = /^(?:|WITH|SELECT|INSERT|REPLACE|UPDATE|DELETE|CREATE)$/;
-/** `N'a'`, `DATE '2020-01-02'`: the text means the same without them. */
+/** Prefixes that can be dropped from a string literal, as in `N'a'` and `DATE '2020-01-02'`. */
 const BEFORE_STRINGS = /^(?:N|DATE|TIME|TIMESTAMP)$/;
 const CHARACTER_SET = /^_(?:binary|utf8|utf8mb3|utf8mb4|latin1|ascii)$/i;
 const COLLATION = /^(?:utf8|utf8mb3|utf8mb4|latin1|ascii)_\w+$/i;
-/** Calls that stand for `->>`: clients are shown the operator in a schema. */
+/** Internal calls that stand for `->>`. A schema uses the operator instead, because clients see its text. */
 const UNQUOTED = /^JSON_(?:TEXT|VALUE)_AT$/;
 const LOCKS: ReadonlySet<string> = new Set(
   "GET_LOCK RELEASE_LOCK IS_FREE_LOCK IS_USED_LOCK RELEASE_ALL_LOCKS".split(" "),
 );
 const SCHEMA_OF_ALL = "information_schema";
-/** Words in front of the names of tables in statements that have no form of their own. */
+/** Keywords that precede a table name in statements without a dedicated translation. */
 const BEFORE_TABLES: ReadonlySet<string> = new Set(
   "FROM JOIN INTO UPDATE TABLE VIEW ON DESCRIBE DESC EXPLAIN".split(" "),
 );
 
-/** A list of tokens that is being written. */
+/** The progress of writing a list of tokens. */
 interface Cursor {
   readonly tokens: Tokens;
-  /** The next one. */
+  /** The index of the next token. */
   at: number;
   text: string;
-  /** What was written last. */
+  /** The most recently written token text. */
   last: string;
 }
 
@@ -116,16 +119,16 @@ export class SqlWriter {
   readonly statement: Statement;
   readonly #query: (writer: SqlWriter, tokens: Tokens) => string;
   readonly tables = new QueryTablesReader();
-  /** What WITH gives a name to, in small letters. */
+  /** The lowercase names defined by WITH. */
   readonly queries = new Set<string>();
-  /** Databases that tables are said to be in; an empty text for a table without one. */
+  /** The databases that qualify the statement's tables. An empty string stands for an unqualified table. */
   readonly #databases = new Set<string>();
   readonly #dateTimes: ComparedDateTimes;
   readonly #written: SqliteStatement[] = [];
   #sources = new ParameterSources();
-  /** Of the next statement: WITH, EXPLAIN. */
+  /** A WITH or EXPLAIN prefix for the next statement. */
   prefix = "";
-  /** Of the next statement, see `SqliteStatement`. */
+  /** The `into` value for the next statement. See `SqliteStatement`. */
   into: SqliteStatement["into"];
   /** See `Translated`. */
   readonly alterations: TableAlteration[] = [];
@@ -134,20 +137,23 @@ export class SqlWriter {
   readonly emptied: string[] = [];
   updatesOthers = false;
   isReturning = false;
-  /** SQLite keeps the text, and runs it for everybody. */
+  /** Whether the SQL is stored in the schema, where it runs on behalf of every client. */
   isDefinition = false;
-  /** What `VALUES(a)`, or the name of the new row, stands for in ON DUPLICATE KEY UPDATE. */
+  /** Whether ON DUPLICATE KEY UPDATE is being written, where `VALUES(a)` refers to the new row. */
   isUpsert = false;
   /** The column that is set to LAST_INSERT_ID(value). */
   idColumn: string | undefined;
-  /** A number has more digits than SQLite keeps. */
+  /** Whether the statement has a number with more digits than SQLite preserves. */
   hasLongNumbers = false;
-  /** Characters by which functions have become longer. Some repeat a value, and with it all that is inside. */
+  /**
+   * The number of characters added by rewriting functions. It is limited because some rewrites repeat an
+   * argument, which compounds with nesting.
+   */
   #growth = 0;
-  /** Of the expression that is being written. */
+  /** The nesting depth of the current expression. */
   #depth = 0;
 
-  /** @param query writes what begins with SELECT, WITH or VALUES */
+  /** @param query translates a subquery that begins with SELECT, WITH or VALUES */
   constructor(
     statement: Statement,
     facts: ServerFacts,
@@ -163,9 +169,9 @@ export class SqlWriter {
     );
   }
 
-  /** One of the statements that the client's becomes. Its parameters are those that were written since the last one. */
+  /** Adds a SQLite statement to the translation. It takes the parameters written since the previous one. */
   add(text: string): void {
-    // Longer ones are not even joined to one text.
+    // Check the length first, so that an oversized string is never flattened.
     if (text.length > LIMITS.statementBytesMax) throw tooLong();
     const own = this.prefix === "" || /^\s/.test(text) ? this.prefix + text : `${this.prefix} ${text}`;
     this.#written.push({ text: own.trim(), sources: this.#sources.all, into: this.into });
@@ -174,14 +180,14 @@ export class SqlWriter {
     this.into = undefined;
   }
 
-  /** The statements that `write` adds, as one text: those in a trigger. */
+  /** Removes the statements that `write` adds and returns them as one string, for a trigger body. */
   within(write: () => void): string {
     const before = this.#written.length;
     write();
     return this.#written.splice(before).map(({ text }) => ` ${text}`).join(";");
   }
 
-  /** @throws MysqlFailure where the client's bytes are no text */
+  /** @throws MysqlFailure if the statement is not valid UTF-8 */
   finish(): readonly SqliteStatement[] {
     return this.#written.map((each) => {
       const text = toText(each.text);
@@ -194,7 +200,10 @@ export class SqlWriter {
     return this.#databases.size > 0;
   }
 
-  /** SQLite runs a statement in one database, and calls it `main`. @returns undefined for that of the client */
+  /**
+   * The database to run the statement in, or undefined for the client's current database. A statement can use
+   * only one, which SQLite calls `main`.
+   */
   get database(): string | undefined {
     const own = this.facts.database;
     const foreign = [...this.#databases].filter((each) => each !== "" && each !== own);
@@ -202,7 +211,7 @@ export class SqlWriter {
     throw unsupported(`A statement with tables of several databases (${foreign.join(", ")} beside ${own})`);
   }
 
-  /** What is known of a table. @throws TableNeeded */
+  /** @throws TableNeeded if the table's definition is not loaded yet */
   tableFacts(name: Omit<TableName, "end">): TableFacts {
     const facts = this.knownTable(name);
     if (facts === undefined) throw new TableNeeded(...this.#placeOf(name));
@@ -226,7 +235,7 @@ export class SqlWriter {
     return [database === undefined ? this.facts.database : nameOf(database.text), nameOf(table.text)];
   }
 
-  /** The name of a table, with the white space in front of it. */
+  /** Returns the translated table name with its leading whitespace. */
   table(database: Token | undefined, { gap, text }: Token): string {
     if (database === undefined) {
       const name = plainName(text).toLowerCase();
@@ -247,9 +256,9 @@ export class SqlWriter {
     return `${database.gap}main.${asName(text)}`;
   }
 
-  /** Values, columns, conditions, lists of them. */
+  /** Translates an expression or a list of expressions. */
   expression(list: Tokens): string {
-    // Operators may stand in parentheses here that the client has not written.
+    // Check the depth again, because operator translation adds parentheses of its own.
     if (++this.#depth > LIMITS.parserDepthMax) throw tooLong();
     const own = withSqliteOperators(list, () => this.#joinsTexts);
     const tokens = this.statement.hasDateTimes ? this.#dateTimes.fitted(own) : own;
@@ -259,7 +268,7 @@ export class SqlWriter {
     return cursor.text;
   }
 
-  /** A statement without a form of its own: SQLite understands it, or says what it does not. */
+  /** Writes a statement that has no dedicated translation, leaving SQLite to accept or reject it. */
   plain(tokens: Tokens): string {
     let text = "";
     let start = 0;
@@ -283,7 +292,7 @@ export class SqlWriter {
         return this.#blob(cursor, gap, Buffer.from(text, "hex"));
       case "number":
         this.hasLongNumbers ||= !isKept(text);
-        // SQLite's parameters have numbers, and this one would go on with it.
+        // Add a space after a parameter, or the digits would become part of its number.
         return emit(cursor, cursor.last.startsWith("?") ? " " : gap, withoutZeros(text));
       case "parameter":
         return emit(cursor, gap, this.#sources.addValue(Number(text), token.moment));
@@ -313,18 +322,18 @@ export class SqlWriter {
     else literal(cursor, gap, blob(bytes));
   }
 
-  /** What a prepared statement keeps is counted by its text. */
+  /** Prepared statements keep long literals inline, because their memory use is measured by their text. */
   get #isPrepared(): boolean {
     return this.statement.isPrepared;
   }
 
   #string(cursor: Cursor, { gap, text }: Token): void {
     let value = text;
-    // Strings side by side are one; SQLite would take the second for a name.
+    // MySQL concatenates adjacent strings, whereas SQLite would read the second as an alias.
     while (cursor.tokens[cursor.at]?.kind === "string") value += cursor.tokens[cursor.at++]!.text;
     this.hasLongNumbers ||= !isKept(value);
     const utf8 = toText(value);
-    // Some clients write bytes as if they were text.
+    // Some clients send binary data in a string literal.
     if (utf8 === undefined) return this.#blob(cursor, gap, Buffer.from(value, "latin1"));
     if (!this.#isPrepared && utf8.length > LITERAL_LENGTH_MAX) emit(cursor, gap, this.#sources.add(utf8));
     else literal(cursor, gap, quoted(value));
@@ -340,7 +349,7 @@ export class SqlWriter {
     this.#known(cursor, gap, "variable", name);
   }
 
-  /** What the connection knows may be another thing when the statement runs, or runs again. */
+  /** Writes a connection value as a parameter, because it may change before the statement runs or between runs. */
   #known(cursor: Cursor, gap: string, kind: KnownKind, name: string): void {
     if (this.isDefinition) {
       throw unsupported(`${name} in a view, a trigger or a column: it would stay what it is now; it`);
@@ -355,7 +364,7 @@ export class SqlWriter {
       case "&&":
         return emit(cursor, gap, " AND ");
       case "/":
-        // SQLite would leave out the rest of whole numbers.
+        // Force floating-point division, because SQLite truncates when it divides integers.
         return emit(cursor, gap, "* 1.0 /");
       case ":=":
         throw unsupported("A variable that changes while a query runs (say SET @a = …): `@a := …`");
@@ -364,7 +373,10 @@ export class SqlWriter {
     if (ORDERS.has(text)) this.#comparedNumber(cursor);
   }
 
-  /** `name < 10` compares numbers for MySQL. SQLite reads a column of texts as numbers only where the other side has a type. */
+  /**
+   * MySQL evaluates `name < 10` numerically. SQLite converts a text column to numbers only if the other
+   * operand has numeric affinity.
+   */
   #comparedNumber(cursor: Cursor): void {
     const { tokens, at } = cursor;
     const [column, number, next] = [tokens[at - 2], tokens[at], tokens[at + 1]];
@@ -392,7 +404,8 @@ export class SqlWriter {
     if (next?.word === ".") return this.#qualified(cursor, token);
     if (kind === "name") return emit(cursor, gap, text);
     if (word === "" || (NAMES.has(word) && this.#isAboutRows)) return emit(cursor, gap, asName(text));
-    // Where it stands alone it means those tables: see `information_schema.ts`.
+    // Quote the bare word, because `information_schema.ts` treats the unquoted form as a reference to its
+    // tables.
     if (text.toLowerCase() === SCHEMA_OF_ALL) return emit(cursor, gap, `\`${text}\``);
     switch (next?.kind) {
       case "group":
@@ -422,7 +435,7 @@ export class SqlWriter {
     if (word === "LIKE") this.#pattern(cursor);
   }
 
-  /** `a.b` is a column of a table, `a.b.c` one of a table in a database. */
+  /** Writes a qualifier. `a.b` is a table and column, and `a.b.c` is a database, table and column. */
   #qualified(cursor: Cursor, { gap, text }: Token): void {
     const { tokens, at } = cursor;
     const isInDatabase = tokens[at + 2]?.word === "." && cursor.last !== ".";
@@ -436,7 +449,10 @@ export class SqlWriter {
     emit(cursor, gap, "main");
   }
 
-  /** MySQL's LIKE takes a backslash in front of `%` and `_` without being told. */
+  /**
+   * Writes a LIKE pattern and adds an ESCAPE clause, because backslash is the default escape character in
+   * MySQL.
+   */
   #pattern(cursor: Cursor): void {
     const { tokens, at } = cursor;
     let end = operandEnd(tokens, at);
@@ -445,14 +461,14 @@ export class SqlWriter {
       end = operandEnd(tokens, end);
     }
     end = Math.min(end, tokens.length);
-    // SQLite reads all behind NOT as the pattern, and a backslash in it stands for itself.
+    // SQLite treats everything after NOT as the pattern, so no ESCAPE is added and backslashes stay literal.
     if (tokens[end - 1]?.word === "NOT") return;
     const isPlain = end === at + 1 && tokens[at]!.kind === "string" && !tokens[at]!.text.includes("\\");
     while (cursor.at < end) this.#take(cursor, tokens[cursor.at++]!);
     if (!isPlain && tokens[end]?.word !== "ESCAPE") emit(cursor, " ", "ESCAPE '\\'");
   }
 
-  /** @returns false for what is SQLite's function, or none */
+  /** Translates a function call. Returns false if the word is a SQLite function or not a function. */
   #call(cursor: Cursor, { gap, word }: Token, { inner }: Token): boolean {
     if (this.isUpsert && word === "VALUES") {
       if (inner.length !== 1) throw syntaxFailure("VALUES() takes the name of a column");
@@ -485,7 +501,7 @@ export class SqlWriter {
     }
     const ofJson = name.startsWith("JSON_");
     const texts = values.map((value) => this.expression(ofJson ? asJson(value) ?? value : value));
-    // A schema is shown to clients as MySQL writes it.
+    // Clients see the schema text, so keep MySQL's operator there.
     const written = this.isDefinition && UNQUOTED.test(name)
       ? texts.map((text) => asOperand(text.trim())).join("->>")
       : rewritten(name, texts);
@@ -517,7 +533,8 @@ export class SqlWriter {
     const call = CALLS.get(word);
     if (!isKnown && call === undefined) return false;
     cursor.at += 1;
-    // A prepared statement stays in the database that it was prepared in.
+    // The name can be a literal because a prepared statement stays bound to the database in which it was
+    // prepared.
     if (isDatabase) literal(cursor, gap, quoted(toBinary(this.facts.database)));
     else if (isKnown) this.#known(cursor, gap, "fact", word);
     else literal(cursor, gap, call!);
@@ -525,7 +542,10 @@ export class SqlWriter {
   }
 }
 
-/** What runs with the data of others, and in other programs. */
+/**
+ * Returns the error for a walraft function in a schema, which other clients and programs must be able to
+ * evaluate.
+ */
 function notInSchema(name: string): MysqlFailure {
   return unsupported(
     `${name} in a view, a trigger, a key or a column: SQLite has no such function, and other programs that open the file would fail; it`,
@@ -533,14 +553,17 @@ function notInSchema(name: string): MysqlFailure {
 }
 
 function emit(cursor: Cursor, gap: string, text: string): void {
-  // Two signs side by side are not a comment.
+  // Separate adjacent operators that would otherwise start a comment.
   const isComment = gap === "" &&
     (cursor.last === "-" ? text.startsWith("-") : cursor.last === "/" && text.startsWith("*"));
   cursor.text += (isComment ? " " : gap) + text;
   cursor.last = text;
 }
 
-/** Never directly behind a word or a sign: `x` and a string are a blob, and two signs may be a comment. */
+/**
+ * Writes a literal with a space before it if needed. Otherwise `x` and a string would form a blob, and two
+ * operators could start a comment.
+ */
 function literal(cursor: Cursor, gap: string, text: string): void {
   const isApart = gap !== "" || cursor.last === "" || cursor.last === ",";
   emit(cursor, isApart ? gap : " ", text);

@@ -1,6 +1,7 @@
 /**
- * Days and moments as tables keep them, and as values are compared with them: SQLite compares texts. A DATE is `2026-01-02`. A DATETIME
- * is `2026-01-02 03:04:05`, with three or six decimals where there is a part of a second.
+ * The canonical formats for stored and compared dates, which SQLite compares as strings. A DATE is
+ * `2026-01-02`. A DATETIME is `2026-01-02 03:04:05`, followed by three or six digits if it has fractional
+ * seconds.
  */
 import {
   dateText,
@@ -20,7 +21,7 @@ const STORED: Readonly<Record<DateTimeKind, RegExp>> = {
 };
 const OFFSET = /:\d\d(?:\.\d+)?\s*([+-])(\d\d):?(\d\d)$/;
 
-/** @param declared a column's type */
+/** @param declared the column's declared type */
 export function dateTimeKind(declared: string): DateTimeKind | undefined {
   const [word = ""] = /^\w+/.exec(declared.toLowerCase()) ?? [];
   return word === "date" ? "date" : word === "datetime" || word === "timestamp" ? "datetime" : undefined;
@@ -30,7 +31,10 @@ export function mayBeDateTime(text: string): boolean {
   return text[4] === "-" && WHOLE.test(text);
 }
 
-/** The text of the same moment in a column of this kind. What is no moment stays as it is, and so does a time in a column of days. */
+/**
+ * Converts a value to the format of a column of this kind. Other strings are unchanged, and a time other than
+ * midnight is kept even for a DATE column.
+ */
 export function comparedDateTime(given: string, kind: DateTimeKind): string {
   if (STORED[kind].test(given) || !mayBeDateTime(given)) return given;
   const found = dateTimeOf(given);
@@ -45,7 +49,7 @@ export function dateTimeText(dateTime: DateTime): string {
   return `${dateText(dateTime)} ${timeText({ ...dateTime, micros: 0 })}${fraction}`;
 }
 
-/** `…+02:00`: the time elsewhere. */
+/** Converts a value with an offset such as `+02:00` to UTC. */
 export function inUtc(found: DateTime, given: string): DateTime {
   const [, sign, hours, minutes] = OFFSET.exec(given) ?? [];
   if (sign === undefined) return found;

@@ -1,20 +1,20 @@
-/** Which values an INSERT or UPDATE gives to which columns, from SQLite's text. */
+/** Extracts the values that a translated INSERT or UPDATE assigns to each column. */
 import { NAME, plainName } from "./literals.ts";
 import { chunksOf, positionOf, positionOfAny, splitList } from "./top_level.ts";
 
 /** The beginning of an INSERT or REPLACE. */
 export interface InsertHead {
   readonly table: string;
-  /** In small letters; undefined where the values are for all columns in their order. */
+  /** The lowercase column names, or undefined if the statement has no column list. */
   readonly columns: readonly string[] | undefined;
-  /** In capitals: what the rows come from, such as `VALUES`. */
+  /** The uppercase keyword that introduces the rows, such as `VALUES`. */
   readonly source: string;
-  /** What follows that word. */
+  /** The text after `source`. */
   readonly rest: string;
 }
 
 export interface StoredValue {
-  /** Its name in small letters, or its place in the table. */
+  /** The column's lowercase name or its position in the table. */
   readonly column: string | number;
   readonly value: string;
 }
@@ -27,7 +27,7 @@ const UPDATE = new RegExp(`^UPDATE\\s+(?:OR\\s+\\w+\\s+)?(?:main\\s*\\.\\s*)?(${
 const BEHIND_SET = new Set(["WHERE", "ORDER", "LIMIT", "RETURNING", "FROM"]);
 const BEHIND_SELECT = new Set(["FROM", "WHERE", "UNION", "ON", "LIMIT", "ORDER", "GROUP", "RETURNING"]);
 
-/** @returns undefined for other statements, and for one that begins with WITH */
+/** @returns undefined for other statements, including an INSERT that begins with WITH */
 export function insertHead(text: string): InsertHead | undefined {
   const [start, table, columns, source = ""] = INSERT.exec(text) ?? [];
   if (start === undefined || table === undefined) return undefined;
@@ -39,13 +39,13 @@ export function insertHead(text: string): InsertHead | undefined {
   };
 }
 
-/** The table that a statement writes to. */
+/** Returns the table that a statement writes to. */
 export function tableWritten(text: string): string | undefined {
   const name = UPDATE.exec(text)?.[1];
   return name === undefined ? insertHead(text)?.table : plainName(name);
 }
 
-/** Takes a time that grows with the text: for those who need it. */
+/** Yields each assigned value. This scans the whole statement, so call it only when necessary. */
 export function* storedValues(text: string): Generator<StoredValue> {
   const head = insertHead(text);
   if (head !== undefined) {
@@ -64,7 +64,7 @@ export function* storedValues(text: string): Generator<StoredValue> {
   }
 }
 
-/** Of a VALUES; ends where something else begins. */
+/** Yields the rows of a VALUES list, stopping at the next clause. */
 export function* rowsOf(text: string): Generator<readonly string[]> {
   let depth = 0;
   let row: string[] = [];
@@ -81,9 +81,9 @@ export function* rowsOf(text: string): Generator<readonly string[]> {
 }
 
 /**
- * The rows of a VALUES with other values.
- *
- * @param map what to write for a value, by its column's place and its row's number; undefined: the same
+ * Replaces values in a VALUES list.
+ * @param map receives a value with its column position and row number, and returns its replacement or
+ * undefined to keep it
  */
 export function mapRows(
   text: string,
@@ -110,7 +110,10 @@ export function mapRows(
   return kept === 0 ? text : written + text.slice(kept);
 }
 
-/** The same of what an UPDATE, or ON CONFLICT DO UPDATE, sets. @param map takes the column's name in small letters */
+/**
+ * Like `mapRows`, but for the SET clause of UPDATE or ON CONFLICT DO UPDATE.
+ * @param map receives the lowercase column name and the value
+ */
 export function mapAssignments(
   text: string,
   map: (column: string, value: string) => string | undefined,
@@ -133,7 +136,7 @@ function namesOf(list: string): string[] {
   return splitList(list).map((name) => plainName(name).toLowerCase());
 }
 
-/** Up to the first of the words. */
+/** Returns the text before the first of the keywords. */
 function upTo(words: ReadonlySet<string>, text: string): string {
   return text.slice(0, positionOfAny(words, text));
 }

@@ -1,15 +1,15 @@
 /**
- * System variables: what drivers and programs read before they do anything. Their values say what this server does, whatever MySQL's would be;
- * most of those that a client sets are kept for it, and change nothing.
+ * The system variables that drivers and applications read when they connect. The values describe this server,
+ * even where MySQL's differ. Most values that a client sets are stored but have no effect.
  */
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { VERSION } from "../packets/protocol.ts";
 
 export const CHARSET = "utf8mb4";
-/** Of texts that do not say otherwise. The other one heeds the case. */
+/** The default collation, which is case-insensitive. `EXACT_COLLATION` is case-sensitive. */
 export const COLLATION = "utf8mb4_general_ci";
 export const EXACT_COLLATION = "utf8mb4_bin";
-/** Of all tables: programs look for their own ones among those of this engine. */
+/** The engine reported for all tables. Some applications look for their tables only among InnoDB tables. */
 export const ENGINE = "InnoDB";
 
 export const DEFAULTS: Readonly<Record<string, string | number>> = {
@@ -78,7 +78,8 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   innodb_flush_log_at_trx_commit: 1,
   innodb_ft_min_token_size: 1,
   innodb_large_prefix: 1,
-  // Less than `transactionIdleMsMax`: who waits is told before the one that has the writer loses it.
+  // This is shorter than `transactionIdleMsMax`, so that the waiter times out before the holder loses the
+  // write lock.
   innodb_lock_wait_timeout: 5,
   innodb_page_size: 4_096,
   innodb_read_only: 0,
@@ -159,7 +160,7 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   sql_generate_invisible_primary_key: 0,
   sql_log_bin: 0,
   sql_log_off: 0,
-  // Texts are joined with `||`, as in SQLite, until a client says otherwise.
+  // `||` concatenates, as in SQLite, unless the client changes the mode.
   sql_mode: "PIPES_AS_CONCAT,STRICT_TRANS_TABLES",
   sql_notes: 1,
   sql_quote_show_create: 1,
@@ -196,11 +197,11 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   warning_count: 0,
 };
 
-/** Settings of parts that this server has not got: scripts tune them, and nothing depends on their values. */
+/** Variables for features that this server lacks. Scripts tune them, but their values have no effect. */
 const OF_OTHER_PARTS =
   /^(?:aria|binlog|debug|group_replication|gtid|innodb|key_cache|log|myisam|mysqlx|ndb|optimizer|performance_schema|query_cache|relay|replica|rpl|slave|slow|ssl|sync|thread_pool|wsrep)_/;
 
-/** Whether a client may set it. */
+/** Whether a client may set the variable. */
 export function isKnown(name: string): boolean {
   return Object.hasOwn(DEFAULTS, name) || OF_OTHER_PARTS.test(name);
 }

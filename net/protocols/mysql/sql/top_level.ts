@@ -1,9 +1,9 @@
 /**
- * SQLite's text outside of strings and parentheses. Statements are looked at on the thread that sends heartbeats, so all of this
- * takes a time that grows with the text, and not with its square.
+ * Scans the top level of SQLite SQL, outside strings and parentheses. These functions run on the thread that
+ * sends heartbeats, so they must take linear time.
  */
 
-/** The parts between its commas. */
+/** Splits the text at top-level commas. */
 export function splitList(text: string): string[] {
   const parts = [""];
   let depth = 0;
@@ -16,7 +16,7 @@ export function splitList(text: string): string[] {
   return parts.map((part) => part.trim());
 }
 
-/** Its words, numbers, quoted names, strings and signs; all that is in parentheses is one piece. */
+/** Splits the text into words, numbers, quoted names, strings and symbols. A parenthesized group is one chunk. */
 export function chunksOf(text: string): string[] {
   const chunks: string[] = [];
   let depth = 0;
@@ -30,12 +30,12 @@ export function chunksOf(text: string): string[] {
   return chunks;
 }
 
-/** Where a word stands, which is given in capitals; -1: it is not there. */
+/** Returns the offset of an uppercase keyword at the top level, or -1 if it is absent. */
 export function positionOf(word: string, text: string): number {
   return positionOfAny(new Set([word]), text) ?? -1;
 }
 
-/** Where the first of the words stands. */
+/** Returns the offset of the first top-level occurrence of any of the keywords. */
 export function positionOfAny(words: ReadonlySet<string>, text: string): number | undefined {
   let depth = 0;
   for (const { 0: chunk, index } of text.matchAll(/'[^']*'|`[^`]*`|[()]|\b[A-Z]+\b/gi)) {

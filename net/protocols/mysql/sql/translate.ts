@@ -1,6 +1,7 @@
 /**
- * MySQL's text as SQLite's. `grammar/` says what the client's statement is made of, a file in `forms/` writes each kind of statement, and
- * `sql_writer.ts` the expressions in it. What has no form here is for SQLite to understand or to refuse.
+ * Translates MySQL statements to SQLite. `grammar/` parses the statement, `forms/` writes each kind of
+ * statement, and `sql_writer.ts` writes the expressions. Other statements are left for SQLite to accept or
+ * reject.
  */
 import { unsupported } from "../failure.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
@@ -38,33 +39,33 @@ import {
 export { type ServerFacts, type SqliteStatement, type TableFacts, TableNeeded };
 
 export interface Translated extends SqliteStatement {
-  /** The first word of what the client wrote, in capitals. */
+  /** The first keyword of the client's statement, in uppercase. */
   readonly command: string;
-  /** Empty where there is nothing to do. */
+  /** Empty if there is no SQL to run. */
   readonly text: string;
   readonly sources: readonly ParameterSource[];
-  /** What runs behind it, as a part of it. */
+  /** Additional statements that run after this one as part of the same client statement. */
   readonly more: readonly SqliteStatement[];
-  /** Changes of tables that are there; a statement with them has no text. */
+  /** Changes to existing tables. If there are any, `text` is empty. */
   readonly alterations: readonly TableAlteration[];
-  /** What it says of users; such a statement has no text. */
+  /** The parsed account statement. If it is set, `text` is empty. */
   readonly account: AccountStatement | undefined;
-  /** Nothing is to be done where there is such a table. */
+  /** The statement is skipped if a table with this name exists. */
   readonly unless: string | undefined;
-  /** Tables that it drops or truncates. */
+  /** The tables that the statement drops or truncates. */
   readonly emptied: readonly string[];
-  /** The one that its tables are said to be in; undefined: that of the client. */
+  /** The database that qualifies the statement's tables, or undefined for the client's current database. */
   readonly database: string | undefined;
-  /** Others than those of `information_schema`. */
+  /** Whether the statement references tables outside `information_schema`. */
   readonly namesTables: boolean;
   readonly tables: QueryTables;
-  /** Its ON DUPLICATE KEY UPDATE, or ON CONFLICT, may change rows that are there, and it has no RETURNING of its own. */
+  /** Whether the statement has ON DUPLICATE KEY UPDATE or ON CONFLICT, and no RETURNING clause. */
   readonly isUpsert: boolean;
-  /** The column that it sets to LAST_INSERT_ID(value), which is what that says from then on. */
+  /** The column assigned with LAST_INSERT_ID(value). Its new value becomes the result of LAST_INSERT_ID(). */
   readonly idColumn: string | undefined;
-  /** A number in it has more digits than SQLite keeps. */
+  /** Whether the statement has a number with more digits than SQLite preserves. */
   readonly hasLongNumbers: boolean;
-  /** Parameters that the client sends values for. */
+  /** The number of parameters that the client must supply. */
   readonly parameterCount: number;
 }
 
@@ -112,7 +113,10 @@ const FORMS: ReadonlyMap<string, (writer: SqlWriter, tokens: Tokens) => void> = 
 ]);
 const EXPLAINED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 
-/** @throws MysqlFailure for what could not mean the same; TableNeeded */
+/**
+ * @throws MysqlFailure if the statement has no SQLite equivalent
+ * @throws TableNeeded
+ */
 export function translate(statement: Statement, facts: ServerFacts): Translated {
   const writer = new SqlWriter(statement, facts, queryText);
   write(writer, statement.tokens);
@@ -137,7 +141,7 @@ export function translate(statement: Statement, facts: ServerFacts): Translated 
   };
 }
 
-/** What this server has not got, and what to do instead. */
+/** Unsupported statements, with the description and advice for each error. */
 const MISSING: ReadonlyMap<string, string> = new Map([
   ["XA", "XA: a transaction over several servers"],
   ["HANDLER", "HANDLER (say SELECT)"],
@@ -145,7 +149,7 @@ const MISSING: ReadonlyMap<string, string> = new Map([
   ["CHANGE", "CHANGE MASTER: members of a cluster have the same databases already; it"],
 ]);
 
-/** Those about users, by their first two words. */
+/** Account statements, keyed by their first two words. */
 const ACCOUNT_FORMS: ReadonlyMap<string, (writer: SqlWriter, tokens: Tokens) => void> = new Map([
   ["CREATE USER", defineAccounts],
   ["ALTER USER", defineAccounts],
@@ -159,7 +163,7 @@ function write(writer: SqlWriter, tokens: Tokens): void {
   const [word = "", next = ""] = tokens.map((token) => token.word).slice(0, 2);
   const missing = MISSING.get(word);
   if (missing !== undefined) throw unsupported(missing);
-  // SQLite has an ANALYZE of its own.
+  // Distinguish MySQL's ANALYZE TABLE from SQLite's ANALYZE.
   const isAnalyze = word === "ANALYZE" && /^(?:LOCAL|NO_WRITE_TO_BINLOG|TABLES?)$/.test(next);
   const form = isAnalyze ? maintain : ACCOUNT_FORMS.get(`${word} ${next}`);
   if (form !== undefined) return form(writer, tokens);
@@ -170,7 +174,7 @@ function plain(writer: SqlWriter, tokens: Tokens): void {
   writer.add(writer.plain(tokens));
 }
 
-/** `WITH a AS (…) SELECT`, and the same in front of what writes. */
+/** Translates `WITH a AS (…)` followed by a query or a write. */
 function withQueries(writer: SqlWriter, tokens: Tokens): void {
   const main = tokens.findIndex(({ word }) => /^(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE)$/.test(word));
   if (main < 0) return query(writer, tokens);
@@ -178,18 +182,18 @@ function withQueries(writer: SqlWriter, tokens: Tokens): void {
   write(writer, tokens.slice(main));
 }
 
-/** `DO RELEASE_LOCK('a')`: nobody wants its value. */
+/** Translates a statement such as `DO RELEASE_LOCK('a')`, which discards its result. */
 function evaluate(writer: SqlWriter, tokens: Tokens): void {
   writer.into = [];
   writer.add(`SELECT ${writer.expression(tokens.slice(1)).trim()}`);
 }
 
-/** EXPLAIN describes a table, too. */
+/** Translates EXPLAIN of a statement. EXPLAIN of a table is the same as DESCRIBE. */
 function explain(writer: SqlWriter, tokens: Tokens): void {
   const start = tokens.findIndex(({ word }) => EXPLAINED.test(word));
   if (start < 0) return plain(writer, tokens);
   const options = tokens.slice(1, start).map(({ word }) => word).join(" ");
-  // The last one is SQLite's own.
+  // QUERY PLAN is SQLite's syntax.
   if (!/^(?:|EXTENDED|PARTITIONS|FORMAT = TRADITIONAL|QUERY PLAN)$/.test(options)) {
     throw unsupported(`EXPLAIN ${options} (say EXPLAIN)`);
   }

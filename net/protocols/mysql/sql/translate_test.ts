@@ -24,7 +24,10 @@ function translate(text: string, facts: ServerFacts): string {
 
 const toSqlite = (text: string): string => translate(Buffer.from(text).toString("latin1"), FACTS);
 
-/** What SQLite reads in the place of a literal: its text, in which there may be a NUL, or the bytes of a blob. */
+/**
+ * Returns the value that SQLite reads for a translated literal: a string, which may contain NUL, or a blob's
+ * bytes.
+ */
 function valueOf(literal: string): unknown {
   using database = new DatabaseSync(":memory:");
   const sql = `SELECT typeof(v) AS type, CAST(v AS BLOB) AS bytes FROM (SELECT ${literal} AS v)`;
@@ -33,7 +36,7 @@ function valueOf(literal: string): unknown {
 }
 
 Deno.test("a parameter is the same text whichever client wrote it into the statement", () => {
-  // The value x'y\z of https://… as 17 clients send it, with and without "no backslash escapes".
+  // These are the forms in which 17 clients send the value x'y\z, with and without "no backslash escapes".
   for (const literal of [String.raw`'x\'y\\z'`, String.raw`'x''y\\z'`, String.raw`"x'y\\z"`]) {
     strictEqual(valueOf(literal), String.raw`x'y\z`);
   }
@@ -60,7 +63,7 @@ Deno.test("any text arrives as it was, however a client escapes it and whatever 
       [...text].map((letter) => special[letter] ?? (`'"\\`.includes(letter) ? `\\${letter}` : letter)).join(
         "",
       ),
-    // Connector/J.
+    // This is how Connector/J escapes.
     (text: string) => text.replaceAll("\\", "\\\\").replaceAll("'", "''"),
   ];
   const statements = [
@@ -102,7 +105,8 @@ Deno.test("any text arrives as it was, however a client escapes it and whatever 
         const { bytes } = database.prepare("SELECT CAST(a AS BLOB) AS bytes FROM t ORDER BY id DESC").get()!;
         strictEqual(new TextDecoder().decode(bytes as Uint8Array), text, sql);
       }
-      // Its name is said again, as that of a column; in a pattern, the backslash is for LIKE.
+      // The value is repeated in the column's alias. In a LIKE pattern, the backslash is the escape
+      // character.
       const query = `SELECT CONCAT('${escape(text)}'), COUNT(*) FROM t WHERE '${escape(text)}' LIKE ` +
         `CONCAT('${escape(text.replace(/[%_\\]/g, "\\$&"))}', '') /*!50000 AND '${
           escape(text)
@@ -128,7 +132,7 @@ Deno.test("blobs come as hexadecimal digits or as raw bytes", () => {
   deepStrictEqual(valueOf("0xfff"), new Uint8Array([15, 255]));
   const raw = `SELECT _binary'\\0\xff\\'' AS "b"`;
   strictEqual(translate(raw, FACTS), "SELECT x'00ff27' AS 'b'");
-  // PyMySQL before 1.2.4.
+  // PyMySQL before 1.2.4 sends blobs like this.
   strictEqual(translate("SELECT '\\0\xff'", FACTS), "SELECT x'00ff'");
 });
 
@@ -173,7 +177,7 @@ Deno.test("what SQLite would read as something else is refused", () => {
     throws(() => new Script(text, FACTS).next(), { name: "MysqlFailure" });
   }
   strictEqual(toSqlite("SELECT ?1"), "SELECT ?1 1 AS `?1`");
-  // Every client would see what was true for the one that made it.
+  // Every client would see the value of the client that created the object.
   for (const text of ["VIEW v AS SELECT USER()", "TABLE t (a TEXT DEFAULT (USER()))"]) {
     throws(() => toSqlite(`CREATE ${text}`), { number: 1235 });
   }
@@ -201,7 +205,7 @@ Deno.test("what the connection knows is a parameter, under the name that the cli
     [{ variable: "version_comment" }, { value: 0 }, { fact: "USER" }, { value: 1 }],
     2,
   ]);
-  // Functions turn values around, or repeat them.
+  // Translated functions may reorder or repeat their arguments.
   deepStrictEqual(
     sourcesOf("SELECT LOCATE(?, ?) AS a, CAST(? AS CHAR(3)) AS b")[0],
     [
@@ -218,7 +222,7 @@ Deno.test("what the connection knows is a parameter, under the name that the cli
   deepStrictEqual([text, into, more], ["SELECT NULL", ["old"], [
     { text: "SET time_zone = ?1", sources: [{ own: "a" }], into: undefined },
   ]]);
-  // For statements that SQLite never sees.
+  // Parameters are inlined for statements that never reach SQLite.
   strictEqual(
     withValues("SET a = ?2, '?1' = ?1, `?1` = ?3", ["it's", 5, null]),
     "SET a = 5, '?1' = 'it''s', `?1` = NULL",
@@ -267,7 +271,7 @@ Deno.test("a statement runs in the database that its tables are said to be in", 
     toSqlite("CREATE TABLE `other`.`t` (a INT REFERENCES `other`.`u` (a) ON UPDATE CASCADE, b INT)"),
     "other: CREATE TABLE main.`t` (a INT REFERENCES `u` (a) ON UPDATE CASCADE,\nb INT)",
   );
-  // What WITH names is in no database.
+  // Names defined by WITH do not belong to a database.
   strictEqual(
     toSqlite("WITH n AS (SELECT 1 FROM other.t), `m` AS (SELECT 2) SELECT * FROM n, `m` JOIN other.u"),
     "other: WITH n AS (SELECT 1 FROM main.t), `m` AS (SELECT 2) SELECT * FROM n, `m` JOIN main.u",

@@ -1,4 +1,4 @@
-/** Changes tables that are there: what SQLite runs for it depends on what it keeps of them. */
+/** Alters existing tables, planning the SQLite statements from each table's stored definition. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
@@ -21,17 +21,16 @@ const STATE = `SELECT s.type, s.name, s.sql, i."unique",
   FROM sqlite_schema s LEFT JOIN pragma_index_list(?1) i ON i.name = s.name
   WHERE s.tbl_name = ?1 COLLATE NOCASE ORDER BY s.rowid`;
 const NULL_FOUND = 1048;
-/** What SQLite says of statements that only the writer of this version knows. */
+/** The errors that an older leader returns for statements that it does not support. */
 const UNKNOWN_TO_OLDER: Readonly<Record<string, RegExp>> = {
   [REDEFINE_TABLE]: /near "\?1": syntax error/,
   [RENAME_INDEX]: /near "INDEX": syntax error/,
 };
 
 /**
- * All of it is one transaction.
- *
- * @param session without a transaction
- * @param needsTables those that a new foreign key refers to must be there: a dump brings them later
+ * Applies all alterations in one transaction.
+ * @param session must not have an open transaction
+ * @param needsTables whether the target of a new foreign key must exist; a dump may create it later
  * @throws NodeError, MysqlFailure
  */
 export async function alterTables(
@@ -77,7 +76,7 @@ async function alterTable(
   for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
 }
 
-/** SQLite would refuse every row from then on. */
+/** Checks that the referenced table exists, because SQLite would otherwise reject every later row. */
 async function mustRefer(run: Run, constraint: string): Promise<void> {
   const tokens = definitionTokens(constraint);
   const at = tokens.findIndex(({ word }) => word === "REFERENCES");
@@ -128,7 +127,10 @@ async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table
   }
 }
 
-/** What to do where a table is too large to be copied at once. Pages are counted when they are written, which may be at the end. */
+/**
+ * Adds advice to the error for a table that is too large to copy in one transaction. Pages count toward the
+ * limit when they are written, which may be as late as the commit.
+ */
 function inParts(error: unknown, table: string): unknown {
   const code = error instanceof NodeError ? error.code : undefined;
   if (code !== "transaction_too_large" && code !== "statement_timeout") return error;

@@ -22,7 +22,7 @@ const FACTS: ServerFacts = {
   moments: () => new Map(),
 };
 
-/** A database without a node, for the statements of MySQL's clients. */
+/** Runs MySQL statements against a database without a node. */
 class Shop {
   readonly database: SqlDatabase;
   #number = 1_000_000;
@@ -35,7 +35,7 @@ class Shop {
     return new Shop(await SqlDatabase.open({ limits }));
   }
 
-  /** @param isOlder the writer does not know the statements of this version */
+  /** @param isOlder whether to simulate an older writer that lacks this version's statements */
   async run(text: string, isOlder = false): Promise<void> {
     const script = new Script(Buffer.from(text).toString("latin1"), FACTS);
     while (script.hasNext) {
@@ -89,7 +89,7 @@ Deno.test("a leader of an older version is named, and so is the size of a transa
   const older = failsWith(1235, /older version of walraft; upgrade all nodes/);
   await rejects(shop.run("ALTER TABLE t MODIFY a VARCHAR(9)", true), older);
   await rejects(shop.run("ALTER TABLE t RENAME INDEX k TO l", true), older);
-  // It knows these.
+  // An older writer supports these statements.
   await shop.run("ALTER TABLE t ADD KEY l (id), DROP KEY k; CREATE INDEX k ON t (a)", true);
 
   for (let part = 0; part < 6; part += 1) {
@@ -102,7 +102,7 @@ Deno.test("a leader of an older version is named, and so is the size of a transa
     shop.run("ALTER TABLE t MODIFY id INT FIRST, ADD b INT FIRST"),
     failsWith(1197, /256 MiB.*in parts/),
   );
-  // Rows stay where they are.
+  // This change does not copy the rows.
   await shop.run("ALTER TABLE t ADD b INT NOT NULL DEFAULT 7, ADD CHECK (b > 6)");
   deepStrictEqual(await shop.database.rows("SELECT count(*), min(b) FROM t"), [[3000, 7]]);
 });
@@ -138,7 +138,10 @@ const change = fc.oneof(
   fc.tuple(name, fc.constantFrom("SET DEFAULT 2", "DROP DEFAULT")).map((parts) => `ALTER ${parts.join(" ")}`),
 );
 
-/** Values by the names of their columns, as texts: another type may write them differently. */
+/**
+ * Returns the rows keyed by column name. Values are converted to numbers because a type change may alter
+ * their formatting.
+ */
 async function rowsOf({ database }: Shop): Promise<Record<string, unknown>[]> {
   const { columns, rows } = await database.query("SELECT * FROM t ORDER BY id");
   return rows!.map((row) =>
@@ -170,7 +173,7 @@ Deno.test("whatever is changed, rows keep their values, and what belongs to the 
           }
           const after = await rowsOf(shop);
           strictEqual(after.length, 2);
-          // A column with another name may have taken the place of this one.
+          // After a rename or drop, the name may belong to a different column.
           const isSame = !/CHANGE|RENAME COLUMN|DROP/.test(changes.join());
           for (const [at, row] of before.entries()) {
             for (const [column, value] of Object.entries(row)) {

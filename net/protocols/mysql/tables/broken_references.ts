@@ -1,4 +1,4 @@
-/** What MySQL says of a row that refers to none, or that others refer to: SQLite does not name the foreign key. */
+/** Builds MySQL's error messages for foreign key violations. SQLite does not report which foreign key failed. */
 import type { Sql } from "../../../../core/service/sql.ts";
 import { MysqlFailure } from "../failure.ts";
 import { inBackticks } from "../sql/literals.ts";
@@ -9,7 +9,7 @@ export interface ReferringWrite {
   readonly table: string;
   /** Whether an UPDATE sets the column. */
   sets(column: string): boolean;
-  /** What the only row gets; undefined where it is not known. */
+  /** Returns the column's value if the write has a single row and the value is known. */
   valueOf(column: string): string | undefined;
 }
 
@@ -26,7 +26,7 @@ export async function brokenReference(
   );
   if (keyword === "DELETE" || (keyword === "UPDATE" && own.length === 0)) {
     const others = references.filter(({ parent }) => isSame(parent));
-    // Which of several it was depends on the rows, and a wrong name is worse than none.
+    // With several candidates, the failing key depends on the rows, and no name is better than a wrong one.
     const [only] = others.length === 1 ? others : [];
     return new MysqlFailure(1451, "23000", `Cannot delete or update a parent row: ${failed(database, only)}`);
   }

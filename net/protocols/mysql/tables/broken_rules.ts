@@ -1,4 +1,7 @@
-/** What MySQL says of a row that breaks a rule of its table. Programs read the column and the key from these texts. */
+/**
+ * Builds MySQL's error messages for constraint violations. Applications parse the column and key names from
+ * them.
+ */
 import { ERROR_CODES, toErrorRecord } from "../../../../core/base/errors.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
@@ -7,23 +10,26 @@ import { MysqlFailure } from "../failure.ts";
 import { type StoredValue, storedValues, tableWritten } from "../sql/stored_values.ts";
 import { keyOf } from "./table_columns.ts";
 
-/** SQLite names the columns as `t.a, t.b`. A key of expressions is `index 'name'`, which nobody needs in other words. */
+/**
+ * SQLite lists the columns as `t.a, t.b`. It reports an expression index as `index 'name'`, which is left
+ * untranslated.
+ */
 const BROKEN = /(UNIQUE|NOT NULL) constraint failed: ([^.']+)\.(.+)$/;
 const DELETE = /^DELETE\s+FROM\s+(?:`((?:[^`]|``)+)`|(\w+))/i;
-/** By SQLite's extended result codes (https://www.sqlite.org/rescode.html). */
+/** SQLite extended result codes (https://www.sqlite.org/rescode.html). */
 const FOREIGN_KEY_CODE = 787;
 const PRIMARY_CODES: readonly (number | undefined)[] = [1555, 2579];
-/** MySQL, too, cuts what it shows. */
+/** MySQL also truncates the value in its message. */
 const SHOWN_CHARACTERS_MAX = 64;
 
 export interface BrokenWrite {
   readonly text: string;
   readonly parameters: readonly SqlParameter[];
-  /** Names of the table's columns, in small letters. */
+  /** The table's lowercase column names. */
   readonly columns: readonly string[];
 }
 
-/** @returns what to throw instead: `error` itself where MySQL's words say no more */
+/** @returns the error to throw, which is `error` itself if MySQL's message would add nothing */
 export async function brokenRule(
   node: Sql,
   database: string,
@@ -64,7 +70,7 @@ function isNamed({ column }: StoredValue, name: string, { columns }: BrokenWrite
   return (typeof column === "string" ? column : columns[column]) === name.toLowerCase();
 }
 
-/** SQLite does not say which row it was: only of one row the value is known. */
+/** SQLite does not report which row failed, so the value is known only for a single-row write. */
 function valueOf(name: string, write: BrokenWrite): string | undefined {
   const [first, other] = storedValues(write.text).filter((value) => isNamed(value, name, write));
   if (first === undefined || other !== undefined) return undefined;

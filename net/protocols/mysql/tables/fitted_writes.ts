@@ -1,4 +1,7 @@
-/** An INSERT or UPDATE with its values as the types of their columns have them, or an error, as the client's `sql_mode` says. */
+/**
+ * Converts the values of an INSERT or UPDATE to their column types, or rejects them, depending on the
+ * client's `sql_mode`.
+ */
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { type Fitter, fitterOf, ValueFitting, type Warning } from "../sql/fitted_values.ts";
 import { type InsertHead, mapAssignments, mapRows, rowsOf } from "../sql/stored_values.ts";
@@ -17,7 +20,7 @@ interface Fitters {
 
 const STRICT = /STRICT_|TRADITIONAL/i;
 const IGNORES = /^INSERT\s+OR\s+IGNORE\b/i;
-/** A table's columns are kept for a second, so what is made of them is, too. */
+/** Caches the fitters for as long as the table's column list is cached, which is one second. */
 const KNOWN = new WeakMap<readonly TableColumn[], Map<boolean, Fitters>>();
 
 function fittersOf(columns: readonly TableColumn[], allowsZeroDates: boolean): Fitters {
@@ -36,7 +39,7 @@ function fittersOf(columns: readonly TableColumn[], allowsZeroDates: boolean): F
 
 /**
  * @param head undefined for an UPDATE
- * @throws MysqlFailure for what does not fit, in the strict mode
+ * @throws MysqlFailure in strict mode if a value does not fit
  */
 export function fittedWrite(
   text: string,
@@ -56,7 +59,7 @@ export function fittedWrite(
   if (head === undefined) {
     return { text: set(text), parameters: fitting.parameters, warnings: fitting.warnings };
   }
-  // With another number of values nobody knows what belongs where: SQLite refuses them.
+  // If the value count is wrong, values cannot be matched to columns, so let SQLite reject the statement.
   const count = head.columns === undefined ? rowsOf(head.rest).next().value?.length : undefined;
   if (head.source !== "VALUES" || (count ?? columns.length) !== columns.length) {
     return { text, parameters, warnings: [] };
@@ -79,13 +82,13 @@ export function fittedWrite(
   return { text: named + rest, parameters: fitting.parameters, warnings: fitting.warnings };
 }
 
-/** Columns that were left out and must have a value. */
+/** Returns the omitted columns that require a value. */
 function missingOf({ columns: named }: InsertHead, columns: readonly TableColumn[]): readonly TableColumn[] {
   if (named === undefined) return [];
   return columns.filter(({ name, needsValue, isId }) => needsValue && !isId && !named.includes(name));
 }
 
-/** What MySQL stores where nothing was said. */
+/** Returns MySQL's implicit default for the column's type. */
 function emptyOf({ type }: TableColumn): string {
   if (/^date\b/.test(type)) return "'0000-00-00'";
   if (/^(?:datetime|timestamp)\b/.test(type)) return "'0000-00-00 00:00:00'";

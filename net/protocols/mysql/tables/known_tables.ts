@@ -5,7 +5,10 @@ import { type TableFacts, TableNeeded, type Translated } from "../sql/translate.
 import { dateTimesOf, factsOf } from "./table_columns.ts";
 
 const TOO_MANY_VALUES = /table (.+) has (\d+) columns but (\d+) values were supplied/;
-/** Programs compare moments all day long, and each new connection would ask again. */
+/**
+ * Date columns are cached across connections, because date comparisons are frequent and each new connection
+ * would repeat the lookup.
+ */
 const DATE_TIMES_KNOWN_MS = 1_000;
 const TABLES_KNOWN_MAX = 1_000;
 
@@ -14,10 +17,10 @@ interface KnownDateTimes {
   readonly untilMs: number;
 }
 
-/** Columns of days and moments that clients of a node have asked for, by database and name of their table. */
+/** Each node's cache of date and datetime columns, keyed by database and table name. */
 const DATE_TIMES = new WeakMap<Sql, Map<string, KnownDateTimes>>();
 
-/** The tables that a statement's translation needs to know, while it is translated. */
+/** Loads the table definitions that a statement's translation needs, and holds them until it finishes. */
 export class KnownTables {
   readonly #node: Sql;
   readonly #dateTimes: Map<string, KnownDateTimes>;
@@ -38,20 +41,20 @@ export class KnownTables {
     return known !== undefined && known.untilMs > performance.now() ? known.columns : undefined;
   }
 
-  /** Forgets all columns: a client changes the schema. */
+  /** Clears the cached columns when a client changes the schema. */
   forget(): void {
     this.#dateTimes.clear();
   }
 
-  /** The next statement of a text, also where its translation needs to know tables first. */
+  /** Translates the script's next statement, loading table definitions as needed. */
   async nextOf(script: Script): Promise<Translated | undefined> {
     return await this.#translated(() => script.next());
   }
 
   /**
-   * What to run instead of an INSERT with more values than the table takes; undefined for every other error.
-   *
-   * @param database in which it ran
+   * Translates an INSERT again, with its table's definition, after it failed with too many values. Returns
+   * undefined for any other error.
+   * @param database the database in which the statement ran
    */
   async again(script: Script, database: string, error: unknown): Promise<Translated | undefined> {
     const [, name, taken, given] = TOO_MANY_VALUES.exec(String((error as Error).message)) ?? [];

@@ -17,31 +17,31 @@ import { columnsOf, type TableColumn } from "./table_columns.ts";
 
 type Integer = number | bigint;
 
-/** What an INSERT, UPDATE, DELETE or REPLACE has done, as MySQL counts. */
+/** The outcome of an INSERT, UPDATE, DELETE or REPLACE, counted by MySQL's rules. */
 export interface Written {
   readonly changes: Integer;
   readonly insertId: Integer;
-  /** What LAST_INSERT_ID() says from now on; undefined: what it said before. */
+  /** The new value of LAST_INSERT_ID(), or undefined if it is unchanged. */
   readonly lastId?: Integer | undefined;
-  /** Values that were changed to fit their columns. */
+  /** Warnings about values that were changed to fit their columns. */
   readonly warnings?: readonly Warning[] | undefined;
 }
 
-/** Where a statement runs. */
+/** The context in which a write runs. */
 export interface WritePlace {
   readonly session: Session;
   readonly database: string;
-  /** An id of 0 is one, and does not leave it to the server. */
+  /** Whether an id of 0 is stored as is instead of being generated. */
   readonly keepsZeroIds: boolean;
-  /** An UPDATE counts rows that have its values already. */
+  /** Whether an UPDATE also counts rows that already have the new values. */
   readonly countsFound: boolean;
   /** The client's `sql_mode`. */
   readonly mode: string;
-  /** @param text and `parameters` instead of the statement's */
+  /** Runs the statement, optionally with different text and parameters. */
   run(text?: string, parameters?: readonly SqlParameter[]): Promise<EncodedFields | undefined>;
 }
 
-/** A whole number of SQLite's as JSON has it. */
+/** A SQLite integer in a JSON result. */
 type JsonInteger = number | { readonly int64: string } | null;
 type ReturnedRow = readonly [id: JsonInteger, last: JsonInteger, kept?: JsonInteger | string];
 
@@ -52,11 +52,11 @@ const NOT_NULL = 1048;
 const LITERAL = /'(?:[^']|'')*'|`[^`]*`|\?\d+|\b\d[\w.]*(?:(?<=e)[-+]\d+)?|\.\d+/gi;
 
 /**
- * How long the columns of a table are believed: to look them up costs as much as a small INSERT. Whoever makes the table anew
- * from another connection may meanwhile be told a wrong id, or none.
+ * How long a table's columns are cached. A lookup costs as much as a small INSERT. If another connection
+ * recreates the table, inserts may report a wrong or missing id for this long.
  */
 const COLUMNS_KNOWN_MS = 1_000;
-/** Tables of one connection. */
+/** The maximum number of cached tables per connection. */
 const TABLES_KNOWN_MAX = 100;
 
 interface KnownTable {
@@ -64,25 +64,25 @@ interface KnownTable {
   readonly untilMs: number;
 }
 
-/** Writes rows, and finds out what MySQL says of them and SQLite does not. */
+/** Runs writes and derives the counts and ids that MySQL reports but SQLite does not. */
 export class RowWrites {
   readonly #node: Sql;
-  /** The row that was inserted last. An upsert that only updates leaves SQLite's number of it as it is. */
+  /** The last inserted row. An upsert that only updates leaves SQLite's last insert rowid unchanged. */
   #last: { readonly session: Session; readonly table: string; readonly rowid: Integer } | undefined;
 
-  /** By database and name. */
+  /** Keyed by database and table name. */
   readonly #tables = new Map<string, KnownTable>();
 
   constructor(node: Sql) {
     this.#node = node;
   }
 
-  /** Forgets all columns: the client changes the schema. */
+  /** Clears the cached columns when the client changes the schema. */
   forgetTables(): void {
     this.#tables.clear();
   }
 
-  /** @returns the answer's bytes where the statement returns rows */
+  /** @returns the encoded result set if the statement returns rows */
   async run(
     statement: ClientStatement,
     parameters: readonly SqlParameter[],
@@ -118,7 +118,10 @@ export class RowWrites {
     return written instanceof Uint8Array ? written : { ...written, warnings: fitted.warnings };
   }
 
-  /** What does not fit is tried once more with the columns as they are now: another connection may have changed them. */
+  /**
+   * If a value does not fit, retries once with freshly loaded columns, because another connection may have
+   * altered the table.
+   */
   async #fitted(
     database: string,
     table: string | undefined,
@@ -193,7 +196,7 @@ export class RowWrites {
     const [first = false] = isGenerated;
     const isMixed = isGenerated.includes(!first);
     const isIgnored = IGNORES.test(text);
-    // What a query gives may be any number of rows: nobody wants to hear of each.
+    // Rows are tracked individually only for VALUES, because a query may produce any number of them.
     const isKnownByRow = columns[0]?.hasRowid === true && head.source === "VALUES" &&
       (isUpsert ||
         ((isMixed || (isIgnored && id !== undefined)) && positionOf("RETURNING", head.rest) < 0));
@@ -225,7 +228,7 @@ export class RowWrites {
     }
   }
 
-  /** Runs the statement so that each row that it writes says what it is. */
+  /** Runs the statement with RETURNING to get each row's id and whether the row was updated. */
   async #returned(
     text: string,
     table: string,
@@ -241,7 +244,7 @@ export class RowWrites {
     let previous: Integer = before?.rowid ?? 0;
     const rows = toRows<ReturnedRow>(fields!.bytes).map((row, at) => {
       const [id, last] = [integerOf(row[0]), integerOf(row[1])];
-      // The number is that of the row before: an update, unless it was given in another table.
+      // An unchanged last insert rowid indicates an update, unless that rowid came from another table.
       const isSame = last === previous && !(at === 0 && last === id && before?.table !== table);
       previous = last;
       return { id, isUpdated: isSame, kept: row[2] === undefined ? undefined : integerOf(row[2]) };
@@ -250,7 +253,7 @@ export class RowWrites {
     return rows;
   }
 
-  /** `UPDATE t SET n = LAST_INSERT_ID(n + 1)`: MySQL's way to count. */
+  /** Runs MySQL's counter idiom, `UPDATE t SET n = LAST_INSERT_ID(n + 1)`. */
   async #keepId({ text }: ClientStatement, column: string, { session, run }: WritePlace): Promise<Written> {
     const format = session.format;
     session.format = AS_ROWS.format;
@@ -262,7 +265,7 @@ export class RowWrites {
   }
 }
 
-/** @throws MysqlFailure for a number of which a column would lose digits */
+/** @throws MysqlFailure if a number would lose digits in its column */
 function mustKeep(text: string, parameters: readonly SqlParameter[], columns: readonly TableColumn[]): void {
   const types = new Map<string | number, string>();
   for (const [at, { name, type }] of columns.entries()) types.set(name, type).set(at, type);
@@ -286,7 +289,7 @@ function mustKeep(text: string, parameters: readonly SqlParameter[], columns: re
   }
 }
 
-/** MySQL tells a column that was left out from one that was given NULL. */
+/** MySQL reports different errors for an omitted column and an explicit NULL. */
 function withoutDefault(error: unknown, { columns, source }: InsertHead): unknown {
   const { number, message } = failureOf(error);
   const column = number === NOT_NULL ? NO_DEFAULT.exec(message)?.[1] : undefined;

@@ -11,25 +11,25 @@ import type { TableFacts } from "../sql/sql_writer.ts";
 import { dateTimeKind } from "../sql/stored_date_times.ts";
 
 export interface TableColumn {
-  /** In small letters. */
+  /** The lowercase name. */
   readonly name: string;
-  /** The declared type, in small letters. */
+  /** The declared type in lowercase. */
   readonly type: string;
-  /** The column shows the number that SQLite gives each row, as AUTO_INCREMENT does. */
+  /** Whether the column is an alias for the rowid, as an AUTO_INCREMENT column is. */
   readonly isId: boolean;
-  /** Its table numbers the rows; those WITHOUT ROWID do not. */
+  /** False if the table is declared WITHOUT ROWID. */
   readonly hasRowid: boolean;
-  /** The column may not be NULL, and has no default. */
+  /** Whether the column is NOT NULL and has no default. */
   readonly needsValue: boolean;
 }
 
-/** Generated columns are left out: nobody gives them values. */
+/** Generated columns are excluded because they cannot be assigned. */
 const COLUMNS = `SELECT x.name, x.type, x.pk = 1 AND l.wr = 0 AND upper(x.type) = 'INTEGER'
     AND NOT EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE pk = 2), l.wr, x."notnull" = 1 AND x.dflt_value IS NULL
   FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x
   WHERE l.schema = 'main' AND l.type <> 'view' AND x.hidden = 0 ORDER BY x.cid`;
 
-/** @param level by default the state that this node has: only what was made a moment ago may be missing there */
+/** @param level defaults to this node's local state, which can lack only very recent changes */
 export async function columnsOf(
   node: Sql,
   database: string,
@@ -47,7 +47,7 @@ export async function columnsOf(
   }));
 }
 
-/** Columns of days and moments, also those of a view; none where there is no such table. */
+/** Returns the date and datetime columns of a table or view. The map is empty if it does not exist. */
 export async function dateTimesOf(node: Sql, database: string, table: string): Promise<DateTimeColumns> {
   const sql = "SELECT name, type FROM pragma_table_xinfo(?)";
   let rows = await rowsOf(node, database, sql, [table], "stale");
@@ -60,7 +60,7 @@ export async function dateTimesOf(node: Sql, database: string, table: string): P
   );
 }
 
-/** @throws MysqlFailure where there is no such table */
+/** @throws MysqlFailure if the table does not exist */
 export async function factsOf(node: Sql, database: string, table: string): Promise<TableFacts> {
   const columns = await columnsOf(node, database, table);
   if (columns.length === 0) {
@@ -77,19 +77,22 @@ export async function factsOf(node: Sql, database: string, table: string): Promi
   return { columns: columns.map(({ name }) => name), schema };
 }
 
-/** Whether a table of the database counts with AUTO_INCREMENT: only then SQLite has the table in which it keeps the numbers. */
+/**
+ * Whether the database has a `sqlite_sequence` table, which SQLite creates only once a table uses
+ * AUTO_INCREMENT.
+ */
 export async function hasCounters(node: Sql, database: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
   return (await rowsOf(node, database, sql, [], "linearizable")).length > 0;
 }
 
-/** The names of keys are those of `information_schema`. */
+/** Key names match those in `information_schema`. */
 const KEY = `SELECT replace(iif(instr(i.name, ?1 || '.') = 1, substr(i.name, length(?1) + 2), i.name),
     'sqlite_autoindex_', 'unique_')
   FROM pragma_index_list(?1) i WHERE i."unique" = 1
     AND (SELECT json_group_array(name) FROM (SELECT name FROM pragma_index_info(i.name) ORDER BY seqno)) = ?2`;
 
-/** @returns the name of the UNIQUE key of these columns */
+/** @returns the name of the UNIQUE key on these columns */
 export async function keyOf(
   node: Sql,
   database: string,
@@ -106,7 +109,7 @@ export interface Reference {
   readonly from: readonly string[];
   readonly parent: string;
   readonly to: readonly string[];
-  /** `CONSTRAINT name`, as `information_schema` has it. */
+  /** The constraint name as shown in `information_schema`. */
   readonly name: string;
 }
 
@@ -117,7 +120,7 @@ const REFERENCES =
     AND (s.name = ?1 COLLATE NOCASE OR (f."table" = ?1 COLLATE NOCASE AND f.on_delete IN ('NO ACTION', 'RESTRICT')))
   GROUP BY s.name, f.id ORDER BY s.rowid, f.id DESC`;
 
-/** @returns foreign keys of the table, and those that keep its rows from being deleted */
+/** @returns the table's own foreign keys, and those that prevent its rows from being deleted */
 export async function referencesOf(
   node: Sql,
   database: string,
@@ -144,7 +147,7 @@ export async function hasValue(
   return (await rowsOf(node, database, sql, [value], "stale")).length > 0;
 }
 
-/** Also one that was made a moment ago. */
+/** Whether a table or view exists, even if it was only just created. */
 export async function hasTable(node: Sql, database: string, table: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE type IN ('table', 'view') AND name = ? COLLATE NOCASE";
   return (await rowsOf(node, database, sql, [table], "linearizable")).length > 0;
@@ -158,9 +161,9 @@ const REFERRING = `SELECT f."table", s.name FROM sqlite_schema s JOIN pragma_for
   LIMIT 1`;
 
 /**
- * SQLite deletes the rows first, and with ON DELETE CASCADE those that refer to them.
- *
- * @throws MysqlFailure where another table refers to one of those that are dropped or truncated
+ * Rejects dropping or truncating a referenced table. SQLite would delete its rows first, and ON DELETE
+ * CASCADE would delete the referencing rows.
+ * @throws MysqlFailure if another table references one of `tables`
  */
 export async function mustNotBeReferred(
   node: Sql,

@@ -17,7 +17,7 @@ async function errorOf(client: PacketClient, sql: string): Promise<number | unde
   return "error" in response ? response.error : undefined;
 }
 
-Deno.test("what installers say creates a user that may use its database and no other", async () => {
+Deno.test("a user created by an installer can access only its own database", async () => {
   await withServer(TOKEN, async (port) => {
     const admin = (await logIn(port, "admin", TOKEN))!;
     await admin.run(
@@ -57,7 +57,7 @@ Deno.test("what installers say creates a user that may use its database and no o
   });
 });
 
-Deno.test("a user's password opens MySQL's protocol only", async () => {
+Deno.test("an account password is valid only for the MySQL protocol", async () => {
   await withServer(TOKEN, async (port, access) => {
     const admin = (await logIn(port, "admin", TOKEN))!;
     await admin.run("CREATE USER 'a'@'%' IDENTIFIED BY 'weak'");
@@ -72,7 +72,7 @@ Deno.test("a user's password opens MySQL's protocol only", async () => {
   });
 });
 
-Deno.test("statements about users say what MySQL's say when they fail, and never give more than they name", async () => {
+Deno.test("account statements fail with MySQL's errors and never grant more than requested", async () => {
   await withServer(TOKEN, async (port) => {
     const admin = (await logIn(port, "admin", TOKEN))!;
     await admin.run(

@@ -2,7 +2,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-Deno.test("every SHOW has an answer with MySQL's columns", async () => {
+Deno.test("SHOW statements return MySQL's columns", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (id INT PRIMARY KEY)",
@@ -53,7 +53,7 @@ Deno.test("every SHOW has an answer with MySQL's columns", async () => {
   });
 });
 
-Deno.test("a query on information_schema sees all databases, one or several", async () => {
+Deno.test("an information_schema query can cover one, several or all databases", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (id INT PRIMARY KEY)",
@@ -98,7 +98,7 @@ Deno.test("a query on information_schema sees all databases, one or several", as
   });
 });
 
-Deno.test("tables are checked; what needs no care says so; what is not there is named", async () => {
+Deno.test("maintenance statements check tables and report missing ones; unsupported statements fail", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (a INT, b TEXT)", "INSERT INTO t VALUES (1, 'x'), (2, NULL)");
     deepStrictEqual(await client.rows("CHECK TABLE t, `missing` EXTENDED"), [
@@ -123,7 +123,7 @@ Deno.test("tables are checked; what needs no care says so; what is not there is 
   });
 });
 
-Deno.test("EXPLAIN tells which key a query uses, in MySQL's columns", async () => {
+Deno.test("EXPLAIN reports the key that a query uses in MySQL's columns", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, a INT, b INT, KEY ka (a))");
     const plan = async (sql: string) =>
@@ -135,7 +135,7 @@ Deno.test("EXPLAIN tells which key a query uses, in MySQL's columns", async () =
   });
 });
 
-Deno.test("system variables: what programs read is there, an unknown one is error 1193", async () => {
+Deno.test("common system variables exist, and an unknown one fails with error 1193", async () => {
   await withClient(async (client) => {
     deepStrictEqual(await client.rows("SELECT @@server_id, @@sql_big_selects, @@storage_engine"), [[
       "1",

@@ -9,7 +9,7 @@ async function errorOf(client: PacketClient, sql: string): Promise<number | unde
   return "error" in response ? response.error : undefined;
 }
 
-Deno.test("ALTER TABLE does what it does in MariaDB, and fails with its errors", async () => {
+Deno.test("ALTER TABLE matches MariaDB's results and errors", async () => {
   const responses = JSON.parse(
     Deno.readTextFileSync(new URL("alter_answers.json", import.meta.url)),
   ) as Record<string, State>;
@@ -41,7 +41,7 @@ const FAMILY = [
 const OBJECTS =
   `SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name <> 'shop' ORDER BY type, name`;
 
-Deno.test("a table that is copied keeps its rows, keys, triggers, views and children", async () => {
+Deno.test("a rebuilt table keeps its rows, keys, triggers, views and child rows", async () => {
   await withClient(async (client) => {
     await client.run(...FAMILY);
     const before = await client.rows(OBJECTS);
@@ -77,7 +77,7 @@ Deno.test("a table that is copied keeps its rows, keys, triggers, views and chil
   });
 });
 
-Deno.test("ALTER TABLE commits the client's transaction, also where it fails", async () => {
+Deno.test("ALTER TABLE commits the client's transaction even if it fails", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (a INT)");
     for (const [value, sql] of [["1", "ALTER TABLE t ADD b INT"], ["2", "ALTER TABLE t DROP c"]] as const) {
@@ -89,7 +89,7 @@ Deno.test("ALTER TABLE commits the client's transaction, also where it fails", a
   });
 });
 
-Deno.test("a foreign key needs a table and a key there, unless it is told that they come later", async () => {
+Deno.test("a foreign key requires the parent table and key unless foreign_key_checks is off", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (a INT)", "CREATE TABLE u (b INT)");
     strictEqual(await errorOf(client, "ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES later (id)"), 1824);
@@ -106,7 +106,7 @@ Deno.test("a foreign key needs a table and a key there, unless it is told that t
   });
 });
 
-Deno.test("what a dump needs: no trigger for ON UPDATE, and values for generated columns are taken", async () => {
+Deno.test("for dumps, ON UPDATE triggers are hidden and values for generated columns are accepted", async () => {
   await withClient(async (client) => {
     await client.run(...FAMILY, "DELETE FROM shop");
     deepStrictEqual((await client.rows("SHOW TRIGGERS")).map(([name]) => name), ["noted", "other"]);
@@ -120,7 +120,7 @@ Deno.test("what a dump needs: no trigger for ON UPDATE, and values for generated
   });
 });
 
-Deno.test("a table that others refer to is not dropped or truncated: their rows would go with it", async () => {
+Deno.test("a referenced table cannot be dropped or truncated", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE parent (id INT PRIMARY KEY, boss INT, FOREIGN KEY (boss) REFERENCES parent (id))",
@@ -138,7 +138,7 @@ Deno.test("a table that others refer to is not dropped or truncated: their rows 
   });
 });
 
-Deno.test("a table whose conditions say that a column is its own changes, too", async () => {
+Deno.test("a table with table-qualified columns in its CHECK constraints can be altered", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE `my t` (a INT CHECK (`my t`.a > 0))",

@@ -18,7 +18,7 @@ async function deploy(client: PacketClient): Promise<void> {
   await store(deployment("orders", ORDERS, ["count_all"]));
 }
 
-Deno.test("a procedure is called with a dot or with MySQL's kind of name, prepared or not", () =>
+Deno.test("a procedure can be called by its dotted or underscore name, prepared or not", () =>
   withClient(async (client) => {
     await deploy(client);
     deepStrictEqual(await client.rows(`CALL orders.buy('{"item":7}')`), [['{"sold":1}', null]]);
@@ -45,7 +45,7 @@ Deno.test("a CALL is part of the client's transaction", () =>
     strictEqual("error" in rejected && rejected.error, 1290);
   }));
 
-Deno.test("an error of a procedure has MySQL's number for errors of procedures", () =>
+Deno.test("procedure failures use MySQL's error numbers", () =>
   withClient(async (client) => {
     await deploy(client);
     const cases = [

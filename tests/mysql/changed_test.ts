@@ -28,7 +28,7 @@ const UPDATES: readonly (readonly [sql: string, changed: number, found: number])
   ["UPDATE t SET n = NULL", 0, 2],
 ];
 
-Deno.test("an UPDATE counts what it changes, or what it finds", async () => {
+Deno.test("an UPDATE counts changed rows, or matched rows with the foundRows capability", async () => {
   for (const capability of [0, Capability.foundRows]) {
     await withClient(async (_, port) => {
       const client = await PacketClient.connect(port);

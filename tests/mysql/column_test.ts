@@ -43,7 +43,7 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
   "SELECT TABLE_NAME FROM information_schema.TABLES WHERE 0": [",,,TABLE_NAME,"],
 };
 
-Deno.test("columns name their database, their table, and what the query calls both", async () => {
+Deno.test("columns report their database, table and aliases", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE o (id INT, u INT)",
@@ -77,7 +77,7 @@ function flagsOf(response: Result): string {
   ).join(" ");
 }
 
-Deno.test("columns say which are never NULL, which are keys, and which count", async () => {
+Deno.test("columns report NOT NULL, primary key and AUTO_INCREMENT flags", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE a (id INT PRIMARY KEY AUTO_INCREMENT, name VARCHAR(9) NOT NULL, note TEXT)",
@@ -102,7 +102,7 @@ Deno.test("columns say which are never NULL, which are keys, and which count", a
   });
 });
 
-Deno.test("with the other engine, columns have their names and no tables", async () => {
+Deno.test("with wa-sqlite, columns have names but no tables", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (id INT)");
     deepStrictEqual(namesOf(await client.query("SELECT id FROM t")), [",,,id,"]);

@@ -10,7 +10,7 @@ const typesOf = (response: Result): string =>
     ? response.columns.map(({ type }) => names[type]).join(" ")
     : JSON.stringify(response);
 
-Deno.test("columns announce their declared types, in answers without rows too", async () => {
+Deno.test("columns report their declared types, even in empty results", async () => {
   await withClient(async (client) => {
     await client.run(
       `CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, yes TINYINT(1), small SMALLINT, big BIGINT, price DECIMAL(10,2), j JSON,
@@ -49,7 +49,7 @@ Deno.test("columns announce their declared types, in answers without rows too", 
   });
 });
 
-Deno.test("a prepared query says which columns its answer will have", async () => {
+Deno.test("preparing a query reports its result columns", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (id INT, price DECIMAL(5,2))");
     const columnsOf = async (sql: string): Promise<number> => (await client.prepare(sql)).columnCount;
@@ -59,7 +59,7 @@ Deno.test("a prepared query says which columns its answer will have", async () =
   });
 });
 
-Deno.test("columns announce the types of expressions, and of values that do not fit what was declared", async () => {
+Deno.test("types are inferred for expressions and for values that do not fit the declared type", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (at DATETIME, day DATE, n INT, price DECIMAL(5,2), j JSON, name TEXT)");
     const cases: Record<string, string> = {

@@ -73,7 +73,7 @@ async function stored(
   return found;
 }
 
-Deno.test("values fit their columns, or are refused", async () => {
+Deno.test("values are converted to their column types or rejected", async () => {
   await withClient(async (client) => {
     await client.run(TABLE, "SET sql_mode = 'STRICT_TRANS_TABLES'");
     for (const [column, value, expected] of CASES) {
@@ -88,7 +88,7 @@ Deno.test("values fit their columns, or are refused", async () => {
   });
 });
 
-Deno.test("without the strict mode values are changed with a warning, and what is missing is empty", async () => {
+Deno.test("outside strict mode, values are adjusted with a warning and omitted columns get implicit defaults", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE p (id INT PRIMARY KEY AUTO_INCREMENT, title VARCHAR(3) NOT NULL, n INT NOT NULL, at DATETIME NOT NULL, more TEXT NOT NULL, d INT NOT NULL DEFAULT 7)",
@@ -113,7 +113,7 @@ Deno.test("without the strict mode values are changed with a warning, and what i
   });
 });
 
-Deno.test("a value is fitted to the column as another connection has changed it a moment ago", async () => {
+Deno.test("a value is checked against a column that another connection just altered", async () => {
   await withClient(async (client, port) => {
     const other = await PacketClient.connect(port);
     await other.logIn("anyone");

@@ -24,7 +24,7 @@ function isSame(given: ResponseText, expected: ResponseText): boolean {
   return own === other;
 }
 
-Deno.test("functions give what MariaDB gives", async () => {
+Deno.test("functions return the same results as in MariaDB", async () => {
   await withClient(async (client) => {
     const different: Record<string, unknown> = {};
     for (const [expression, expected] of Object.entries(RESPONSES)) {

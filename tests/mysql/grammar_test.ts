@@ -24,7 +24,7 @@ async function changed(client: PacketClient, sql: string): Promise<number | stri
   return "changes" in response ? response.changes : JSON.stringify(response);
 }
 
-Deno.test("queries: orders, joins, hints, options, operators", async () => {
+Deno.test("queries support MySQL's ordering, joins, hints, options and operators", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
     await responses(client, {
@@ -59,7 +59,7 @@ Deno.test("queries: orders, joins, hints, options, operators", async () => {
   });
 });
 
-Deno.test("UPDATE and DELETE take joins, an order and a limit, and write to several tables", async () => {
+Deno.test("UPDATE and DELETE support joins, ORDER BY, LIMIT and multiple target tables", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
     strictEqual(
@@ -91,7 +91,7 @@ Deno.test("UPDATE and DELETE take joins, an order and a limit, and write to seve
   });
 });
 
-Deno.test("INSERT: defaults in some rows, new rows by name, queries that meet a key", async () => {
+Deno.test("INSERT supports per-row defaults, row aliases and upserts from a query", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
     deepStrictEqual(await client.query("INSERT INTO a (id, t) VALUES (50, DEFAULT), (51, 'x')"), {
@@ -125,7 +125,7 @@ Deno.test("INSERT: defaults in some rows, new rows by name, queries that meet a 
   });
 });
 
-Deno.test("SET gives each column its value from left to right", async () => {
+Deno.test("SET assigns columns from left to right", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, c INT)",
@@ -141,7 +141,7 @@ Deno.test("SET gives each column its value from left to right", async () => {
   });
 });
 
-Deno.test("variables of the client keep values of any type, and are parameters", async () => {
+Deno.test("user variables hold values of any type and are bound as parameters", async () => {
   await withClient(async (client) => {
     await client.run(
       ...TABLES,
@@ -174,7 +174,7 @@ Deno.test("variables of the client keep values of any type, and are parameters",
   });
 });
 
-Deno.test("scripts put statements together, and run them by a name", async () => {
+Deno.test("PREPARE and EXECUTE run dynamic SQL by name", async () => {
   await withClient(async (client) => {
     const addOnce =
       "SET @s = (SELECT IF((SELECT COUNT(*) FROM INFORMATION_SCHEMA.COLUMNS WHERE table_name = 'a' " +
@@ -193,7 +193,7 @@ Deno.test("scripts put statements together, and run them by a name", async () =>
   });
 });
 
-Deno.test("FOUND_ROWS() counts the last query's rows, without its limit where it has asked so", async () => {
+Deno.test("FOUND_ROWS() counts the last query's rows, ignoring LIMIT with SQL_CALC_FOUND_ROWS", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
     await responses(client, {
@@ -209,7 +209,7 @@ Deno.test("FOUND_ROWS() counts the last query's rows, without its limit where it
   });
 });
 
-Deno.test("tables and views: copies, new names, several at once", async () => {
+Deno.test("tables and views can be copied, replaced, renamed and dropped in bulk", async () => {
   await withClient(async (client) => {
     await client.run(
       ...TABLES,
@@ -237,7 +237,7 @@ Deno.test("tables and views: copies, new names, several at once", async () => {
   });
 });
 
-Deno.test("what is not understood fails with the clause and the word", async () => {
+Deno.test("an error for unsupported syntax names the clause and the word", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
     const cases: Readonly<Record<string, RegExp>> = {

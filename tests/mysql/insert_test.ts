@@ -84,7 +84,7 @@ const REFERRING: readonly (readonly [sql: string, error: number, message: string
   ["UPDATE place SET id = 5 WHERE id = 1", 1451, `Cannot delete or update a parent row: ${PLACE}`],
 ];
 
-Deno.test("errors name the foreign key where programs look for it", async () => {
+Deno.test("foreign key errors use MySQL's message format", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE place (id INT PRIMARY KEY)",
@@ -102,7 +102,7 @@ Deno.test("errors name the foreign key where programs look for it", async () => 
   });
 });
 
-Deno.test("errors name the key and the column where programs look for them", async () => {
+Deno.test("duplicate key and NOT NULL errors use MySQL's message format", async () => {
   await withClient(async (client) => {
     await client.run(
       ...TABLES,
@@ -117,7 +117,7 @@ Deno.test("errors name the key and the column where programs look for them", asy
   });
 });
 
-Deno.test("rows without numbers, and statements that return theirs, are written all the same", async () => {
+Deno.test("writes succeed in WITHOUT ROWID tables and with RETURNING", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES, "CREATE TABLE code (k VARCHAR(9) PRIMARY KEY, n INT) WITHOUT ROWID");
     const upsert = "INSERT INTO code VALUES ('a', 1) ON DUPLICATE KEY UPDATE n = n + 1";
@@ -129,7 +129,7 @@ Deno.test("rows without numbers, and statements that return theirs, are written 
   });
 });
 
-Deno.test("an upsert tells a new row from a changed one, also when both have the number of the row before", async () => {
+Deno.test("an upsert distinguishes an insert from an update even if the rowid equals the previous one", async () => {
   await withClient(async (client) => {
     await client.run(
       ...TABLES,
@@ -147,7 +147,7 @@ Deno.test("an upsert tells a new row from a changed one, also when both have the
   });
 });
 
-Deno.test("ids are exact, however large", async () => {
+Deno.test("large ids are exact", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES, "CREATE TABLE t (id INTEGER PRIMARY KEY)");
     await client.run("INSERT INTO t VALUES (1152921504606846976)", "INSERT INTO t VALUES (NULL)");
@@ -157,7 +157,7 @@ Deno.test("ids are exact, however large", async () => {
   });
 });
 
-Deno.test("a number with more digits than are kept is refused, and never rounded", async () => {
+Deno.test("a number with too many digits is rejected rather than rounded", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE u (fp BIGINT UNSIGNED, amount DECIMAL(20,2), ratio DOUBLE, code VARCHAR(40))",
@@ -192,7 +192,7 @@ Deno.test("a number with more digits than are kept is refused, and never rounded
   });
 });
 
-Deno.test("an id of 0 is left to the server, but for dumps, which say so", async () => {
+Deno.test("an id of 0 is generated unless NO_AUTO_VALUE_ON_ZERO is set", async () => {
   await withClient(async (client) => {
     await client.run(...TABLES);
     deepStrictEqual(await client.query("INSERT INTO tag VALUES (0, 'a', 0), ('0', '(0, 0)', 0)"), {

@@ -36,7 +36,7 @@ const CASES: Readonly<Record<string, string | null>> = {
   "JSON_SET('{}', '$.b', a->'$.name')": '{"b":"x"}',
 };
 
-Deno.test("values in JSON are JSON in an answer, and equal to plain ones", async () => {
+Deno.test("extracted values are JSON in results and compare equal to plain values", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE j (a JSON)", `INSERT INTO j VALUES (${ROW})`);
     const given: Record<string, string | null> = {};

@@ -3,7 +3,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
-Deno.test("GET_LOCK: one connection has a lock, the next one gets it when it is given back or its owner leaves", async () => {
+Deno.test("GET_LOCK is exclusive, and a waiter acquires the lock when its owner releases it or disconnects", async () => {
   await withClient(async (first, port) => {
     const second = await PacketClient.connect(port);
     await second.logIn("anyone");

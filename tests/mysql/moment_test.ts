@@ -61,7 +61,7 @@ async function foundPrepared(client: PacketClient, condition: string): Promise<s
   return "rows" in response ? response.rows.flat().join(" ") : JSON.stringify(response);
 }
 
-Deno.test("a day and a moment are found by either's text, in literals and parameters", async () => {
+Deno.test("dates and datetimes match either format, in literals and parameters", async () => {
   await withClient(async (client) => {
     await client.run(...ROWS);
     for (const [condition, expected] of Object.entries(CASES)) {
@@ -80,7 +80,7 @@ Deno.test("a day and a moment are found by either's text, in literals and parame
   });
 });
 
-Deno.test("moments are looked for with the indexes of their columns", async () => {
+Deno.test("datetime comparisons use the column's index", async () => {
   await withClient(async (client) => {
     await client.run(...ROWS);
     const [plan] = await client.rows("EXPLAIN SELECT id FROM e WHERE at = '2026-01-02'");
@@ -88,7 +88,7 @@ Deno.test("moments are looked for with the indexes of their columns", async () =
   });
 });
 
-Deno.test("a table that was made anew is known at once", async () => {
+Deno.test("a column type change takes effect immediately", async () => {
   await withClient(async (client) => {
     const count = "SELECT COUNT(*) FROM n WHERE day = '2026-01-02 00:00:00'";
     await client.run("CREATE TABLE n (day VARCHAR(30))", "INSERT INTO n VALUES ('2026-01-02')");

@@ -4,7 +4,7 @@ import { withClient } from "./with_server.ts";
 
 const rowsOf = (response: object): unknown => "rows" in response ? response.rows : response;
 
-Deno.test("a prepared INSERT takes the LAST_INSERT_ID() of its own moment", async () => {
+Deno.test("a prepared INSERT evaluates LAST_INSERT_ID() on each run", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE parent (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(9))",
@@ -26,7 +26,7 @@ Deno.test("a prepared INSERT takes the LAST_INSERT_ID() of its own moment", asyn
   });
 });
 
-Deno.test("a prepared statement asks the connection anew: variables, counts, users", async () => {
+Deno.test("a prepared statement reads variables and connection state on each run", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (a INT)", "CREATE DATABASE shop", "CREATE TABLE shop.t (a INT)");
     const settings = await client.prepare(
@@ -47,7 +47,7 @@ Deno.test("a prepared statement asks the connection anew: variables, counts, use
   });
 });
 
-Deno.test("a prepared statement stays in the database that it was prepared in", async () => {
+Deno.test("a prepared statement stays bound to the database in which it was prepared", async () => {
   await withClient(async (client) => {
     await client.run("CREATE DATABASE shop", "CREATE TABLE t (a TEXT)", "CREATE TABLE shop.t (a TEXT)");
     const insert = await client.prepare("INSERT INTO t VALUES (CONCAT(?, DATABASE()))");
@@ -59,7 +59,7 @@ Deno.test("a prepared statement stays in the database that it was prepared in", 
   });
 });
 
-Deno.test("values keep their places where a function turns them around or repeats them", async () => {
+Deno.test("parameters bind correctly when a function reorders or repeats its arguments", async () => {
   await withClient(async (client) => {
     const select = await client.prepare("SELECT LOCATE(?, ?), CAST(? AS SIGNED), ?");
     deepStrictEqual(rowsOf(await select("b", "abc", "5", "x")), [["2", "5", "x"]]);

@@ -2,7 +2,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-Deno.test("tables say that their engine is InnoDB: some programs list no others", async () => {
+Deno.test("tables report InnoDB as their engine, because some applications list no others", async () => {
   await withClient(async (client) => {
     await client.run("CREATE TABLE t (a INT)", "CREATE VIEW v AS SELECT a FROM t");
     deepStrictEqual(
@@ -15,7 +15,7 @@ Deno.test("tables say that their engine is InnoDB: some programs list no others"
   });
 });
 
-Deno.test("only a condition on information_schema chooses another database: no value, and no name of the client's", async () => {
+Deno.test("only a condition on an information_schema column selects another database", async () => {
   await withClient(async (client) => {
     for (const name of ["a", "b"]) {
       await client.run(`CREATE DATABASE ${name}`, `USE ${name}`);
@@ -95,7 +95,7 @@ Deno.test("only a condition on information_schema chooses another database: no v
   });
 });
 
-Deno.test("names may have any character, wherever they stand", async () => {
+Deno.test("names may contain any character in any statement", async () => {
   await withClient(async (client) => {
     await client.run("CREATE DATABASE copy");
     for (const name of ["it's", "a`b", "100%", "a\\b", 'd"q', "from where like", "a, (b", "é$", "x.y"]) {

@@ -8,7 +8,7 @@ import { withServer } from "./with_server.ts";
 const GBK = 28;
 const TOKEN = "the-first-admin";
 
-Deno.test("the user is the id of a token, or admin, and the token is the password", async () => {
+Deno.test("a client logs in with a token id or admin as the user and the token as the password", async () => {
   await withServer(TOKEN, async (port, access) => {
     const { id, token } = await access.tokens.create({
       role: "client",
@@ -58,7 +58,7 @@ Deno.test("a client that could not load its plugin is asked to switch, even by a
   });
 });
 
-Deno.test("a transaction that may only read refuses writes, however its client says so", async () => {
+Deno.test("a read-only transaction rejects writes however it was requested", async () => {
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
     await client.logIn("anyone");
@@ -86,7 +86,7 @@ Deno.test("a transaction that may only read refuses writes, however its client s
   });
 });
 
-Deno.test("what would move the ends of strings is refused", async () => {
+Deno.test("settings that change string delimiting are rejected", async () => {
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
     strictEqual(await client.logIn("anyone"), 0);
@@ -103,7 +103,7 @@ Deno.test("what would move the ends of strings is refused", async () => {
   });
 });
 
-Deno.test("a token opens its own database, also where the client names none", async () => {
+Deno.test("a client that specifies no database gets the one that its token grants", async () => {
   await withServer(TOKEN, async (port, access) => {
     const admin = await PacketClient.connect(port);
     await admin.logIn("admin", TOKEN);
@@ -126,7 +126,7 @@ Deno.test("a token opens its own database, also where the client names none", as
   });
 });
 
-Deno.test("whatever clients send, the server answers or closes, and goes on for others", async () => {
+Deno.test("malformed input gets a response or a disconnect and does not affect other clients", async () => {
   const random = new SeededRandom(7);
   const pick = (count: number): number => Math.floor(random.next() * count);
   const commands = Object.values(Command);
@@ -171,7 +171,7 @@ Deno.test("whatever clients send, the server answers or closes, and goes on for 
   });
 });
 
-Deno.test("where there is no place, a client is told so", async () => {
+Deno.test("a client over the connection limit receives an error", async () => {
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
     const { payload } = mustHave(await client.next(), "an answer");
@@ -181,7 +181,7 @@ Deno.test("where there is no place, a client is told so", async () => {
   }, 0);
 });
 
-Deno.test("a payload that is announced too large ends its connection, and costs no memory", async () => {
+Deno.test("announcing an oversized payload closes the connection without allocating memory", async () => {
   await withServer(undefined, async (port) => {
     const stranger = await PacketClient.connect(port);
     await stranger.next();

@@ -11,7 +11,7 @@ const CHILD_FIRST = [
   "INSERT INTO parent VALUES (1)",
 ];
 
-Deno.test("USE keeps the settings of a connection: foreign keys, autocommit, read-only, limits", async () => {
+Deno.test("USE keeps the foreign key, autocommit, read-only and limit settings", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE DATABASE shop",
@@ -37,7 +37,7 @@ Deno.test("USE keeps the settings of a connection: foreign keys, autocommit, rea
   });
 });
 
-Deno.test("sql_safe_updates refuses what means every row", async () => {
+Deno.test("sql_safe_updates rejects writes without a WHERE or LIMIT", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (a INT)",
@@ -55,7 +55,7 @@ Deno.test("sql_safe_updates refuses what means every row", async () => {
   });
 });
 
-Deno.test("savepoints in a transaction that has written; a database's name beside the next word", async () => {
+Deno.test("savepoints work after a write, and a quoted database name needs no space after it", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE DATABASE `shop`CHARACTER SET utf8",
@@ -74,7 +74,7 @@ Deno.test("savepoints in a transaction that has written; a database's name besid
   });
 });
 
-Deno.test("foreign_key_checks set in a transaction holds from its end on", async () => {
+Deno.test("foreign_key_checks set in a transaction takes effect when it ends", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (id INT)",
@@ -87,7 +87,7 @@ Deno.test("foreign_key_checks set in a transaction holds from its end on", async
   });
 });
 
-Deno.test("USE in a transaction: it goes on in the other database, unless it has written", async () => {
+Deno.test("after USE, a transaction continues in the new database unless it has written", async () => {
   await withClient(async (client) => {
     await client.run("CREATE DATABASE shop", "CREATE TABLE t (a INT)", "CREATE TABLE shop.t (a INT)");
     await client.run("BEGIN", "SELECT a FROM t", "USE shop", "INSERT INTO t VALUES (1)", "ROLLBACK");
@@ -100,7 +100,7 @@ Deno.test("USE in a transaction: it goes on in the other database, unless it has
   });
 });
 
-Deno.test("KILL asks for the right anew: a revoked token ends nobody's connection", async () => {
+Deno.test("KILL rechecks permissions, so a revoked token cannot end a connection", async () => {
   await withServer("the-first-admin", async (port, access) => {
     const tokenRequest = { role: "admin", grants: [], expiresMs: undefined, note: "" } as const;
     const { id, token } = await access.tokens.create(tokenRequest);

@@ -8,7 +8,7 @@ async function errorOf(client: PacketClient, sql: string): Promise<number | unde
   return "error" in response ? response.error : undefined;
 }
 
-Deno.test("a column's type is what the client says, whatever stands behind it", async () => {
+Deno.test("a column's type is unaffected by the clauses that follow it", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE place (id INT AUTO_INCREMENT PRIMARY KEY, points INT, `hint, int` INT)",
@@ -31,7 +31,7 @@ Deno.test("a column's type is what the client says, whatever stands behind it", 
   });
 });
 
-Deno.test("no part of a primary key is NULL", async () => {
+Deno.test("primary key columns reject NULL", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE TABLE a (id VARCHAR(36) PRIMARY KEY, n INT)",
@@ -59,7 +59,7 @@ Deno.test("no part of a primary key is NULL", async () => {
   });
 });
 
-Deno.test("AUTO_INCREMENT gives no number twice, and begins where it is told", async () => {
+Deno.test("AUTO_INCREMENT never reuses an id and starts at the configured value", async () => {
   await withClient(async (client) => {
     const add = async (table: string): Promise<number | undefined> => {
       const response = await client.query(`INSERT INTO ${table} (a) VALUES ('x')`);
@@ -101,7 +101,7 @@ Deno.test("AUTO_INCREMENT gives no number twice, and begins where it is told", a
   });
 });
 
-Deno.test("TRUNCATE, and tables in another database, where nothing has counted yet", async () => {
+Deno.test("TRUNCATE and AUTO_INCREMENT work in databases that have no counters yet", async () => {
   await withClient(async (client) => {
     await client.run(
       "CREATE DATABASE shop",

@@ -2,7 +2,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-Deno.test("texts take no notice of the case, unless their column or table does", async () => {
+Deno.test("strings are case-insensitive unless the column or table specifies otherwise", async () => {
   await withClient(async (client) => {
     await client.run(
       `CREATE TABLE t (id INT PRIMARY KEY, a VARCHAR(20) UNIQUE, b VARCHAR(20) COLLATE utf8mb4_bin, c CHAR(9) BINARY,

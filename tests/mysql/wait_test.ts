@@ -3,7 +3,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
-Deno.test("a program that writes with two connections in turns: the one that waits is told, the other one goes on", async () => {
+Deno.test("when two connections alternate writes, the waiter times out and the lock holder continues", async () => {
   await withClient(async (first, port) => {
     const second = await PacketClient.connect(port);
     await second.logIn("anyone");

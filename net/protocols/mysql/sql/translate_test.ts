@@ -35,14 +35,14 @@ function valueOf(literal: string): unknown {
   return type === "text" ? new TextDecoder().decode(bytes) : bytes;
 }
 
-Deno.test("a parameter is the same text whichever client wrote it into the statement", () => {
+Deno.test("every client's quoting style yields the same string", () => {
   // These are the forms in which 17 clients send the value x'y\z, with and without "no backslash escapes".
   for (const literal of [String.raw`'x\'y\\z'`, String.raw`'x''y\\z'`, String.raw`"x'y\\z"`]) {
     strictEqual(valueOf(literal), String.raw`x'y\z`);
   }
 });
 
-Deno.test("a parameter cannot end its string", () => {
+Deno.test("an escaped value cannot terminate its string literal", () => {
   for (
     const attack of [String.raw`\' OR 1=1 -- `, "' OR 1=1 -- ", '" OR 1=1 #', "\0'; DROP TABLE t; --", "\\"]
   ) {
@@ -56,7 +56,7 @@ Deno.test("a parameter cannot end its string", () => {
   }
 });
 
-Deno.test("any text arrives as it was, however a client escapes it and whatever is done to the statement", () => {
+Deno.test("any string survives every escaping style and statement rewrite", () => {
   const special: Record<string, string> = { "\0": "\\0", "\n": "\\n", "\r": "\\r", "\x1a": "\\Z" };
   const escapes = [
     (text: string) =>
@@ -119,7 +119,7 @@ Deno.test("any text arrives as it was, however a client escapes it and whatever 
   }));
 });
 
-Deno.test("strings: escapes, characters beyond ASCII, neighbours, character sets", () => {
+Deno.test("strings support escapes, non-ASCII characters, adjacent literals and character sets", () => {
   strictEqual(valueOf(String.raw`'\n\t\r\b\Z\q'`), "\n\t\r\b\x1aq");
   strictEqual(valueOf("'Åse 😀'"), "Åse 😀");
   strictEqual(valueOf("'a' 'b'\n\"c\""), "abc");
@@ -127,7 +127,7 @@ Deno.test("strings: escapes, characters beyond ASCII, neighbours, character sets
   strictEqual(valueOf("N'a'"), "a");
 });
 
-Deno.test("blobs come as hexadecimal digits or as raw bytes", () => {
+Deno.test("blobs are accepted as hexadecimal digits or raw bytes", () => {
   deepStrictEqual(valueOf("x'00ff'"), new Uint8Array([0, 255]));
   deepStrictEqual(valueOf("0xfff"), new Uint8Array([15, 255]));
   const raw = `SELECT _binary'\\0\xff\\'' AS "b"`;
@@ -136,7 +136,7 @@ Deno.test("blobs come as hexadecimal digits or as raw bytes", () => {
   strictEqual(translate("SELECT '\\0\xff'", FACTS), "SELECT x'00ff'");
 });
 
-Deno.test("long literals are parameters: a statement's text has a limit", () => {
+Deno.test("long literals become parameters", () => {
   const long = "é".repeat(70_000);
   const text = `SELECT LOCATE('${long}', 'a'), _binary'${long}', 'short'`;
   const script = new Script(Buffer.from(text).toString("latin1"), FACTS);
@@ -145,7 +145,7 @@ Deno.test("long literals are parameters: a statement's text has a limit", () => 
   deepStrictEqual(sources, [long, Buffer.from(long)]);
 });
 
-Deno.test("comments are MySQL's: a double minus is none", () => {
+Deno.test("comments follow MySQL's rules, so a double minus does not start one", () => {
   strictEqual(toSqlite("SELECT 5--1 # x\n, 2 -- y"), "SELECT 5- -1 AS `5--1`, 2");
   strictEqual(toSqlite("/*! SELECT '*'+2 */"), "SELECT '*'+2");
   strictEqual(
@@ -157,7 +157,7 @@ Deno.test("comments are MySQL's: a double minus is none", () => {
   );
 });
 
-Deno.test("what SQLite would read as something else is refused", () => {
+Deno.test("syntax that SQLite would interpret differently is rejected", () => {
   for (
     const text of [
       "SELECT [a]",
@@ -183,7 +183,7 @@ Deno.test("what SQLite would read as something else is refused", () => {
   }
 });
 
-Deno.test("LIKE knows the backslash", () => {
+Deno.test("LIKE uses backslash as its escape character", () => {
   strictEqual(toSqlite(String.raw`SELECT a LIKE 'x\_%' b`), String.raw`SELECT a LIKE 'x\_%' ESCAPE '\' b`);
   strictEqual(
     toSqlite("SELECT a LIKE ? ESCAPE '|' b, a LIKE ?"),
@@ -195,7 +195,7 @@ Deno.test("LIKE knows the backslash", () => {
   );
 });
 
-Deno.test("what the connection knows is a parameter, under the name that the client wrote", () => {
+Deno.test("connection values become parameters and keep the client's column names", () => {
   const sourcesOf = (text: string) => {
     const { text: sql, sources, parameterCount } = new Script(text, FACTS, true).next()!;
     return [sql, sources, parameterCount];
@@ -229,7 +229,7 @@ Deno.test("what the connection knows is a parameter, under the name that the cli
   );
 });
 
-Deno.test("forms that clients send by themselves", () => {
+Deno.test("statement forms that clients generate are translated", () => {
   strictEqual(
     toSqlite("INSERT IGNORE INTO `shop`.`t` (a) VALUES (1) ON DUPLICATE KEY UPDATE a = VALUES(a)"),
     "INSERT OR IGNORE INTO main.`t` (a) VALUES (1) ON CONFLICT DO UPDATE SET a = excluded.a",
@@ -249,7 +249,7 @@ Deno.test("forms that clients send by themselves", () => {
   strictEqual(toSqlite("SELECT shop.a FROM t AS shop"), "SELECT shop.a FROM t AS shop");
 });
 
-Deno.test("statements are given one by one; those inside of a trigger belong to it", () => {
+Deno.test("a script yields one statement at a time and keeps trigger bodies intact", () => {
   const trigger =
     "CREATE TRIGGER a AFTER INSERT ON t BEGIN SELECT CASE 1 WHEN 1 THEN 2 END; DELETE FROM u; END";
   const script = new Script(`;SELECT ';';; ${trigger};/* c */ SELECT 2;`, FACTS);
@@ -258,7 +258,7 @@ Deno.test("statements are given one by one; those inside of a trigger belong to 
   deepStrictEqual(texts, ["SELECT ';' AS `;`", trigger, "SELECT 2"]);
 });
 
-Deno.test("a statement runs in the database that its tables are said to be in", () => {
+Deno.test("a statement runs in the database that qualifies its tables", () => {
   strictEqual(
     toSqlite("SELECT a, `b` FROM other.t ORDER BY a DESC, b"),
     "other: SELECT a, `b` FROM main.t ORDER BY a DESC, b",
@@ -289,7 +289,7 @@ Deno.test("a statement runs in the database that its tables are said to be in", 
   }
 });
 
-Deno.test("functions that clients send", () => {
+Deno.test("common MySQL functions are translated", () => {
   const cases = {
     "CONCAT('a', IF(1, UCASE('b'), 'c'))": "aB",
     "LEFT('abc', 2)": "ab",
@@ -328,7 +328,7 @@ Deno.test("functions that clients send", () => {
   }
 });
 
-Deno.test("columns of an answer are called what the client wrote", () => {
+Deno.test("result columns are named as the client wrote them", () => {
   using database = new DatabaseSync(":memory:");
   database.exec("CREATE TABLE t (a)");
   const names = (sql: string) => database.prepare(toSqlite(sql)).columns().map(({ name }) => name);
@@ -341,7 +341,7 @@ Deno.test("columns of an answer are called what the client wrote", () => {
   deepStrictEqual(names("SELECT DISTINCT CONCAT(a, '`é') FROM t UNION SELECT 1"), ["CONCAT(a, '`é')"]);
 });
 
-Deno.test("no text keeps the node busy for long, or makes one that is far longer", () => {
+Deno.test("translation time and output size are bounded for any input", () => {
   const nested = (call: string, depth: number): string =>
     `SELECT ${`${call}(a,`.repeat(depth)}1${")".repeat(depth)}`;
   ok(toSqlite(nested("RIGHT", 2)).startsWith("SELECT substr(a, -(substr(a, -(1), 1)), substr(a, -(1), 1))"));
@@ -369,7 +369,7 @@ Deno.test("EXPLAIN describes a table, but not a query", () => {
   match(shown("EXPLAIN selected", "shop")!.text, /TABLE_NAME = 'selected'/);
 });
 
-Deno.test("DESC describes a table only where a statement begins with it", () => {
+Deno.test("DESC describes a table only at the start of a statement", () => {
   for (
     const order of [
       "`a`.`n` DESC, `a`.`id`",
@@ -384,7 +384,7 @@ Deno.test("DESC describes a table only where a statement begins with it", () => 
   strictEqual(toSqlite("DESC blog.post"), "blog: DESC main.post");
 });
 
-Deno.test("a schema holds no function that only walraft has, and the error says why", () => {
+Deno.test("walraft-only functions are rejected in a schema with an explanation", () => {
   for (const call of ["SUBSTRING_INDEX(a, '.', 1)", "a REGEXP 'b'", "DATE_FORMAT(a, '%M')"]) {
     throws(
       () => toSqlite(`CREATE VIEW v AS SELECT ${call} FROM t`),
@@ -395,11 +395,11 @@ Deno.test("a schema holds no function that only walraft has, and the error says 
   toSqlite("CREATE VIEW v AS SELECT IF(a, 1, 2), DATEDIFF(a, b), FIELD(a, 'x'), HEX(a) FROM t");
 });
 
-Deno.test("the unit of an INTERVAL is no name of a column", () => {
+Deno.test("an INTERVAL unit is not mistaken for a column alias", () => {
   match(toSqlite("SELECT NOW() - INTERVAL 1 HOUR"), / AS `NOW\(\) - INTERVAL 1 HOUR`$/);
 });
 
-Deno.test("operators within each other, and long definitions, take no time and memory that grow with their square", () => {
+Deno.test("nested operators and long definitions do not take quadratic time or memory", () => {
   const texts = {
     "!": ["!".repeat(200_000), "1"],
     "BINARY": ["BINARY ".repeat(200_000), "1"],

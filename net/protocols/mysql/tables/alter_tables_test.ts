@@ -81,7 +81,7 @@ class Shop {
 const failsWith = (number: number, words: RegExp) => (error: unknown) =>
   error instanceof MysqlFailure && error.number === number && words.test(error.message);
 
-Deno.test("a leader of an older version is named, and so is the size of a transaction", async () => {
+Deno.test("errors identify an older leader and the transaction size limit", async () => {
   const shop = await Shop.open({ transactionBytesMax: 1_000_000 });
   await shop.run(
     "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, a TEXT, KEY k (a(9))); CREATE TABLE u (a INT)",
@@ -149,7 +149,7 @@ async function rowsOf({ database }: Shop): Promise<Record<string, unknown>[]> {
   );
 }
 
-Deno.test("whatever is changed, rows keep their values, and what belongs to the table stays", async () => {
+Deno.test("any ALTER TABLE preserves row values and dependent objects", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.array(change, { minLength: 1, maxLength: 2 }), { minLength: 4, maxLength: 8 }),

@@ -40,7 +40,7 @@ const CASES: readonly (readonly [sql: string, insertId: number, changes: number,
 ];
 
 for (const inTransaction of [false, true]) {
-  Deno.test(`insert ids and counts are MySQL's${inTransaction ? ", in a transaction, too" : ""}`, async () => {
+  Deno.test(`insert ids and counts match MySQL's${inTransaction ? " in a transaction" : ""}`, async () => {
     await withClient(async (client) => {
       await client.run(...TABLES);
       if (inTransaction) await client.run("BEGIN");

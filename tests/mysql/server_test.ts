@@ -33,7 +33,7 @@ Deno.test("a client logs in with a token id or admin as the user and the token a
       strictEqual(await client.logIn(user, password, plugin), expected, `${user} ${password} ${plugin}`);
       if (expected === ERROR) strictEqual(await client.next(), undefined, "the connection is closed");
       else if (user === id) {
-        strictEqual(await client.ask(Command.query, "CREATE TABLE t (a)"), ERROR, "it may only read");
+        strictEqual(await client.ask(Command.query, "CREATE TABLE t (a)"), ERROR, "the token is read-only");
       } else strictEqual(await client.value("SELECT USER()"), "admin@%");
       client.close();
     }
@@ -174,7 +174,7 @@ Deno.test("malformed input gets a response or a disconnect and does not affect o
 Deno.test("a client over the connection limit receives an error", async () => {
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
-    const { payload } = mustHave(await client.next(), "an answer");
+    const { payload } = mustHave(await client.next(), "a response");
     match(new TextDecoder().decode(payload), /#08004Too many connections$/);
     strictEqual(await client.next(), undefined);
     client.close();

@@ -63,7 +63,7 @@ export class TableNeeded extends Error {
   override readonly name = "TableNeeded";
 
   constructor(readonly database: string, readonly table: string, readonly needs: "all" | "moments" = "all") {
-    super(`The table ${table} must be known`);
+    super(`The definition of table ${table} is not loaded`);
   }
 }
 
@@ -192,7 +192,7 @@ export class SqlWriter {
     return this.#written.map((each) => {
       const text = toText(each.text);
       if (text !== undefined) return { ...each, text };
-      throw syntaxFailure("The text is not UTF-8: say SET NAMES utf8mb4 and send that");
+      throw syntaxFailure("The statement is not valid UTF-8: run SET NAMES utf8mb4 and send UTF-8");
     });
   }
 
@@ -208,7 +208,11 @@ export class SqlWriter {
     const own = this.facts.database;
     const foreign = [...this.#databases].filter((each) => each !== "" && each !== own);
     if (foreign.length === 0 || this.#databases.size === 1) return foreign[0];
-    throw unsupported(`A statement with tables of several databases (${foreign.join(", ")} beside ${own})`);
+    throw unsupported(
+      `A statement with tables from multiple databases (${
+        foreign.join(", ")
+      }; the current database is ${own})`,
+    );
   }
 
   /** @throws TableNeeded if the table's definition is not loaded yet */
@@ -352,7 +356,9 @@ export class SqlWriter {
   /** Writes a connection value as a parameter, because it may change before the statement runs or between runs. */
   #known(cursor: Cursor, gap: string, kind: KnownKind, name: string): void {
     if (this.isDefinition) {
-      throw unsupported(`${name} in a view, a trigger or a column: it would stay what it is now; it`);
+      throw unsupported(
+        `${name} in a view, trigger or column definition (its current value would become permanent)`,
+      );
     }
     emit(cursor, gap === "" && cursor.last !== "" ? " " : gap, this.#sources.addKnown(kind, name));
   }
@@ -367,7 +373,7 @@ export class SqlWriter {
         // Force floating-point division, because SQLite truncates when it divides integers.
         return emit(cursor, gap, "* 1.0 /");
       case ":=":
-        throw unsupported("A variable that changes while a query runs (say SET @a = …): `@a := …`");
+        throw unsupported("Assigning a variable in a query with `@a := …` (use SET @a = …)");
     }
     emit(cursor, gap, text);
     if (ORDERS.has(text)) this.#comparedNumber(cursor);
@@ -471,7 +477,7 @@ export class SqlWriter {
   /** Translates a function call. Returns false if the word is a SQLite function or not a function. */
   #call(cursor: Cursor, { gap, word }: Token, { inner }: Token): boolean {
     if (this.isUpsert && word === "VALUES") {
-      if (inner.length !== 1) throw syntaxFailure("VALUES() takes the name of a column");
+      if (inner.length !== 1) throw syntaxFailure("VALUES() takes a column name");
       cursor.at += 1;
       emit(cursor, gap, `excluded.${inner[0]!.text}`);
       return true;
@@ -489,7 +495,7 @@ export class SqlWriter {
     const call = callOf(word, inner);
     const name = call?.name ?? word;
     if (name === "LAST_INSERT_ID") {
-      throw unsupported("LAST_INSERT_ID with a value, but for SET column = LAST_INSERT_ID(value),");
+      throw unsupported("LAST_INSERT_ID with an argument, except in SET column = LAST_INSERT_ID(value),");
     }
     const isReplaced = FUNCTIONS.has(name);
     if (!isReplaced && call === undefined) return false;
@@ -522,7 +528,7 @@ export class SqlWriter {
       if (tokens.length === 2 && first!.word === "-" && second!.kind === "number") {
         return -Number(second!.text);
       }
-      throw unsupported(`${lock} with something else than a text, a number or a parameter`);
+      throw unsupported(`${lock} with an argument other than a string, a number or a parameter`);
     });
     return { lock, values };
   }
@@ -548,7 +554,8 @@ export class SqlWriter {
  */
 function notInSchema(name: string): MysqlFailure {
   return unsupported(
-    `${name} in a view, a trigger, a key or a column: SQLite has no such function, and other programs that open the file would fail; it`,
+    `${name} in a view, trigger, key or column definition ` +
+      "(SQLite has no such function, so other programs that open the file would fail)",
   );
 }
 

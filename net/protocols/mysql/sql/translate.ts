@@ -143,10 +143,10 @@ export function translate(statement: Statement, facts: ServerFacts): Translated 
 
 /** Unsupported statements, with the description and advice for each error. */
 const MISSING: ReadonlyMap<string, string> = new Map([
-  ["XA", "XA: a transaction over several servers"],
+  ["XA", "XA (distributed transactions)"],
   ["HANDLER", "HANDLER (say SELECT)"],
-  ["LOAD", "LOAD DATA (walraft load DATABASE FILE.csv reads the same files)"],
-  ["CHANGE", "CHANGE MASTER: members of a cluster have the same databases already; it"],
+  ["LOAD", "LOAD DATA (use walraft load DATABASE FILE.csv to import the same file)"],
+  ["CHANGE", "CHANGE MASTER (all nodes of a cluster already replicate the same databases)"],
 ]);
 
 /** Account statements, keyed by their first two words. */

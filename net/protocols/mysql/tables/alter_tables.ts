@@ -118,7 +118,7 @@ async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table
       throw new MysqlFailure(
         1235,
         "42000",
-        `Cannot change ${table}: the leader of the cluster is an older version of walraft; upgrade all nodes first`,
+        `Cannot alter ${table}: the leader runs an older version of walraft; upgrade all nodes first`,
       );
     }
     const failure = failureOf(error);
@@ -135,12 +135,12 @@ function inParts(error: unknown, table: string): unknown {
   const code = error instanceof NodeError ? error.code : undefined;
   if (code !== "transaction_too_large" && code !== "statement_timeout") return error;
   const [number, reason] = code === "statement_timeout"
-    ? [3024, `a statement may take ${LIMITS.statementMsMax / 1_000} s`]
-    : [1197, `a transaction may write ${LIMITS.transactionBytesMax / 1024 ** 2} MiB`];
+    ? [3024, `a statement is limited to ${LIMITS.statementMsMax / 1_000} s`]
+    : [1197, `a transaction is limited to ${LIMITS.transactionBytesMax / 1024 ** 2} MiB`];
   return new MysqlFailure(
     number,
     "HY000",
-    `Cannot change ${table}: its rows have to be copied, and ${reason}. Make a new table, copy the rows in parts with ` +
-      "INSERT … SELECT … WHERE, then say RENAME TABLE",
+    `Cannot alter ${table}: its rows must be copied, and ${reason}; create a new table, copy the rows in batches with ` +
+      "INSERT … SELECT … WHERE, then run RENAME TABLE",
   );
 }

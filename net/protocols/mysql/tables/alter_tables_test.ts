@@ -190,7 +190,7 @@ Deno.test("any ALTER TABLE preserves row values and dependent objects", async ()
         }
         await shop.run("INSERT INTO t () VALUES ()").catch(() => undefined);
         const [[last]] = await shop.database.rows("SELECT max(id) FROM t") as [[number]];
-        ok(last === 2 || last === 4, `the number ${last} was given again`);
+        ok(last === 2 || last === 4, `the id ${last} was reused`);
         shop.database.close();
         fc.pre(changed > 0);
       },

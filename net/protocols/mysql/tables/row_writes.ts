@@ -281,9 +281,8 @@ function mustKeep(text: string, parameters: readonly SqlParameter[], columns: re
       throw new MysqlFailure(
         1264,
         "22003",
-        `Out of range value for column '${name}': ${
-          given.slice(0, 70)
-        } (whole numbers have 64 bits here, with a sign, and others 15 digits)`,
+        `Out of range value for column '${name}': ${given.slice(0, 70)} ` +
+          "(integers are limited to signed 64 bits, and other numbers to 15 digits)",
       );
     }
   }

@@ -52,7 +52,7 @@ Deno.test("procedure failures use MySQL's error numbers", () =>
       [`CALL orders.buy('{"item":-1}')`, 1644, /^orders\.buy failed: Sold out/],
       ["CALL orders_sell()", 1305, /orders\.sell.*no such procedure/],
       ["CALL sell()", 1064, /such as orders\.buy or orders_buy/],
-      ["CALL orders.buy(1, 2)", 1064, /has one input, a text of JSON/],
+      ["CALL orders.buy(1, 2)", 1064, /takes one JSON string as input/],
     ] as const;
     for (const [sql, number, message] of cases) {
       const response = await client.query(sql);

@@ -245,11 +245,11 @@ Deno.test("an error for unsupported syntax names the clause and the word", async
       "CREATE TEMPORARY TABLE x (a INT)": /temporary table .*WITH t AS/,
       "SELECT id INTO OUTFILE 'x' FROM a": /OUTFILE/,
       "CREATE TABLE x (a INT) SPEED=9": /option SPEED/,
-      "INSERT INTO a (t) VALUES ('x') AND 1": /VALUES does not go on with AND/,
+      "INSERT INTO a (t) VALUES ('x') AND 1": /Unexpected AND after VALUES/,
       "DELETE FROM a, b WHERE a.id = b.id": /DELETE a FROM a JOIN b/,
       "SELECT id FROM a WHERE id > ALL (SELECT id FROM b)": /> ALL/,
       "UPDATE a SET": /SET/,
-      "SELECT (1": /not closed/,
+      "SELECT (1": /unclosed "\("/,
     };
     for (const [sql, expected] of Object.entries(cases)) {
       const response = await client.query(sql);

@@ -165,7 +165,7 @@ Deno.test("malformed input gets a response or a disconnect and does not affect o
       }
       client.close();
     }
-    ok(responses > 120, `only ${responses} answers`);
+    ok(responses > 120, `only ${responses} responses`);
     strictEqual(await intact.value("SELECT count(*) FROM t"), "0");
     intact.close();
   });

@@ -25,7 +25,7 @@ const FACTS: Readonly<Record<string, string>> = {
       t.wr = 0 AND t.type = 'table' AND c.pk = 1 AND lower(c.type) = 'integer'
         AND NOT EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name) WHERE pk = 2) AS is_rowid,
       c."notnull" = 1 OR (c.pk > 0 AND t.wr = 1) AS is_filled,
-      -- Numbers are JSON; a text has no quote inside but double ones.
+      -- Numbers are valid JSON, and a string literal contains only doubled quotes.
       upper(c.dflt_value) <> 'NULL' AND NOT json_valid(c.dflt_value) AND NOT (c.dflt_value LIKE '''%'''
         AND replace(substr(c.dflt_value, 2, length(c.dflt_value) - 2), '''''', '') NOT LIKE '%''%') AS is_computed
     FROM schema_tables t JOIN pragma_table_xinfo(t.name) c WHERE c.hidden <> 1`,
@@ -37,7 +37,7 @@ const FACTS: Readonly<Record<string, string>> = {
           'longtext', 'tinyblob', 'mediumblob', 'longblob') THEN word
         WHEN word IN ('varchar', 'char', 'decimal') AND size <> '' THEN word
         WHEN word = 'numeric' AND size <> '' THEN 'decimal'
-        -- Tools that keep a schema in step ask for the type they wrote.
+        -- Schema synchronization tools expect the type that they declared.
         WHEN word IN ('int', 'integer') THEN 'int'
         WHEN word IN ('smallint', 'mediumint', 'tinyint') THEN word
         WHEN word LIKE '%int%' THEN 'bigint'
@@ -51,8 +51,8 @@ const FACTS: Readonly<Record<string, string>> = {
   schema_keys:
     `SELECT of_table, 'PRIMARY' AS name, 0 AS non_unique, pk AS position, name AS of_column, 'A' AS direction
       FROM schema_columns WHERE pk > 0
-    -- A constraint has no name here, and SQLite would not take its own back.
-    -- Nor has a key the name of its table in front: see statement_forms.ts.
+    -- Automatic indexes are renamed, because SQLite would reject their reserved names in a reloaded dump.
+    -- The table name prefix is removed from key names. See definition/names.ts.
     UNION ALL SELECT t.name, replace(iif(instr(i.name, t.name || '.') = 1, substr(i.name, length(t.name) + 2), i.name),
         'sqlite_autoindex_', 'unique_'), 1 - i."unique", k.seqno + 1, k.name, iif(k.desc, 'D', 'A')
       FROM schema_tables t JOIN pragma_index_list(t.name) i JOIN pragma_index_xinfo(i.name) k

@@ -144,7 +144,7 @@ export function translate(statement: Statement, facts: ServerFacts): Translated 
 /** Unsupported statements, with the description and advice for each error. */
 const MISSING: ReadonlyMap<string, string> = new Map([
   ["XA", "XA (distributed transactions)"],
-  ["HANDLER", "HANDLER (say SELECT)"],
+  ["HANDLER", "HANDLER (use SELECT)"],
   ["LOAD", "LOAD DATA (use walraft load DATABASE FILE.csv to import the same file)"],
   ["CHANGE", "CHANGE MASTER (all nodes of a cluster already replicate the same databases)"],
 ]);
@@ -195,7 +195,7 @@ function explain(writer: SqlWriter, tokens: Tokens): void {
   const options = tokens.slice(1, start).map(({ word }) => word).join(" ");
   // QUERY PLAN is SQLite's syntax.
   if (!/^(?:|EXTENDED|PARTITIONS|FORMAT = TRADITIONAL|QUERY PLAN)$/.test(options)) {
-    throw unsupported(`EXPLAIN ${options} (say EXPLAIN)`);
+    throw unsupported(`EXPLAIN ${options} (use plain EXPLAIN)`);
   }
   writer.prefix = "EXPLAIN QUERY PLAN";
   write(writer, tokens.slice(start));

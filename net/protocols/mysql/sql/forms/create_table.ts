@@ -122,7 +122,7 @@ function constraints(
 /** Translates `CREATE TABLE t SELECT …`. The table gets the query's columns and no keys. */
 function filledTable(writer: SqlWriter, { columns, keys, query }: TableDefinition, named: string): void {
   if (columns.length > 0 || keys.length > 0) {
-    throw unsupported("CREATE TABLE with columns and a query (say CREATE TABLE, then INSERT … SELECT)");
+    throw unsupported("CREATE TABLE with columns and a query (run CREATE TABLE, then INSERT … SELECT)");
   }
   if (clausesOf(query, new Set(["SELECT", "VALUES", "WITH"])).length === 0) {
     throw syntaxFailure("CREATE TABLE needs columns or a query");

@@ -27,7 +27,7 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   if (named !== undefined) return joined(writer, items, listOf(named).map(nameIn), clauses);
   const [table] = items;
   if (items.length !== 1) {
-    throw syntaxFailure("DELETE with several tables says first of which: DELETE a FROM a JOIN b");
+    throw syntaxFailure("A multi-table DELETE must list its target tables first: DELETE a FROM a JOIN b");
   }
   if (byName("LIMIT") !== undefined) {
     const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, items, clauses)}`;
@@ -44,7 +44,7 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
 /** Returns the table name in `t`, `db.t` or `t.*`. */
 function nameIn(tokens: Tokens): Token {
   const name = tokens.findLast(({ kind }) => kind === "name" || kind === "word");
-  if (name === undefined) throw syntaxFailure("DELETE needs the names of tables");
+  if (name === undefined) throw syntaxFailure("DELETE needs table names");
   return name;
 }
 

@@ -114,7 +114,7 @@ export function insertOf(tokens: Tokens): Insert {
 
 function columnOf(tokens: Tokens): Token {
   const last = tokens.at(-1);
-  if (last === undefined || !isName(last)) throw syntaxFailure("INSERT needs the names of columns");
+  if (last === undefined || !isName(last)) throw syntaxFailure("INSERT needs column names");
   return last;
 }
 

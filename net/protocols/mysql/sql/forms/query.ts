@@ -58,7 +58,7 @@ function variablesOf(clauses: readonly Clause[]): readonly string[] | undefined 
   return into && listOf(into.body).map(([variable]) => {
     const own = variable?.kind === "variable" ? ownVariable(variable.text) : undefined;
     if (own !== undefined) return own;
-    throw unsupported(`SELECT … INTO ${variable?.text ?? "nothing"} (INTO takes variables such as @a),`);
+    throw unsupported(`SELECT … INTO ${variable?.text ?? "nothing"} (INTO takes variables such as @a)`);
   });
 }
 
@@ -152,7 +152,7 @@ function select(writer: SqlWriter, { head, body }: Clause, isResponse: boolean):
   let text = wordsOf(head);
   for (;; start += 1) {
     const token = body[start];
-    if (token === undefined) throw syntaxFailure("SELECT needs the columns of its answer");
+    if (token === undefined) throw syntaxFailure("SELECT needs at least one column");
     if (token.word === "DISTINCT" || token.word === "DISTINCTROW") text += `${token.gap}DISTINCT`;
     else if (!NEEDLESS_OPTIONS.has(token.word)) break;
   }

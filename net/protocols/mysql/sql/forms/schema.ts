@@ -87,7 +87,7 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   if (on < 0) throw syntaxFailure("CREATE INDEX needs ON and a table");
   const { database, table, end } = tableNameAt(tokens, on + 1);
   const columns = tokens[end];
-  if (columns?.kind !== "group") throw syntaxFailure(`CREATE INDEX needs columns behind ${table.text}`);
+  if (columns?.kind !== "group") throw syntaxFailure(`CREATE INDEX needs columns after ${table.text}`);
   writer.table(database ?? name.database, table);
   const where = tokens.findIndex(({ word }, at) => at > end && word === "WHERE");
   const condition = where < 0 ? "" : ` ${writer.expression(tokens.slice(where)).trim()}`;
@@ -119,7 +119,7 @@ export function drop(writer: SqlWriter, all: Tokens): void {
   const start = `DROP ${kind === "VIEW" ? "VIEW" : "TABLE"} ${isConditional ? "IF EXISTS " : ""}`;
   for (const part of listOf(names)) {
     const { database, table, end } = tableNameAt(part, 0);
-    if (end < part.length) throw syntaxFailure(`DROP ${kind} does not go on with ${part[end]!.text}`);
+    if (end < part.length) throw syntaxFailure(`Unexpected ${part[end]!.text} in DROP ${kind}`);
     writer.add(start + writer.table(database, table).trim());
     if (kind !== "VIEW") writer.emptied.push(nameText(table));
   }

@@ -65,7 +65,7 @@ function mustBeHarmless(tokens: readonly Token[]): void {
   let words = tokens.map(({ word, kind }) => kind === "string" ? "" : word).filter(Boolean).join(" ");
   while (words !== "") {
     const [harmless] = HARMLESS.exec(words) ?? [];
-    if (harmless === undefined) throw unsupported(`${words} of a user`);
+    if (harmless === undefined) throw unsupported(`The account option ${words}`);
     words = words.slice(harmless.length).trimStart();
   }
 }

@@ -43,7 +43,7 @@ export function alterTableOf(tokens: Tokens): AlterTable {
   const table = tokens.findIndex(({ word }) => word === "TABLE");
   const name = tableNameAt(tokens, isNext(tokens, table + 1, "IF", "EXISTS") ? table + 3 : table + 1);
   const actions = definitionsOf(tokens.slice(name.end)).flatMap((part) => actionsOf(part));
-  if (actions.length === 0) throw syntaxFailure("ALTER TABLE needs something to change");
+  if (actions.length === 0) throw syntaxFailure("ALTER TABLE needs at least one action");
   return { name, actions };
 }
 
@@ -55,7 +55,7 @@ function actionsOf(all: Tokens): readonly AlterAction[] {
   const behindIt = all.findIndex(({ word }, at) => at > condition && word === "EXISTS") + 1;
   const part = isConditional ? [...all.slice(0, condition), ...all.slice(behindIt)] : all;
   const [first, second] = part;
-  if (first === undefined) throw syntaxFailure("ALTER TABLE has nothing between two commas");
+  if (first === undefined) throw syntaxFailure("ALTER TABLE is missing an action between commas");
   const word = second?.word ?? "";
   switch (first.word) {
     case "ADD":
@@ -140,7 +140,7 @@ function alterColumn(part: Tokens): AlterAction {
   if (name?.word === "INDEX" || name?.word === "CHECK" || name?.word === "CONSTRAINT") return NOTHING;
   const isSet = action?.word === "SET" && rest[0]?.word === "DEFAULT" && rest.length > 1;
   if (!isSet && action?.word !== "DROP") {
-    throw syntaxFailure(`ALTER of a column in ALTER TABLE does not go on with ${action?.text ?? "its end"}`);
+    throw syntaxFailure(`ALTER COLUMN needs SET DEFAULT or DROP DEFAULT: found ${action?.text ?? "nothing"}`);
   }
   return { kind: "set default", name: needed(name, "ALTER"), value: isSet ? rest.slice(1) : undefined };
 }

@@ -26,7 +26,7 @@ Deno.test("@libsql/client and mysql2 speak TLS with certificates of `walraft cer
   await rejects(run("env", ...program), /certificate/);
   strictEqual(await run("env", `DENO_CERT=${certs}/ca.pem`, ...program), "over TLS\n");
 
-  await rejects(createConnection({ port, user: "anyone" }), /This port speaks TLS/);
+  await rejects(createConnection({ port, user: "anyone" }), /This port requires TLS/);
   const connection = await createConnection({ port, user: "anyone", ssl: { ca: node.authority } });
   deepStrictEqual((await connection.query({ sql: "SELECT text FROM note", rowsAsArray: true }))[0], [[
     "over TLS",

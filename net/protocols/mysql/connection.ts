@@ -49,7 +49,7 @@ const BEFORE_GREETING = -1;
 const NO_PASSWORD = 0;
 /**
  * MariaDB's client library sends this name when it could not load the authentication plugin, which happens when its threads connect
- * concurrently. It then expects a plugin switch and answers it, even if the server requires no password.
+ * concurrently. It then expects a plugin switch and responds to it, even if the server requires no password.
  */
 const PLUGIN_NOT_LOADED = "dummy_fallback_auth";
 

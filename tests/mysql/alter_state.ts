@@ -32,8 +32,8 @@ const QUESTIONS = {
 };
 
 /** An error number, or the result rows with one string per row. */
-export type Said = number | readonly string[];
-export type State = Readonly<Record<string, Said>>;
+export type Outcome = number | readonly string[];
+export type State = Readonly<Record<string, Outcome>>;
 
 /**
  * Normalizes MariaDB's output. Unlike current MySQL, it prints integer display widths. It also pads decimals
@@ -45,7 +45,7 @@ function plain(value: string | null): string {
   return value.replace(/\b((?:big|medium|small|tiny)?int)\(\d+\)/g, "$1");
 }
 
-async function ask(client: PacketClient, sql: string): Promise<Said> {
+async function ask(client: PacketClient, sql: string): Promise<Outcome> {
   const response = await client.query(sql);
   if ("error" in response) return response.error;
   return "rows" in response ? response.rows.map((row) => row.map(plain).join(" | ")) : [];
@@ -55,7 +55,7 @@ async function ask(client: PacketClient, sql: string): Promise<Said> {
 const fresh = new WeakMap<PacketClient, State>();
 
 async function look(client: PacketClient): Promise<State> {
-  const responses: Record<string, Said> = {};
+  const responses: Record<string, Outcome> = {};
   for (const [name, sql] of Object.entries(QUESTIONS)) responses[name] = await ask(client, sql);
   return responses;
 }
@@ -67,7 +67,7 @@ async function look(client: PacketClient): Promise<State> {
 export async function stateAfter(client: PacketClient, text: string): Promise<State> {
   if (!fresh.has(client)) await client.run(...SETUP);
   const before = fresh.get(client) ?? await look(client);
-  const said: Said[] = [];
+  const said: Outcome[] = [];
   for (const sql of text.split("; ")) said.push(await ask(client, sql));
   const after = Object.entries(await look(client)).filter(([name, value]) =>
     JSON.stringify(value) !== JSON.stringify(before[name])

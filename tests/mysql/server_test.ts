@@ -131,9 +131,9 @@ Deno.test("malformed input gets a response or a disconnect and does not affect o
   const pick = (count: number): number => Math.floor(random.next() * count);
   const commands = Object.values(Command);
   await withServer(undefined, async (port) => {
-    const intact = await PacketClient.connect(port);
-    strictEqual(await intact.logIn("anyone"), 0);
-    await intact.ask(Command.query, "CREATE TABLE t (a)");
+    const wellBehaved = await PacketClient.connect(port);
+    strictEqual(await wellBehaved.logIn("anyone"), 0);
+    await wellBehaved.ask(Command.query, "CREATE TABLE t (a)");
     let responses = 0;
     for (let connection = 0; connection < 60; connection += 1) {
       const client = await PacketClient.connect(port);
@@ -166,8 +166,8 @@ Deno.test("malformed input gets a response or a disconnect and does not affect o
       client.close();
     }
     ok(responses > 120, `only ${responses} responses`);
-    strictEqual(await intact.value("SELECT count(*) FROM t"), "0");
-    intact.close();
+    strictEqual(await wellBehaved.value("SELECT count(*) FROM t"), "0");
+    wellBehaved.close();
   });
 });
 
@@ -183,11 +183,11 @@ Deno.test("a client over the connection limit receives an error", async () => {
 
 Deno.test("announcing an oversized payload closes the connection without allocating memory", async () => {
   await withServer(undefined, async (port) => {
-    const stranger = await PacketClient.connect(port);
-    await stranger.next();
+    const client = await PacketClient.connect(port);
+    await client.next();
     // Announce 16 MiB before logging in.
-    await stranger.send(Uint8Array.of(0xff, 0xff, 0xff, 1, 0));
-    strictEqual(await stranger.next(), undefined);
-    stranger.close();
+    await client.send(Uint8Array.of(0xff, 0xff, 0xff, 1, 0));
+    strictEqual(await client.next(), undefined);
+    client.close();
   });
 });

@@ -7,6 +7,6 @@ export const NO_FACTS: ServerFacts = {
   fact: () => undefined,
   own: () => null,
   table: () => undefined,
-  moments: () => new Map(),
+  dateTimeColumns: () => new Map(),
   lock: () => null,
 };

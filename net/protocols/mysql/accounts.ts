@@ -88,7 +88,7 @@ export class Accounts {
       case "rename":
         for (const [from, to] of statement.names) {
           if (await this.#find(to) !== undefined) throw failed("RENAME USER", to);
-          const account = await this.#mustFind("RENAME USER", from);
+          const account = await this.#requireAccount("RENAME USER", from);
           await this.#access.tokens.keepAccount({ ...account, id: idOf(to) });
           await this.#access.tokens.revoke(account.id);
         }
@@ -182,7 +182,7 @@ export class Accounts {
     return `SELECT value AS ${quotedName(`Grants for ${id}`)} FROM json_each(${lines})`;
   }
 
-  async #mustFind(action: string, name: AccountName | undefined): Promise<KeptToken> {
+  async #requireAccount(action: string, name: AccountName | undefined): Promise<KeptToken> {
     const account = await this.#find(name);
     if (account === undefined) throw failed(action, name);
     return account;

@@ -30,14 +30,14 @@ export class Commands {
   #session: ClientSession;
   readonly #kept: Kept;
   #prepared: PreparedStatements;
-  #takesSeveral: boolean;
+  #allowsMultiStatements: boolean;
 
   constructor(deps: CommandsDeps) {
     this.#deps = deps;
     this.#session = this.#open();
     this.#kept = new Kept(deps.memory);
     this.#prepared = new PreparedStatements(this.#kept);
-    this.#takesSeveral = this.#may(Capability.multiStatements);
+    this.#allowsMultiStatements = this.#may(Capability.multiStatements);
   }
 
   /** Selects the initial database. Throws if it does not exist or the client may not access it. */
@@ -51,7 +51,7 @@ export class Commands {
    * @returns false if the connection should close
    * @throws an error that `failureOf` converts to an error packet
    */
-  async answer(payload: Uint8Array, reply: Reply, signal: CancelSignal): Promise<boolean> {
+  async handle(payload: Uint8Array, reply: Reply, signal: CancelSignal): Promise<boolean> {
     const reader = new PayloadReader(payload);
     const command = reader.u8();
     switch (command) {
@@ -89,7 +89,7 @@ export class Commands {
       case Command.ping:
         break;
       case Command.setOption:
-        this.#takesSeveral = reader.u16() === 0;
+        this.#allowsMultiStatements = reader.u16() === 0;
         await reply.packets((writer, number) => writeEof(writer, number, this.#status));
         return true;
       case Command.resetConnection:
@@ -147,7 +147,7 @@ export class Commands {
       ...translated,
       database: translated.database ?? this.#session.database,
     });
-    const columns = await this.#session.responseOf(statement);
+    const columns = await this.#session.resultColumnsOf(statement);
     const id = this.#prepared.add(statement);
     await reply.packets((writer, number) =>
       writePrepared(writer, id, statement, columns, this.#status, number)
@@ -162,7 +162,7 @@ export class Commands {
     while (script.hasNext) {
       const translated = (await session.knownTables.nextOf(script))!;
       const isLast = !script.hasNext;
-      if (!isLast && !this.#takesSeveral) {
+      if (!isLast && !this.#allowsMultiStatements) {
         throw syntaxFailure(
           "The query contains multiple statements; enable multi-statement support in the client",
         );

@@ -99,7 +99,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
     if (payload[0] === Command.changeUser) return await this.#enter(readChangeUser, packet);
     this.#reply = this.#replyTo(number);
     this.requireFreeSpace();
-    return await this.#commands!.answer(payload, this.#reply, signal);
+    return await this.#commands!.handle(payload, this.#reply, signal);
   }
 
   protected override async refuse(error: unknown, packet?: Packet): Promise<boolean> {

@@ -22,7 +22,7 @@ interface Sought {
 /** The search terms from the previous call, cached because a query uses the same terms for every row. */
 let sought: { readonly text: string; readonly words: readonly Sought[] } = { text: "", words: [] };
 
-function wordsOf(text: string): readonly Sought[] {
+function searchTermsOf(text: string): readonly Sought[] {
   if (text !== sought.text) {
     const words = Array.from(
       text.toLowerCase().matchAll(WORD),
@@ -38,7 +38,7 @@ export const PATTERN_FUNCTIONS: Functions = {
   match_against: strict(3, ([text, words, isBoolean], stop) => {
     const whole = textOf(text).toLowerCase();
     let count = 0;
-    for (const { sign, word } of wordsOf(textOf(words))) {
+    for (const { sign, word } of searchTermsOf(textOf(words))) {
       if (stop()) throw new Error("Query execution was interrupted");
       const isThere = whole.includes(word);
       if (isBoolean === 1 && sign === (isThere ? "-" : "+")) return 0;

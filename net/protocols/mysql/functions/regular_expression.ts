@@ -20,7 +20,7 @@ interface Threads {
 }
 
 /** The number of steps between cancellation checks, which amounts to a few milliseconds. */
-const STEPS_BETWEEN_QUESTIONS = 100_000;
+const STEPS_BETWEEN_CHECKS = 100_000;
 
 /**
  * A regular expression matcher that runs in O(text × pattern) time by following all paths through the pattern
@@ -55,7 +55,7 @@ export class RegularExpression {
       const after = at + (codePoint !== undefined && codePoint > 0xffff ? 2 : 1);
       const next: Threads = { places: [], notes: [] };
       this.#steps += threads.places.length + 1;
-      if (this.#steps > STEPS_BETWEEN_QUESTIONS) {
+      if (this.#steps > STEPS_BETWEEN_CHECKS) {
         this.#steps = 0;
         if (shouldStop()) {
           throw new MysqlFailure(3699, "HY000", "Timeout exceeded in regular expression match.");

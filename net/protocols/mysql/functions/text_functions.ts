@@ -171,11 +171,11 @@ function soundex(text: string): string {
   let result = letters[0] ?? "";
   let last = SOUNDS[result];
   for (const letter of letters.slice(1)) {
-    const intact = SOUNDS[letter];
+    const code = SOUNDS[letter];
     // H and W do not separate equal codes. In MySQL, vowels do not either.
-    if (intact === undefined) continue;
-    if (intact !== last) result += intact;
-    last = intact;
+    if (code === undefined) continue;
+    if (code !== last) result += code;
+    last = code;
   }
   return result === "" ? "" : result.padEnd(4, "0");
 }

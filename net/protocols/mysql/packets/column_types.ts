@@ -39,7 +39,7 @@ export interface Declared {
   /** The `Seen` flags of the values that fit this type. */
   readonly fits: number;
   /** The format that string values in the column are checked against. */
-  readonly holds: "moment" | "time" | "json" | undefined;
+  readonly holds: "datetime" | "time" | "json" | undefined;
   /** The number of decimal places in a DECIMAL. */
   readonly scale: number | undefined;
 }
@@ -119,10 +119,10 @@ export function declaredType(text: string | undefined): Declared | undefined {
         scale: Number(scale),
       };
     case "date":
-      return { ...plain, type: DATE, fits: Seen.date, holds: "moment" };
+      return { ...plain, type: DATE, fits: Seen.date, holds: "datetime" };
     case "datetime":
     case "timestamp":
-      return { ...plain, type: { ...DATE_TIME, decimals }, fits: Seen.dateTime, holds: "moment" };
+      return { ...plain, type: { ...DATE_TIME, decimals }, fits: Seen.dateTime, holds: "datetime" };
     case "time":
       return { ...plain, type: { ...TIME, decimals }, fits: Seen.time, holds: "time" };
     case "json":

@@ -65,7 +65,7 @@ export function readLogin(payload: Uint8Array): Login {
   }
   // Skip the maximum packet size before the character set and the zero padding after it.
   reader.bytes(4);
-  mustBeSafe(reader.u8());
+  requireSafeCharset(reader.u8());
   reader.bytes(23);
   return { capabilities, ...readUser(reader, capabilities) };
 }
@@ -79,7 +79,7 @@ export function readChangeUser(payload: Uint8Array): Login {
   const user = reader.text();
   const token = reader.bytes(reader.u8());
   const database = reader.text();
-  if (reader.left > 0) mustBeSafe(reader.u16());
+  if (reader.left > 0) requireSafeCharset(reader.u16());
   const plugin = reader.left > 0 ? textAtEnd(reader) : "";
   return { capabilities: CAPABILITIES, user, token, database, plugin };
 }
@@ -90,7 +90,7 @@ export function readChangeUser(payload: Uint8Array): Login {
  */
 const UNSAFE_CHARSETS: ReadonlySet<number> = new Set([1, 13, 28, 84, 87, 88, 95, 96, 248, 249, 250]);
 
-function mustBeSafe(charset: number): void {
+function requireSafeCharset(charset: number): void {
   if (UNSAFE_CHARSETS.has(charset)) {
     throw new MysqlFailure(1115, "42000", `Unknown character set ${charset}: connect with utf8mb4`);
   }

@@ -38,7 +38,7 @@ import { type Warning, warningsText } from "../sql/fitted_values.ts";
 import { settingsOf } from "../sql/settings.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { FOUND_ROWS } from "../sql/sql_writer.ts";
-import { hasCounters, hasTable, mustNotBeReferred } from "../tables/table_columns.ts";
+import { hasCounters, hasTable, requireUnreferenced } from "../tables/table_columns.ts";
 import { positionOf } from "../sql/top_level.ts";
 import { preparedScript } from "../sql/script.ts";
 import { type ServerFacts, type SqliteStatement, type TableFacts } from "../sql/translate.ts";
@@ -129,7 +129,7 @@ export class ClientSession implements ServerFacts {
   }
 
   lock(call: LockCall): SqlParameter {
-    return this.#locks.responseOf(call);
+    return this.#locks.resultOf(call);
   }
 
   own(name: string): SqlParameter {
@@ -140,8 +140,8 @@ export class ClientSession implements ServerFacts {
     return this.knownTables.get(database, name);
   }
 
-  moments(database: string, name: string): DateTimeColumns | undefined {
-    return this.knownTables.moments(database, name);
+  dateTimeColumns(database: string, name: string): DateTimeColumns | undefined {
+    return this.knownTables.dateTimeColumns(database, name);
   }
 
   async columnsOf(table: string): Promise<readonly string[]> {
@@ -150,7 +150,7 @@ export class ClientSession implements ServerFacts {
   }
 
   /** Returns the columns that a query will produce, or an empty list if they are known only after it runs. */
-  async responseOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
+  async resultColumnsOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
     const { database = this.database } = statement;
     return await this.#responses.columnsOf(statement, database, async () => {
       const session = this.transactions.sessionFor(statement.database);
@@ -184,7 +184,7 @@ export class ClientSession implements ServerFacts {
     }
     if (ONLY_SETS.test(command)) return await this.#setAll(statement, values, signal);
     if (statement.sources.length > 0) {
-      await this.#locks.answer(statement.sources, values, this.database, signal);
+      await this.#locks.evaluate(statement.sources, values, this.database, signal);
     }
     const parameters = valuesOf(statement.sources, values, this);
     switch (command) {
@@ -202,7 +202,7 @@ export class ClientSession implements ServerFacts {
         );
         return DONE;
       case "SAVEPOINT":
-        if (this.transactions.isEachAlone) return DONE;
+        if (this.transactions.commitsEachStatement) return DONE;
         break;
       // These are no-ops. One client's table locks would block all other clients, and transactions do not
       // need them.
@@ -229,15 +229,15 @@ export class ClientSession implements ServerFacts {
     if (transacted !== undefined) return await transacted.then(() => DONE);
     if (kind === "write") {
       this.transactions.requireWritePermission();
-      if (command !== "TRUNCATE") this.#mustBeSafe(text);
+      if (command !== "TRUNCATE") this.#checkSafeUpdates(text);
     }
     if (CHANGES_SCHEMA.test(command)) await this.#beginSchemaChange();
-    else if (this.transactions.mustBegin) await this.transactions.begin();
+    else if (this.transactions.needsImplicitBegin) await this.transactions.begin();
     return await this.#runInSqlite(statement, values, format, signal);
   }
 
   /** Enforces the client's `--safe-updates` option. Any LIMIT has already been translated to a WHERE clause. */
-  #mustBeSafe(text: string): void {
+  #checkSafeUpdates(text: string): void {
     if (this.transactions.variables.get("sql_safe_updates") !== 1 || !meansEveryRow(text)) return;
     throw new MysqlFailure(
       1175,
@@ -299,7 +299,7 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Done> {
     for (const each of [statement, ...statement.more]) {
-      await this.#locks.answer(each.sources, values, this.database, signal);
+      await this.#locks.evaluate(each.sources, values, this.database, signal);
       const parameters = valuesOf(each.sources, values, this);
       if (each.into !== undefined) await this.#keep(statement, each, parameters, signal);
       else {for (const setting of settingsOf(withValues(each.text, parameters))) {
@@ -357,7 +357,7 @@ export class ClientSession implements ServerFacts {
     const { node } = this.#deps;
     if (unless !== undefined && await hasTable(node, database, unless)) return DONE;
     if (isChecked && emptied.length > 0) {
-      await mustNotBeReferred(node, database, emptied, command === "TRUNCATE");
+      await requireUnreferenced(node, database, emptied, command === "TRUNCATE");
     }
     const parameters = valuesOf(statement.sources, values, this);
     if (into !== undefined) return await this.#keep(statement, statement, parameters, signal);
@@ -436,7 +436,7 @@ export class ClientSession implements ServerFacts {
     session.format = format;
     if (kind === "write" || kind === "call") {
       const changed = database ?? this.database;
-      if (isSystemSchema(changed)) await this.#mustExist(changed);
+      if (isSystemSchema(changed)) await this.#requireDatabase(changed);
       if (session.hasTransaction) this.transactions.noteWrite();
       else this.#writing = session;
     }
@@ -471,7 +471,7 @@ export class ClientSession implements ServerFacts {
    * Rejects writes to a system schema, where new tables would be invisible, unless a real database has that
    * name.
    */
-  async #mustExist(database: string): Promise<void> {
+  async #requireDatabase(database: string): Promise<void> {
     if (await this.#deps.node.changeIndex(database) > 0) return;
     throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is a system schema`);
   }

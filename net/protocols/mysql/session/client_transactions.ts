@@ -66,12 +66,12 @@ export class ClientTransactions {
   }
 
   /** Whether each statement runs in its own transaction. */
-  get isEachAlone(): boolean {
+  get commitsEachStatement(): boolean {
     return this.#isAutocommit && !this.#session.hasTransaction;
   }
 
   /** Whether the next statement must begin a transaction because autocommit is off. */
-  get mustBegin(): boolean {
+  get needsImplicitBegin(): boolean {
     return !this.#isAutocommit && !this.#session.hasTransaction;
   }
 

@@ -18,7 +18,7 @@ interface Prepared {
   /** Parameter values sent in chunks before execution. */
   readonly sent: Map<number, Uint8Array[]>;
   /** The error from storing a chunk, which the next execution reports. */
-  refusal?: unknown;
+  chunkError?: unknown;
 }
 
 /** The memory overhead per chunk. */
@@ -51,10 +51,10 @@ export class PreparedStatements {
     const prepared = this.#get(reader.u32());
     // Skip the cursor flags, which are unsupported, and the iteration count, which is always 1.
     reader.bytes(1 + 4);
-    const { statement: { parameterCount }, refusal } = prepared;
-    if (refusal !== undefined) {
+    const { statement: { parameterCount }, chunkError } = prepared;
+    if (chunkError !== undefined) {
       this.#drop(prepared);
-      throw refusal;
+      throw chunkError;
     }
     const { values, types } = readParameters(reader, parameterCount, prepared.types, prepared.sent);
     prepared.types = types;
@@ -70,7 +70,7 @@ export class PreparedStatements {
     const prepared = this.#table.get(reader.u32() - 1);
     const parameter = reader.u16();
     if (prepared === undefined || parameter >= prepared.statement.parameterCount) return;
-    if (prepared.refusal !== undefined) return;
+    if (prepared.chunkError !== undefined) return;
     const chunk = reader.rest();
     const bytes = chunk.length + CHUNK_BYTES;
     try {
@@ -79,7 +79,7 @@ export class PreparedStatements {
       this.#sentBytes += bytes;
     } catch (error) {
       this.#drop(prepared);
-      prepared.refusal = error;
+      prepared.chunkError = error;
       return;
     }
     const chunks = prepared.sent.get(parameter);
@@ -102,7 +102,7 @@ export class PreparedStatements {
     this.#sentBytes -= bytes;
     this.#kept.give(bytes);
     prepared.sent.clear();
-    prepared.refusal = undefined;
+    prepared.chunkError = undefined;
   }
 
   #get(id: number): Prepared {

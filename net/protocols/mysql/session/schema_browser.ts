@@ -43,9 +43,9 @@ export class SchemaBrowser {
     client: string,
   ): Promise<Query | undefined> {
     const current = ofTables ?? client;
-    const isOwnQuery = asksForSchema(text);
-    const show = isOwnQuery ? undefined : shown(text, current);
-    if (!isOwnQuery && show === undefined) return undefined;
+    const isSchemaQuery = asksForSchema(text);
+    const show = isSchemaQuery ? undefined : shown(text, current);
+    if (!isSchemaQuery && show === undefined) return undefined;
     const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
     if (show !== undefined) {
       return await this.#complete(show.text, parameters, show.database ?? current, client, databases);

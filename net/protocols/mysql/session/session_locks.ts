@@ -26,7 +26,7 @@ export class SessionLocks {
    * Evaluates a statement's lock functions in order.
    * @param values the parameter values that the client sent
    */
-  async answer(
+  async evaluate(
     sources: readonly ParameterSource[],
     values: readonly SqlParameter[],
     database: string,
@@ -45,7 +45,7 @@ export class SessionLocks {
     }
   }
 
-  responseOf(call: LockCall): number | null {
+  resultOf(call: LockCall): number | null {
     return this.#responses.get(call) ?? null;
   }
 

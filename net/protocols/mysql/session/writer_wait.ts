@@ -18,7 +18,7 @@ export interface WriterWait {
  * The interval for polling whether a statement is waiting. Polling starts only after the statement has run
  * for the full timeout.
  */
-const LOOK_AGAIN_MS = 1_000;
+const POLL_MS = 1_000;
 /** A wait within this margin of the timeout counts as expired, which saves another poll. */
 const SLACK_MS = 100;
 
@@ -58,13 +58,13 @@ async function endWait({ node, database, activityId, timeMs }: WriterWait): Prom
     const { activities } = await node.activity(database);
     // Queries that a write runs before it waits have a different id or none.
     const waiting = activities.find(({ id, state }) => id === activityId && state === "waits_for_writer");
-    if (waiting === undefined) return LOOK_AGAIN_MS;
+    if (waiting === undefined) return POLL_MS;
     if (waiting.stateMs + SLACK_MS < timeMs) return timeMs - waiting.stateMs;
     await node.cancel(database, activityId);
     return 0;
   } catch (error) {
     // The statement has already finished, or the cluster is temporarily unreachable.
-    if (error instanceof NodeError) return LOOK_AGAIN_MS;
+    if (error instanceof NodeError) return POLL_MS;
     throw error;
   }
 }

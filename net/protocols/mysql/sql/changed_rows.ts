@@ -6,7 +6,7 @@ export interface Update {
   readonly parameters: readonly SqlParameter[];
 }
 
-const BEHIND_SET = new Set(["WHERE", "RETURNING", "FROM"]);
+const AFTER_SET = new Set(["WHERE", "RETURNING", "FROM"]);
 const STRING = /^'(?:[^']|'')*'$/;
 /** Longer literals become parameters so that they are sent only once. */
 const LITERAL_LENGTH_MAX = 64;
@@ -19,7 +19,7 @@ export function changesOnly(update: Update): Update {
   const { text } = update;
   const start = positionOf("SET", text) + "SET".length;
   const rest = text.slice(start);
-  const end = positionOfAny(BEHIND_SET, rest) ?? rest.length;
+  const end = positionOfAny(AFTER_SET, rest) ?? rest.length;
   const where = rest.slice(end + "WHERE".length);
   // Skip the rewrite if the columns could belong to several tables or a subquery would run twice.
   const isPlain = /^(?:WHERE|$)/i.test(rest.slice(end, end + "WHERE".length)) &&

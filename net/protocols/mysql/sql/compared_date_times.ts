@@ -30,7 +30,7 @@ const COUNTS: ReadonlySet<string> = new Set(["+", "-", "*", "/", "%", "||", "."]
 const BEFORE_TEXTS: ReadonlySet<string> = new Set(["DATE", "TIMESTAMP"]);
 const READS_ROWS: ReadonlySet<string> = new Set(["SELECT", "DELETE", "UPDATE"]);
 const BEFORE_TABLE = /^(?:LOW_PRIORITY|IGNORE)$/;
-const BEHIND_TABLES =
+const AFTER_TABLES =
   /^(?:WHERE|GROUP|HAVING|WINDOW|ORDER|LIMIT|SET|UNION|EXCEPT|INTERSECT|FOR|LOCK|INTO|PROCEDURE|RETURNING)$/;
 
 type NamedTable = readonly [name: string, table: TableName];
@@ -69,7 +69,7 @@ export class ComparedDateTimes {
   #compared(tokens: Tokens, at: number): readonly (readonly [place: number, token: Token])[] {
     const { word } = tokens[at]!;
     const left = tokens[at - 1]!.word === "NOT" ? at - 2 : at - 1;
-    const right = behindType(tokens, at + 1);
+    const right = skipType(tokens, at + 1);
     if (word === "IN") {
       const { inner } = tokens[right]!;
       const kind = inner.some((_, place) => isValue(inner, place)) ? this.#kindAt(tokens, left) : undefined;
@@ -80,9 +80,7 @@ export class ComparedDateTimes {
     const and = word === "BETWEEN"
       ? tokens.findIndex((token, place) => place > at && token.word === "AND")
       : -1;
-    const values = [right, and < 0 ? -1 : behindType(tokens, and + 1)].filter((each) =>
-      isValue(tokens, each)
-    );
+    const values = [right, and < 0 ? -1 : skipType(tokens, and + 1)].filter((each) => isValue(tokens, each));
     if (values.length > 0) {
       const kind = this.#kindAt(tokens, left);
       return kind === undefined ? [] : values.map((place) => [place, asKind(tokens[place]!, kind)]);
@@ -113,7 +111,7 @@ export class ComparedDateTimes {
   }
 }
 
-function behindType(tokens: Tokens, at: number): number {
+function skipType(tokens: Tokens, at: number): number {
   return BEFORE_TEXTS.has(tokens[at]?.word ?? "") && tokens[at + 1]?.kind === "string" ? at + 1 : at;
 }
 
@@ -128,7 +126,7 @@ function isValue(tokens: Tokens, at: number): boolean {
 
 function asKind(token: Token, kind: DateTimeKind): Token {
   return token.kind === "parameter"
-    ? { ...token, moment: kind }
+    ? { ...token, dateTimeKind: kind }
     : { ...token, text: comparedDateTime(token.text, kind) };
 }
 
@@ -148,7 +146,7 @@ function tablesIn(tokens: Tokens): readonly NamedTable[] {
     const isBefore = word === "FROM" || (word === "UPDATE" && (at === 0 || tokens[at - 1]!.kind === "group"));
     if (!readsRows || !isBefore) continue;
     const start = BEFORE_TABLE.test(tokens[at + 1]?.word ?? "") ? at + 2 : at + 1;
-    const length = tokens.slice(start).findIndex((token) => BEHIND_TABLES.test(token.word));
+    const length = tokens.slice(start).findIndex((token) => AFTER_TABLES.test(token.word));
     for (const item of tablesOf(tokens.slice(start, length < 0 ? tokens.length : start + length))) {
       if (item.table.kind === "group" || item.values !== undefined) continue;
       found.push([nameOf(item.alias ?? item.table), { ...item, end: 0 }]);

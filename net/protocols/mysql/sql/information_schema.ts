@@ -83,7 +83,7 @@ const DATABASE = "$database";
 const OF_COLUMN = "(definition, c.name)";
 const IGNORES_CASE = `${PREFIX}ignores_case${OF_COLUMN}`;
 /** Matches the triggers that implement `ON UPDATE CURRENT_TIMESTAMP`. See `definition/names.ts`. */
-const KEEPS_TIME =
+const TIMESTAMP_TRIGGER =
   "k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%' AND k.sql LIKE '%= CURRENT_TIMESTAMP WHERE rowid = new.rowid; END'";
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
 
@@ -134,7 +134,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
       `CASE WHEN pk > 0 THEN 'PRI' ELSE coalesce((SELECT CASE WHEN min(k.non_unique) = 0 AND NOT EXISTS (SELECT 1 FROM schema_keys m WHERE m.of_table = k.of_table AND m.name = k.name AND m.position = 2) THEN 'UNI' ELSE 'MUL' END FROM schema_keys k WHERE k.of_table = c.of_table AND k.of_column = c.name AND k.position = 1 HAVING count(*) > 0), '') END`,
     EXTRA:
       `trim(CASE WHEN is_rowid THEN 'auto_increment' WHEN hidden = 2 THEN 'VIRTUAL GENERATED' WHEN hidden = 3 THEN 'STORED GENERATED' WHEN is_computed THEN 'DEFAULT_GENERATED' ELSE '' END
-        || iif(of_table || '.' || c.name IN (SELECT k.name FROM main.sqlite_schema k WHERE ${KEEPS_TIME}), ' on update CURRENT_TIMESTAMP' || size, ''))`,
+        || iif(of_table || '.' || c.name IN (SELECT k.name FROM main.sqlite_schema k WHERE ${TIMESTAMP_TRIGGER}), ' on update CURRENT_TIMESTAMP' || size, ''))`,
     PRIVILEGES: "'select,insert,update,references'",
     COLUMN_COMMENT: "''",
     GENERATION_EXPRESSION: `iif(hidden IN (2, 3), ${PREFIX}generated_from${OF_COLUMN}, '')`,
@@ -237,7 +237,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     COLLATION_CONNECTION: `'${COLLATION}'`,
     DATABASE_COLLATION: `'${COLLATION}'`,
     ...empty("CREATED DEFINER"),
-  }, `main.sqlite_schema k WHERE type = 'trigger' AND NOT (${KEEPS_TIME})`],
+  }, `main.sqlite_schema k WHERE type = 'trigger' AND NOT (${TIMESTAMP_TRIGGER})`],
   CHECK_CONSTRAINTS: [{
     CONSTRAINT_CATALOG: "'def'",
     CONSTRAINT_SCHEMA: DATABASE,

@@ -36,7 +36,7 @@ export interface MysqlToken {
   /** The contents of a group. Empty for other kinds of token. */
   readonly inner: readonly MysqlToken[];
   /** Set on a parameter that is compared with a date or datetime column. */
-  readonly moment?: DateTimeKind;
+  readonly dateTimeKind?: DateTimeKind;
 }
 
 /** The shared `inner` value for tokens that are not groups. */

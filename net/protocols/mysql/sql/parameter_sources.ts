@@ -10,7 +10,7 @@ import { comparedDateTime, type DateTimeKind } from "./stored_date_times.ts";
 export type ParameterSource =
   | string
   | Uint8Array
-  | { readonly value: number; readonly moment?: DateTimeKind }
+  | { readonly value: number; readonly dateTimeKind?: DateTimeKind }
   | { readonly variable: string }
   | { readonly fact: string }
   | { readonly own: string }
@@ -42,8 +42,8 @@ export class ParameterSources {
   }
 
   /** @param number the zero-based index of the client's parameter */
-  addValue(number: number, moment?: DateTimeKind): string {
-    return this.add(moment === undefined ? { value: number } : { value: number, moment });
+  addValue(number: number, dateTimeKind?: DateTimeKind): string {
+    return this.add(dateTimeKind === undefined ? { value: number } : { value: number, dateTimeKind });
   }
 
   addKnown(kind: KnownKind, name: string): string {
@@ -67,8 +67,10 @@ export function valuesOf(
     if (typeof source === "string" || source instanceof Uint8Array) return source;
     if ("value" in source) {
       const value = values[source.value] ?? null;
-      const { moment } = source;
-      return moment !== undefined && typeof value === "string" ? comparedDateTime(value, moment) : value;
+      const { dateTimeKind } = source;
+      return dateTimeKind !== undefined && typeof value === "string"
+        ? comparedDateTime(value, dateTimeKind)
+        : value;
     }
     if ("lock" in source) return facts.lock(source);
     if ("own" in source) return facts.own(source.own);

@@ -48,7 +48,7 @@ export interface ServerFacts {
    * Returns a table's date and datetime columns, or undefined if they are not loaded yet. The map is empty if
    * the table does not exist.
    */
-  moments(database: string, name: string): DateTimeColumns | undefined;
+  dateTimeColumns(database: string, name: string): DateTimeColumns | undefined;
 }
 
 /** The definition of an existing table. */
@@ -62,7 +62,11 @@ export interface TableFacts {
 export class TableNeeded extends Error {
   override readonly name = "TableNeeded";
 
-  constructor(readonly database: string, readonly table: string, readonly needs: "all" | "moments" = "all") {
+  constructor(
+    readonly database: string,
+    readonly table: string,
+    readonly needs: "all" | "dateTimeColumns" = "all",
+  ) {
     super(`The definition of table ${table} is not loaded`);
   }
 }
@@ -229,8 +233,8 @@ export class SqlWriter {
   #dateTimesOf(name: TableName): DateTimeColumns {
     const [database, table] = this.#placeOf(name);
     if (serverTable(database, table) !== undefined) return new Map();
-    const columns = this.facts.moments(database, table);
-    if (columns === undefined) throw new TableNeeded(database, table, "moments");
+    const columns = this.facts.dateTimeColumns(database, table);
+    if (columns === undefined) throw new TableNeeded(database, table, "dateTimeColumns");
     return columns;
   }
 
@@ -299,7 +303,7 @@ export class SqlWriter {
         // Add a space after a parameter, or the digits would become part of its number.
         return emit(cursor, cursor.last.startsWith("?") ? " " : gap, withoutZeros(text));
       case "parameter":
-        return emit(cursor, gap, this.#sources.addValue(Number(text), token.moment));
+        return emit(cursor, gap, this.#sources.addValue(Number(text), token.dateTimeKind));
       case "variable":
         return this.#variable(cursor, token);
       case "group":

@@ -24,8 +24,8 @@ const INSERT = new RegExp(
   "i",
 );
 const UPDATE = new RegExp(`^UPDATE\\s+(?:OR\\s+\\w+\\s+)?(?:main\\s*\\.\\s*)?(${NAME})`, "i");
-const BEHIND_SET = new Set(["WHERE", "ORDER", "LIMIT", "RETURNING", "FROM"]);
-const BEHIND_SELECT = new Set(["FROM", "WHERE", "UNION", "ON", "LIMIT", "ORDER", "GROUP", "RETURNING"]);
+const AFTER_SET = new Set(["WHERE", "ORDER", "LIMIT", "RETURNING", "FROM"]);
+const AFTER_SELECT = new Set(["FROM", "WHERE", "UNION", "ON", "LIMIT", "ORDER", "GROUP", "RETURNING"]);
 
 /** @returns undefined for other statements, including an INSERT that begins with WITH */
 export function insertHead(text: string): InsertHead | undefined {
@@ -51,14 +51,14 @@ export function* storedValues(text: string): Generator<StoredValue> {
   if (head !== undefined) {
     const columnAt = (at: number): string | number =>
       head.columns === undefined ? at : head.columns[at] ?? at;
-    const rows = head.source === "VALUES" ? rowsOf(head.rest) : [splitList(upTo(BEHIND_SELECT, head.rest))];
+    const rows = head.source === "VALUES" ? rowsOf(head.rest) : [splitList(upTo(AFTER_SELECT, head.rest))];
     for (const row of rows) {
       for (const [at, value] of row.entries()) yield { column: columnAt(at), value };
     }
   }
   const set = positionOf("SET", text);
   if (set < 0) return;
-  for (const part of splitList(upTo(BEHIND_SET, text.slice(set + "SET".length)))) {
+  for (const part of splitList(upTo(AFTER_SET, text.slice(set + "SET".length)))) {
     const [name = ""] = chunksOf(part);
     yield { column: plainName(name).toLowerCase(), value: part.slice(part.indexOf("=") + 1).trim() };
   }
@@ -121,7 +121,7 @@ export function mapAssignments(
   const set = positionOf("SET", text);
   if (set < 0) return text;
   const start = set + "SET".length;
-  const list = upTo(BEHIND_SET, text.slice(start));
+  const list = upTo(AFTER_SET, text.slice(start));
   let isChanged = false;
   const parts = splitList(list).map((part) => {
     const sign = part.indexOf("=");

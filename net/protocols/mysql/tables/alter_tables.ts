@@ -56,7 +56,7 @@ export async function alterTables(
     await run("COMMIT");
   } catch (error) {
     if (session.hasTransaction) await run("ROLLBACK");
-    throw inParts(error, alterations.map(({ table }) => table).join(" and "));
+    throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
   }
 }
 
@@ -71,13 +71,13 @@ async function alterTable(
   for (const sql of renamed.statements) await run(sql);
   const present = renamed.statements.length === 0 ? state : await stateOf(run, table, database);
   for (const change of changes) {
-    if (change.kind === "add constraint" && needsTables) await mustRefer(run, change.text);
+    if (change.kind === "add constraint" && needsTables) await requireReferencedTable(run, change.text);
   }
   for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
 }
 
 /** Checks that the referenced table exists, because SQLite would otherwise reject every later row. */
-async function mustRefer(run: Run, constraint: string): Promise<void> {
+async function requireReferencedTable(run: Run, constraint: string): Promise<void> {
   const tokens = definitionTokens(constraint);
   const at = tokens.findIndex(({ word }) => word === "REFERENCES");
   if (at < 0) return;
@@ -131,7 +131,7 @@ async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table
  * Adds advice to the error for a table that is too large to copy in one transaction. Pages count toward the
  * limit when they are written, which may be as late as the commit.
  */
-function inParts(error: unknown, table: string): unknown {
+function withCopyAdvice(error: unknown, table: string): unknown {
   const code = error instanceof NodeError ? error.code : undefined;
   if (code !== "transaction_too_large" && code !== "statement_timeout") return error;
   const [number, reason] = code === "statement_timeout"

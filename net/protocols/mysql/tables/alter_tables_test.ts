@@ -19,7 +19,7 @@ const FACTS: ServerFacts = {
   own: () => null,
   lock: () => null,
   table: () => undefined,
-  moments: () => new Map(),
+  dateTimeColumns: () => new Map(),
 };
 
 /** Runs MySQL statements against a database without a node. */

@@ -36,7 +36,7 @@ export class KnownTables {
     return this.#known.get(`${database}/${name}`);
   }
 
-  moments(database: string, name: string): DateTimeColumns | undefined {
+  dateTimeColumns(database: string, name: string): DateTimeColumns | undefined {
     const known = this.#dateTimes.get(`${database}/${name}`);
     return known !== undefined && known.untilMs > performance.now() ? known.columns : undefined;
   }

@@ -99,7 +99,7 @@ export class RowWrites {
       place.database,
       needsTable ? table : undefined,
       (known) => {
-        if (mayRound) mustKeep(text, parameters, known);
+        if (mayRound) requireExactNumbers(text, parameters, known);
         return known.length === 0 || (head === undefined && !isUpdate)
           ? { text, parameters, warnings: [] }
           : fittedWrite(text, head, known, parameters, place.mode);
@@ -266,7 +266,11 @@ export class RowWrites {
 }
 
 /** @throws MysqlFailure if a number would lose digits in its column */
-function mustKeep(text: string, parameters: readonly SqlParameter[], columns: readonly TableColumn[]): void {
+function requireExactNumbers(
+  text: string,
+  parameters: readonly SqlParameter[],
+  columns: readonly TableColumn[],
+): void {
   const types = new Map<string | number, string>();
   for (const [at, { name, type }] of columns.entries()) types.set(name, type).set(at, type);
   for (const { column, value } of storedValues(text)) {

@@ -165,7 +165,7 @@ const REFERRING = `SELECT f."table", s.name FROM sqlite_schema s JOIN pragma_for
  * CASCADE would delete the referencing rows.
  * @throws MysqlFailure if another table references one of `tables`
  */
-export async function mustNotBeReferred(
+export async function requireUnreferenced(
   node: Sql,
   database: string,
   tables: readonly string[],

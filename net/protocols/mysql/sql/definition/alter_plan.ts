@@ -3,7 +3,7 @@ import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/base/schema_st
 import { MysqlFailure } from "../../failure.ts";
 import { quoted, quotedName } from "../literals.ts";
 import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
-import { finds, freeName, keepTime, keyNameOf, ownName } from "./names.ts";
+import { finds, freeName, keyNameOf, ownName, timestampTrigger } from "./names.ts";
 import type { NewColumn, NewKey, TableChange } from "./table_change.ts";
 import { cannotDrop, noKeyColumn, TableDraft } from "./table_draft.ts";
 import { type ColumnText, type ConstraintText, constraintText, tableText } from "./table_text.ts";
@@ -131,7 +131,7 @@ class Plan {
   }
 
   /** Applies a column's UNIQUE and ON UPDATE CURRENT_TIMESTAMP attributes. */
-  #settle({ name }: ColumnText, { keepsTime, isUnique }: NewColumn): void {
+  #settle({ name }: ColumnText, { updatesTimestamp, isUnique }: NewColumn): void {
     // Schema synchronization tools repeat UNIQUE on every startup, so avoid adding a duplicate index.
     const isThere = this.#indexes.some((index) =>
       index.isUnique && index.columns.length === 1 && isSame(index.columns[0] ?? "", name)
@@ -141,10 +141,10 @@ class Plan {
       this.#addKey({ isUnique, name: undefined, columns, condition: "" }, false);
     }
     const didKeep = this.#keepers.some((keeper) => isSame(keeper, name));
-    if (keepsTime === didKeep) return;
+    if (updatesTimestamp === didKeep) return;
     if (didKeep) return this.#stopKeeping(name);
     this.#keepers = [...this.#keepers, name];
-    this.#after.push(plain(keepTime(this.#state.name, name)));
+    this.#after.push(plain(timestampTrigger(this.#state.name, name)));
   }
 
   #stopKeeping(column: string): void {
@@ -278,7 +278,7 @@ class Plan {
     for (const column of keepers) {
       this.#last.push(
         plain(`DROP TRIGGER ${quotedName(ownName(name, column.name))}`),
-        plain(keepTime(to, column.name)),
+        plain(timestampTrigger(to, column.name)),
       );
     }
     for (const index of this.#indexes) {

@@ -3,7 +3,7 @@ import { MysqlFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import type { TableState } from "./alter_plan.ts";
 import { isSame } from "./definition_tokens.ts";
-import { keepTime, ownName } from "./names.ts";
+import { ownName, timestampTrigger } from "./names.ts";
 import { unknownColumn } from "./table_draft.ts";
 import type { TableChange } from "./table_change.ts";
 import { columnText, tableText } from "./table_text.ts";
@@ -29,7 +29,7 @@ export function withColumnNames(state: TableState, changes: readonly TableChange
     statements.push(
       `ALTER TABLE ${quotedName(state.name)} RENAME COLUMN ${quotedName(from)} TO ${quotedName(to)}`,
     );
-    if (keeper !== undefined && isFinal) statements.push(keepTime(state.name, to));
+    if (keeper !== undefined && isFinal) statements.push(timestampTrigger(state.name, to));
     present.set(former.toLowerCase(), to);
   };
   const names = changes.flatMap((change) => {

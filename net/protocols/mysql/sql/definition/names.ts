@@ -21,7 +21,7 @@ export function keyNameOf(table: string, index: string): string {
  * Returns the trigger that implements `ON UPDATE CURRENT_TIMESTAMP`.
  * @param condition `IF NOT EXISTS ` or an empty string
  */
-export function keepTime(table: string, column: string, condition = ""): string {
+export function timestampTrigger(table: string, column: string, condition = ""): string {
   const [own, changed] = [inBackticks(table), inBackticks(column)];
   return `CREATE TRIGGER ${condition}${
     inBackticks(ownName(table, column))

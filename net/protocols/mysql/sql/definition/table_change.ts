@@ -34,7 +34,7 @@ export interface NewColumn {
    */
   readonly isCollated: boolean;
   /** Whether the column has ON UPDATE CURRENT_TIMESTAMP. */
-  readonly keepsTime: boolean;
+  readonly updatesTimestamp: boolean;
 }
 
 export interface NewKey {

@@ -65,13 +65,13 @@ function changeOf(writer: SqlWriter, action: AlterAction): readonly TableChange[
 }
 
 function newColumn(writer: SqlWriter, column: ColumnDefinition): NewColumn {
-  const { text: own, keepsTime, isUnique } = columnText(writer, column);
+  const { text: own, updatesTimestamp, isUnique } = columnText(writer, column);
   const after = partOf(column, "AFTER")?.value[0];
   const isFirst = partOf(column, "FIRST") !== undefined;
   const behind = after !== undefined ? nameText(after) : isFirst ? null : undefined;
   const isCollated = (column.type?.further.includes("BINARY") ?? false) ||
     column.parts.some(({ kind }) => kind === "COLLATE" || kind === "CHARSET");
-  return { text: text(own), keepsTime, isUnique, isCollated, behind };
+  return { text: text(own), updatesTimestamp, isUnique, isCollated, behind };
 }
 
 /** @param condition the `WHERE …` clause of a partial index, or an empty string */

@@ -5,7 +5,7 @@ import type { Token } from "../grammar/statement.ts";
 import { tableNameAt } from "../grammar/tables.ts";
 import { asName, inBackticks, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { wordsOf } from "./query.ts";
+import { rawText } from "./query.ts";
 
 export interface SqliteColumn {
   /** The unquoted name. */
@@ -14,7 +14,7 @@ export interface SqliteColumn {
   /** Whether the column is AUTO_INCREMENT. */
   readonly counts: boolean;
   /** Whether the column has ON UPDATE CURRENT_TIMESTAMP. */
-  readonly keepsTime: boolean;
+  readonly updatesTimestamp: boolean;
   /** Whether the column is UNIQUE. It then gets a separate index, which clients can drop by name. */
   readonly isUnique: boolean;
 }
@@ -35,7 +35,7 @@ export function columnText(
   const quoted = column.name.kind === "string" ? `'${column.name.text}'` : asName(column.name.text);
   const name = plainName(column.name.text);
   const has = (kind: ColumnPart["kind"]): boolean => column.parts.some((part) => part.kind === kind);
-  const keepsTime = has("ON UPDATE");
+  const updatesTimestamp = has("ON UPDATE");
   // UNIQUE stays inline if a SQLite-only clause such as ON CONFLICT follows it.
   const isUnique = column.parts.some(({ kind }, at) =>
     kind === "UNIQUE" && column.parts[at + 1]?.kind !== "OTHER"
@@ -55,7 +55,7 @@ export function columnText(
         " ",
       ),
       counts: true,
-      keepsTime,
+      updatesTimestamp,
       isUnique: false,
     };
   }
@@ -65,7 +65,7 @@ export function columnText(
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
   const type = column.type === undefined ? [] : typeText(writer, quoted, column.type);
   if (!has("COLLATE") && ignoresCase(column, collation)) rest.push("COLLATE NOCASE");
-  return { name, text: [quoted, ...type, ...rest].join(" "), counts: false, keepsTime, isUnique };
+  return { name, text: [quoted, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
 }
 
 /**
@@ -116,7 +116,7 @@ function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart): reado
       return [`COLLATE ${isExact(name) ? "BINARY" : "NOCASE"}`];
     }
     case "CONSTRAINT":
-      return [wordsOf(tokens).trim()];
+      return [rawText(tokens).trim()];
   }
   return [writer.expression(tokens).trim()];
 }
@@ -130,7 +130,7 @@ export function referencesText(writer: SqlWriter, tokens: readonly Token[]): str
   // A foreign key can reference only a table in the same database.
   if (database !== undefined) writer.table(database, table);
   const rest = tokens.slice(end).map(({ kind, gap, text, inner }) =>
-    kind === "group" ? `${gap}(${wordsOf(inner)})` : gap + text
+    kind === "group" ? `${gap}(${rawText(inner)})` : gap + text
   );
   return `REFERENCES ${asName(table.text)}${rest.join("")}`;
 }

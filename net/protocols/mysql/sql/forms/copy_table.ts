@@ -6,12 +6,12 @@ import type { TableName } from "../grammar/tables.ts";
 import { inBackticks, plainName, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { splitList } from "../top_level.ts";
-import { keepTime } from "../definition/names.ts";
+import { timestampTrigger } from "../definition/names.ts";
 
 const QUOTED = '(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|\\[[^\\]]*\\]|[\\w$\\x80-\\uffff]+)';
 const TABLE = new RegExp(`^CREATE\\s+TABLE\\s+${QUOTED}\\s*`, "i");
 const INDEX = new RegExp(`^CREATE\\s+(UNIQUE\\s+)?INDEX\\s+${QUOTED}\\s+ON\\s+${QUOTED}\\s*`, "i");
-const KEEPS_TIME = new RegExp(`\\sSET\\s+(${QUOTED}) = CURRENT_TIMESTAMP WHERE rowid = new\\.rowid`);
+const TIMESTAMP_TRIGGER = new RegExp(`\\sSET\\s+(${QUOTED}) = CURRENT_TIMESTAMP WHERE rowid = new\\.rowid`);
 const FOREIGN_KEY = new RegExp(`^(?:CONSTRAINT\\s+${QUOTED}\\s+)?FOREIGN\\s+KEY\\b`, "i");
 
 export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isConditional: boolean): void {
@@ -30,9 +30,9 @@ export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isC
       const own = inBackticks(`${plainName(to.table.text)}.${key}`);
       writer.add(`CREATE ${unique}INDEX ${condition}${own} ON ${to.table.text} ${text.slice(head.length)}`);
     } else {
-      const column = KEEPS_TIME.exec(text)?.[1];
+      const column = TIMESTAMP_TRIGGER.exec(text)?.[1];
       if (column !== undefined) {
-        writer.add(keepTime(plainName(to.table.text), plainName(column), condition));
+        writer.add(timestampTrigger(plainName(to.table.text), plainName(column), condition));
       }
     }
   }

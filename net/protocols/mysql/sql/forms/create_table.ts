@@ -1,5 +1,5 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
-import { finds, freeName, keepTime } from "../definition/names.ts";
+import { finds, freeName, timestampTrigger } from "../definition/names.ts";
 import { clausesOf, NO_TOKENS } from "../grammar/clauses.ts";
 import type { KeyDefinition } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -10,7 +10,7 @@ import { nameText } from "./alter_table.ts";
 import { columnText, type SqliteColumn } from "./columns.ts";
 import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
-import { resultText, wordsOf } from "./query.ts";
+import { rawText, resultText } from "./query.ts";
 
 /**
  * Emits the table, its indexes, its ON UPDATE triggers and its initial AUTO_INCREMENT value, in that order.
@@ -41,13 +41,13 @@ export function createTable(
   const own = columns.map((column) => columnText(writer, column, keyNames, collation?.value.text));
   const named = withReferenceNames(table, keys);
   const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames)];
-  writer.add(`${head} (${parts.join(",\n")})${wordsOf(definition.ownOptions)}`);
+  writer.add(`${head} (${parts.join(",\n")})${rawText(definition.ownOptions)}`);
   const unique = own.flatMap(({ isUnique }, at) => isUnique ? [keyOfColumn(columns[at]!.name)] : []);
   const indexes = [...unique, ...keys.filter(isIndex)];
   const all = [...indexes, ...keysOfReferences(keys, own, [keyNames, ...indexes.map(namesOf)])];
   for (const index of indexTexts(writer, table, all, condition)) writer.add(index);
-  for (const { keepsTime, name } of own) {
-    if (keepsTime) writer.add(keepTime(plainName(table.text), name, condition));
+  for (const { updatesTimestamp, name } of own) {
+    if (updatesTimestamp) writer.add(timestampTrigger(plainName(table.text), name, condition));
   }
   const first = definition.options.findLast(({ name }) => name === "AUTO_INCREMENT");
   if (first !== undefined && own.some(({ counts }) => counts)) {

@@ -4,8 +4,15 @@ import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { aloneText, calledAs, FOUND_ROWS_TABLE, foundText, mustNotReturn, targetOf } from "./joined_rows.ts";
-import { fromText, resultColumns, wordsOf } from "./query.ts";
+import {
+  aloneText,
+  calledAs,
+  FOUND_ROWS_TABLE,
+  foundText,
+  rejectReturning,
+  targetOf,
+} from "./joined_rows.ts";
+import { fromText, rawText, resultColumns } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -35,8 +42,8 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   }
   let text = `DELETE FROM${fromText(writer, from.body, true)}`;
   for (const { name, head, body } of clauses) {
-    if (name === "WHERE") text += wordsOf(head) + writer.expression(body);
-    else if (name === "RETURNING") text += wordsOf(head) + resultColumns(writer, body);
+    if (name === "WHERE") text += rawText(head) + writer.expression(body);
+    else if (name === "RETURNING") text += rawText(head) + resultColumns(writer, body);
   }
   writer.add(text);
 }
@@ -54,7 +61,7 @@ function joined(
   names: Tokens,
   clauses: readonly Clause[],
 ): void {
-  mustNotReturn(clauses);
+  rejectReturning(clauses);
   const targets = names.map((name) => targetOf(items, name));
   const tables = new Map<string, TableItem[]>();
   for (const target of targets) {

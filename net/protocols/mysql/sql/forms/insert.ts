@@ -8,7 +8,7 @@ import { asName, inBackticks, plainName, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { assignmentsOf, assignmentsText, isDefault, withDefaults } from "./assignments.ts";
 import { NewRow, type RowName } from "./new_row.ts";
-import { resultColumns, resultText, wordsOf } from "./query.ts";
+import { rawText, resultColumns, resultText } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -204,7 +204,7 @@ function restText(writer: SqlWriter, { rest, row, columns = [], name, query }: I
     const { head, body } = clause;
     if (clause.name === "RETURNING") {
       writer.isReturning = true;
-      text += wordsOf(head) + resultColumns(writer, body);
+      text += rawText(head) + resultColumns(writer, body);
       continue;
     }
     writer.updatesOthers = true;
@@ -215,7 +215,7 @@ function restText(writer: SqlWriter, { rest, row, columns = [], name, query }: I
       writer.isUpsert = true;
       text += ` ON CONFLICT DO UPDATE SET${assignmentsText(writer, changes, [name.table])}`;
       writer.isUpsert = false;
-    } else text += wordsOf(head) + writer.expression(body);
+    } else text += rawText(head) + writer.expression(body);
   }
   return text;
 }

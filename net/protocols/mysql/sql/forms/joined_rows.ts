@@ -8,7 +8,7 @@ import type { Token } from "../grammar/statement.ts";
 import type { TableItem } from "../grammar/tables.ts";
 import { inBackticks, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { tableText, wordsOf } from "./query.ts";
+import { rawText, tableText } from "./query.ts";
 
 /** A scratch table that holds the matched rows of a multi-table write. It is dropped when the statement ends. */
 export const FOUND_ROWS_TABLE = inBackticks("walraft found rows");
@@ -48,13 +48,13 @@ export function foundText(
   let text = ` FROM ${items.map((item) => tableText(writer, item)).join("").trim()}`;
   for (const { name, head, body } of clauses) {
     if (name === "WHERE" || name === "ORDER" || name === "LIMIT") {
-      text += wordsOf(head) + writer.expression(body);
+      text += rawText(head) + writer.expression(body);
     }
   }
   return text;
 }
 
 /** @throws MysqlFailure if SQLite's RETURNING is combined with a MySQL-only form */
-export function mustNotReturn(clauses: readonly Clause[]): void {
+export function rejectReturning(clauses: readonly Clause[]): void {
   if (clauses.some(({ name }) => name === "RETURNING")) throw unsupported("RETURNING with several tables");
 }

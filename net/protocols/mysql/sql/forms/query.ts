@@ -77,19 +77,19 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
       return select(writer, clause, isResponse);
     case "FROM":
       if (body.length === 1 && body[0]!.word === "DUAL") return "";
-      return wordsOf(head) + fromText(writer, body, isResponse);
+      return rawText(head) + fromText(writer, body, isResponse);
     case "UNION":
     case "EXCEPT":
     case "INTERSECT":
       if (isResponse) writer.tables.isCombined = true;
-      return wordsOf(head) + combined(writer, body, isResponse);
+      return rawText(head) + combined(writer, body, isResponse);
     case "GROUP":
       if (isNext(body, body.length - 2, "WITH", "ROLLUP")) {
         throw unsupported("GROUP BY … WITH ROLLUP (add the totals with UNION ALL)");
       }
       break;
     case "LIMIT":
-      return wordsOf(head) + writer.expression(body.map(withoutEnd));
+      return rawText(head) + writer.expression(body.map(withoutEnd));
     case "INTO":
       if (!isResponse) throw unsupported("SELECT … INTO in a subquery");
       return "";
@@ -100,11 +100,11 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
     case "LOCK":
       return "";
   }
-  return wordsOf(head) + writer.expression(body);
+  return rawText(head) + writer.expression(body);
 }
 
 /** Returns the tokens' text without translating it. */
-export function wordsOf(tokens: Tokens): string {
+export function rawText(tokens: Tokens): string {
   let text = "";
   for (const token of tokens) text += token.gap + token.text;
   return text;
@@ -144,12 +144,12 @@ export function withText(writer: SqlWriter, tokens: Tokens): string {
   const texts = queries.map((query) =>
     query.map((token) => token.gap + (token.kind === "group" ? writer.group(token) : token.text)).join("")
   );
-  return wordsOf(tokens.slice(0, first)) + texts.join();
+  return rawText(tokens.slice(0, first)) + texts.join();
 }
 
 function select(writer: SqlWriter, { head, body }: Clause, isResponse: boolean): string {
   let start = 0;
-  let text = wordsOf(head);
+  let text = rawText(head);
   for (;; start += 1) {
     const token = body[start];
     if (token === undefined) throw syntaxFailure("SELECT needs at least one column");

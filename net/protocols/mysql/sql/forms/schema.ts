@@ -9,7 +9,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { nameText, newKey } from "./alter_table.ts";
 import { createTable } from "./create_table.ts";
 import { deallocate } from "./prepared.ts";
-import { resultText, wordsOf } from "./query.ts";
+import { rawText, resultText } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -18,7 +18,7 @@ export function create(writer: SqlWriter, tokens: Tokens, statement: (tokens: To
   writer.isDefinition = true;
   let at = isNext(tokens, 1, "OR", "REPLACE") ? 3 : 1;
   const isReplacing = at === 3;
-  at = behindOptions(tokens, at);
+  at = skipOptions(tokens, at);
   const isTemporary = /^TEMP(?:ORARY)?$/.test(tokens[at]?.word ?? "");
   if (isTemporary) at += 1;
   switch (tokens[at]?.word) {
@@ -40,7 +40,7 @@ export function create(writer: SqlWriter, tokens: Tokens, statement: (tokens: To
 }
 
 /** Skips the ALGORITHM, DEFINER and SQL SECURITY options of a view or trigger. */
-function behindOptions(tokens: Tokens, start: number): number {
+function skipOptions(tokens: Tokens, start: number): number {
   let at = start;
   for (;;) {
     if (isNext(tokens, at, "SQL", "SECURITY")) at += 3;
@@ -59,7 +59,7 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
   const as = tokens.findIndex(({ word }, at) => at >= end && word === "AS");
   if (as < 0) throw syntaxFailure("CREATE VIEW needs AS and a query");
   const name = writer.table(database, table).trim();
-  const columns = tokens[end]?.kind === "group" ? ` (${wordsOf(tokens[end]!.inner)})` : "";
+  const columns = tokens[end]?.kind === "group" ? ` (${rawText(tokens[end]!.inner)})` : "";
   // `WITH CASCADED CHECK OPTION` is dropped because SQLite views are read-only.
   const option = isNext(tokens, tokens.length - 2, "CHECK", "OPTION")
     ? tokens.findLastIndex(({ word }) => word === "WITH")

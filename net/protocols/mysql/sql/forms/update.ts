@@ -12,8 +12,15 @@ import {
   valueText,
   withDefaults,
 } from "./assignments.ts";
-import { aloneText, calledAs, FOUND_ROWS_TABLE, foundText, mustNotReturn, targetOf } from "./joined_rows.ts";
-import { fromText, resultColumns, wordsOf } from "./query.ts";
+import {
+  aloneText,
+  calledAs,
+  FOUND_ROWS_TABLE,
+  foundText,
+  rejectReturning,
+  targetOf,
+} from "./joined_rows.ts";
+import { fromText, rawText, resultColumns } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -41,15 +48,15 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
     assignmentsText(writer, withDefaults(writer, table!, assignmentsOf(set.body)), names)
   }`;
   if (clauses.some(({ name }) => name === "LIMIT")) {
-    mustNotReturn(clauses);
+    rejectReturning(clauses);
     const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, items, clauses)}`;
     return writer.add(`${text} WHERE _rowid_ IN (${rows})`);
   }
   for (const { name, head, body } of clauses) {
-    if (name === "FROM") text += wordsOf(head) + fromText(writer, body);
-    else if (name === "RETURNING") text += wordsOf(head) + resultColumns(writer, body);
+    if (name === "FROM") text += rawText(head) + fromText(writer, body);
+    else if (name === "RETURNING") text += rawText(head) + resultColumns(writer, body);
     // ORDER BY is dropped. It only determines which row fails first, and the statement fails as a whole.
-    else if (name !== "ORDER") text += wordsOf(head) + writer.expression(body);
+    else if (name !== "ORDER") text += rawText(head) + writer.expression(body);
   }
   writer.add(text);
 }
@@ -62,7 +69,7 @@ function joined(
   assignments: readonly Assignment[],
   clauses: readonly Clause[],
 ): void {
-  mustNotReturn(clauses);
+  rejectReturning(clauses);
   if (clauses.some(({ name }) => name === "FROM")) throw unsupported("UPDATE with several tables and FROM");
   const targets = new Map<TableItem, Assignment[]>();
   for (const assignment of assignments) {

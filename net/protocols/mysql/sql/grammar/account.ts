@@ -48,7 +48,7 @@ export function accountAt(
 export function namedAccount(tokens: readonly Token[]): NamedAccount {
   const { name, end } = accountAt(tokens, 0);
   if (!isNext(tokens, end, "IDENTIFIED")) {
-    mustBeHarmless(tokens.slice(end));
+    rejectRestrictiveOptions(tokens.slice(end));
     return { name, password: undefined };
   }
   const by = tokens.findIndex(({ word }, at) => at > end && word === "BY");
@@ -56,12 +56,12 @@ export function namedAccount(tokens: readonly Token[]): NamedAccount {
   if (by < 0 || password?.kind !== "string") {
     throw unsupported("A password that is not written as IDENTIFIED BY 'password'");
   }
-  mustBeHarmless(tokens.slice(by + 2));
+  rejectRestrictiveOptions(tokens.slice(by + 2));
   return { name, password: textOf(password) };
 }
 
 /** Rejects options that would restrict access, because ignoring them would be unsafe. */
-function mustBeHarmless(tokens: readonly Token[]): void {
+function rejectRestrictiveOptions(tokens: readonly Token[]): void {
   let words = tokens.map(({ word, kind }) => kind === "string" ? "" : word).filter(Boolean).join(" ");
   while (words !== "") {
     const [harmless] = HARMLESS.exec(words) ?? [];

@@ -52,8 +52,8 @@ function actionsOf(all: Tokens): readonly AlterAction[] {
     isNext(all, at, "IF", "EXISTS") || isNext(all, at, "IF", "NOT", "EXISTS")
   );
   const isConditional = condition >= 0;
-  const behindIt = all.findIndex(({ word }, at) => at > condition && word === "EXISTS") + 1;
-  const part = isConditional ? [...all.slice(0, condition), ...all.slice(behindIt)] : all;
+  const conditionEnd = all.findIndex(({ word }, at) => at > condition && word === "EXISTS") + 1;
+  const part = isConditional ? [...all.slice(0, condition), ...all.slice(conditionEnd)] : all;
   const [first, second] = part;
   if (first === undefined) throw syntaxFailure("ALTER TABLE is missing an action between commas");
   const word = second?.word ?? "";

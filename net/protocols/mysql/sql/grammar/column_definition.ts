@@ -65,7 +65,7 @@ const TYPE_WORDS = words(
 /** Words that are part of a type name rather than modifiers. */
 const NAME_WORDS = words("BIG CHAR CHARACTER INT INTEGER LARGE OBJECT PRECISION VARCHAR VARYING");
 /** Words that can follow a type. */
-const BEHIND_TYPE = words(
+const AFTER_TYPE = words(
   "AFTER AS AUTOINCREMENT AUTO_INCREMENT CHARSET CHECK COLLATE COLUMN_FORMAT COMMENT CONSTRAINT DEFAULT DEFERRABLE FIRST GENERATED " +
     "INVISIBLE KEY NOT NULL ON PRIMARY REFERENCES SRID STORAGE UNIQUE VISIBLE",
 );
@@ -155,7 +155,7 @@ export function columnOf(tokens: Tokens): ColumnDefinition {
 function endOfType(tokens: Tokens, name: Token): number {
   for (let at = 1;; at += 1) {
     const token = tokens[at];
-    const isEnd = token === undefined || BEHIND_TYPE.has(token.word) ||
+    const isEnd = token === undefined || AFTER_TYPE.has(token.word) ||
       (token.word === "CHARACTER" && tokens[at + 1]?.word === "SET" && at > 1);
     if (isEnd) return at;
     if (at > 1 && token.kind !== "group" && !TYPE_WORDS.has(token.word)) {

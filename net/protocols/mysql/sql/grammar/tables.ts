@@ -24,7 +24,7 @@ export interface TableName {
 }
 
 /** Keywords that can follow a table and are not aliases. */
-const BEHIND_TABLE: ReadonlySet<string> = new Set(
+const AFTER_TABLE: ReadonlySet<string> = new Set(
   ("CROSS EXCEPT FOR FORCE FULL GROUP HAVING IGNORE INDEXED INNER INTERSECT JOIN LEFT LIMIT LOCK NATURAL NOT ON ORDER OUTER " +
     "PARTITION RIGHT SET STRAIGHT_JOIN UNION USE USING VALUES WHERE WINDOW").split(" "),
 );
@@ -60,9 +60,9 @@ export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
     const hasAs = tokens[at]?.word === "AS";
     const next = tokens[hasAs ? at + 1 : at];
     const isAlias = next !== undefined && (isName(next) || next.kind === "string") &&
-      (hasAs || !BEHIND_TABLE.has(next.word));
+      (hasAs || !AFTER_TABLE.has(next.word));
     if (isAlias) at += hasAs ? 2 : 1;
-    at = behindHints(tokens, at);
+    at = skipHints(tokens, at);
     const restStart = at;
     while (at < tokens.length && !isJoin(tokens, at)) at += 1;
     const rest = at === restStart ? NO_TOKENS : tokens.slice(restStart, at);
@@ -72,7 +72,7 @@ export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
 }
 
 /** Skips index hints such as `FORCE INDEX FOR JOIN (i)`, leaving the choice of index to SQLite. */
-function behindHints(tokens: readonly Token[], start: number): number {
+function skipHints(tokens: readonly Token[], start: number): number {
   let at = start;
   while (HINTS.has(tokens[at]?.word ?? "") && /^(?:INDEX|KEY)$/.test(tokens[at + 1]?.word ?? "")) {
     while (at < tokens.length && tokens[at]!.kind !== "group") at += 1;

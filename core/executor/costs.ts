@@ -21,7 +21,7 @@ const TEXT_LENGTH_MAX = 1_000;
  * The fraction by which a fast run lowers an estimate. It is small because cost also depends on parameters,
  * and the slow cases matter most.
  */
-const FORGETTING = 0.05;
+const DECAY = 0.05;
 
 /** Estimates the cost of a statement from earlier runs of the same SQL text. */
 export class QueryCosts {
@@ -52,6 +52,6 @@ export class QueryCosts {
   record(sql: string, milliseconds: Milliseconds): void {
     if (sql.length > TEXT_LENGTH_MAX) return;
     const before = this.#milliseconds.get(sql) ?? 0;
-    this.#milliseconds.set(sql, Math.max(milliseconds, before + (milliseconds - before) * FORGETTING));
+    this.#milliseconds.set(sql, Math.max(milliseconds, before + (milliseconds - before) * DECAY));
   }
 }

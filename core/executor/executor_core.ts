@@ -27,7 +27,7 @@ import type {
 } from "./messages.ts";
 import { runDiffJob } from "./diff_job.ts";
 import { HeldResults } from "./held_results.ts";
-import { isResponse, type RunGuard } from "./run_guard.ts";
+import { isRequestError, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
 import { packResponses } from "./packed_results.ts";
 import { runPagesJob } from "./pages_job.ts";
@@ -68,7 +68,7 @@ export interface ExecutorCoreOptions {
 }
 
 /** When a query runs longer than this, the queries behind it are returned so that other executors can run them. */
-const HOLD_UP_MS = 10;
+const RETURN_AFTER_MS = 10;
 
 /** A copy that fails with one of these codes has done no harm and can be retried. */
 const RETRYABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
@@ -215,10 +215,10 @@ export class ExecutorCore {
       this.#cpu.start();
       const outcome = await this.#runRead(readers, disk, job, arrivedMs + job.runMsMax, this.#beganMs);
       this.#runningJobId = 0;
-      const processorMs = this.#cpu.usedMs();
+      const cpuMs = this.#cpu.usedMs();
       this.#cpu.suspend();
       const shortText = outcome.ok ? findShort(readers, message.groupId, job) : undefined;
-      this.#held.add(job.jobId, processorMs, outcome, shortText);
+      this.#held.add(job.jobId, cpuMs, outcome, shortText);
       this.#beganMs = clock.nowMs();
       this.#held.sendLate(this.#beganMs);
     }
@@ -226,7 +226,7 @@ export class ExecutorCore {
   }
 
   #returnWaiting(nowMs: Milliseconds): void {
-    if (this.#waiting.length === 0 || nowMs - this.#beganMs < HOLD_UP_MS) return;
+    if (this.#waiting.length === 0 || nowMs - this.#beganMs < RETURN_AFTER_MS) return;
     const jobIds = this.#waiting.splice(0).map(({ jobId }) => jobId);
     this.#options.post({ kind: "reads_returned", jobIds });
   }
@@ -315,9 +315,9 @@ export class ExecutorCore {
         databaseId,
         requests,
         batchNumber,
-        shared && isResponse,
+        shared && isRequestError,
       );
-      const processorMs = this.#cpu.usedMs();
+      const cpuMs = this.#cpu.usedMs();
       const runMs = clock.nowMs() - beganMs;
       if (shared !== undefined && diedAt !== undefined) throw new Error("The session was lost");
       const isDone = results.length === requests.length;
@@ -332,7 +332,7 @@ export class ExecutorCore {
         systemTables,
         lackingCode,
         runMs,
-        cpuMs: processorMs,
+        cpuMs,
         diedAt,
         unfinished: isDone ? undefined : [...requests.keys()].slice(results.length),
         shortTexts: shared === undefined ? this.#findShort(writers, message, results) : undefined,

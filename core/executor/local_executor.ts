@@ -7,7 +7,7 @@ import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
 import type { ShortQuery } from "./job.ts";
 import type { MessageToExecutor, ShortText, WriteRequestData, WriteResults } from "./messages.ts";
-import { isResponse, RunGuard, SHORT_SESSION_LIMITS } from "./run_guard.ts";
+import { isRequestError, RunGuard, SHORT_SESSION_LIMITS } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 
 /** Options for running inline statements on the main thread. */
@@ -145,7 +145,7 @@ export class LocalExecutor implements Executor {
       return fields;
     } catch (error) {
       // An executor retries the query and reports the error.
-      if (!isResponse(error as { code: ErrorCode })) this.#texts.delete(key);
+      if (!isRequestError(error as { code: ErrorCode })) this.#texts.delete(key);
       return undefined;
     }
   }

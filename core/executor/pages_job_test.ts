@@ -83,7 +83,7 @@ async function openArchive(seed: number): Promise<Archive> {
   return archive;
 }
 
-function checkSoundness(file: Uint8Array): void {
+function checkIntegrity(file: Uint8Array): void {
   const path = Deno.makeTempFileSync();
   try {
     Deno.writeFileSync(path, file);
@@ -119,7 +119,7 @@ Deno.test("unpacking archive files in order reproduces the database at each file
     for (let last = 1; last <= archive.files.length; last++) {
       const restored = await archive.restore(last);
       deepStrictEqual(restored, archive.files[last - 1], `seed ${seed}, file ${last}`);
-      checkSoundness(restored);
+      checkIntegrity(restored);
     }
     strictEqual(await archive.firstDifference(newest), null);
   }

@@ -85,7 +85,7 @@ export function executorCountMax(executorCount: number): number {
 }
 
 /** The interval between checks of busy executors and waiting jobs. */
-const LOOK_MS = 10;
+const CHECK_MS = 10;
 
 /** Page jobs have no SQL, so these strings serve as their keys in `QueryCosts`. */
 const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
@@ -112,7 +112,7 @@ export class SqlPool {
   readonly calls = new CallCounts();
   readonly #files: FilePool;
   readonly #local: LocalExecutor | undefined;
-  #cancelLook: (() => void) | undefined;
+  #cancelCheck: (() => void) | undefined;
   #nextJobId = 1;
   #cancelRetry: (() => void) | undefined;
   /** The number of consecutive failed starts. */
@@ -174,17 +174,17 @@ export class SqlPool {
 
   /** Runs a query against an open view. The caller closes the view afterwards. */
   async read(view: View, query: PoolQuery): Promise<EncodedFields> {
-    this.#mustTakeQueries();
+    this.#requireRunning();
     const { database } = view;
     const { quarantine } = this.#options;
     const work = workOf(database, query);
     const isOnProbation = quarantine.admit(work);
-    this.#lookSoon();
+    this.#scheduleCheck();
     // Page jobs serve backups and other nodes, so the quota does not apply to them.
     const percent = query.pages === undefined ? this.#options.executorPercent?.(database) : undefined;
     try {
       const run = (): Promise<EncodedFields> => {
-        this.#mustTakeQueries();
+        this.#requireRunning();
         return this.#readers.read(view, query, isOnProbation);
       };
       const inTurn = () => percent === undefined ? run() : this.#shares.run(database, percent, query, run);
@@ -198,7 +198,7 @@ export class SqlPool {
     }
   }
 
-  #mustTakeQueries(): void {
+  #requireRunning(): void {
     if (this.#rejectsQueries) throw stopping();
   }
 
@@ -292,14 +292,14 @@ export class SqlPool {
   /** Runs a batch of writes. A database has at most one batch or transaction step in progress. */
   write(database: Database, work: WriteWork): Running<WriteResults> {
     const running = this.#writers.send<WriteResults>(database, work);
-    if (running.results instanceof Promise) this.#lookSoon();
+    if (running.results instanceof Promise) this.#scheduleCheck();
     return running;
   }
 
   /** Runs one step of an interactive transaction. */
   transaction(database: Database, work: TransactionWork): Running<TransactionResults> {
     const running = this.#writers.send<TransactionResults>(database, work);
-    this.#lookSoon();
+    this.#scheduleCheck();
     return running;
   }
 
@@ -381,13 +381,13 @@ export class SqlPool {
   }
 
   /** Schedules periodic checks while any executor is busy, because a slow job may be blocking others. */
-  #lookSoon(): void {
+  #scheduleCheck(): void {
     if (this.#stopped) return;
-    this.#cancelLook ??= this.#options.clock.after(LOOK_MS, () => {
-      this.#cancelLook = undefined;
+    this.#cancelCheck ??= this.#options.clock.after(CHECK_MS, () => {
+      this.#cancelCheck = undefined;
       this.#executors.look();
       this.sweep();
-      if (this.#executors.all.some(({ isBusy }) => isBusy)) this.#lookSoon();
+      if (this.#executors.all.some(({ isBusy }) => isBusy)) this.#scheduleCheck();
     });
   }
 
@@ -401,7 +401,7 @@ export class SqlPool {
   stop(): void {
     this.#stopped = true;
     this.#rejectsQueries = true;
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
     this.#cancelRetry?.();
     for (const slot of this.#slots) slot.terminate();
     this.#local?.terminate();
@@ -471,7 +471,7 @@ export class SqlPool {
       }
       case "loading":
         slot.isLoading = message.isLoading;
-        if (!slot.isLoading) slot.looks = 0;
+        if (!slot.isLoading) slot.checkCount = 0;
         return;
       case "cpu_used":
         this.#executors.onCpuUsed(slot, message.cpuMs);

@@ -86,9 +86,9 @@ export class Quarantine {
    */
   admit(work: Work): boolean {
     const quarantine = this.#find(work);
-    for (const suspect of quarantine) {
-      const againInMs = this.#againInMs(suspect);
-      if (againInMs > 0) throw rejection(suspect, againInMs);
+    for (const entry of quarantine) {
+      const againInMs = this.#againInMs(entry);
+      if (againInMs > 0) throw rejection(entry, againInMs);
     }
     return quarantine.length > 0;
   }
@@ -121,13 +121,13 @@ export class Quarantine {
 
   /** Returns the reports that other nodes need. */
   ended(): EndedExecutors[] {
-    return this.#known().filter(({ count }) => count > 0).map((suspect) => this.#reportOf(suspect));
+    return this.#known().filter(({ count }) => count > 0).map((entry) => this.#reportOf(entry));
   }
 
   refused(): RefusedStatement[] {
-    return this.#known().flatMap((suspect) => {
-      const { database, sql, count } = suspect;
-      const againInMs = this.#againInMs(suspect);
+    return this.#known().flatMap((entry) => {
+      const { database, sql, count } = entry;
+      const againInMs = this.#againInMs(entry);
       return againInMs > 0 ? [{ database, sql, endedExecutors: count, againInMs }] : [];
     });
   }
@@ -144,21 +144,21 @@ export class Quarantine {
     });
   }
 
-  #set(suspect: QuarantineEntry): QuarantineEntry {
-    const { digest, database, sql, count } = suspect;
+  #set(entry: QuarantineEntry): QuarantineEntry {
+    const { digest, database, sql, count } = entry;
     const isWorse = count > (this.#quarantine.get(digest)?.count ?? 0);
     this.#quarantine.delete(digest);
-    this.#quarantine.set(digest, suspect);
+    this.#quarantine.set(digest, entry);
     if (this.#quarantine.size > LIMITS.suspectsMax) {
       const known = [...this.#quarantine.values()];
       const least = known.find((other) => other.count === 0) ?? known[0];
       this.#quarantine.delete(least?.digest ?? "");
     }
     if (isWorse && count >= CRASHES_BEFORE_QUARANTINE) {
-      const forMs = this.#againInMs(suspect);
+      const forMs = this.#againInMs(entry);
       this.#deps.events.event("statement_refused", { database, sql, endedExecutors: count, forMs });
     }
-    return suspect;
+    return entry;
   }
 
   #known(): QuarantineEntry[] {
@@ -175,7 +175,7 @@ export class Quarantine {
     const known = this.#known();
     return partsOf(work).flatMap((statements) => {
       const bytes = statementsSize(statements);
-      if (!known.some((suspect) => suspect.bytes === bytes && suspect.database === work.database)) return [];
+      if (!known.some((entry) => entry.bytes === bytes && entry.database === work.database)) return [];
       return this.#quarantine.get(digestOfWork(work.database, statements)) ?? [];
     });
   }
@@ -186,8 +186,8 @@ export class Quarantine {
       : lostMs + LIMITS.statementRefusedMs - this.#deps.clock.nowMs();
   }
 
-  #reportOf({ lostMs, ...suspect }: QuarantineEntry): EndedExecutors {
-    return { ...suspect, agoMs: this.#deps.clock.nowMs() - lostMs };
+  #reportOf({ lostMs, ...entry }: QuarantineEntry): EndedExecutors {
+    return { ...entry, agoMs: this.#deps.clock.nowMs() - lostMs };
   }
 }
 

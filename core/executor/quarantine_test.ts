@@ -50,7 +50,7 @@ Deno.test("Quarantine rejects work that crashed two executors alone, but not the
   strictEqual(events.length, 0);
   clock.ms = MINUTE_MS;
   quarantine.recordCrash(work(["a"]));
-  throws(() => quarantine.admit(work(["a"])), /has ended 2 of the processes .* for 5 min$/);
+  throws(() => quarantine.admit(work(["a"])), /has crashed 2 executor processes; .* next 5 min$/);
   deepStrictEqual(events, ["statement_refused"]);
   const others = [work(["b"]), work([1]), work(["a"], "SELECT g(?)"), work(["a"], "SELECT f(?)", "other")];
   deepStrictEqual(

@@ -32,9 +32,13 @@ export class RunGuard implements CancelFlag {
 }
 
 /** Errors that are specific to one request and do not disqualify its SQL from running inline. */
-const RESPONSES: ReadonlySet<ErrorCode> = new Set(["constraint_failed", "parameter_mismatch", "read_only"]);
+const REQUEST_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  "constraint_failed",
+  "parameter_mismatch",
+  "read_only",
+]);
 
 /** Whether a statement that failed with this error on the main thread would also fail in an executor. */
-export function isResponse({ code }: { readonly code: ErrorCode }): boolean {
-  return RESPONSES.has(code);
+export function isRequestError({ code }: { readonly code: ErrorCode }): boolean {
+  return REQUEST_ERRORS.has(code);
 }

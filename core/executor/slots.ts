@@ -75,7 +75,7 @@ export class ExecutorSlot {
   readonly writers = new Set<Database>();
   readonly transactions = new Set<Database>();
   /** The number of periodic checks since the current message began. */
-  looks = 0;
+  checkCount = 0;
   /** Whether the executor is loading a procedure's module. */
   isLoading = false;
   /** The lane and start time of the current message. */
@@ -171,7 +171,7 @@ export class ExecutorSlot {
   ready(nowMs: Milliseconds): void {
     this.readyMs = nowMs;
     this.beganMs = nowMs;
-    this.looks = 0;
+    this.checkCount = 0;
     this.#watched = 0;
   }
 
@@ -186,7 +186,7 @@ export class ExecutorSlot {
     this.#idleSinceMs = undefined;
     this.lane = lane;
     this.beganMs = nowMs;
-    this.looks = 0;
+    this.checkCount = 0;
     for (const job of jobs) this.#jobs.set(job.jobId, job);
     if (this.isSlow && !this.isPacking) this.mayBeLarge = true;
     if (wasIdle) this.#watch(jobs[0]?.jobId ?? 0, nowMs);
@@ -269,17 +269,17 @@ const SLOW_CPU_MS_LENIENT = 1_000;
  * may start, but the stalled one keeps its priority and its sessions. Checks are counted because elapsed time
  * would include delays in the main thread.
  */
-const STALLED_LOOKS = 100;
+const STALLED_CHECKS = 100;
 /**
  * After this many checks, an executor's priority is lowered even without a CPU report. A statement below the
  * CPU limit reaches this only if it gets less than 2% of a core.
  */
-const SLOW_LOOKS = 500;
+const SLOW_CHECKS = 500;
 /** Maximum number of additional executors, for slow statements and open transactions. */
 export const EXTRA_MAX = 16;
 
-function isStalled({ isBusy, looks }: ExecutorSlot): boolean {
-  return isBusy && looks >= STALLED_LOOKS;
+function isStalled({ isBusy, checkCount }: ExecutorSlot): boolean {
+  return isBusy && checkCount >= STALLED_CHECKS;
 }
 
 /**
@@ -364,7 +364,7 @@ export class ExecutorSlots {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
       // Lowering the priority during a module load would make the sessions move and reload their modules on
       // every call.
-      if (++slot.looks >= SLOW_LOOKS && !slot.isLoading) this.giveWay(slot);
+      if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.giveWay(slot);
     }
   }
 

@@ -48,7 +48,10 @@ Deno.test("a query on a follower can be listed and cancelled from another node",
       level: "stale",
       ...OPTIONS,
     });
-    const heard = rejects(Promise.resolve(query), { code: "cancelled", message: /somebody cancelled it/ });
+    const heard = rejects(Promise.resolve(query), {
+      code: "cancelled",
+      message: /another client cancelled it/,
+    });
     await cluster.advance(100);
     const seen = await report(cluster, 2);
     const { id, ms, sql } = one(seen, "query");
@@ -88,7 +91,10 @@ Deno.test("Node.activity() shows what each statement waits for, and cancelling t
     strictEqual(await cluster.finish(cluster.node(3).cancel("main", first)), "cancelled");
     await cluster.finish(write);
     strictEqual(holder.isOpen, false);
-    await rejects(holder.run(statement, OPTIONS), { code: "cancelled", message: /somebody cancelled it/ });
+    await rejects(holder.run(statement, OPTIONS), {
+      code: "cancelled",
+      message: /another client cancelled it/,
+    });
     deepStrictEqual(await cluster.rows(2, "SELECT * FROM t"), []);
   });
 });
@@ -101,7 +107,7 @@ Deno.test("Node.cancel() stops a running write without affecting the rest of its
     await cluster.advance(20);
     const endless = cluster.write(1, `INSERT INTO t (name) ${ENDLESS}`);
     const others = ["b", "c"].map((name) => cluster.write(1, `INSERT INTO t (name) VALUES ('${name}')`));
-    const heard = rejects(endless, { code: "cancelled", message: /somebody cancelled it/ });
+    const heard = rejects(endless, { code: "cancelled", message: /another client cancelled it/ });
     // Let the first write through, so that the others form the next batch.
     writerGate.release();
     writerGate.hold();

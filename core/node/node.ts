@@ -88,10 +88,10 @@ function writeMethod(
 ): "write_queued" | "write" | "write_for_protocol" | "write_since_0_2" | "write_since_0_3" {
   if (isQueued === true) return "write_queued";
   if (isDry === true) return "write_since_0_3";
-  const isOfApi = Object.hasOwn(API_FORMATS, format);
-  const isLater = !isOfApi && !PROTOCOL_FORMATS_0_1.has(format);
+  const isApiFormat = Object.hasOwn(API_FORMATS, format);
+  const isLater = !isApiFormat && !PROTOCOL_FORMATS_0_1.has(format);
   if (isLater || client?.checksForeignKeys === true) return "write_since_0_2";
-  return client === undefined && isOfApi ? "write" : "write_for_protocol";
+  return client === undefined && isApiFormat ? "write" : "write_for_protocol";
 }
 
 /** Yields the chunks unchanged while accumulating their size and checksum in `file`. */
@@ -301,7 +301,7 @@ export class Node implements NodeService {
     asOf?: AsOf,
   ): Promise<{ index: LogIndex; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }> {
     const { reads, options: { store } } = this.#group;
-    this.#mustHaveDatabases("back up");
+    this.#requireDatabases("back up");
     const deadlineMs = this.#deadline(timeoutMs);
     // Catch up even for a point in time, because an entry that this node lacks may precede it.
     await reads.reach(level, undefined, undefined, deadlineMs);
@@ -315,7 +315,7 @@ export class Node implements NodeService {
 
   async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
     mustBeName(name);
-    this.#mustHaveDatabases("restore to a point in time");
+    this.#requireDatabases("restore to a point in time");
     const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
     return await this.#keyed.run(
       { database: name, idempotencyKey, request: ["restore", from, pointInTimeOf(asOf), replace], timeoutMs },
@@ -325,18 +325,18 @@ export class Node implements NodeService {
 
   async branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
     mustBeName(options.name);
-    this.#mustHaveDatabases("make a branch");
+    this.#requireDatabases("make a branch");
     return await this.#branches.make(from, options);
   }
 
   async rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
-    this.#mustHaveDatabases("roll back a database");
+    this.#requireDatabases("roll back a database");
     const { calls, past, options: { clock } } = this.member;
     return await rollBack({ clock, calls, past, keyed: this.#keyed }, name, options);
   }
 
   async changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]> {
-    this.#mustHaveDatabases("list a database's changes");
+    this.#requireDatabases("list a database's changes");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return await pastChanges(
       { ...this.member.options, ...this.#group.options, duty: this.#group.archive },
@@ -347,7 +347,7 @@ export class Node implements NodeService {
   }
 
   async diff(name: string, options: DiffOptions): Promise<DiffResponse> {
-    this.#mustHaveDatabases("compare databases");
+    this.#requireDatabases("compare databases");
     const { past, pool, options: { clock } } = this.member;
     return await diffDatabases({ clock, reads: this.#group.reads, past, pool }, name, options);
   }
@@ -359,7 +359,7 @@ export class Node implements NodeService {
     tokenCreatedMs?: Milliseconds,
   ): Promise<PageView> {
     const { reads } = this.#group;
-    this.#mustHaveDatabases("read pages");
+    this.#requireDatabases("read pages");
     const deadlineMs = this.#deadline(timeoutMs);
     await reads.reach(at === undefined ? "linearizable" : "index", at, undefined, deadlineMs);
     await reads.copied(name, deadlineMs);
@@ -384,7 +384,7 @@ export class Node implements NodeService {
 
   async checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer> {
     const { reads, storage: { checkpoints } } = this.#group;
-    this.#mustHaveDatabases("run a checkpoint");
+    this.#requireDatabases("run a checkpoint");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
     return await checkpoints.checkpoint(reads.find(name), mode, this.#deadline(timeoutMs));
   }
@@ -488,7 +488,7 @@ export class Node implements NodeService {
   }
 
   /** Redirects a spare's clients to the leader, for requests that are not worth forwarding. */
-  #mustHaveDatabases(action: string): void {
+  #requireDatabases(action: string): void {
     const { known, driver } = this.#group;
     if (!known.isSpare) return;
     const leader = known.httpAddressOf(driver.leader);

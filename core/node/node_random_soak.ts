@@ -57,11 +57,11 @@ class History {
   #ask(id: number, response: Promise<void>): void {
     const { node } = this.#cluster.member(id);
     const isGone = () => this.#cluster.node(id) !== node;
-    let isResponded = false;
-    const settled = response.finally(() => (isResponded = true));
-    const lost = this.#cluster.until(() => isResponded || isGone());
+    let hasResponded = false;
+    const settled = response.finally(() => (hasResponded = true));
+    const lost = this.#cluster.until(() => hasResponded || isGone());
     const asked = Promise.race([settled, lost]).then(() => {
-      if (!isResponded) this.#unknown++;
+      if (!hasResponded) this.#unknown++;
     }).finally(() => this.#open.delete(asked));
     this.#open.add(asked);
   }

@@ -564,7 +564,7 @@ Deno.test("a forwarded message is handled by the addressed node or by the leader
   deepStrictEqual(await pass(follower.id, 2), Uint8Array.of(follower.id, 2));
   deepStrictEqual(await pass(leader.id, 3), Uint8Array.of(leader.id, 3));
   const unknown = follower.node.forward(leader.id, { protocol: "other", body: new Uint8Array(0) }, 5_000);
-  await rejects(cluster.finish(unknown), /does not speak other/);
+  await rejects(cluster.finish(unknown), /does not serve the other protocol/);
   await cluster.close();
 });
 

@@ -118,7 +118,7 @@ export class Past {
     const { disk, reads, store, uploads } = this.#deps;
     await reads.copied(name, deadlineMs);
     if (asOf === undefined) return this.#loggedState(name, reads.openView(name));
-    this.#mustBeLogged(asOf);
+    this.#requireLoggedIndex(asOf);
     const database = store.find(name);
     if ("index" in asOf && asOf.index === database?.id && asOf.index === database.visibleFrom) {
       // The database was created empty, so this state needs no history.
@@ -205,7 +205,7 @@ export class Past {
         .finally(() => chunks.return?.());
     };
     if (asOf === undefined) return await copy(reads.openPages(from));
-    this.#mustBeLogged(asOf);
+    this.#requireLoggedIndex(asOf);
     const found = await this.#openInLog(from, asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) return await copy(found.pages);
     let shows: PastMoment | undefined;
@@ -224,7 +224,7 @@ export class Past {
    * Rejects an index beyond the end of the log. After catching up, such an index is a mistake, such as a Unix
    * timestamp, and waiting for it would use up the time limit.
    */
-  #mustBeLogged(asOf: AsOf): void {
+  #requireLoggedIndex(asOf: AsOf): void {
     const { publishedIndex } = this.#deps.store;
     if (!("index" in asOf) || asOf.index <= publishedIndex) return;
     throw new NodeError(
@@ -282,7 +282,7 @@ export class Past {
         },
       );
       if (hidden.includes(restored)) throw droppedBeforeToken(database);
-      this.#mustHaveReached(database, asOf, restored);
+      this.#requireArchived(database, asOf, restored);
       return restored;
     } catch (error) {
       if (disk.exists(into)) disk.remove(into);
@@ -302,7 +302,7 @@ export class Past {
    * Throws if the archive lags behind the requested point in time, because it would otherwise silently return
    * an older state.
    */
-  #mustHaveReached(name: string, asOf: AsOf, restored: RestoredDatabase): void {
+  #requireArchived(name: string, asOf: AsOf, restored: RestoredDatabase): void {
     const { clock, store, clusterId, duty: { status } } = this.#deps;
     const database = store.find(name);
     const isPresent = database !== undefined && restored.clusterHash === clusterHashOf(clusterId) &&

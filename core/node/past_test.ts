@@ -150,7 +150,7 @@ Deno.test("Node.restoreAsOf() errors give the requested time and the available r
   await rejects(archived.restore("other", { from: "nothing", asOf }), { code: "database_not_found" });
   await rejects(archived.restore("other", { from: "main", asOf: { index: 1_798_225_872 } }), {
     code: "bad_request",
-    message: /^Cannot go back to index 1798225872: the log ends at \d+\. A number is a log index/,
+    message: /^Cannot use index 1798225872: the log ends at \d+\. A number is a log index/,
   });
   for (const { cluster } of [archived, alone]) await cluster.close();
 });
@@ -207,7 +207,7 @@ Deno.test("a time that the archive has not reached is rejected, unless the datab
   await rejects(restore("main", lacking), {
     code: "view_expired",
     message:
-      /^Cannot restore main: memory lacks the changes since 20\S+Z; walraft status says why, and an earlier time can be restored/,
+      /^Cannot restore main: memory lacks the changes since 20\S+Z; restore an earlier time, or run walraft status to see why/,
   });
   deepStrictEqual(cluster.member(1).disk.list("tmp"), []);
   strictEqual((await restore("main", before)).shows.source, "archive");

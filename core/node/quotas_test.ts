@@ -129,7 +129,7 @@ Deno.test("a write rate quota holds across leader changes, affects only its data
   const cluster = await NodeCluster.start(3);
   for (const name of ["busy", "other"]) await run(cluster, name, "CREATE TABLE t (v)");
   await setQuota(cluster, "busy", { writes: 2 });
-  const mustBeHeld = async (): Promise<void> => {
+  const assertRateLimited = async (): Promise<void> => {
     const { id } = cluster.leader as Member;
     const writes = Array.from({ length: 5 }, () => cluster.write(id, fill(1), { database: "busy" }));
     const responses = await cluster.finish(Promise.allSettled(writes));
@@ -144,12 +144,12 @@ Deno.test("a write rate quota holds across leader changes, affects only its data
     await cluster.advance(500);
     await run(cluster, "busy", fill(1), id);
   };
-  await mustBeHeld();
+  await assertRateLimited();
   const old = cluster.leader as Member;
   cluster.crash(old.id);
   await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== old.id);
   await cluster.advance(1_000);
-  await mustBeHeld();
+  await assertRateLimited();
   await setQuota(cluster, "busy", { writes: 1_000 });
   const { id } = cluster.leader as Member;
   for (let i = 0; i < 20; i++) await run(cluster, "busy", fill(1), id);

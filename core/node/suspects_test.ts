@@ -33,13 +33,16 @@ Deno.test("a query that crashed two executors on any nodes is rejected by all no
   await insert(cluster, 1, 1);
   await cluster.advance(500);
   for (const id of [2, 3]) {
-    await rejects(query(id, DEADLY), { code: "engine_failed", message: /ended: its executor/ });
+    await rejects(query(id, DEADLY), { code: "engine_failed", message: /failed: its executor/ });
     deepStrictEqual(await query(id, 1), [[2]]);
   }
   await cluster.advance(100);
   deepStrictEqual(rejectedAt(cluster), [1, 1, 1]);
   for (const id of [1, 2, 3]) {
-    await rejects(query(id, DEADLY), { code: "engine_failed", message: /has ended 2 of .* for 5 min/ });
+    await rejects(query(id, DEADLY), {
+      code: "engine_failed",
+      message: /has crashed 2 executor .* next 5 min/,
+    });
     deepStrictEqual(await query(id, 2), [[3]]);
     const trouble = (await troubleOf(cluster, id)).join();
     match(
@@ -68,7 +71,9 @@ Deno.test("a write that crashes executors does not fail other writes, and is rej
     message: /the executor was lost; nothing was logged/,
   });
   const lost = executorsLost(cluster);
-  for (const id of [1, 2, 3]) await rejects(insert(cluster, id, DEADLY), { message: /has ended 2 of/ });
+  for (const id of [1, 2, 3]) {
+    await rejects(insert(cluster, id, DEADLY), { message: /has crashed 2 executor/ });
+  }
   strictEqual(executorsLost(cluster), lost);
   deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t"), [[6]]);
   await cluster.close();
@@ -86,10 +91,10 @@ Deno.test("a statement in a transaction is quarantined too, and its rejection le
     strictEqual(transaction.isOpen, false);
   }
   const transaction = await begin();
-  await rejects(cluster.finish(transaction.run(statement, response)), { message: /has ended 2 of/ });
+  await rejects(cluster.finish(transaction.run(statement, response)), { message: /has crashed 2 executor/ });
   await cluster.finish(transaction.run({ ...statement, parameters: [1] }, response));
   await cluster.finish(transaction.commit(5_000));
-  await rejects(insert(cluster, 1, DEADLY), { message: /has ended 2 of/ });
+  await rejects(insert(cluster, 1, DEADLY), { message: /has crashed 2 executor/ });
   deepStrictEqual(await cluster.rows(1, "SELECT v FROM t"), [[1]]);
   await cluster.close();
 });

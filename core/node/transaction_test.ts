@@ -42,14 +42,14 @@ async function isWaiting(cluster: NodeCluster, promise: Promise<unknown>, ms: nu
   return !isSettled;
 }
 
-async function mustShow(cluster: NodeCluster, names: readonly string[]): Promise<void> {
+async function assertNames(cluster: NodeCluster, names: readonly string[]): Promise<void> {
   for (const { id } of cluster.members) {
     deepStrictEqual(await cluster.rows(id, NAMES), names.map((name) => [name]));
   }
 }
 
 /** Asserts that the write lock is free by running a write. */
-async function mustBeFree(cluster: NodeCluster, id = 1): Promise<void> {
+async function assertLockFree(cluster: NodeCluster, id = 1): Promise<void> {
   await cluster.finish(cluster.write(id, "DELETE FROM t WHERE name = 'nobody'", { timeoutMs: 2_000 }));
 }
 
@@ -59,17 +59,17 @@ Deno.test("a transaction sees its own changes, which are invisible to others unt
     deepStrictEqual(await run(cluster, transaction, insert("a")), { changes: 1, last_insert_rowid: 1 });
     deepStrictEqual((await run(cluster, transaction, insert("b"))).last_insert_rowid, 2);
     deepStrictEqual((await run(cluster, transaction, NAMES)).rows, [["a"], ["b"]]);
-    await mustShow(cluster, []);
+    await assertNames(cluster, []);
     const { index } = await cluster.finish(transaction.commit(5_000));
     strictEqual(transaction.isOpen, false);
     ok(
       index <= metric(cluster.node(1), "commit_index"),
       "the transaction is committed when commit() resolves",
     );
-    await mustShow(cluster, ["a", "b"]);
+    await assertNames(cluster, ["a", "b"]);
     await rejects(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS), /it was committed/);
     await transaction.rollback();
-    await mustShow(cluster, ["a", "b"]);
+    await assertNames(cluster, ["a", "b"]);
   });
 });
 
@@ -90,7 +90,7 @@ Deno.test("writes and transactions wait for an open transaction and then run in 
     await run(cluster, transaction, insert("3"));
     await cluster.finish(transaction.commit(5_000));
     await cluster.finish(last);
-    await mustShow(cluster, ["1", "1b", "2", "3", "4"]);
+    await assertNames(cluster, ["1", "1b", "2", "3", "4"]);
   });
 });
 
@@ -103,7 +103,7 @@ Deno.test("an open transaction does not block other databases", async () => {
     await run(cluster, other, insert("b"));
     await cluster.finish(transaction.commit(5_000));
     await cluster.finish(other.rollback());
-    await mustShow(cluster, ["a"]);
+    await assertNames(cluster, ["a"]);
     deepStrictEqual(await cluster.rows(1, NAMES, { database: "other" }), []);
   });
 });
@@ -119,7 +119,7 @@ Deno.test("Transaction.rollback() undoes all changes, including schema changes, 
     strictEqual(transaction.isOpen, false);
     strictEqual(metric(cluster.node(1), "log_tip_index"), before, "nothing was logged");
     await cluster.finish(cluster.write(1, insert("after")));
-    await mustShow(cluster, ["after"]);
+    await assertNames(cluster, ["after"]);
     await rejects(transaction.commit(1_000), { code: "sql_error" });
   });
 });
@@ -140,9 +140,9 @@ Deno.test("an SQL error leaves the transaction open, and savepoints work", async
     await run(cluster, transaction, insert("b"));
     await run(cluster, transaction, "RELEASE one");
     await cluster.finish(transaction.commit(5_000));
-    await mustShow(cluster, ["a", "b"]);
+    await assertNames(cluster, ["a", "b"]);
     await rejects(cluster.finish(cluster.write(1, "SAVEPOINT one")), { code: "statement_refused" });
-    await mustBeFree(cluster);
+    await assertLockFree(cluster);
   });
 });
 
@@ -156,7 +156,7 @@ Deno.test("deferred foreign keys fail at commit, and the transaction stays open"
     strictEqual(transaction.isOpen, true);
     await run(cluster, transaction, "INSERT INTO t VALUES (7, 'parent')");
     await cluster.finish(transaction.commit(5_000));
-    await mustShow(cluster, ["parent"]);
+    await assertNames(cluster, ["parent"]);
   });
 });
 
@@ -170,8 +170,8 @@ Deno.test("a statement timeout rolls the transaction back, as in SQLite", async 
     await rejects(cluster.finish(failed), { code: "statement_timeout" });
     strictEqual(transaction.isOpen, false);
     await rejects(transaction.commit(1_000), { code: "sql_error" });
-    await mustShow(cluster, []);
-    await mustBeFree(cluster);
+    await assertNames(cluster, []);
+    await assertLockFree(cluster);
   });
 });
 
@@ -185,7 +185,7 @@ Deno.test("a transaction that only reads commits without a log entry", async () 
     strictEqual(metric(cluster.node(1), "log_tip_index"), before);
     const empty = await begin(cluster);
     await cluster.finish(empty.commit(5_000));
-    await mustBeFree(cluster);
+    await assertLockFree(cluster);
   });
 });
 
@@ -214,7 +214,7 @@ Deno.test("a transaction that is idle or open too long is rolled back with an er
     ok(openMs >= LIMITS.transactionMsMax && openMs < LIMITS.transactionMsMax + 2_000, String(openMs));
     await rejects(run(cluster, busy, NAMES), (error: NodeError) => closed(error) === "transactionMsMax");
     await cluster.finish(behind);
-    await mustShow(cluster, ["waited", "behind"]);
+    await assertNames(cluster, ["waited", "behind"]);
   });
 });
 
@@ -240,7 +240,7 @@ Deno.test("a transaction runs one statement at a time", async () => {
     await rejects(transaction.run({ sql: NAMES, parameters: [] }, OPTIONS), { code: "bad_request" });
     await first;
     await cluster.finish(transaction.commit(5_000));
-    await mustShow(cluster, ["a"]);
+    await assertNames(cluster, ["a"]);
   });
 });
 
@@ -257,10 +257,10 @@ Deno.test("a leader change aborts an open transaction completely (promise 5)", a
     const next = await begin(cluster, 2);
     await run(cluster, next, insert("new"));
     await cluster.finish(next.commit(5_000));
-    await mustShow(cluster, ["new"]);
+    await assertNames(cluster, ["new"]);
     await cluster.finish(cluster.node(2).transferLeadership(1, 5_000));
-    await mustBeFree(cluster, 1);
-    await mustShow(cluster, ["new"]);
+    await assertLockFree(cluster, 1);
+    await assertNames(cluster, ["new"]);
   });
 });
 
@@ -275,7 +275,7 @@ Deno.test("a leader that is replaced right after COMMIT reports the true outcome
     await cluster.finish(cluster.write(cluster.leader!.id, insert("kept")));
     cluster.network.partition([1], [2, 3], false);
     await rejects(cluster.finish(commit), { code: "not_leader" });
-    await mustShow(cluster, ["kept"]);
+    await assertNames(cluster, ["kept"]);
   });
 });
 
@@ -303,7 +303,7 @@ Deno.test("a transaction on a partitioned leader returns no data", async () => {
     );
     cluster.network.partition([1], [2, 3], false);
     await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
-    await mustBeFree(cluster, cluster.leader!.id);
+    await assertLockFree(cluster, cluster.leader!.id);
   });
 });
 
@@ -326,7 +326,7 @@ Deno.test("a session crash ends the transaction, and the next write gets a new s
     strictEqual(transaction.isOpen, false);
     await rejects(transaction.commit(1_000), { code: "engine_failed" });
     await cluster.finish(cluster.write(1, insert("after")));
-    await mustShow(cluster, ["after"]);
+    await assertNames(cluster, ["after"]);
   });
 });
 
@@ -342,7 +342,7 @@ Deno.test("a large transaction spans several entries and commits atomically", as
     const sizes = "SELECT COUNT(*), SUM(LENGTH(name)) FROM t";
     for (const id of [1, 2, 3]) deepStrictEqual(await cluster.rows(id, sizes), [[6, 6 * 2_000_001]]);
     await cluster.finish(cluster.write(1, "DELETE FROM t"));
-    await mustShow(cluster, []);
+    await assertNames(cluster, []);
   });
 });
 
@@ -359,10 +359,10 @@ Deno.test("an aborted large transaction leaves no pages and does not break its e
       else await cluster.finish(cluster.node(1).transferLeadership(2, 5_000));
       await cluster.finish(cluster.write(cluster.leader!.id, insert(end)));
     }
-    await mustShow(cluster, ["a", "rollback", "transfer"]);
+    await assertNames(cluster, ["a", "rollback", "transfer"]);
     await cluster.finish(cluster.node(2).transferLeadership(1, 5_000));
     await cluster.finish(cluster.write(1, insert("back")));
-    await mustShow(cluster, ["a", "rollback", "transfer", "back"]);
+    await assertNames(cluster, ["a", "rollback", "transfer", "back"]);
     strictEqual(cluster.events.filter(({ name }) => name === "executor_replaced").length, 0);
   });
 });
@@ -376,7 +376,7 @@ Deno.test("a checkpoint does not affect an open transaction", async () => {
     deepStrictEqual((await run(cluster, transaction, NAMES)).rows, [["before"], ["inside"]]);
     await cluster.finish(transaction.commit(5_000));
     await cluster.finish(cluster.write(1, insert("after")));
-    await mustShow(cluster, ["before", "inside", "after"]);
+    await assertNames(cluster, ["before", "inside", "after"]);
   });
 });
 
@@ -407,14 +407,14 @@ Deno.test("the leader holds the transaction of a follower's client", async () =>
     ok(transaction.isOpen, "an SQL error leaves the transaction open");
     await cluster.finish(transaction.commit(5_000));
     strictEqual(transaction.isOpen, false);
-    await mustShow(cluster, ["a"]);
+    await assertNames(cluster, ["a"]);
 
     const undone = await begun();
     await run(cluster, undone, insert("b"));
     await cluster.finish(undone.rollback());
-    await mustBeFree(cluster);
-    await mustShow(cluster, ["a"]);
-    await rejects(cluster.finish(undone.commit(5_000)), /nothing of it was committed: begin again/);
+    await assertLockFree(cluster);
+    await assertNames(cluster, ["a"]);
+    await rejects(cluster.finish(undone.commit(5_000)), /nothing was committed; begin again/);
 
     const stopped = await begun();
     const stop = new AbortController();
@@ -438,11 +438,11 @@ Deno.test("after the leader restarts, an old transaction id never matches anothe
 
     const other = await begun(3);
     await run(cluster, other, insert("a"));
-    await rejects(run(cluster, lost, insert("intruder")), /nothing of it was committed: begin again/);
-    await rejects(cluster.finish(lost.commit(5_000)), /nothing of it was committed: begin again/);
+    await rejects(run(cluster, lost, insert("intruder")), /nothing was committed; begin again/);
+    await rejects(cluster.finish(lost.commit(5_000)), /nothing was committed; begin again/);
     await run(cluster, other, insert("b"));
     await cluster.finish(other.commit(5_000));
-    await mustShow(cluster, ["a", "b"]);
+    await assertNames(cluster, ["a", "b"]);
   });
 });
 
@@ -473,7 +473,7 @@ Deno.test("a transaction that waited for an election works if its own node becam
     }
     await cluster.boot(1);
     await cluster.until(() => cluster.node(1).isReady());
-    await mustShow(cluster, ["0", "1"]);
+    await assertNames(cluster, ["0", "1"]);
   });
 });
 
@@ -483,9 +483,9 @@ Deno.test("a transaction does not block other writes after its client's node cra
     const lost = await cluster.finish(cluster.node(2).beginTransaction("main", options));
     await run(cluster, lost, insert("lost"));
     cluster.crash(2);
-    await mustBeFree(cluster, 3);
+    await assertLockFree(cluster, 3);
     await cluster.boot(2);
     await cluster.until(() => cluster.node(2).isReady());
-    await mustShow(cluster, []);
+    await assertNames(cluster, []);
   });
 });

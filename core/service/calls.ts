@@ -54,24 +54,24 @@ type MemberOf<M> = M extends (...given: infer G) => infer A
   ? Call | (A extends Promise<unknown> ? never : G extends [] ? "fact" : Facts)
   : "property";
 
-const ASKS: Call = {};
+const READS: Call = {};
 const CHANGES: Call = { changes: true };
 
 const TRANSACTION: Members<Transaction> = {
   isOpen: "property",
   shownIndex: "property",
   isReadOnly: "property",
-  run: ASKS,
+  run: READS,
   commit: CHANGES,
-  rollback: ASKS,
+  rollback: READS,
 };
 
 const PAGE_VIEW: Members<PageView> = {
   index: "property",
   pageSize: "property",
   pageCount: "property",
-  read: ASKS,
-  close: ASKS,
+  read: READS,
+  close: READS,
 };
 
 /** A promise inside a result, which settles after the result itself is returned. */
@@ -93,13 +93,13 @@ const PAGE_WRITER: Members<PageWriter> = {
   term: "property",
   pageSize: "property",
   commit: { changes: true, gives: { at: "committed", kind: LATER } },
-  renew: ASKS,
-  close: ASKS,
+  renew: READS,
+  close: READS,
 };
 
 /** A result stream or an upload. Each chunk is sent only when the receiver requests it. */
 const STREAM: ObjectKind = {
-  members: { next: ASKS, return: ASKS },
+  members: { next: READS, return: READS },
   end: "return",
   isOver: (_, answer: IteratorResult<unknown> | undefined) => answer === undefined || answer.done === true,
   toObject: (stream: AsyncIterable<unknown>) => stream[Symbol.asyncIterator](),
@@ -127,18 +127,18 @@ const NODE: Members<NodeService> = {
   runsHere: { of: ["read", "deferred", "write"] satisfies TransactionAccess[] },
   httpAddresses: "fact",
   traits: "fact",
-  metrics: ASKS,
-  cluster: ASKS,
-  traffic: ASKS,
-  query: ASKS,
+  metrics: READS,
+  cluster: READS,
+  traffic: READS,
+  query: READS,
   write: CHANGES,
-  writeOutcome: ASKS,
+  writeOutcome: READS,
   beginTransaction: { gives: { kind: { members: TRANSACTION, end: "rollback", isOver } } },
-  activity: ASKS,
-  cancel: ASKS,
-  changeIndex: ASKS,
-  listDatabases: ASKS,
-  describeDatabase: ASKS,
+  activity: READS,
+  cancel: READS,
+  changeIndex: READS,
+  listDatabases: READS,
+  describeDatabase: READS,
   createDatabase: CHANGES,
   dropDatabase: CHANGES,
   backup: { gives: { at: "chunks", kind: STREAM } },
@@ -146,9 +146,9 @@ const NODE: Members<NodeService> = {
   restoreAsOf: CHANGES,
   branch: CHANGES,
   rollback: CHANGES,
-  changes: ASKS,
+  changes: READS,
   diff: { gives: { at: "rest", kind: STREAM } },
-  checkpoint: ASKS,
+  checkpoint: READS,
   openPages: { gives: { kind: { members: PAGE_VIEW, end: "close" } } },
   openPageWriter: { gives: { kind: { members: PAGE_WRITER, end: "close", isOver } } },
   addMember: CHANGES,

@@ -215,7 +215,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     await leader.kill();
     await rejects(
       connection.query("INSERT INTO item (name) VALUES ('lost, too')"),
-      /nothing of it was committed: begin again/,
+      /nothing was committed; begin again/,
     );
     await connection.rollback();
     await connection.query("INSERT INTO item (name) VALUES ('kept')");

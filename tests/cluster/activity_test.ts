@@ -44,7 +44,7 @@ Deno.test("who holds up others is found and cancelled from any node, and nothing
     await isCancelled;
     await tx.run("INSERT INTO t VALUES ('nor this')");
   });
-  const heard = rejects(long, { code: "cancelled", message: /somebody cancelled it/ });
+  const heard = rejects(long, { code: "cancelled", message: /another client cancelled it/ });
   const { id, sql } = await find(three, "transaction", "idle");
   strictEqual(sql, "INSERT INTO t VALUES (?)");
   const write = two.execute("UPDATE t SET name = 'after'");
@@ -64,7 +64,7 @@ Deno.test("who holds up others is found and cancelled from any node, and nothing
   strictEqual(await activity(second), "nothing runs or waits\n");
   const { code, stderr } = await walraft(["activity", first.url, "main", "--cancel", runner]);
   strictEqual(code, 1);
-  match(stderr, /it has ended, or never was/);
+  match(stderr, /it has already finished or never existed/);
 
   for (const node of cluster.nodes) await node.stop();
   const printed = (await Promise.all(cluster.nodes.map((node) => node.printed))).join("");

@@ -17,7 +17,7 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
     await eventually("both wait for the first one", async () => {
       const responses = await Promise.all([second, third].map((node) => node.request("GET", "/readyz")));
       return responses.every(({ status, body }) =>
-        status === 503 && body.error.message.includes(`no answer from ${addresses[0]};`)
+        status === 503 && body.error.message.includes(`no response from ${addresses[0]};`)
       );
     });
   });
@@ -122,5 +122,5 @@ Deno.test("a node with a secret does not found a cluster unless it is told to", 
   node.start();
   const { code, output } = await node.ended();
   ok(code !== 0);
-  match(output, /Cannot start with an empty data folder: .*--join, or found a new cluster with --bootstrap/);
+  match(output, /Cannot start: the data directory is empty .*--join, or create a new one with --bootstrap/);
 });

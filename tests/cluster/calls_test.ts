@@ -24,7 +24,7 @@ Deno.test("a call happens once although the leader dies, and can be watched and 
   ]);
   const shop = db.module("shop");
 
-  const counting = rejects(shop.count!(), { code: "cancelled", message: /somebody cancelled it/ });
+  const counting = rejects(shop.count!(), { code: "cancelled", message: /another client cancelled it/ });
   await eventually("the call is cancelled on another member", async () => {
     const { entries: [entry] } = await db.activity();
     if (entry?.state !== "running") return false;

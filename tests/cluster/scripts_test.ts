@@ -287,7 +287,7 @@ Deno.test("a leader of an older version does not ignore how a batch treats forei
       await db.batch(FAMILY);
       await rejects(
         through().batch(["DELETE FROM parent"], { foreignKeys: "off" }),
-        /the leader has an older version.*; upgrade/,
+        /the leader runs an older version.*; upgrade/,
       );
       await rejects(db.migrate([REBUILD]), /foreign_keys/);
       strictEqual(await childRows(db), 3);

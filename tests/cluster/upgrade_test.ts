@@ -220,7 +220,7 @@ fromEachRelease(
     second.start();
     await ready(cluster);
     await lead(first);
-    match(await deploy(), /^statement_refused: .*the leader has an older version of walraft/);
+    match(await deploy(), /^statement_refused: .*the leader runs an older version of walraft/);
     await lead(second);
     match(await deploy(), /^statement_refused: .*member \d runs an older version of walraft/);
     for (const node of [first, last]) await node.stop();
@@ -282,7 +282,7 @@ fromEachRelease(
     const swap = { to: "other", keep_as: "undone" };
     await restart(second, PRESENT_PROGRAM);
     await lead(first);
-    match(await rollBack(swap), /^statement_refused: .*the leader has an older version of walraft/);
+    match(await rollBack(swap), /^statement_refused: .*the leader runs an older version of walraft/);
     await lead(second);
     match(await rollBack(swap), /^statement_refused: .*member \d runs an older version of walraft/);
     for (const node of [first, last]) await restart(node, PRESENT_PROGRAM);

@@ -279,7 +279,7 @@ Deno.test("verify names a branch that is not copied yet, and recover copies it",
   for (const id of [1, 2, 3]) bench.crash(id);
   const { disk } = cluster.member(3);
   deepStrictEqual((await verifyData(disk)).filter(({ state }) => state !== "ok"), [
-    { what: "branch test", state: "note", text: "is copied from main at the next start" },
+    { what: "branch test", state: "note", text: "will be copied from main at the next start" },
   ]);
   await recoverData(disk, await readRemains(disk), new SeededRandom(1));
   await cluster.boot(3);

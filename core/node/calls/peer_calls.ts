@@ -158,7 +158,7 @@ export function isUnknownCall(error: unknown): boolean {
   return field === undefined ? error.message.endsWith(UNKNOWN) : field === "method";
 }
 
-/** Serves a call of a peer. Peers are authenticated and run the same program: shapes are not checked again. */
+/** Serves a call from a peer. Requests are not validated, because peers are authenticated and run the same program. */
 export async function servePeerCall(
   handlers: Partial<PeerHandlers>,
   from: Caller,

@@ -11,7 +11,7 @@ import type { HeldTransactions } from "./remote_transactions.ts";
 import type { QueuedWrites } from "./queued_writes.ts";
 import { decodeResponse, encodeRequest, type PeerHandlers } from "./peer_calls.ts";
 
-/** A new member that takes longer to answer cannot be reached. */
+/** A joining node that takes longer than this to respond counts as unreachable. */
 const REACH_MS_MAX = 2_000;
 
 export interface PeerHandlersDeps {
@@ -25,7 +25,7 @@ export interface PeerHandlersDeps {
   readonly queued: QueuedWrites;
 }
 
-/** Answers other members, and nodes that are none yet. */
+/** Returns the handlers for calls from members and from nodes that have not joined yet. */
 export function peerHandlers(
   { options, group, passed, transactions, activities, traffic, quarantine, queued }: PeerHandlersDeps,
 ): PeerHandlers {
@@ -36,7 +36,7 @@ export function peerHandlers(
     ...groupHandlers(group),
     write_queued: (request, timeoutMs) => queued.add({ ...request, timeoutMs }, clock.nowMs() + timeoutMs),
     queued_write: async ({ database, key }, timeoutMs) => {
-      mustLead(driver, "tell what became of a write");
+      mustLead(driver, "report a write's outcome");
       return await queued.stateOf(database, key, clock.nowMs() + timeoutMs);
     },
     pass_on: (message, timeoutMs) => passed.answer(message, timeoutMs),
@@ -57,14 +57,14 @@ export function peerHandlers(
       const deadlineMs = clock.nowMs() + timeoutMs;
       mustLead(driver, "add a member");
       group.featureGate.mustAdmit(from);
-      if (birthId !== undefined) await mustResponseAt(member.raftAddress, birthId, options);
+      if (birthId !== undefined) await requireReachable(member.raftAddress, birthId, options);
       const { id, membership } = await admin.add(withCertificate(member, from), deadlineMs);
       return { clusterId, nodeId: id, membership };
     },
   };
 }
-/** A node that announces an address where others do not reach it would be a dead member. */
-async function mustResponseAt(
+/** Verifies that a joining node is reachable at its advertised address. Otherwise it would become a dead member. */
+async function requireReachable(
   address: string,
   birthId: string,
   { addresses: { raftAddress }, identity, callOnce }: NodeRuntimeOptions,
@@ -73,14 +73,16 @@ async function mustResponseAt(
   const found = await callOnce(address, "who", encodeRequest<"who">(asker, REACH_MS_MAX), REACH_MS_MAX).then(
     (bytes) => {
       const report = decodeResponse<"who">(bytes);
-      return report.kind !== "member" && report.self.birthId === birthId ? undefined : "another node answers";
+      return report.kind !== "member" && report.self.birthId === birthId
+        ? undefined
+        : "another node responds";
     },
     (error) => error instanceof Error ? error.message : String(error),
   );
   if (found === undefined) return;
   throw new NodeError(
     "timeout",
-    `Cannot add a member at ${address}: the leader, at ${raftAddress}, does not reach it there (${found}); start it with an ` +
-      "address that the members can connect to, --raft or --advertise-raft",
+    `Cannot add a member at ${address}: the leader, at ${raftAddress}, cannot reach it there (${found}); start it with ` +
+      "a --raft or --advertise-raft address that the other nodes can connect to",
   );
 }

@@ -77,7 +77,7 @@ export class QueuedWrites {
    */
   async add({ fromTerm, ...request }: QueuedWrite, deadlineMs: Milliseconds): Promise<WriteResponse> {
     const { term } = this.#deps.raft;
-    if (fromTerm !== undefined) this.#mustTakeOver(request, fromTerm);
+    if (fromTerm !== undefined) this.#checkHandover(request, fromTerm);
     const bytes = statementsSize(request.statements);
     this.#requireFreeSpace(request, bytes);
     const { promise: isQueued, resolve } = Promise.withResolvers<void>();
@@ -90,7 +90,7 @@ export class QueuedWrites {
     return NOTHING_YET;
   }
 
-  #mustTakeOver({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
+  #checkHandover({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
     const { term, names } = this.#announcedInTerm();
     const isAnnounced = names === "all" || names.has(nameOf(database, idempotencyKey));
     // In the same term, the write comes from this node, which is about to transfer leadership.

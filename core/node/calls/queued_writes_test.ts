@@ -84,7 +84,7 @@ Deno.test("QueuedWrites hands unlogged writes to the next leader", async () => {
 Deno.test("QueuedWrites accepts handovers only from the previous leader, and never for writes reported as not done", async () => {
   const { raft, queued } = slowWriter();
   const handOver = (key: string, fromTerm: number) => queued.add({ ...request(key), fromTerm }, 1);
-  const rejected = { message: /may have heard that it is not done/ };
+  const rejected = { message: /may already have been reported as not done/ };
   Object.assign(raft, { term: 4, termBefore: 2 });
   await queued.stateOf("main", "asked", 1);
   await rejects(handOver("asked", 2), rejected);

@@ -102,7 +102,7 @@ Deno.test("RemoteTransaction can be cancelled or rolled back during its first st
     await cluster.finish(leaving);
     await cluster.finish(cluster.write(1, INSERT));
     ok(cluster.network.clock.nowMs() - sinceMs < 1_000, "the write lock was released");
-    await rejects(run(left, COUNT), /nothing of it was committed: begin again/);
+    await rejects(run(left, COUNT), /nothing was committed; begin again/);
     deepStrictEqual(await cluster.rows(1, COUNT), [[2]]);
   }));
 

@@ -249,7 +249,7 @@ function waitsFor(reason: RegExp, at: number, reports: readonly (SelfReport | un
 }
 
 Deno.test("the node at the first address chooses the initial membership, in which all nodes vote", () => {
-  waitsFor(/^n0 is to found the cluster/, 1, EMPTY);
+  waitsFor(/^n0 has not bootstrapped the cluster yet/, 1, EMPTY);
   const step = stepOf(0, EMPTY);
   ok(step.kind === "save" && step.first !== undefined);
   deepEqual(step.first, { ...FIRST, entry: step.first.entry });
@@ -273,7 +273,7 @@ Deno.test("a node that advertises an address other than the listed one is recogn
 
 Deno.test("nextStep() explains what the bootstrap is waiting for", () => {
   const [a, b, c] = EMPTY as [typeof EMPTY[0], typeof EMPTY[0], typeof EMPTY[0]];
-  waitsFor(/no answer from n1, n2$/, 0, [a, undefined, undefined]);
+  waitsFor(/no response from n1, n2$/, 0, [a, undefined, undefined]);
   const local: SelfReport = { ...a, self: { ...a.self, raftAddress: "127.0.0.1:7001" } };
   const unlisted = nextStep(local, new Map([["n1", undefined]]), new Set(), () => "blue");
   deepEqual(unlisted, {
@@ -285,20 +285,24 @@ Deno.test("nextStep() explains what the bootstrap is waiting for", () => {
     join: ["n2"],
   }]);
   waitsFor(/n1 was started with --role spare/, 0, [a, { ...b, self: { ...b.self, role: "spare" } }, c]);
-  waitsFor(/n0 is announced at two addresses/, 0, [a, { ...b, self: a.self }, c]);
+  waitsFor(/two --join addresses lead to n0/, 0, [a, { ...b, self: a.self }, c]);
   const named = (node: typeof a) => ({ ...node, self: { ...node.self, certificateName: "node-1" } });
-  waitsFor(/two nodes have a certificate of the name node-1/, 0, [named(a), b, named(c)]);
+  waitsFor(/two nodes have a certificate named node-1/, 0, [named(a), b, named(c)]);
   const founding = [a, b, c].map(({ self }): SelfReport | undefined => ({
     kind: "founding",
     self,
     first: FIRST,
   }));
-  waitsFor(/no answer from n2/, 0, founding.with(2, undefined));
-  waitsFor(/n2 has to save/, 0, founding.with(2, c));
+  waitsFor(/no response from n2/, 0, founding.with(2, undefined));
+  waitsFor(/not been saved yet by n2/, 0, founding.with(2, c));
   const back = { ...c, self: { ...c.self, birthId: "another disk" } };
-  waitsFor(/n0, n1, n2 found a cluster, which this node joins afterwards/, 2, founding.with(2, back));
+  waitsFor(
+    /n0, n1, n2 are bootstrapping a cluster, which this node will then join/,
+    2,
+    founding.with(2, back),
+  );
   deepEqual(stepOf(0, founding.with(2, back)), { kind: "begin", first: FIRST });
-  waitsFor(/most of the nodes .* have lost their disks/, 2, [{ ...a, self: back.self }, {
+  waitsFor(/most of the initial nodes .* have lost their disks/, 2, [{ ...a, self: back.self }, {
     ...b,
     self: back.self,
   }, founding[2]]);

@@ -13,9 +13,9 @@ export const FIRST_RELEASE_NOTE_PATH = "data-as-in-0.1";
 
 /** The file's contents, which are only for operators to read. */
 const FIRST_RELEASE_NOTE =
-  `This cluster began with version 0.1 of walraft, and may go back to it: databases are written as that version
-does. When nobody wants to go back any more, delete this file in the data folders of all nodes, restart them, and run
-REINDEX in large databases with indexes on expressions.
+  `This cluster started on walraft 0.1 and can still be downgraded to it, because databases are written in that version's format.
+If you no longer need to downgrade, delete this file from every node's data directory, restart the nodes, and run REINDEX in
+large databases that have indexes on expressions.
 `;
 
 /**

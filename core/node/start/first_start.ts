@@ -106,7 +106,7 @@ export class FirstStart {
       if (step.kind === "wait") this.#notify(step.reason);
       const place = step.kind === "join" ? await this.#joinThrough(step.addresses, own.self) : undefined;
       if (place !== undefined) {
-        if ([...reports.values()].some(isOfFirstRelease)) await noteFirstRelease(this.#options.disk);
+        if ([...reports.values()].some(isFirstReleaseCluster)) await noteFirstRelease(this.#options.disk);
         return await this.#become(birthId, place);
       }
       await new Promise<void>((resolve) => void clock.after(PAUSE_MS, resolve));
@@ -149,7 +149,7 @@ export class FirstStart {
     } catch (error) {
       // Version 0.1 does not have the `who` method.
       if (error instanceof NodeError && error.code === "not_found") return { kind: "member" };
-      mustBePassing(address, error);
+      requireTransient(address, error);
       return undefined;
     }
   }
@@ -163,7 +163,7 @@ export class FirstStart {
           const { clusterId, nodeId, membership } = await this.#call(address, "join", self, JOIN_MS_MAX);
           return { clusterId, nodeId, peers: membership.members.filter(({ id }) => id !== nodeId) };
         } catch (error) {
-          const { message, details } = mustBePassing(address, error);
+          const { message, details } = requireTransient(address, error);
           address = details.leader;
           if (address === undefined) this.#notify(`the cluster cannot add this node yet: ${message}`);
         }
@@ -239,13 +239,13 @@ export class FirstStart {
 }
 
 /** Whether the report comes from a member of a cluster that started on version 0.1. */
-function isOfFirstRelease(report: SelfReport | undefined): boolean {
+function isFirstReleaseCluster(report: SelfReport | undefined): boolean {
   return report?.kind === "member" &&
     (report.clusterId === undefined || report.beganWithFirstRelease === true);
 }
 
 /** Returns the error if it is transient. Throws if a retry cannot help, as with a wrong secret. */
-function mustBePassing(address: string, error: unknown): NodeError {
+function requireTransient(address: string, error: unknown): NodeError {
   if (!(error instanceof NodeError)) throw error;
   if (error.retry !== "never") return error;
   const text = `Cannot join a cluster through ${address}: ${error.message}`;

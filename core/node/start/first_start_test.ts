@@ -79,7 +79,7 @@ Deno.test("FirstStart fails without writing anything if no cluster is specified"
   });
   await rejects(
     firstStart.run(undefined),
-    /name the members with --join, or found a new cluster with --bootstrap/,
+    /join an existing cluster with --join, or create a new one with --bootstrap/,
   );
   ok(!disk.exists(NODE_IDENTITY_PATH));
 });

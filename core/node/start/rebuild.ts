@@ -53,7 +53,7 @@ export async function rebuild(
   let address = peers[0] as string;
   for (let attempt = 1;; attempt++) {
     try {
-      if (!options.peers.includes(address)) await mustBeOfCluster(options, address);
+      if (!options.peers.includes(address)) await requireSameCluster(options, address);
       if (await repair.run((index) => askForEntry(options, address, index))) {
         return events.event("log_repaired", { address });
       }
@@ -72,7 +72,7 @@ export async function rebuild(
 }
 
 /** Throws a NodeError unless the node at the address belongs to this cluster. */
-async function mustBeOfCluster(
+async function requireSameCluster(
   { callOnce, clusterId, addresses: { raftAddress } }: RebuildOptions,
   address: string,
 ): Promise<void> {

@@ -90,7 +90,7 @@ export interface Remains {
  * @throws NodeError if the directory cannot be recovered or does not need to be
  */
 export async function readRemains(disk: Disk): Promise<Remains> {
-  const identity = mustBeMember(disk);
+  const identity = requireMember(disk);
   disk.makeDirectory(LOG_DIRECTORY);
   await finishRenames(disk);
   const state = readState(disk);
@@ -108,7 +108,7 @@ export async function readRemains(disk: Disk): Promise<Remains> {
   const lastIndex = Math.max(known, damaged.length === 0 ? report.lastIndex : report.highestIndex);
   store.publish(lastIndex);
   const { membership, lastTerm } = salvage;
-  if (state !== undefined && damaged.length === 0) mustNeedOthers(identity, membership);
+  if (state !== undefined && damaged.length === 0) requireOtherVoters(identity, membership);
   const lost = store.list().filter((database) => salvage.lost.has(database));
   const kept = store.list().filter((database) => !salvage.lost.has(database));
   const unknown = damaged.length === 0 ? [] : checkpoints.filter(({ databaseId }) => !store.get(databaseId));
@@ -335,7 +335,7 @@ function adopt(
   return { id, name: isFree ? file : `${file.replace(/~.*/, "")}.${id}`, pageSize, visibleFrom: id };
 }
 
-function mustNeedOthers({ nodeId, state }: NodeIdentity, { voters }: Membership): void {
+function requireOtherVoters({ nodeId, state }: NodeIdentity, { voters }: Membership): void {
   if (state === "recovering" || voters.join() !== String(nodeId)) return;
   throw new NodeError(
     "bad_request",
@@ -343,7 +343,7 @@ function mustNeedOthers({ nodeId, state }: NodeIdentity, { voters }: Membership)
   );
 }
 
-function mustBeMember(disk: Disk): NodeIdentity {
+function requireMember(disk: Disk): NodeIdentity {
   const fork = readForkReport(disk);
   if (fork !== undefined) throw new NodeError("internal", `Cannot recover: ${explainFork(fork)}`);
   const identity = readNodeIdentity(disk);

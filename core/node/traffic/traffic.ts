@@ -28,7 +28,7 @@ const STEP_MS = 5_000;
 /** A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
 /** Two clock reads add 2% to an inline query, so under load only one read in this many is timed. */
-const TIMED_EACH = 8;
+const SAMPLE_EVERY = 8;
 const ALL_TIMED_MAX = 100;
 
 interface Step {
@@ -56,7 +56,7 @@ export class Traffic {
   /** @returns the start time to pass to `countRead`, or undefined if this read is not sampled */
   startRead(): Milliseconds | undefined {
     const { count } = this.#reads;
-    const isTimed = count < ALL_TIMED_MAX || count % TIMED_EACH === 0;
+    const isTimed = count < ALL_TIMED_MAX || count % SAMPLE_EVERY === 0;
     return isTimed ? this.#deps.clock.nowMs() : undefined;
   }
 

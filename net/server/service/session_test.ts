@@ -211,7 +211,7 @@ Deno.test("Session: what waits for the writer of the database is stopped from an
     activityId: "mysql-17",
   });
   const write = Promise.resolve(writer.run(only("INSERT INTO t VALUES ('never')"), []));
-  const stopped = rejects(write, { code: "cancelled", message: /somebody cancelled it/ });
+  const stopped = rejects(write, { code: "cancelled", message: /another client cancelled it/ });
   await cluster.advance(50);
   const { activities } = await cluster.finish(follower.activity("main"));
   deepStrictEqual(activities.map((each) => each.id === "mysql-17"), [false, true]);

@@ -1,6 +1,7 @@
 /**
- * Entry of the program, of its executors, which are the processes that run SQL, and of programs that import `walraft/embedded`:
- * one file, so that one bundle is enough for all. Each loads only what it runs.
+ * The entry point for the CLI, for executors (the processes that run SQL) and for programs that import
+ * `walraft/embedded`. They share one file so that one bundle serves all three. Each loads only the modules
+ * that it needs.
  */
 if (import.meta.main) {
   const [command, settings = ""] = Deno.args;
@@ -18,6 +19,6 @@ if (import.meta.main) {
   Deno.exit(await runProgram(import.meta.url));
 }
 
-/** See `net/embedded/types.ts`. */
+/** Starts a node inside this process. `net/embedded/types.ts` documents the options. */
 export const open: typeof import("./net/embedded/types.ts").open = async (options) =>
   (await import("./net/embedded/open.ts")).openEmbedded(import.meta.url, options);

@@ -1,4 +1,7 @@
-/** From the words of a command line to a command and its options. Pure: environment and files come in. */
+/**
+ * Parses a command line into a command and its options. It does no I/O: the caller passes in the environment
+ * and a file reader.
+ */
 import { Command as CommandWords, CommanderError, Option } from "commander";
 import type { Command } from "./command.ts";
 import { COMMANDS } from "./commands.ts";
@@ -10,11 +13,11 @@ import { messageOf } from "./terminal/describe_error.ts";
 
 export interface ParsedCommand {
   readonly command: Command;
-  /** What the command's `read` has made of the words, for its `run`. */
+  /** The result of the command's `read`, to be passed to its `run`. */
   readonly options: unknown;
 }
 
-/** Of commands that take arguments as well. */
+/** The boolean flags of commands that also take positional arguments. */
 const BOOLEAN_FLAGS: ReadonlySet<string> = new Set(
   COMMANDS.filter(({ args }) => args.length > 0).flatMap(({ options }) => options)
     .filter(({ kind }) => kind === "boolean").map(({ name }) => `--${name}`),
@@ -25,10 +28,10 @@ Every option can also come from an environment variable (WALRAFT_ and the name i
 from a JSON file named by --config or WALRAFT_CONFIG. A flag beats a variable, a variable beats the file.`;
 
 /**
- * Understands a command line. `argv` has no program name. Throws UsageError with a message for people.
+ * Parses a command line. `argv` excludes the program name. Throws UsageError.
  *
- * @param readFile reads a text file; used for `--config` and files of secrets only
- * @returns a text where help or the version was asked for
+ * @param readFile reads a text file; used only for `--config` and for files that hold secrets
+ * @returns the text to print if help or the version was requested
  */
 export function parseCommandLine(
   argv: readonly string[],
@@ -39,7 +42,7 @@ export function parseCommandLine(
   const printed: string[] = [];
   let found: { command: Command; words: readonly string[]; flags: Record<string, unknown> } | undefined;
   const program = newProgram(version, printed);
-  // To describe all of them takes longer than anything else here.
+  // Registering every command would dominate the parsing time, so only the named one is registered.
   const meant = COMMANDS.filter(({ name }) => name === argv[0]);
   for (const command of meant.length === 0 ? COMMANDS : meant) {
     addCommand(program, command, (words, flags) => {
@@ -90,7 +93,8 @@ function addCommand(
 ): void {
   const command = program.command(name).description(summary).helpOption("--help", "print help");
   command.addHelpText("after", `\n${notes}\n\n${EXIT_CODES}`);
-  // Commander does not count them: it knows no URL that is left out before a required argument.
+  // Arguments are declared optional because Commander cannot handle an optional URL before a required
+  // argument.
   for (const { name, help } of args) command.argument(`[${name.slice(1, -1)}]`, help);
   command.allowExcessArguments().usage(["[options]", ...args.map((arg) => arg.name)].join(" "));
   const flags = options.map((spec) => [spec.name, toCommanderOption(spec)] as const);
@@ -114,12 +118,15 @@ function toCommanderOption(spec: OptionSpec): Option {
   return option.argParser((text: string, before: readonly string[] = []) => [...before, text]);
 }
 
-/** `--remove` as `--remove=true` unless a truth value follows: commander would take the argument that does. */
+/**
+ * Rewrites `--remove` to `--remove=true` unless a boolean follows. Otherwise Commander would consume the next
+ * argument as its value.
+ */
 function withValue(word: string, at: number, argv: readonly string[]): string {
   return BOOLEAN_FLAGS.has(word) && !isTruthValue(argv[at + 1]) ? `${word}=true` : word;
 }
 
-/** One file may serve several commands, so a key may belong to any of them. */
+/** Reads the config file. Several commands may share one file, so it accepts the keys of every command. */
 function readConfigFile(path: string, readFile: (path: string) => string): Record<string, unknown> {
   let config: unknown;
   try {

@@ -384,7 +384,7 @@ Deno.test("parseCommandLine() understands cluster, shell, status, load and demo"
   assert.deepEqual(options(DEMO, "demo --retain 60m").flags, ["--retain=1h"]);
 });
 
-/** Types cannot tell: `command()` takes options as they are written. */
+/** The type checker cannot catch this, because `command()` infers the option types from the literals. */
 Deno.test("options have no field that is misspelled", () => {
   const fields = "kind name value help default defaultText choices short min max isHidden".split(" ");
   for (const option of COMMANDS.flatMap(({ options }) => options)) {
@@ -434,7 +434,7 @@ Deno.test("parseCommandLine() takes the URL first, from --url or WALRAFT_URL, fo
   const commands = ["member 3 --remove", "token list", "quota shop", "activity shop", "load shop x.sql"];
   for (const line of [...commands, "backup shop x.db", "backup --all x", "restore shop x.db"]) {
     const [name = "", ...rest] = line.split(" ");
-    // The action of `token` is a part of the command's name.
+    // For `token`, the URL follows the action.
     const at = name === "token" ? [name, rest.shift()].join(" ") : name;
     const read = (...args: Parameters<typeof parse>) => {
       const { command, options } = parse(...args) as ParsedCommand;

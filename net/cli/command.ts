@@ -1,4 +1,4 @@
-/** What a command of the program consists of. Each is one file; `commands.ts` lists them. */
+/** Defines the shape of a CLI command. Each command has its own file, and `commands.ts` lists them. */
 import type { OptionReader } from "./options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "./options/option_spec.ts";
 import type { Input, Output } from "./terminal/output.ts";
@@ -8,24 +8,33 @@ export type Arguments = readonly { readonly name: string; readonly help: string 
 export interface Command<Options = unknown> {
   readonly name: string;
   readonly summary: string;
-  /** As help shows them: `<required>`, `[optional]`. One that is called as an option is the same as that option. */
+  /**
+   * The positional arguments, written `<required>` or `[optional]`. An argument with the same name as an
+   * option sets that option.
+   */
   readonly args: Arguments;
   readonly options: readonly OptionSpec[];
-  /** Printed below the options of `--help`. */
+  /** The description that `--help` prints below the options. */
   readonly notes: string;
-  /** Ctrl-C is how the command normally ends. */
+  /** Set if Ctrl-C is the normal way to stop the command. */
   readonly endsBySignal?: true;
-  /** Ends without a message when nobody reads its output any more. Other commands say so, since their work is not done. */
+  /**
+   * Set if the command exits quietly when its output pipe closes. Other commands report an error, because
+   * their work is unfinished.
+   */
   readonly endsWithReader?: true;
-  /** A lone word that could be a host or a database is a host, unless `--url` names one. */
+  /** Set if a single ambiguous argument is treated as a host rather than a database, unless `--url` is given. */
   readonly prefersHost?: true;
-  /** Throws UsageError. */
+  /** Validates the command line and returns the options for `run`. Throws UsageError. */
   read(reader: OptionReader): Options;
-  /** Gives the exit code. What takes long to load is imported here: every start of a node loads this file. */
+  /**
+   * Returns the exit code. Import slow modules dynamically in here, because every node loads all command
+   * files at startup.
+   */
   run(options: Options, context: CommandContext): Promise<number>;
 }
 
-/** What a command line says: arguments and options by their names, `<file>` as `file` and `--http-port` as `httpPort`. */
+/** The parsed arguments and options by name: `<file>` becomes `file`, and `--http-port` becomes `httpPort`. */
 export type Given<Args extends Arguments, Specs extends readonly OptionSpec[]> =
   & {
     readonly [
@@ -34,12 +43,15 @@ export type Given<Args extends Arguments, Specs extends readonly OptionSpec[]> =
   }
   & OptionValues<Specs>;
 
-/** A command whose `read` and `run` know the types of its arguments and options. */
+/** A command whose `read` and `run` are typed from its arguments and options. */
 export interface Definition<Args extends Arguments, Specs extends readonly OptionSpec[], Options>
   extends Omit<Command<Options>, "read"> {
   readonly args: Args;
   readonly options: Specs;
-  /** Checks what is given and makes options of it; without it they are what is given. Throws UsageError. */
+  /**
+   * Validates the parsed values and converts them to options. By default they are used unchanged. Throws
+   * UsageError.
+   */
   read?(given: Given<Args, Specs>, reader: OptionReader): Options;
 }
 
@@ -58,34 +70,32 @@ export function readGiven<Args extends Arguments, Specs extends readonly OptionS
   return read({ ...reader.words, ...reader.valuesOf(options) } as Given<Args, Specs>, reader);
 }
 
-/** What every command gets from the process it runs in. */
+/** The process resources available to a command. */
 export interface CommandContext {
   readonly output: Output;
   readonly input: Input;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Reads a small text file. */
   readonly readFile: (path: string) => string;
-  /** Aborted by Ctrl-C and SIGTERM; the reason is the name of the signal, or says who else has ended. */
+  /** Aborted by Ctrl-C, SIGTERM or the launcher's exit. The reason says which. */
   readonly signal: AbortSignal;
-  /** Version of the program. */
   readonly version: string;
-  /** URL of main.ts, or of the bundle: what a node starts its executors with. */
+  /** The URL of main.ts or of the bundle, from which a node starts its executors. */
   readonly entry: string;
-  /** Program and first arguments with which this program starts itself: `self_command.ts`. */
+  /** The executable and leading arguments that start another copy of this program. See `self_command.ts`. */
   readonly selfCommand: readonly string[];
-  /** The same for people and services. */
+  /** The equivalent of `selfCommand` for users and service managers. */
   readonly installedCommand: readonly string[];
 }
 
-/** What a command ends with. */
+/** Exit codes. */
 export const EXIT = {
   ok: 0,
-  /** The command did not do what it was asked to. */
   failure: 1,
-  /** The command was not understood; nothing was done. */
+  /** The command line was invalid, and nothing was done. */
   usage: 2,
-  /** Ended by Ctrl-C, as shells report it: 128 + SIGINT. */
+  /** Interrupted by Ctrl-C. Shells use 128 + SIGINT. */
   interrupted: 130,
-  /** Nobody read the output to its end, as shells report it: 128 + SIGPIPE. */
+  /** The output pipe closed early. Shells use 128 + SIGPIPE. */
   readerGone: 141,
 } as const;

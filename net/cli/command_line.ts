@@ -4,7 +4,7 @@ import { UsageError } from "../common/usage_error.ts";
 import { describeError } from "./terminal/describe_error.ts";
 import { ReaderGone } from "./terminal/output.ts";
 
-/** Runs one command line and gives the exit code. Errors are printed, never thrown. */
+/** Runs one command line and returns the exit code. Errors are printed, never thrown. */
 export async function runCommandLine(argv: readonly string[], context: CommandContext): Promise<number> {
   const { output, signal } = context;
   let command: Command | undefined;

@@ -1,4 +1,4 @@
-/** Every command of the program, in the order of `--help`. */
+/** All commands, in the order that `--help` lists them. */
 import { ACTIVITY } from "./admin/activity.ts";
 import { JOBS } from "./admin/jobs.ts";
 import { MEMBER } from "./admin/member.ts";

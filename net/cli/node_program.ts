@@ -1,4 +1,7 @@
-/** The program where a node is to run: `main.ts` loads both in one step, since two take 30 ms longer from source. */
+/**
+ * Loads the CLI and the node in a single import for `serve`. Two separate imports take 30 ms longer when
+ * running from source.
+ */
 import "../server/start_node.ts";
 import { runProgram } from "./program.ts";
 

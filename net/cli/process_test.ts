@@ -1,4 +1,4 @@
-/** The command line as a process of its own: real standard streams, real signals. */
+/** Tests the CLI as a separate process, with real standard streams and signals. */
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { freePorts } from "../../tests/support/free_ports.ts";
@@ -7,13 +7,13 @@ import { PERMISSIONS } from "./self_command.ts";
 
 const url = (path: string) => new URL(path, import.meta.url).href;
 
-/** What `main.ts` does with this folder. */
+/** A minimal equivalent of `main.ts`. */
 const PROGRAM = `
 import { runProgram } from ${JSON.stringify(url("./program.ts"))};
 Deno.exit(await runProgram(import.meta.url));
 `;
 
-/** A process that would hang a test ends here. */
+/** A process is killed after this long so that it cannot hang a test. */
 const PROCESS_MS_MAX = 20_000;
 
 async function withProgram(
@@ -64,7 +64,7 @@ Deno.test("databases go out and in through pipes, with the permissions that user
     assert.equal((await feed(start(["restore", node.url, "copy", "-"]), saved.bytes)).code, 0);
     assert.deepEqual(node.rows("copy", "SELECT length(a) AS n FROM t"), [{ n: 300_000 }]);
 
-    // The reader goes away before the end.
+    // The reader closes the pipe early.
     const cut = start(["backup", node.url, "main", "-"]);
     await cut.stdin.close();
     await cut.stdout.cancel();
@@ -74,7 +74,7 @@ Deno.test("databases go out and in through pipes, with the permissions that user
     );
     assert.equal((await cut.status).code, 1);
 
-    // Text is often cut short on purpose, as by `head`.
+    // Text output is often cut short on purpose, for example by `head`.
     for (const words of [["export", "main", "--table", "t"], ["shell", "-c", "SELECT hex(a) FROM t"]]) {
       const text = start([...words, "--url", node.url]);
       await text.stdin.close();
@@ -111,7 +111,7 @@ Deno.test("Ctrl-C ends the shell while its standard input is silent", async () =
     const reader = process.stdout.getReader();
     await reader.read();
     process.kill("SIGINT");
-    // A shell that goes on waiting would pass over SIGTERM as well.
+    // Use SIGKILL, because a shell that ignored SIGINT would ignore SIGTERM too.
     const giveUp = setTimeout(() => process.kill("SIGKILL"), PROCESS_MS_MAX / 2);
     assert.equal((await process.status).code, 130);
     clearTimeout(giveUp);
@@ -168,7 +168,7 @@ Deno.test("SIGTERM stops a cluster with exit code 0, and its death ends the node
   });
 });
 
-/** Waits until nothing listens on the port any more. */
+/** Waits until the port is closed. */
 async function untilClosed(port: number): Promise<void> {
   const deadline = Date.now() + PROCESS_MS_MAX;
   while (Date.now() < deadline) {

@@ -1,4 +1,4 @@
-/** The process in which a command runs: its streams, signals and variables. */
+/** Connects a command to the process's streams, signals and environment. */
 import { programVersion } from "../../core/host/program_version.ts";
 import type { CommandContext } from "./command.ts";
 import { runCommandLine } from "./command_line.ts";
@@ -6,7 +6,7 @@ import { type Input, type Output, ReaderGone } from "./terminal/output.ts";
 import { visibleLines } from "../common/table_format.ts";
 import { installedCommand, selfCommand } from "./self_command.ts";
 
-/** A killed launcher is noticed within this time. */
+/** How often to check whether the launcher has been killed. */
 const LAUNCHER_POLL_MS = 500;
 
 const encoder = new TextEncoder();
@@ -23,7 +23,8 @@ function failOutput(error: unknown): never {
 function processOutput(): Output {
   const isTerminal = Deno.stdout.isTerminal();
   return {
-    // What goes into a file stays as it is: `.schema` and CSV are read again.
+    // Control characters are escaped only on a terminal. Redirected output, such as `.schema` or CSV, must
+    // stay exact.
     stdout: (text) => {
       try {
         writeAll(Deno.stdout, isTerminal ? visibleLines(text) : text);
@@ -48,12 +49,12 @@ function processOutput(): Output {
 function processInput(signal: AbortSignal): Input {
   return {
     isTerminal: Deno.stdin.isTerminal(),
-    // Who writes may be silent for long, and Ctrl-C must end that.
+    // The signal lets Ctrl-C interrupt a read from an idle pipe.
     bytes: () => Deno.stdin.readable.pipeThrough(new TransformStream(), { signal }),
   };
 }
 
-/** Runs the command line of this process and gives the exit code. @param entry URL of main.ts, or of the bundle */
+/** Runs this process's command line and returns the exit code. @param entry the URL of main.ts or of the bundle */
 export async function runProgram(entry: string): Promise<number> {
   return await runCommandLine(Deno.args, processContext(entry, await programVersion(entry)));
 }
@@ -65,7 +66,7 @@ function processContext(entry: string, version: string): CommandContext {
   }
   const environment = Deno.env.toObject();
   const launcher = Number(environment.WALRAFT_LAUNCHER_PID ?? 0);
-  // Programs that this one starts have another parent.
+  // Child processes have a different parent, so they must not inherit this variable.
   Deno.env.delete("WALRAFT_LAUNCHER_PID");
   if (launcher > 0) watchParent(launcher, () => interrupted.abort("end of the launcher"));
   const ownCommand = selfCommand(environment, Deno.execPath(), entry);
@@ -82,7 +83,7 @@ function processContext(entry: string, version: string): CommandContext {
   };
 }
 
-/** The npm package's launcher passes signals on, but nobody can pass on SIGKILL. */
+/** Polls for the parent's exit. The npm launcher forwards signals, but it cannot forward SIGKILL. */
 function watchParent(pid: number, onEnd: () => void): void {
   const timer = setInterval(() => {
     if (Deno.ppid === pid) return;

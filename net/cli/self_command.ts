@@ -1,21 +1,22 @@
 import { fileURLToPath } from "node:url";
 
 /**
- * The program reads, writes, connects and listens where its options say, starts itself again, and lets long statements give
- * way. `--allow-run=deno` would not do: under npx, `deno` is a link to the file that runs. The tasks of `deno.json` use the same.
+ * The program needs to use any file and address that its options name, start copies of itself, and lower the
+ * priority of long statements. `--allow-run=deno` is not enough, because under npx `deno` is a link to the
+ * real binary. The tasks in `deno.json` use the same permissions.
  */
 export const PERMISSIONS = ["-RWNE", "--allow-run", "--allow-sys=setPriority,statfs,networkInterfaces"];
 
 /**
- * Every process of a node would let its young generation grow to 32 MiB under load. The
- * tasks of `deno.json` and the executable use the same; bench/README.md has the measurement.
+ * Without this flag, each of a node's processes grows its young generation to 32 MiB under load. The tasks in
+ * `deno.json` and the executable use the same flag.
  */
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=2";
 
 /**
- * How this program starts another copy of itself: program and arguments, to be followed by those of a command.
- * `WALRAFT_SELF_COMMAND`, a JSON array that the self-extracting executable sets, wins; from source it is Deno with
- * the entry module.
+ * Returns the executable and leading arguments that start another copy of this program. The self-extracting
+ * executable sets them as a JSON array in `WALRAFT_SELF_COMMAND`. Otherwise they are Deno and the entry
+ * module.
  */
 export function selfCommand(
   environment: Readonly<Record<string, string | undefined>>,
@@ -29,8 +30,8 @@ export function selfCommand(
 }
 
 /**
- * How a person or a service starts this program, where that is not `selfCommand`: the launcher of the npm package says so, since
- * others cannot read the files that it keeps for its user.
+ * Returns the command that users and services should run, if it differs from `selfCommand`. The npm launcher
+ * sets it, because other users cannot read the files in its per-user cache.
  */
 export function installedCommand(
   environment: Readonly<Record<string, string | undefined>>,

@@ -7,7 +7,7 @@ import type { OptionReader } from "../options/option_reader.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable } from "../../common/table_format.ts";
 
-/** Stands for no limit, on the command line and in the list. */
+/** Means "unlimited", both on the command line and in the listing. */
 const NONE = "none";
 
 export const QUOTA = clientCommand({
@@ -40,14 +40,13 @@ for all databases, which otherwise holds and is shown in brackets. A statement, 
     const isChange = Object.values(limits).some((limit) => limit !== undefined);
     if (remove && isChange) throw new UsageError("Cannot use --remove with --size, --writes or --share");
     const nothing = { sizeBytes: null, writesPerSecond: null, executorPercent: null };
-    // Without a change the quotas are shown.
     const change: QuotaChange | undefined = remove ? nothing : isChange ? limits : undefined;
     return { database, change };
   },
   async run({ database, change }, { client, output, signal }) {
     if (change !== undefined) await client.setQuota(database ?? "*", change, { signal });
     const quotas = await client.quotas({ signal });
-    // Those for all hold for the one that is asked for, too.
+    // The defaults are listed too, because they apply to the requested database.
     const shown = quotas.filter((quota) =>
       database === undefined || ["*", database].includes(quota.database)
     );
@@ -65,10 +64,10 @@ for all databases, which otherwise holds and is shown in brackets. A statement, 
   },
 });
 
-/** No database is smaller: 5 is meant as gigabytes. */
+/** The size of the smallest database. A lower value, such as 5, was probably meant to have a unit. */
 const PAGE_BYTES = 4096;
 
-/** How each limit is written: undefined for what is none. */
+/** The syntax of each limit. `parse` returns undefined or NaN for invalid input. */
 const LIMITS = {
   size: {
     must: "a size with its unit, such as 1GiB",
@@ -84,7 +83,7 @@ const LIMITS = {
   },
 } as const;
 
-/** 0 for `none`. */
+/** Parses a limit. Returns 0 for `none`. */
 function readLimit(
   name: keyof typeof LIMITS,
   text: string | undefined,
@@ -97,7 +96,7 @@ function readLimit(
   throw new UsageError(`Cannot use "${text}" for ${reader.origin(name)}: it must be ${must}, or ${NONE}`);
 }
 
-/** In brackets: the limit for all databases, which holds where a database has none of its own. */
+/** Formats a limit. A limit inherited from the default is shown in parentheses. */
 function format(
   limit: number | null,
   limitOfAll: number | null | undefined,

@@ -8,7 +8,7 @@ import { UsageError } from "../../common/usage_error.ts";
 
 const parse = (...words: string[]) => options(QUOTA, ["quota", ...words].join(" "));
 
-/** As it is sent: what is undefined is left out. */
+/** Converts a value to its JSON form, which omits undefined fields. */
 const toJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 Deno.test("quota reads limits as people write them", () => {

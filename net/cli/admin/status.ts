@@ -7,7 +7,7 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 
-/** More would push the members out of what a terminal keeps. */
+/** Listing more databases would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
 
 export const STATUS = clientCommand({
@@ -27,7 +27,7 @@ export const STATUS = clientCommand({
 
 const text = (value: number | undefined): string => (value === undefined ? "-" : String(value));
 
-/** Cluster, members and databases as tables. */
+/** Formats the cluster summary, followed by tables of members and databases. */
 export function formatStatus(
   cluster: ClusterInfo,
   databases: readonly DatabaseInfo[] | string,
@@ -65,7 +65,7 @@ export function formatStatus(
   return `${head}${members}\n${formatDatabases(shown, columns)}${more}`;
 }
 
-/** How far behind the archive is, how often it is written, and when it was last restored on trial. */
+/** Formats the archive's lag, upload interval and last verification. */
 function formatArchive(archive: ArchiveInfo | undefined): string {
   if (archive === undefined) return "";
   const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt, problem } = archive;
@@ -106,7 +106,7 @@ export function formatDatabases(
   );
 }
 
-/** The cluster as the leader sees it where one is known: only the leader knows how far the others are. */
+/** Fetches the leader's view if there is a leader, because only the leader knows each member's lag. */
 export async function fetchStatus(
   client: Client,
   signal: AbortSignal,
@@ -124,13 +124,14 @@ function listDatabases(
   return client.databases({ signal, prefix, limit: SHOWN_MAX + 1 }).catch(messageOf);
 }
 
-/** This node and no other, once. */
+/** Client options for a single attempt on a single node. */
 const ONCE = { attemptsMax: 1, discover: false };
 
 /**
- * Asks every member, since each knows its own disk and data best. Exit code 1 when no node answers or no leader is known.
+ * Queries every member, because each has the best information on its own disk and data. Returns exit code 1
+ * if there is no leader, and throws if no node responds.
  *
- * @param fetch instead of the global one
+ * @param fetch replaces the global `fetch`
  */
 export async function runStatus(
   options: ConnectionOptions & { readonly prefix?: string | undefined },
@@ -153,7 +154,7 @@ export async function runStatus(
   const databases = await listDatabases(client, signal, options.prefix);
   const trouble = findTrouble(cluster, responses, options.urls.join()).map(({ text }) => text);
   const isLed = cluster.leaderId !== undefined;
-  // A node that lists no databases for want of a leader says why there is none.
+  // Without a leader, the error from listing the databases explains why there is none.
   if (!isLed && typeof databases === "string") trouble.unshift(databases);
   const shown = isLed || typeof databases !== "string" ? databases : "no leader is known";
   output.stdout(formatStatus(cluster, shown, output.columns, trouble));

@@ -18,13 +18,13 @@ interface Printed {
 interface Scene {
   readonly node: SqliteNode;
   readonly folder: string;
-  /** Runs a command line; `URL` and `DIR` stand for the node and the folder. */
+  /** Runs a command line, replacing `URL` with the node's URL and `DIR` with the directory. */
   run(line: string, columns?: number): Promise<Printed>;
-  /** Files below the folder. */
+  /** Lists the files in the directory or in one of its subdirectories. */
   files(below?: string): string[];
 }
 
-/** A node with the databases `main` and `stock`. */
+/** Runs `work` against a node with the databases `main` and `stock`. */
 async function withScene(work: (scene: Scene) => Promise<void>): Promise<void> {
   await using node = new SqliteNode();
   const folder = await Deno.makeTempDir();
@@ -106,7 +106,7 @@ Deno.test("backup writes through links, and not where SQLite would change the fi
     assert.equal(valueIn(`${folder}/a.db`), "main");
     assert.ok(Deno.lstatSync(`${folder}/link.db`).isSymlink);
 
-    // What another program left there, SQLite would write into the new file.
+    // SQLite would apply another program's leftover WAL to the new file.
     const program = new DatabaseSync(`${folder}/b.db`);
     program.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (a); INSERT INTO t VALUES ('old')");
     const rejection = /changes are still in DIR\/b\.db-wal/;
@@ -153,7 +153,7 @@ Deno.test("backup goes on after a failure, names it at the end, and leaves nothi
     await run("backup URL --all DIR");
     const before = await Deno.readFile(`${folder}/main.db`);
     const whole = node.script;
-    // A page short, as behind a proxy that broke off, and a page of something else.
+    // One response is a page short, as if a proxy had cut it off. The other is not a database.
     for (const wrong of [before.subarray(0, 4_096), new TextEncoder().encode("<html>".repeat(99))]) {
       node.script = (request, self) =>
         request.path.includes("/main/backup") ? new Response(wrong) : whole(request, self);
@@ -249,7 +249,7 @@ Deno.test("the cron line in the help of backup is understood", async () => {
   await withScene(async ({ run }) => {
     const { out } = await run("backup --help");
     const [, line = ""] = /^ +15 3 \* \* \* +\S+walraft (.*) >\/dev\/null$/m.exec(out) ?? [];
-    // Cron takes a bare % for the end of the line.
+    // Cron treats an unescaped % as a newline.
     const { database, path } = options(BACKUP, line.replace("$(date +\\%F)", "2026-12-18"));
     assert.deepEqual([database, path], [undefined, "/var/backups/walraft/2026-12-18"]);
   });

@@ -1,4 +1,4 @@
-/** Databases as files: `backup` and `restore`. */
+/** Implements `backup` and `restore` for SQLite files. */
 import { withoutCaseSuffix } from "../../../core/base/case_suffix.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { type CommandContext, EXIT } from "../command.ts";
@@ -13,7 +13,7 @@ import { formatBytes, visible } from "../../common/table_format.ts";
 import { hasUndoneMarker, setUndoneMarker, uploadWithMark } from "./undone_mark.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 
-/** A database and its file; for `backup --all`, its directory. */
+/** A database and its file. For `backup --all`, `file` is the directory. */
 interface Copy {
   readonly name: string;
   readonly file: string;
@@ -99,7 +99,7 @@ async function copiesIn(directory: string): Promise<Copy[]> {
   return [...files.keys()].sort().map((name) => ({ name, file: `${directory}/${files.get(name)}` }));
 }
 
-/** One that fails does not keep the others from being copied. */
+/** Copies each database in turn. A failure does not stop the remaining copies. */
 async function copyEach(
   copies: readonly Copy[],
   { output, signal }: CommandContext,
@@ -108,10 +108,10 @@ async function copyEach(
   const failed: string[] = [];
   for (const copy of copies) {
     try {
-      // It becomes a part of a path.
+      // The name becomes part of a path, so it must be validated.
       if (!DATABASE_NAME_PATTERN.test(copy.name)) throw new Error("This cannot be the name of a database");
       const done = `${copy.name}: ${await run(copy)}\n`;
-      // Nothing but the database belongs there then.
+      // When the database goes to standard output, nothing else may be written there.
       if (isStandardOutput(copy.file)) output.stderr(done);
       else output.stdout(done);
     } catch (error) {

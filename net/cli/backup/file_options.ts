@@ -1,4 +1,4 @@
-/** Options of commands that write databases into files, and back. */
+/** Options shared by the commands that save databases to files and restore them. */
 import type { AsOf } from "../../client/mod.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { mustBePast, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
@@ -9,10 +9,10 @@ import { UsageError } from "../../common/usage_error.ts";
 export const replaceOption = (help: string) =>
   ({ kind: "boolean", name: "replace", default: false, help }) as const;
 
-/** Which state of a database is read as a whole. */
+/** Selects which state of a database is read. */
 export interface StateOptions {
   readonly level: "linearizable" | "stale";
-  /** Undefined: the present. */
+  /** Undefined selects the current state. */
   readonly asOf: AsOf | undefined;
 }
 
@@ -34,7 +34,7 @@ export const STATE = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-/** Throws UsageError. */
+/** Parses `--level` and `--as-of`. Throws UsageError. */
 export function readState(
   { level, asOf: given }: OptionValues<typeof STATE>,
   reader: OptionReader,
@@ -49,11 +49,11 @@ export function readState(
   );
 }
 
-/** One database and its file, or all of them and a folder. */
+/** Selects one database and its file, or all databases and a directory. */
 export interface CopyOptions {
-  /** Undefined: all databases. */
+  /** Undefined selects all databases. */
   readonly database: string | undefined;
-  /** The file of the database. For all databases: the folder with a file NAME.db for each. */
+  /** The database's file or, for all databases, the directory of NAME.db files. */
   readonly path: string;
   readonly replace: boolean;
 }
@@ -68,12 +68,12 @@ export const copyArguments = (file: string) =>
 interface GivenCopy {
   readonly database: string | undefined;
   readonly file: string | undefined;
-  /** Folder of all databases. */
+  /** The directory for all databases. */
   readonly all: string | undefined;
   readonly replace: boolean;
 }
 
-/** Throws UsageError. */
+/** Checks that the arguments name one database and a file, or `--all`. Throws UsageError. */
 export function readCopy({ database, file, all, replace }: GivenCopy): CopyOptions {
   const path = all ?? file;
   if (path === undefined || path === "" || (all !== undefined && database !== undefined)) {

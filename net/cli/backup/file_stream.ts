@@ -1,7 +1,7 @@
-/** Files in pieces. */
+/** Reads and writes files in chunks. */
 const CHUNK_BYTES = 256 * 1024;
 
-/** A file from its beginning, opened when the first bytes are asked for. `onBytes` hears how many have been read. */
+/** Streams a file, which is opened on the first read. `onBytes` receives the total read so far. */
 export function openStream(
   path: string,
   onBytes: (bytes: number) => void = () => {},
@@ -12,7 +12,7 @@ export function openStream(
   })());
 }
 
-/** An open file from its beginning; one reading at a time. */
+/** Reads an open file from the start. Only one read of the file may be in progress at a time. */
 export async function* readChunks(
   file: Deno.FsFile,
   onBytes: (bytes: number) => void = () => {},
@@ -27,7 +27,7 @@ export async function* readChunks(
   }
 }
 
-/** Writes all chunks and gives their size. `onBytes` hears how many have been written. */
+/** Writes all chunks and returns their total size. `onBytes` receives the total written so far. */
 export async function writeChunks(
   file: Deno.FsFile,
   chunks: AsyncIterable<Uint8Array>,
@@ -41,7 +41,7 @@ export async function writeChunks(
   return bytes;
 }
 
-/** Undefined where there is no such file. */
+/** Returns undefined if the file does not exist. */
 export async function statOf(path: string): Promise<Deno.FileInfo | undefined> {
   try {
     return await Deno.stat(path);

@@ -1,16 +1,16 @@
-/** Changes of a SQLite file that are not in it: https://www.sqlite.org/tempfiles.html */
+/** Detects changes that are still in a SQLite file's WAL or journal: https://www.sqlite.org/tempfiles.html */
 
 import { statOf } from "./file_stream.ts";
 import { shellWord } from "./shell_word.ts";
 
-/** What a rollback journal that is still needed begins with; one that was kept for later use begins with zeros. */
+/** The first bytes of a hot rollback journal. A journal that is only kept for reuse starts with zeros. */
 const JOURNAL_MAGIC = "d9d505f920a163d7";
 
 /**
- * Throws Error when changes of the database lie in a file beside it. SQLite follows links and puts these files beside the real
- * one; versions before 3.10 put them beside the link.
+ * Throws if the database has changes in a WAL or journal. SQLite puts those files next to a symlink's target;
+ * versions before 3.10 put them next to the link.
  *
- * @returns false when programs may know the file by a name in another folder (a hard link), and have changes there
+ * @returns false if the file has hard links, since a WAL or journal could then be in another directory
  */
 export async function mustBeWhole(path: string): Promise<boolean> {
   const real = await Deno.realPath(path);
@@ -24,18 +24,18 @@ export async function mustBeWhole(path: string): Promise<boolean> {
   return !hasOtherNames;
 }
 
-/** The file beside this name whose content SQLite would put into the database. */
+/** Returns the WAL or journal that SQLite would apply to the database at this path, if any. */
 export async function findLeftover(name: string): Promise<string | undefined> {
   for (const beside of [`${name}-wal`, `${name}-journal`]) if (await hasChanges(beside)) return beside;
   return undefined;
 }
 
-/** What to do with a file that programs use. */
+/** Returns advice for a file that is in use. */
 function howToCopy(path: string): string {
   return `close the programs that use it, or take a copy: sqlite3 ${shellWord(path)} ".backup 'copy.db'"`;
 }
 
-/** Names in the folder of a file that are the same file and have a journal or a WAL. */
+/** Returns the hard links to a file, within its directory, that have a journal or a WAL. */
 async function namesWithLeftovers(path: string): Promise<string[]> {
   const { ino, dev } = await Deno.stat(path);
   const directory = path.slice(0, path.lastIndexOf("/") + 1);

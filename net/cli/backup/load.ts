@@ -7,10 +7,10 @@ import { replaceOption } from "./file_options.ts";
 export interface LoadOptions {
   readonly database: string;
   readonly file: string;
-  /** Otherwise a database that has tables is kept. */
+  /** Whether to replace a database that already has tables. */
   readonly replace: boolean;
   readonly batchStatements: number;
-  /** For files with rows; undefined: as the file is called. */
+  /** The target table for CSV and JSON files. Defaults to the file name. */
   readonly table?: string | undefined;
   readonly read?: ReadOptions;
 }

@@ -15,7 +15,7 @@ import { isTableFile, loadTable, type RowWriter } from "../tables/load_table.ts"
 
 type LoadOptions = OwnOptions & ConnectionOptions;
 
-/** Loads a database file or a script; what it is, its first bytes say. */
+/** Loads a database file, a script or a table file. The first bytes determine which it is. */
 export async function runLoad(options: LoadOptions, context: ClientContext): Promise<number> {
   const { file, database, replace, timeoutMs } = options;
   const { client } = context;
@@ -57,7 +57,7 @@ function report(
   output.stdout(`${name} loaded into ${database}: ${summary}\n`);
 }
 
-/** From here on a file of one's own is faster than requests. */
+/** From this size on, building a local SQLite file and uploading it is faster than sending batches. */
 const OWN_FILE_BYTES_MIN = 8 * 1024 * 1024;
 
 async function loadRows(
@@ -83,7 +83,7 @@ async function loadRows(
   return EXIT.ok;
 }
 
-/** Into a database without tables, as `loadThroughFile` does. */
+/** Loads rows into an empty database by way of a local file, like `loadThroughFile`. */
 async function writeRowsThroughFile(
   client: Client,
   options: LoadOptions,
@@ -120,7 +120,7 @@ function wouldReplace({ urls, database, file }: LoadOptions, { name }: Source, b
   );
 }
 
-/** Runs the script in a private native file and uploads that: one atomic step, whatever the script does. */
+/** Runs the script in a local SQLite file and uploads the file, so the load is atomic whatever the script does. */
 async function loadThroughFile(
   client: Client,
   options: LoadOptions,
@@ -135,7 +135,7 @@ async function loadThroughFile(
   return `${statements} statements, ${summary}`;
 }
 
-/** @param build makes the file; nothing is sent when it throws */
+/** @param build creates the file; if it throws, nothing is uploaded */
 async function uploadOwnFile(
   client: Client,
   { database, replace, timeoutMs }: LoadOptions,

@@ -12,7 +12,7 @@ import { LastWrite } from "../../client/last_write.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
 import type { StatementText } from "../../common/sql_text.ts";
 
-/** Calls `onStatement` for each statement of a script, and gives their number. Errors name file and line. */
+/** Calls `onStatement` for each statement in a script and returns the count. Errors include the file and line. */
 async function eachStatement(
   script: ScriptReader,
   signal: AbortSignal,
@@ -35,7 +35,7 @@ async function eachStatement(
   return count;
 }
 
-/** Runs a script in a new SQLite file and gives the number of statements. */
+/** Runs a script in a new SQLite file and returns the number of statements. */
 export async function buildNativeFile(
   script: Source,
   path: string,
@@ -56,19 +56,19 @@ export async function buildNativeFile(
   return count;
 }
 
-/** What of a script is in the database. */
+/** How much of a script has been committed. */
 interface Progress {
   statements: number;
   batches: number;
   changes: number;
   index: number;
-  /** Of the last whole statement. */
+  /** The line of the last complete statement. */
   lastLine: number;
-  /** A part of the next one is there, too. */
+  /** Whether part of the next statement has been committed too. */
   hasPart: boolean;
 }
 
-/** Sends a script in atomic batches to a database that has tables already. */
+/** Sends a script in atomic batches to a database that already has tables. */
 export async function sendScript(
   client: Client,
   options: LoadOptions,
@@ -91,7 +91,7 @@ export async function sendScript(
         call,
       );
       lastWrite.note(batch.statements, results);
-      // A PRAGMA may stand before the parts.
+      // The batch may start with a PRAGMA that is not part of the script.
       const own = results.slice(results.length - batch.parts.length);
       note(done, batch, own.reduce((sum, result) => sum + result.changes, 0), index);
     } catch (error) {
@@ -125,7 +125,7 @@ export async function sendScript(
   return `${done.statements} statements in ${done.batches} batches, ${done.changes} rows changed, index ${done.index}`;
 }
 
-/** What a node says before the problem; file and line say it better. */
+/** The prefix of a node's error message, which is replaced with the file and line. */
 const PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
 
 const TOO_LARGE =
@@ -141,7 +141,7 @@ function note(done: Progress, { parts }: ScriptBatch, changes: number, index: nu
   done.hasPart = parts.at(-1)?.isLast === false;
 }
 
-/** Says where the script failed, what of it is in the database, and what to do. */
+/** Rewrites an error to say where the script failed, how much was loaded, and what to do. */
 function nameLine(
   error: unknown,
   file: string,
@@ -151,7 +151,7 @@ function nameLine(
 ): unknown {
   if (!isWalraftError(error)) return error;
   const { code, retry, mayHaveCommitted, status, details } = error;
-  // A PRAGMA may stand before the parts.
+  // The batch may start with a PRAGMA that is not part of the script.
   const position = (details.statement_index ?? 0) - (statements.length - parts.length);
   const [first, last] = [parts[0]?.line ?? 1, parts.at(-1)?.line];
   const fate = mayHaveCommitted
@@ -165,7 +165,7 @@ function nameLine(
   return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });
 }
 
-/** @param nextLine of what follows */
+/** @param nextLine the first line that was not loaded */
 function loaded({ batches, statements, lastLine, hasPart }: Progress, nextLine = Infinity): string {
   if (batches === 0) return "nothing was loaded";
   if (!hasPart && lastLine < nextLine) return `everything up to line ${lastLine} was loaded`;

@@ -11,7 +11,7 @@ import { checkSource, upload } from "./upload.ts";
 interface Scene {
   readonly node: SqliteNode;
   readonly folder: string;
-  /** Writes a file and loads it; gives what was printed. */
+  /** Writes a file, loads it, and returns the output. */
   load(
     name: string,
     content: string | Uint8Array | undefined,
@@ -149,7 +149,7 @@ Deno.test("load and SQLite agree where the changes of a file are that has severa
       await load(name, undefined, { replace: true });
       assert.deepEqual(node.rows("main", "SELECT count(*) AS n FROM t"), [{ n: 0 }]);
     }
-    // Where SQLite before 3.10 puts it.
+    // SQLite before 3.10 puts the WAL next to the link.
     await Deno.writeTextFile(path("link.db-wal"), "frames");
     await assert.rejects(
       load("link.db", undefined, { replace: true }),
@@ -307,7 +307,7 @@ Deno.test("load runs a script for a new database in a native file and sends that
     assert.deepEqual(node.rows("main", "SELECT name FROM parent JOIN child ON parent = parent.id"), [{
       name: "a;b",
     }, { name: "c\nd" }]);
-    // It looks twice whether there are tables: also when the file is ready.
+    // The command checks for tables twice: at the start, and when the file is ready.
     assert.deepEqual(node.requests.map((request) => request.method), ["GET", "POST", "POST", "PUT"]);
     const sent = node.seen("/v1/databases/main").at(-1)?.bytes ?? new Uint8Array();
     assert.equal(new DataView(sent.buffer, sent.byteOffset).getUint32(60), 7, "user_version");
@@ -399,7 +399,7 @@ Deno.test("load says what is there of a statement that was sent in parts", async
 Deno.test("load says how rows may come before those they refer to", async () => {
   await withScene(async ({ load }) => {
     await load("good.sql", "CREATE TABLE t (a);");
-    // As Python's iterdump writes it.
+    // This is the order in which Python's iterdump writes tables.
     const script =
       'BEGIN TRANSACTION;\nCREATE TABLE c (p REFERENCES p);\nINSERT INTO "c" VALUES(1);\nCOMMIT;';
     await assert.rejects(load("python.sql", script), /:3: no such table: main\.p; .*PRAGMA foreign_keys=OFF/);
@@ -438,7 +438,7 @@ Deno.test("load says what to do with a script that is none for SQLite, and leave
 
 Deno.test("load refuses scripts that reach elsewhere or break off", async () => {
   await withScene(async ({ node, load }) => {
-    // Without the statement, which may have megabytes.
+    // The message omits the statement, which may be megabytes long.
     await assert.rejects(
       load("page.sql", "# A page,\nnot SQL;"),
       /page\.sql:1: unrecognized token: "#" at offset 0$/,

@@ -1,17 +1,20 @@
-/** Files that are often taken for a database or a script, and what makes one of them. Pure. */
+/** Recognizes compressed files and archives that users mistake for a database or a script. */
 
-/** First bytes in hex, what the file is, and the command that writes its content to standard output. */
+/**
+ * Each entry has the magic bytes in hex, a description, and the command that unpacks the file to standard
+ * output.
+ */
 const FORMATS: readonly (readonly [start: string, name: string, unpack: string])[] = [
   ["1f8b", "compressed", "zcat"],
   ["28b52ffd", "compressed", "zstdcat"],
   ["fd377a585a00", "compressed", "xzcat"],
   ["425a68", "compressed", "bzcat"],
   ["504b0304", "a ZIP archive", "unzip -p"],
-  // "PGDMP", of pg_dump -Fc.
+  // "PGDMP", written by pg_dump -Fc.
   ["5047444d50", "an archive of PostgreSQL", "pg_restore -f -"],
 ];
 
-/** What to say of a file that begins with these bytes; undefined for what may be a script. */
+/** Returns advice for a file that starts with these bytes, or undefined if it could be a script. */
 export function otherFormat(header: Uint8Array): string | undefined {
   const start = header.toHex();
   const [, name, unpack] = FORMATS.find(([bytes]) => start.startsWith(bytes)) ?? [];

@@ -4,9 +4,9 @@ import { UsageError } from "../../common/usage_error.ts";
 import { copyArguments, type CopyOptions, readCopy, readState, replaceOption } from "./file_options.ts";
 import { PAST, readPast, restorePast } from "./restore_past.ts";
 
-/** From files, or from an archive. The further options are for an archive. */
+/** Options for restoring from files or an archive. The fields below apply only to an archive. */
 export interface RestoreCopyOptions extends CopyOptions {
-  /** Undefined: the newest state. */
+  /** Undefined selects the latest state. */
   readonly timeMs: number | undefined;
   readonly skip: readonly string[];
   readonly concurrency: number;
@@ -81,7 +81,10 @@ function readTime(text: string | undefined, reader: OptionReader): number | unde
   );
 }
 
-/** A URL, or a folder with folders and no backups. Litestream's folders may be called `NAME.db`. */
+/**
+ * Whether the path is a URL, or a directory that has subdirectories and no backups. Litestream's
+ * subdirectories may be named `NAME.db`.
+ */
 async function isArchive({ database, path }: CopyOptions): Promise<boolean> {
   if (/^[a-z][a-z0-9+.-]+:\/\//i.test(path)) return true;
   if (!await Deno.stat(path).then(({ isDirectory }) => isDirectory, () => false)) return false;

@@ -1,4 +1,4 @@
-/** A database as it was, out of the log or the archive of its cluster: no file is needed. */
+/** Point-in-time recovery from the cluster's own Raft log or archive. */
 import { type AsOf, isWalraftError } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
@@ -39,7 +39,7 @@ interface GivenPast extends OptionValues<typeof PAST> {
   readonly replace: boolean;
 }
 
-/** Undefined: a file, a folder or an archive is to be restored. Throws UsageError. */
+/** Returns undefined if the source is a file, a directory or an archive. Throws UsageError. */
 export function readPast(given: GivenPast, reader: OptionReader): PastOptions | undefined {
   const { database, file, all, from, replace } = given;
   const { asOf } = readState({ asOf: given.asOf, level: "linearizable" }, reader);

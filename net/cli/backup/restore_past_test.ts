@@ -9,7 +9,7 @@ interface Asked {
   readonly body: Record<string, unknown>;
 }
 
-/** Runs a command line against a node that has the database `shop`, and restores what it is asked for. */
+/** Runs a command line against a node that has the database `shop` and accepts restore requests. */
 async function run(words: readonly string[], corruptFiles: readonly string[] = []) {
   await using node = new SqliteNode();
   const asked: Asked[] = [];

@@ -56,7 +56,7 @@ in which the past gets its name. Open transactions that have written fail; their
   },
 });
 
-/** @param urls go into the commands: another cluster may answer at the default */
+/** @param urls included in the suggested commands, because the default URL may belong to another cluster */
 function explain(
   name: string,
   urls: string,

@@ -4,7 +4,7 @@ import { answer } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { runCommandLine } from "../command_line.ts";
 
-/** Runs a command against a node that does what it is asked for. */
+/** Runs a command against a node that accepts every request. */
 async function run(command: string, line: string) {
   await using node = new SqliteNode();
   const asked: unknown[] = [];

@@ -1,4 +1,4 @@
-/** One database as a SQLite file or on standard output: for `backup`, and `.backup` of the shell. */
+/** Saves one database to a file or to standard output, for `backup` and the shell's `.backup`. */
 import { type BackupOptions, type Database, isWalraftError } from "../../client/mod.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
@@ -6,24 +6,24 @@ import { writeChunks } from "./file_stream.ts";
 import { findLeftover, mustBeWhole } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
-/** Deno lets no program open the last three without all permissions. */
+/** The device paths are handled here because Deno needs all permissions to open them. */
 const STANDARD_OUTPUT: ReadonlySet<string> = new Set(["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"]);
 
 export function isStandardOutput(path: string): boolean {
   return STANDARD_OUTPUT.has(path);
 }
 
-/** For messages. */
+/** Returns the name of the destination for messages. */
 export function targetName(path: string): string {
   return isStandardOutput(path) ? "standard output" : path;
 }
 
 export interface SaveOptions extends BackupOptions {
-  /** Overwrite a file that exists. */
+  /** Whether to overwrite an existing file. */
   readonly replace: boolean;
 }
 
-/** Saves a database and gives its size. Throws an error that names the place, or what the cluster said. */
+/** Saves a database and returns its size. Throws the cluster's error, or an error that names the destination. */
 export async function saveDatabase(
   database: Database,
   path: string,
@@ -39,7 +39,7 @@ export async function saveDatabase(
   });
 }
 
-/** Writes text to standard output or as a file that is there whole or not at all; gives its size. */
+/** Writes text to standard output, or atomically to a file. Returns the size. */
 export function saveText(
   path: string,
   chunks: AsyncIterable<string>,
@@ -66,7 +66,7 @@ async function* encodeAll(chunks: AsyncIterable<string>): AsyncGenerator<Uint8Ar
   for await (const text of chunks) yield encoder.encode(text);
 }
 
-/** Errors name the place, but for those of the cluster, and ReaderGone, which does so itself. */
+/** Adds the destination to error messages. Cluster errors and ReaderGone are rethrown unchanged. */
 async function withTarget(path: string, write: () => Promise<number>): Promise<number> {
   try {
     return await write();
@@ -77,7 +77,10 @@ async function withTarget(path: string, write: () => Promise<number>): Promise<n
   }
 }
 
-/** Ends with an error when this is no whole database: what answers at the URL may be something else. */
+/**
+ * Passes the chunks through, then throws unless they form a complete database. The server at the URL may not
+ * be a walraft node.
+ */
 async function* checked(
   chunks: AsyncIterable<Uint8Array>,
   onBytes: (bytes: number) => void,
@@ -102,17 +105,17 @@ async function writeToOutput(chunks: AsyncIterable<Uint8Array>, output: Output):
 }
 
 /**
- * Written beside its place and renamed when it is on the disk: under its name there is a whole file or what was there
- * before.
+ * Writes to a temporary file and renames it after syncing, so the path holds either the complete file or its
+ * previous content.
  */
 async function writeFile(chunks: AsyncIterable<Uint8Array>, path: string): Promise<number> {
-  // Of its own: two backups at the same time must not write into one file.
+  // The name is unique so that concurrent backups do not write to the same file.
   const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
   try {
     using file = await Deno.open(partial, { write: true, createNew: true, mode: 0o600 });
     const bytes = await writeChunks(file, chunks);
     await file.sync();
-    // Who may read the file that it replaces may read this one: the job of another user goes on.
+    // Keep the replaced file's permissions, so that other users' jobs can still read the backup.
     const replaced = await Deno.stat(path).catch(() => undefined);
     if (typeof replaced?.mode === "number") await Deno.chmod(partial, replaced.mode & 0o666);
     await Deno.rename(partial, path);
@@ -123,7 +126,7 @@ async function writeFile(chunks: AsyncIterable<Uint8Array>, path: string): Promi
   }
 }
 
-/** Where the file goes: through links, as other programs write. Throws Error when it must not go there. */
+/** Resolves the destination, following symlinks. Throws if it is not safe to write there. */
 async function placeOf(path: string, replace: boolean): Promise<string> {
   if (!await exists(path)) {
     const leftover = await findLeftover(path);
@@ -137,9 +140,9 @@ async function placeOf(path: string, replace: boolean): Promise<string> {
   return place;
 }
 
-/** Of what exists at the path. Throws Error for what is no file, such as a device, and for a file that is to be kept. */
+/** Resolves an existing path. Throws if it is not a regular file, or if `replace` is false. */
 async function replacedPlace(path: string, replace: boolean): Promise<string> {
-  // Also a link that leads nowhere ends here.
+  // This also throws for a dangling symlink.
   const { isFile } = await Deno.stat(path);
   if (!isFile) throw new Error("it is not a file; for a pipe use -, which is standard output");
   if (!replace) throw new Error("it exists; --replace overwrites it");

@@ -1,33 +1,33 @@
-/** Which statements of a script go to the cluster, and in which batches. Pure. */
+/** Decides which statements of a script are sent to the cluster, and groups them into batches. */
 import type { BatchOptions, SqlStatement } from "../../client/mod.ts";
 import type { StatementText } from "../../common/sql_text.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 
-/** What one request carries. A body may have 16 MiB; half of it leaves room for the escapes of JSON. */
+/** The maximum size of one batch. It leaves space for JSON escapes within the 16 MiB request limit. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 /** One statement of a script, or a part of it. */
 export interface ScriptPart {
   readonly statement: SqlStatement;
   readonly line: number;
-  /** Nothing of the script's statement is missing behind it. */
+  /** Whether this is the last part of its statement. */
   readonly isLast: boolean;
   readonly foreignKeys: "on" | "off";
 }
 
 export interface ScriptBatch {
   readonly parts: readonly ScriptPart[];
-  /** With a PRAGMA before the parts, where foreign keys are on. */
+  /** The parts, preceded by a PRAGMA if foreign keys are on. */
   readonly statements: readonly SqlStatement[];
   readonly options: BatchOptions;
 }
 
-/** Each batch is one transaction: rows may come before the rows they refer to, as in dumps. */
+/** Deferring the checks to the end of the batch lets rows precede their parents, as they do in dumps. */
 const DEFER_FOREIGN_KEYS: SqlStatement = { sql: "PRAGMA defer_foreign_keys = ON" };
 
 const DROPPED: ReadonlySet<string> = new Set(["BEGIN", "COMMIT", "END", "SAVEPOINT", "RELEASE"]);
 
-/** Whether a statement is sent. Throws Error for what cannot be loaded at all. */
+/** Whether a statement should be sent. Throws if it cannot be loaded at all. */
 export function isSent(statement: StatementText): boolean {
   if (statement.keyword === "ROLLBACK") {
     throw new Error("ROLLBACK cannot be loaded: the script is sent in batches, and those before it stay");
@@ -36,7 +36,7 @@ export function isSent(statement: StatementText): boolean {
   return !DROPPED.has(statement.keyword);
 }
 
-/** A script may not reach other files of the machine it is loaded on. */
+/** Throws if a statement would access other files on the local machine. */
 export function rejectOtherFiles({ keyword, text }: StatementText): void {
   if (keyword === "ATTACH" || keyword === "DETACH" || /^VACUUM\b.*\bINTO\b/is.test(text)) {
     throw new Error(`${keyword} cannot be loaded: a script works on one database`);
@@ -47,16 +47,19 @@ export class ScriptBatches {
   readonly #statementsMax: number;
   #parts: ScriptPart[] = [];
   #bytes = 0;
-  /** Further parts of the last statement follow. */
+  /** Whether more parts of the last statement follow. */
   #isDivided = false;
-  /** The last part ends a statement that others have begun: the next statement must not undo it when it fails. */
+  /**
+   * Whether the last part completes a split statement. The batch then ends, so that a failure in the next
+   * statement cannot roll that part back.
+   */
   #endsDivided = false;
 
   constructor(statementsMax: number) {
     this.#statementsMax = statementsMax;
   }
 
-  /** Adds a part and gives the batch before it when that is full, or treats foreign keys otherwise. */
+  /** Adds a part. Returns the previous batch if it is full or has a different foreign key setting. */
   add(part: ScriptPart): ScriptBatch | undefined {
     const bytes = requestBytesOf(part.statement);
     const [first] = this.#parts;
@@ -71,7 +74,7 @@ export class ScriptBatches {
     return full;
   }
 
-  /** What has been added since the last batch; undefined when that is nothing. */
+  /** Returns the parts added since the last batch, or undefined if there are none. */
   take(): ScriptBatch | undefined {
     const parts = this.#parts;
     const [first] = parts;

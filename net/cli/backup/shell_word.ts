@@ -1,4 +1,4 @@
-/** A word of a command that a message proposes, as a POSIX shell reads it. */
+/** Quotes a word for a POSIX shell, for use in suggested commands. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,28 +1,28 @@
-/** What `load` and `restore` read: a file, a pipe, or standard input. */
+/** The input of `load` and `restore`: a file, a pipe or standard input. */
 import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { openStream } from "./file_stream.ts";
 import { HEADER_BYTES } from "./sqlite_file.ts";
 
 export interface Source {
-  /** For messages. */
+  /** The name used in messages. */
   readonly name: string;
-  /** Undefined for a pipe, which can be read once. */
+  /** Undefined for a pipe, which can be read only once. */
   readonly path: string | undefined;
-  /** Undefined for a pipe: only its end tells. */
+  /** Undefined for a pipe, whose size is not known in advance. */
   readonly bytes: number | undefined;
-  /** The first bytes: they tell what it is. */
+  /** The first bytes, which identify the format. */
   readonly header: Uint8Array;
-  /** From the beginning; `onBytes` hears how many have been read. */
+  /** Streams the content from the start. `onBytes` receives the total read so far. */
   open(onBytes: (bytes: number) => void): ReadableStream<Uint8Array<ArrayBuffer>>;
-  /** Throws Error when a program has written to the file since it was looked at first. */
+  /** Throws if the file has been modified since it was opened. */
   mustBeUnchanged(): Promise<void>;
 }
 
-/** Deno lets no program open the last three without all permissions. */
+/** The device paths are handled here because Deno needs all permissions to open them. */
 const STANDARD_INPUT: ReadonlySet<string> = new Set(["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"]);
 
-/** Throws Error with what was attempted and why it failed. */
+/** Opens a source. Errors include its name. */
 export async function openSource(
   path: string,
   { input, signal }: Pick<CommandContext, "input" | "signal">,
@@ -60,7 +60,10 @@ async function openFile(path: string, first: Deno.FileInfo): Promise<Source> {
   };
 }
 
-/** Opening one waits for somebody who writes into it, and reading for what is written: Ctrl-C must end both. */
+/**
+ * Opening a FIFO blocks until a writer connects, and reading blocks until data arrives. Ctrl-C must interrupt
+ * both.
+ */
 async function openFifo(path: string, signal: AbortSignal): Promise<ReadableStream<Uint8Array<ArrayBuffer>>> {
   const interrupted = Promise.withResolvers<never>();
   const stop = () => interrupted.reject(new Error("interrupted"));

@@ -1,4 +1,4 @@
-/** What the first page of a SQLite file says: https://www.sqlite.org/fileformat2.html#the_database_header */
+/** Reads the header of a SQLite file: https://www.sqlite.org/fileformat2.html#the_database_header */
 import { otherFormat } from "./other_formats.ts";
 
 const MAGIC = "SQLite format 3\0";
@@ -12,7 +12,7 @@ export function isInWalMode(header: Uint8Array): boolean {
   return header[19] === 2;
 }
 
-/** Throws Error with what is wrong, before a large file is sent for nothing. */
+/** Throws if the header is invalid, so that a large file is not uploaded in vain. */
 export function checkSqliteHeader(
   header: Uint8Array,
   fileBytes: number,
@@ -33,7 +33,7 @@ export function checkSqliteHeader(
     throw new Error(`its ${fileBytes} bytes are not a whole number of pages of ${pageSize}: it is cut off`);
   }
   const pages = fileBytes / pageSize;
-  // The number of pages counts only when the same write left it and the change counter.
+  // The header's page count is valid only if the change counter matches the version-valid-for number.
   if (fields.getUint32(24) === fields.getUint32(92) && fields.getUint32(28) > pages) {
     throw new Error(`it has ${pages} of its ${fields.getUint32(28)} pages: it is cut off`);
   }

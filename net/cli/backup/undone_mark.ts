@@ -1,4 +1,4 @@
-/** Carries the mark of a database that a rollback kept through a backup and a restore. */
+/** Preserves the "kept by a rollback" mark across a backup and a restore. */
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { statOf } from "./file_stream.ts";

@@ -1,4 +1,4 @@
-/** Sending a SQLite file: what it would replace, whether it is whole, and the upload. */
+/** Uploads a SQLite file, after checking that it is complete and what it would replace. */
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
@@ -10,7 +10,10 @@ import type { Source } from "./source.ts";
 import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 
-/** Time to say what a database has. An upload has much longer, and a cluster without a leader uses it up. */
+/**
+ * The time limit for inspecting a database. A cluster without a leader would otherwise use up the much longer
+ * upload timeout.
+ */
 const LOOK_MS_MAX = 30_000;
 
 interface LookOptions {
@@ -19,9 +22,9 @@ interface LookOptions {
 }
 
 export interface Content {
-  /** Of a database that has tables; undefined when there is nothing to lose. */
+  /** The size of the database, or undefined if it has no tables. */
   readonly bytes: number | undefined;
-  /** Log index at which that was so; 0 when there is no such database. */
+  /** The log index at which the database was inspected, or 0 if it does not exist. */
   readonly index: number;
 }
 
@@ -46,7 +49,8 @@ export async function findContent(
 }
 
 /**
- * To be asked again right before an upload that took long to prepare. Throws Error when it would replace tables by now.
+ * Checks again, just before an upload that took long to prepare, that the database has no tables. Throws if
+ * it has.
  *
  * @returns the index for `ifUnchangedSince`
  */
@@ -62,7 +66,7 @@ export async function mustStillBeEmpty(
   );
 }
 
-/** Throws Error with what is wrong, before anything is sent. */
+/** Validates a database file before anything is uploaded. Throws if it is invalid or incomplete. */
 export async function checkSource(
   { name, path, header, bytes }: Source,
   { output }: Pick<CommandContext, "output">,
@@ -90,7 +94,7 @@ function checkHeader({ name, header }: Source, bytes: number): void {
 
 export interface UploadOptions {
   readonly timeoutMs: number;
-  /** Nothing is replaced when others have changed the database after this index; undefined: it is to be replaced. */
+  /** The upload fails if the database changed after this index. Undefined replaces it unconditionally. */
   readonly ifUnchangedSince: number | undefined;
   /** Marks the database as one that a rollback kept. */
   readonly undone?: true;
@@ -98,11 +102,11 @@ export interface UploadOptions {
 
 export interface Uploaded {
   readonly index: number;
-  /** For people. */
+  /** A description of the result for the user. */
   readonly summary: string;
 }
 
-/** Sends a file that `checkSource` has seen. A failure before the last byte leaves the database as it was. */
+/** Uploads a file that passed `checkSource`. A failure before the last byte leaves the database unchanged. */
 export async function upload(
   client: Client,
   database: string,
@@ -113,7 +117,10 @@ export async function upload(
   using bar = new ProgressBar(output, "sending", source.bytes);
   let sent = 0;
   let problem: unknown;
-  /** The upload ends with its last chunk, so this throws before that when it is not the whole database. */
+  /**
+   * Yields the file's chunks. If the database is incomplete, it throws before the stream ends, which aborts
+   * the upload.
+   */
   async function* chunks() {
     try {
       for await (const chunk of source.open((bytes) => bar.update(sent = bytes))) yield chunk;
@@ -137,7 +144,7 @@ export async function upload(
   }
 }
 
-/** Nodes before version 0.2 refuse the condition. */
+/** Nodes older than version 0.2 reject `if_unchanged_since`. */
 function explainOlderNode(error: unknown): unknown {
   const isOlder = isWalraftError(error, "bad_request") && error.details.field === "query.if_unchanged_since";
   if (!isOlder) return error;

@@ -1,4 +1,4 @@
-/** X.509 certificates. Only `walraft certs` loads this, and the library with it. */
+/** Creates X.509 certificates. Only `walraft certs` loads this module and its library. */
 import "reflect-metadata";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
@@ -6,9 +6,12 @@ import * as x509 from "@peculiar/x509";
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const DAY_MS = 86_400_000;
 const CA_VALIDITY_DAYS = 3_650;
-/** Clocks of machines differ. */
+/** Certificates are backdated by this much to allow for clock skew. */
 const CLOCK_SKEW_MS = DAY_MS;
-/** First, and for clients too: go-dqlite expects of a node the first name in the certificate that it shows itself. */
+/**
+ * These names come first, even in client certificates, because go-dqlite expects a node to match the first
+ * name in the client's own certificate.
+ */
 const OWN_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 export interface SignedCertificate {
@@ -16,7 +19,7 @@ export interface SignedCertificate {
   readonly key: string;
 }
 
-/** Signs certificates; everything in it is PEM. */
+/** A certificate authority (CA). Certificates and keys are in PEM format. */
 export class CertificateAuthority implements SignedCertificate {
   readonly certificate: string;
   readonly key: string;
@@ -34,7 +37,7 @@ export class CertificateAuthority implements SignedCertificate {
   static async create(): Promise<CertificateAuthority> {
     const keys = await newKeys();
     const parsed = await x509.X509CertificateGenerator.createSelfSigned({
-      // Each is another one, also for people who look at two of them.
+      // The random suffix makes it easy to tell two CAs apart.
       name: [{ CN: [`walraft authority ${crypto.randomUUID().slice(0, 8)}`] }],
       ...validFor(CA_VALIDITY_DAYS),
       keys,
@@ -48,7 +51,7 @@ export class CertificateAuthority implements SignedCertificate {
     return new CertificateAuthority(parsed, keys.privateKey, await keyText(keys.privateKey));
   }
 
-  /** Throws when the texts are not what `create` has made. */
+  /** Loads a CA that `create` made. Throws if the certificate or key is invalid. */
   static async open(certificate: string, key: string): Promise<CertificateAuthority> {
     const pkcs8 = x509.PemConverter.decodeFirst(key);
     const signingKey = await crypto.subtle.importKey("pkcs8", pkcs8, ALGORITHM, true, ["sign"]);
@@ -56,8 +59,8 @@ export class CertificateAuthority implements SignedCertificate {
   }
 
   /**
-   * With hosts the certificate is that of a node, which serves others and connects to them. Without, it is that of a client,
-   * and nobody takes it for a node.
+   * Issues a certificate. With hosts, it is a node certificate, valid for both serving and connecting.
+   * Without hosts, it is a client certificate and cannot be used as a node's.
    */
   async sign(name: string, hosts: readonly string[], days: number): Promise<SignedCertificate> {
     const keys = await newKeys();
@@ -86,7 +89,10 @@ export class CertificateAuthority implements SignedCertificate {
   }
 }
 
-/** Of a node, with those that every certificate has; a client has none. */
+/**
+ * Returns the hosts in a node certificate, including the loopback names. Returns none for a client
+ * certificate.
+ */
 export function hostsOf(certificate: string): readonly string[] {
   const parsed = new x509.X509Certificate(certificate);
   const usages = parsed.getExtension(x509.ExtendedKeyUsageExtension)?.usages ?? [];

@@ -4,11 +4,11 @@ import { CONFIG } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export interface CertsOptions {
-  /** Of the authority, with a folder for each certificate. */
+  /** The CA's directory, which has a subdirectory for each certificate. */
   readonly folder: string;
-  /** Whom the certificate is for. */
+  /** The certificate's subject. */
   readonly name: string;
-  /** Names and addresses of a node; a client has none. */
+  /** The node's host names and addresses. Empty for a client. */
   readonly hosts: readonly string[];
   readonly days: number;
 }
@@ -32,7 +32,7 @@ export const CERTS = command({
       kind: "integer",
       name: "days",
       value: "COUNT",
-      // Apple's systems refuse servers whose certificate is valid for longer.
+      // Apple platforms reject server certificates that are valid for longer.
       default: 825,
       min: 1,
       max: 3_650,

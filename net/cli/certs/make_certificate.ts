@@ -7,7 +7,7 @@ import type { CertsOptions } from "./certs.ts";
 const PUBLIC = 0o644;
 const PRIVATE = 0o600;
 
-/** Makes one certificate, and the authority first where there is none. */
+/** Creates one certificate, first creating the CA if there is none. */
 export async function runCerts(
   { folder, name, hosts: named, days }: CertsOptions,
   { output, readFile }: CommandContext,
@@ -15,11 +15,13 @@ export async function runCerts(
   const authority = await openCertificateAuthority(folder, readFile);
   const own = await pathForName(folder, await entriesOf(folder), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
-  // A node would be refused with the certificate of a client, which this would be without hosts.
+  // A renewal keeps the earlier hosts. Without them the node would get a client certificate, which other
+  // nodes reject.
   const hosts = named.length > 0 || earlier === undefined ? named : hostsOf(earlier);
   const { certificate, key } = await authority.sign(name, hosts, days);
   await mkdir(own, { recursive: true });
-  // A node that reads them in between finds a key that does not fit, keeps what it had, and looks again.
+  // A node that reads the files between these writes sees a mismatched key, keeps its old certificate, and
+  // retries.
   await place(`${own}/key.pem`, key, PRIVATE);
   await place(`${own}/cert.pem`, certificate, PUBLIC);
   await place(`${own}/ca.pem`, authority.certificate, PUBLIC);
@@ -59,11 +61,11 @@ function readIfThere(path: string, readFile: CommandContext["readFile"]): string
   }
 }
 
-/** Complete or not at all: a node may be using the old file. */
+/** Writes a file atomically, because a node may be using the old one. */
 async function place(path: string, text: string, mode: number): Promise<void> {
   const siblingPath = `${path}.new`;
   await writeFile(siblingPath, text, { mode });
-  // Where an older one was left behind with other modes.
+  // A leftover file from an earlier run may have a different mode.
   await chmod(siblingPath, mode);
   await rename(siblingPath, path);
 }

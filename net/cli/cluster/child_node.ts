@@ -1,20 +1,20 @@
-/** One node of a development cluster as a process. */
+/** Runs one node of a development cluster as a child process. */
 import type { Output } from "../terminal/output.ts";
 import type { PlannedNode } from "./cluster_plan.ts";
 
-/** A line of a node's output is cut into pieces of this length. */
+/** Longer lines of a node's output are split at this length. */
 const LINE_CHARACTERS_MAX = 16 * 1024;
-/** A node logs a renamed event again under its former name, for programs. A person at a terminal needs only the first line. */
+/** Matches the duplicate line that a node logs under a renamed event's former name. It is hidden on a terminal. */
 const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 
 export class ChildNode {
   readonly node: PlannedNode;
   readonly #process: Deno.ChildProcess;
-  /** Held open for the life of the node: its end tells the node that this process is gone. */
+  /** Stays open while the node runs. When it closes, the node knows that this process has exited. */
   readonly #stdin: WritableStream<Uint8Array>;
   readonly #printed: Promise<unknown>;
   #exit: Deno.CommandStatus | undefined;
-  /** Resolves when the process has ended and all it printed has been passed on. */
+  /** Resolves once the process has exited and all its output has been forwarded. */
   readonly ended: Promise<Deno.CommandStatus>;
 
   constructor(
@@ -54,7 +54,7 @@ export class ChildNode {
     return this.#exit !== undefined;
   }
 
-  /** `code 1` or `SIGKILL`; undefined while it runs. */
+  /** For example `code 1` or `SIGKILL`. Undefined while the process is running. */
   get exitReason(): string | undefined {
     if (this.#exit === undefined) return undefined;
     return this.#exit.signal ?? `code ${this.#exit.code}`;
@@ -65,7 +65,7 @@ export class ChildNode {
     try {
       this.#process.kill(signal);
     } catch {
-      // It ended in this moment.
+      // The process has just exited.
     }
   }
 

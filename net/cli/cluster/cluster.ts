@@ -14,10 +14,10 @@ export interface ClusterOptions extends Pick<NodeTuning, "token" | "clusterSecre
   readonly nodes: number;
   readonly httpPort: number;
   readonly raftPort: number;
-  /** Where the first node speaks further protocols. */
+  /** The first node's addresses for additional protocols. */
   readonly listen: ReadonlyMap<string, HostPort>;
   readonly restart: boolean;
-  /** Further options of each node. */
+  /** Additional flags for every node. */
   readonly flags: readonly string[];
   readonly warnings: readonly StartWarning[];
 }
@@ -25,7 +25,7 @@ export interface ClusterOptions extends Pick<NodeTuning, "token" | "clusterSecre
 const port = <Name extends string>(name: Name, standard: number, help: string) =>
   ({ kind: "integer", name, value: "PORT", default: standard, min: 1, max: 65_535, help }) as const;
 
-/** Of the first node; the others follow. */
+/** The first node's ports. The other nodes use the ports that follow. */
 export const PORTS = [
   port("http-port", 4_001, "HTTP port of the first node"),
   port("raft-port", 7_001, "port of the first node for other nodes"),
@@ -90,7 +90,7 @@ SIGTERM stop all nodes cleanly (exit code 0); the nodes also stop when this proc
       token,
       clusterSecrets,
       flags: tuningFlags(reader),
-      // The nodes say for themselves what they accept.
+      // Warnings about accepted legacy options are left out, because each node logs its own.
       warnings: reader.warnings,
     };
   },
@@ -110,7 +110,7 @@ function mustBeApart(ranges: readonly (readonly [string, number])[], nodes: numb
   });
 }
 
-/** Throws UsageError where the last of so many nodes would have no port. */
+/** Throws UsageError if the last node's port would exceed 65535. */
 export function checkPort(first: number, nodes: number, origin: string): void {
   const last = first + nodes - 1;
   if (last <= 65_535) return;

@@ -1,9 +1,9 @@
-/** Which processes a development cluster consists of, and what each is started with. Pure. */
+/** Computes the arguments and environment for each node of a development cluster. */
 import { formatHostPort } from "../../common/host_port.ts";
 import type { ClusterOptions } from "./cluster.ts";
 
 export interface PlannedNode {
-  /** `node-1` and so on: also the name of its folder. */
+  /** The node's name, such as `node-1`, which is also the name of its directory. */
   readonly name: string;
   readonly dataDirectory: string;
   readonly httpAddress: string;
@@ -42,8 +42,9 @@ export function planNodes(options: ClusterOptions): PlannedNode[] {
 }
 
 /**
- * The environment of nodes: that of this process, with the secrets, which process lists would show among flags, and without variables that are meant for this
- * command (a WALRAFT_BOOTSTRAP or WALRAFT_JOIN there would start every node the same way).
+ * Returns the environment for the nodes. Secrets are passed here because flags are visible in process lists.
+ * Variables meant for this command are removed: WALRAFT_BOOTSTRAP or WALRAFT_JOIN would make every node start
+ * the same way.
  */
 export function nodeEnvironment(
   environment: Readonly<Record<string, string | undefined>>,

@@ -85,7 +85,7 @@ interface Running {
   readonly ended: Promise<number>;
 }
 
-/** Runs the command with real processes: the program they run is `tests/support/fake_node.ts`. */
+/** Runs the command with real child processes, which run `tests/support/fake_node.ts`. */
 async function withCluster(
   fields: Partial<ClusterOptions> & { readonly environment?: Record<string, string> },
   run: (running: Running) => Promise<void>,

@@ -6,15 +6,15 @@ import { type CommandContext, EXIT } from "../command.ts";
 import { listen } from "../../common/tcp/listen.ts";
 import { parseHostPort } from "../../common/host_port.ts";
 
-/** A cluster that is not ready after this has a problem that waiting does not solve. */
+/** A cluster that takes longer than this to become ready is unlikely to recover. */
 const READY_MS_MAX = 60_000;
 const POLL_MS = 50;
-/** Nodes close their files within a second; after this they are killed. */
+/** Nodes normally stop within a second. They are killed after this long. */
 const STOP_MS_MAX = 10_000;
-/** With --restart: a node that cannot start must not be started in a tight loop. */
+/** The delay before `--restart` restarts a node, which prevents a tight crash loop. */
 const RESTART_PAUSE_MS = 1_000;
 
-/** Runs a development cluster until a signal arrives. Exit code 0 when it was stopped, 1 when it could not start. */
+/** Runs a development cluster until a signal arrives. Throws if it cannot start. */
 export async function runCluster(options: ClusterOptions, context: CommandContext): Promise<number> {
   for (const { facts: { option, use } } of options.warnings) {
     context.output.stderr(`${option} goes on working, and is written ${use} now\n`);
@@ -37,16 +37,16 @@ export class DevelopmentCluster {
   readonly #context: CommandContext;
   readonly #nodes: readonly PlannedNode[];
   readonly #children = new Map<string, ChildNode>();
-  /** Loops that watch children; they end with them. */
+  /** One promise per child, which resolves after the child exits. */
   readonly #watching: Promise<void>[] = [];
-  /** Aborted when the cluster stops, or cannot start. */
+  /** Aborted when the cluster stops or fails to start. */
   readonly #stopping = new AbortController();
-  /** Ended on purpose, so that nothing is to be reported. */
+  /** The children that were killed on purpose. Their exit is not reported. */
   readonly #expected = new Set<ChildNode>();
   #isStarting = true;
   readonly #describeStart: (node: PlannedNode, pid: number) => string;
 
-  /** @param describeStart what is printed when a node starts */
+  /** @param describeStart returns the line to print when a node starts */
   constructor(options: ClusterOptions, context: CommandContext, describeStart = describeNode) {
     this.#options = options;
     this.#context = context;
@@ -58,7 +58,7 @@ export class DevelopmentCluster {
     return this.#nodes.map((node) => node.url);
   }
 
-  /** Resolves when a leader serves, every node is ready and all of them vote. Throws when that takes too long. */
+  /** Resolves once there is a leader and every node is ready and voting. Throws on timeout. */
   async start(): Promise<void> {
     const { signal } = this.#context;
     const stop = () => this.#stopping.abort(new Error("Stopped while starting"));
@@ -76,12 +76,12 @@ export class DevelopmentCluster {
     }
   }
 
-  /** Name of the node that serves clients at this HOST:PORT. Throws Error when there is none. */
+  /** Returns the name of the node with this HTTP address. Throws if there is none. */
   nameOf(httpAddress: string): string {
     return this.#planned((node) => node.httpAddress === httpAddress, httpAddress).name;
   }
 
-  /** Ends a node at once, as a power cut would, and resolves when its process is gone. */
+  /** Kills a node with SIGKILL and resolves once its process has exited. */
   async kill(name: string): Promise<void> {
     const child = this.#children.get(name);
     if (child === undefined || child.hasExited) throw new Error(`Cannot kill ${name}: it is not running`);
@@ -90,7 +90,7 @@ export class DevelopmentCluster {
     await child.ended;
   }
 
-  /** Starts a node that has ended on its data, and resolves when all nodes are ready. */
+  /** Restarts a stopped node on its existing data, and resolves once all nodes are ready. */
   async startAgain(name: string): Promise<void> {
     const node = this.#planned((each) => each.name === name, name);
     if (this.#children.get(name)?.hasExited === false) throw new Error(`Cannot start ${name}: it is running`);
@@ -105,7 +105,7 @@ export class DevelopmentCluster {
     return node;
   }
 
-  /** SIGTERM to all, SIGKILL to those that do not end in time. */
+  /** Sends SIGTERM to every node, then SIGKILL to any that do not exit in time. */
   async stop(): Promise<void> {
     this.#stopping.abort(new Error("Stopped"));
     const children = [...this.#children.values()];
@@ -138,10 +138,10 @@ export class DevelopmentCluster {
     this.#watching.push(this.#watch(child));
   }
 
-  /** Reports the end of a node that nobody asked for. */
+  /** Reports an unexpected exit, and restarts the node if `--restart` is set. */
   async #watch(child: ChildNode): Promise<void> {
     await child.ended;
-    // While the cluster starts, the wait for readiness reports it.
+    // During startup, `#untilReady` reports the exit.
     if (this.#stopping.signal.aborted || this.#isStarting || this.#expected.has(child)) return;
     const { node } = child;
     if (!this.#options.restart) {
@@ -178,7 +178,7 @@ export class DevelopmentCluster {
     }
   }
 
-  /** A leader is known, each node says that it is ready, and none of them is still a learner. */
+  /** Whether there is a leader, every node reports ready, and no node is still a learner. */
   async #isReady(client: Client): Promise<boolean> {
     const nodes = this.#nodes;
     const { signal } = this.#stopping;
@@ -200,7 +200,10 @@ export class DevelopmentCluster {
   }
 }
 
-/** Else another cluster would answer there, pass for this one, and take in those nodes that find theirs free. */
+/**
+ * Throws if a node's ports are in use. Another cluster on those ports would be mistaken for this one, and the
+ * remaining nodes would join it.
+ */
 function mustBeFree({ httpAddress, raftAddress }: PlannedNode): void {
   for (const [address, flag] of [[httpAddress, "--http-port"], [raftAddress, "--raft-port"]] as const) {
     const { host, port } = parseHostPort(address, flag);
@@ -216,7 +219,7 @@ function describeEnd(child: ChildNode): string {
   return `${child.node.name} (pid ${child.pid}) ended with ${child.exitReason}`;
 }
 
-/** Ends early when the signal comes. */
+/** Waits for `ms`, or until the signal is aborted. */
 export function sleep(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();

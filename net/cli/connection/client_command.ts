@@ -1,4 +1,4 @@
-/** Commands that speak to a cluster: each takes the URL of a node, and gets a client for it. */
+/** Support for commands that connect to a cluster. Each takes node URLs and receives a client. */
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
 import {
   type Arguments,
@@ -20,7 +20,7 @@ import { readUrls } from "./url_argument.ts";
 export interface ConnectionOptions {
   readonly urls: readonly string[];
   readonly token: string | undefined;
-  /** PEM of the authority of the nodes; undefined: those that everybody trusts. */
+  /** The PEM certificate of the nodes' CA. If undefined, only public CAs are trusted. */
   readonly authority?: string | undefined;
   readonly timeoutMs: number;
 }
@@ -31,7 +31,7 @@ export interface ClientContext extends CommandContext {
 
 interface ClientDefinition<Args extends Arguments, Specs extends readonly OptionSpec[], Own>
   extends Omit<Definition<Args, Specs, Own>, "run"> {
-  /** What `--timeout-ms` limits; where nothing is said, one request. */
+  /** The default and help text of the timeout option. By default, the timeout applies to each request. */
   readonly timeout?: { readonly defaultMs: number; readonly help: string };
   run(options: Own & ConnectionOptions, context: ClientContext): Promise<number>;
 }
@@ -68,7 +68,7 @@ const timeoutOption = ({ defaultMs, help }: typeof REQUEST) =>
     help,
   }) as const;
 
-/** As `command()`, with `URL_ARGUMENT` among the arguments. The options of the connection are added. */
+/** Like `command()`, but adds the connection options. The arguments must include `URL_ARGUMENT`. */
 export function clientCommand<
   const Args extends Arguments,
   const Specs extends readonly OptionSpec[],
@@ -100,7 +100,7 @@ function readCaCertificate(reader: OptionReader): string | undefined {
 
 type Tries = Pick<ClientOptions, "fetch" | "attemptsMax" | "discover">;
 
-/** What is printed while no node answers goes to `output`. */
+/** Creates a client that prints a notice to `output` if no node responds promptly. */
 export function openClient(
   { urls, token, authority, timeoutMs }: ConnectionOptions,
   output: Pick<Output, "stderr">,
@@ -109,7 +109,7 @@ export function openClient(
   const trusted = authority === undefined ? fetch : trusting(authority);
   const client: Client = connect(urls, {
     ...tries,
-    // Who asks a member once wants to know only whether it answers.
+    // A single attempt is only a reachability probe, so it prints no notice.
     fetch: tries.attemptsMax === 1
       ? trusted
       : untilFirstResponse(trusted, () => client.nodes.urls, timeoutMs, output),
@@ -119,7 +119,7 @@ export function openClient(
   return client;
 }
 
-/** Trusts the nodes of this authority beside those that everybody trusts. */
+/** Returns a `fetch` that trusts this CA in addition to the public CAs. */
 function trusting(authority: string): NonNullable<ClientOptions["fetch"]> {
   const client = Deno.createHttpClient({ caCerts: [authority] });
   return (url, init) => fetch(url, { ...init, client });

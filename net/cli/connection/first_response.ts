@@ -1,17 +1,18 @@
-/** What a command does until a node has answered it, beside what the client does for every program. */
+/** Adds CLI-specific behavior to the client until the first node responds. */
 import { type ClientOptions, WalraftError } from "../../client/mod.ts";
 import type { Output } from "../terminal/output.ts";
 
 type Fetch = NonNullable<ClientOptions["fetch"]>;
 
-/** Healthy nodes take milliseconds; whoever waits longer wants to know for what. */
+/** Healthy nodes respond in milliseconds. After this long, the user is told what the command is waiting for. */
 const UNRESPONSIVE_MS_MAX = 1_000;
 
 /**
- * Says after a second which nodes it waits for, and ends the command at once when all of them refuse: nothing runs there. Once a
- * node has answered, refusals are those of a cluster that restarts its nodes, and the client tries again.
+ * Wraps `fetch` to print a notice after a second without a response, and to fail immediately if every node
+ * refuses the connection. Once any node has responded, a refused connection probably means a restart, so the
+ * client retries as usual.
  *
- * @param urls those that the client knows
+ * @param urls returns the URLs that the client knows
  */
 export function untilFirstResponse(
   fetch: Fetch,
@@ -37,7 +38,7 @@ export function untilFirstResponse(
       hasResponded = true;
       return response;
     } catch (error) {
-      // The reason stands in the cause.
+      // `fetch` reports the underlying error in `cause`.
       const { cause } = error as { readonly cause?: unknown };
       if (!/connection refused/i.test(`${error} ${cause}`)) throw error;
       rejected.add(url);

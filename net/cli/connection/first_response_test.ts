@@ -36,7 +36,7 @@ Deno.test("a command finds the one node that runs, and waits for a node that has
 });
 
 Deno.test("a command says after a second which node it waits for", async () => {
-  // It takes the connection and says nothing.
+  // This listener accepts connections but never responds.
   using unresponsive = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const url = `http://127.0.0.1:${unresponsive.addr.port}`;
   const { client, output } = clientOf([url], 1_500);

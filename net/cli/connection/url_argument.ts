@@ -1,7 +1,7 @@
 import type { Command } from "../command.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
-/** First argument of every command that speaks to a cluster. */
+/** The optional leading argument of every command that connects to a cluster. */
 export const URL_ARGUMENT = {
   name: "[url]",
   help: "a node, or several with commas in case one is down; without it, --url or WALRAFT_URL counts",
@@ -9,13 +9,16 @@ export const URL_ARGUMENT = {
 
 export const DATABASE_ARGUMENT = { name: "<database>", help: "name of the database" } as const;
 
-/** With a scheme or a port: no name of a database looks so, and `shop@10:00` is one at a time. */
+/**
+ * Matches URLs with a scheme or a port. No database name matches, and neither does `shop@10:00`, which is a
+ * database at a time.
+ */
 const URLS = /^(https?:\/\/[^\s,]+|[^\s,/@]+:\d+\/?)(,|$)/i;
 
 /**
- * The words by the names of the command's arguments. The URL may be left out. Throws UsageError.
+ * Maps positional arguments to their names. The URL may be omitted. Throws UsageError.
  *
- * @param isHost whether the first word is a host also where a database could be meant
+ * @param isHost whether the first word is a host even if it could be a database
  */
 export function nameWords(
   { name, args }: Pick<Command, "name" | "args">,
@@ -39,19 +42,25 @@ export function nameWords(
   return Object.fromEntries(names.map((each, index) => [each.slice(1, -1), placed[index]]));
 }
 
-/** @param mayBeHost a name without scheme and port is one, too; the number of a member stands before or behind it */
+/**
+ * @param mayBeHost whether a name without a scheme or port counts as a host; a numeric member ID may precede
+ * or follow it
+ */
 function findUrl(words: readonly string[], place: number, mayBeHost: boolean): number {
   const at = words.findIndex((word) => URLS.test(word));
   if (at !== -1 || place === -1 || !mayBeHost) return at;
   return words.findIndex((word, index) => index >= place && !/^\d+$/.test(word));
 }
 
-/** Whether a word could be meant as the name of a database. */
+/** Whether a word has no scheme or port, so that it could also be a database name. */
 export function isBareHost(word: string | undefined): boolean {
   return word !== undefined && !URLS.test(word);
 }
 
-/** `https://a:1,b:1` are two URLs with https. Throws UsageError. */
+/**
+ * Splits a list of URLs. Later entries inherit the first one's scheme, as in `https://a:1,b:1`. Throws
+ * UsageError.
+ */
 export function readUrls(text: string): string[] {
   const parts = text.split(",").map((part) => part.trim()).filter((part) => part !== "");
   if (parts.length === 0) throw new UsageError("Cannot connect: the URL is empty");

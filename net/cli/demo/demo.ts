@@ -4,12 +4,12 @@ import { STORAGE, tuningFlags } from "../node/node_options.ts";
 import { CONFIG } from "../options/shared_options.ts";
 
 export interface DemoOptions {
-  /** Undefined: a new temporary folder. */
+  /** Undefined selects a new temporary directory. */
   readonly dataDirectory: string | undefined;
   readonly httpPort: number;
   readonly raftPort: number;
   readonly stay: boolean;
-  /** Further options of each node. */
+  /** Additional flags for every node. */
   readonly flags: readonly string[];
 }
 

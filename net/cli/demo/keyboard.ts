@@ -1,10 +1,10 @@
-/** Sent by others, they would end the process and leave a terminal that does not show what is typed. */
+/** If unhandled, these signals would end the process and leave the terminal in raw mode. */
 const ENDING_SIGNALS = ["SIGQUIT", "SIGHUP"] as const;
 const CTRL_C = "\x03";
 
 /**
- * The keys of the terminal as they are pressed, without Enter. Ctrl-C is one of them: as a signal it would reach the processes of the
- * nodes as well, which then report each other's end. Disposing restores the terminal.
+ * Reads key presses in raw mode. Ctrl-C is read as a key, because as a signal it would also reach the nodes,
+ * which would then report each other's exit. Disposing of the keyboard restores the terminal.
  */
 export class Keyboard implements Disposable {
   readonly #ended = new AbortController();
@@ -15,12 +15,12 @@ export class Keyboard implements Disposable {
     Deno.stdin.setRaw(true);
   }
 
-  /** Aborted when the person wants the end, or is gone. */
+  /** Aborted when the user presses Ctrl-C or the terminal closes. */
   get ended(): AbortSignal {
     return this.#ended.signal;
   }
 
-  /** Calls `handler` for each key but Ctrl-C, until the terminal is gone. */
+  /** Calls `handler` for each key except Ctrl-C, until the terminal closes. */
   async listen(handler: (key: string) => void): Promise<void> {
     const bytes = new Uint8Array(64);
     const text = new TextDecoder();

@@ -4,11 +4,11 @@ import { type DevelopmentCluster, sleep } from "../cluster/development_cluster.t
 export interface LeaderLoss {
   readonly name: string;
   readonly nextLeader: string;
-  /** From the kill until a write was on a majority again. */
+  /** The time from the kill until the next write committed. */
   readonly nextWriteMs: number;
 }
 
-/** Kills the leader as a power cut would, and writes until somebody takes it. */
+/** Kills the leader with SIGKILL, then retries a write until a new leader commits it. */
 export async function killLeader(cluster: DevelopmentCluster, database: string): Promise<LeaderLoss> {
   const client = connect(cluster.urls);
   const leaderName = async (): Promise<string> => {
@@ -20,7 +20,7 @@ export async function killLeader(cluster: DevelopmentCluster, database: string):
   const name = await leaderName();
   const others = cluster.urls.filter((url) => cluster.nameOf(new URL(url).host) !== name);
   const startMs = performance.now();
-  // The signal is sent at once; the end of its processes is nothing that writes wait for.
+  // The signal is sent immediately, so the write does not need to wait for the processes to exit.
   const killed = cluster.kill(name);
   await connect(others).database(database).execute("INSERT INTO visit (city) VALUES ('Lisbon')");
   const nextWriteMs = Math.round(performance.now() - startMs);
@@ -28,7 +28,7 @@ export async function killLeader(cluster: DevelopmentCluster, database: string):
   return { name, nextWriteMs, nextLeader: await leaderName() };
 }
 
-/** What happens when somebody kills the leader of a running demo: it comes back by itself. */
+/** Kills the leader of a running demo on request, and restarts it after a delay. */
 export class Outage {
   readonly #cluster: DevelopmentCluster;
   readonly #database: string;
@@ -37,7 +37,7 @@ export class Outage {
   readonly #say: (text: string) => void;
   #isInFlight = false;
 
-  /** @param awayMs how long the node stays away, so that people see it */
+  /** @param awayMs how long the node stays down, so that the user can see the outage */
   constructor(
     cluster: DevelopmentCluster,
     database: string,

@@ -10,7 +10,7 @@ import { killLeader, Outage } from "./leader_loss.ts";
 import { runSteadyLoad } from "./steady_load.ts";
 
 const DATABASE = "cities";
-/** Long enough to see on the page that a node is away. */
+/** Long enough for the web console to show that a node is down. */
 const AWAY_MS = 6_000;
 
 const SEARCH = `
@@ -19,8 +19,8 @@ const SEARCH = `
   WHERE city_search MATCH 'san AND jo*' ORDER BY population DESC LIMIT 3`;
 
 /**
- * Starts three nodes, loads real data, writes and reads on all of them, kills the leader, and stays up with a
- * page to look at.
+ * Starts three nodes, loads sample data, writes and reads on each node, and kills the leader. The cluster
+ * then keeps running so that the user can explore the web console.
  */
 export async function runDemo(options: DemoOptions, context: CommandContext): Promise<number> {
   const isTemporary = options.dataDirectory === undefined;
@@ -48,7 +48,7 @@ function clusterOptions(options: DemoOptions, dataDirectory: string): ClusterOpt
     httpPort: options.httpPort,
     raftPort: options.raftPort,
     listen: new Map(),
-    // Those that somebody kills by hand, too.
+    // This also restarts nodes that the user kills by hand.
     restart: true,
     warnings: [],
     token: undefined,
@@ -133,14 +133,14 @@ class Demo {
     this.#say(`${name} is back and has all writes: ${kept?.cities}`);
   }
 
-  /** Goes on with a little load until somebody ends it. */
+  /** Runs a light load until the user stops the demo. */
   async stay(): Promise<void> {
     const { signal, input, output } = this.#context;
     using keyboard = input.isTerminal && output.isTerminal ? new Keyboard() : undefined;
     const ended = keyboard === undefined ? signal : AbortSignal.any([signal, keyboard.ended]);
     this.#invite(keyboard !== undefined);
     const outage = new Outage(this.#cluster, DATABASE, AWAY_MS, ended, (text) => this.#say(text));
-    // A terminal that cannot be read has gone.
+    // A read error means that the terminal has closed.
     keyboard?.listen((key) => {
       if (key === "k") outage.begin();
     }).catch(() => {});
@@ -158,7 +158,7 @@ class Demo {
     );
   }
 
-  /** As a person types it. */
+  /** Returns the command that the user types to run this program. */
   #programName(): string {
     const { environment, selfCommand: [file = "", ...others] } = this.#context;
     if (environment.WALRAFT_INSTALLED_COMMAND !== undefined) return "walraft";

@@ -1,12 +1,15 @@
 import { connect, type Database } from "../../client/mod.ts";
 import { sleep } from "../cluster/development_cluster.ts";
 
-/** So many rounds a second give curves to look at, and leave a laptop alone. */
+/** The pause between rounds. The load is enough to show in charts without straining a laptop. */
 const PAUSE_MS = 200;
-/** The demo may stay up for weeks. */
+/** Caps the table size, because the demo may run for weeks. */
 const VISITS_MAX = 10_000;
 
-/** One write and, on each node, one read in turn, until the signal comes. Clients repeat what a lost node has not answered. */
+/**
+ * Repeats one write and one read per node until the signal is aborted. The clients retry requests that a
+ * killed node dropped.
+ */
 export async function runSteadyLoad(
   urls: readonly string[],
   database: string,
@@ -14,7 +17,7 @@ export async function runSteadyLoad(
 ): Promise<void> {
   const nodes = urls.map((url) => connect(url).database(database));
   while (!signal.aborted) {
-    // A majority may be gone for a while when somebody tries what happens then.
+    // Errors are ignored, because the user may kill a majority to see what happens.
     await Promise.all([write(nodes, signal), ...nodes.map((node) => read(node, signal))]).catch(() => {});
     await sleep(PAUSE_MS, signal);
   }

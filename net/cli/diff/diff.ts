@@ -17,9 +17,9 @@ import type { Output } from "../terminal/output.ts";
 import { AS_JSON } from "./diff_json.ts";
 import { AS_TEXT, type DiffFormat } from "./diff_text.ts";
 
-/** With `--exit-code`. diff(1) has 1 for it, which all commands here end with when they fail. */
+/** The exit code for `--exit-code`. diff(1) uses 1, but here 1 means failure. */
 const EXIT_DIFFERENT = 3;
-/** Rows are printed in pieces: one call of the system for each would take longer than the comparison. */
+/** Output is buffered up to this length, because one system call per row would take longer than the comparison. */
 const PRINTED_LENGTH_MAX = 64 * 1024;
 
 interface Side {
@@ -104,7 +104,7 @@ If <from> names a time before the database was created, the comparison starts at
   },
 });
 
-/** No name of a database has an `@`. Throws UsageError. */
+/** Parses DATABASE or DATABASE@TIME. Database names cannot contain `@`. Throws UsageError. */
 function readSide(word: string): Side {
   const at = word.indexOf("@");
   if (at === -1) return { database: word, asOf: undefined };

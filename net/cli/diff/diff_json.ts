@@ -1,4 +1,7 @@
-/** Differences for programs: one object a line, told apart by `kind`, with values as the HTTP API writes them. Pure. */
+/**
+ * Formats a diff as one JSON object per line. Each object has a `kind`, and values use the HTTP API's
+ * encoding.
+ */
 import type { DiffSide, DiffValue } from "../../client/mod.ts";
 import { encodeParameter } from "../../client/values/json_values.ts";
 import type { DiffFormat } from "./diff_text.ts";

@@ -39,7 +39,7 @@ const SCHEMA = [{
 }];
 const DIFFERENT = { ...SIDES, schema: SCHEMA, tables: [{ ...TABLE, rows: ROWS }] };
 
-/** Against a node that answers with these lines of JSON. */
+/** Runs `diff` against a node that responds with these JSON lines. */
 async function run(words: readonly string[], ...lines: readonly object[]) {
   await using node = new SqliteNode();
   const asked: unknown[] = [];

@@ -1,21 +1,21 @@
-/** Differences for people: a line for each row, with values as SQL writes them. Pure. */
+/** Formats a diff as text, with one line per row and values as SQL literals. */
 import type { Diff, DiffSide, DiffValue, RowDiff, SchemaDiff, TableDiff } from "../../client/mod.ts";
 import { changedLines } from "../../client/values/changed_lines.ts";
 import { formatBytes, visible } from "../../common/table_format.ts";
 
-/** Each gives whole lines. */
+/** An output format for diffs. Every method returns complete lines. */
 export interface DiffFormat {
-  /** The sides, and what differs in their schemas. */
+  /** Describes the two sides and their schema differences. */
   head(diff: Diff, from: string, to: string): string;
   table(table: TableDiff): string;
   row(table: TableDiff, row: RowDiff): string;
-  /** Stands for rows that are not shown. */
+  /** Returns the line that replaces omitted rows. */
   more(count: number): string;
 }
 
-/** Characters of a text, and hexadecimal digits of a blob. */
+/** The maximum number of characters shown for a string, or of hex digits for a blob. */
 const SHOWN_LENGTH_MAX = 80;
-/** Of what two long values have in common, so much stands before their first difference. */
+/** How many characters of two long values are shown before their first difference. */
 const CONTEXT_LENGTH = 20;
 
 export const AS_TEXT: DiffFormat = {
@@ -73,14 +73,17 @@ function name(text: string): string {
   return /^[\p{L}_][\p{L}\d_]*$/u.test(text) ? text : visible(`"${text.replaceAll('"', '""')}"`);
 }
 
-/** The characters of a text, the digits of a blob; of other values nothing. */
+/** Returns a string's characters or a blob's hex digits. Returns "" for other types. */
 function spelled(value: DiffValue): string {
   if (typeof value === "string") return value;
   if (value instanceof Uint8Array) return value.toHex();
   return typeof value === "object" && value !== null && "begins" in value ? spelled(value.begins) : "";
 }
 
-/** Where two values are shown from, so that one sees them differ. Even: a byte has two digits. */
+/**
+ * Returns the offset from which to show two values so that their difference is visible. It is even, because a
+ * byte is two hex digits.
+ */
 function startOfDifference(before: DiffValue, after: DiffValue): number {
   const [a, b] = [spelled(before), spelled(after)];
   let same = 0;

@@ -1,4 +1,4 @@
-/** What an operator must hear of, as rules that Prometheus loads. */
+/** Generates Prometheus alerting rules. */
 import { command, EXIT } from "../command.ts";
 
 export const ALERTS = command({
@@ -18,9 +18,9 @@ named walraft.`,
 
 interface Alert {
   readonly name: string;
-  /** PromQL: true while something is wrong. */
+  /** The PromQL condition that triggers the alert. */
   readonly when: string;
-  /** How long it must be so. */
+  /** How long the condition must hold before the alert fires. */
   readonly lasts: string;
   readonly severity: "critical" | "warning";
   readonly summary: string;
@@ -30,7 +30,7 @@ interface Alert {
 const RULES: readonly Alert[] = [
   {
     name: "WalraftNoLeader",
-    // Nodes that do not answer have no metrics, and the sum of nothing is no number.
+    // Unreachable nodes have no metrics, and an empty sum has no value, so `up` supplies a zero.
     when: '(sum by (job) (walraft_is_leader) or 0 * sum by (job) (up{job="walraft"})) == 0',
     lasts: "30s",
     severity: "critical",
@@ -63,7 +63,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftDataOld",
-    // 1e9: not known, as on a spare.
+    // A value of 1e9 means that the age is unknown, as on a spare.
     when: "walraft_data_age_seconds > 30 < 1e9",
     lasts: "1m",
     severity: "warning",
@@ -91,7 +91,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftMainThreadLate",
-    // The histogram knows no more of longer ones.
+    // The histogram's highest bucket is 0.1 s.
     when: 'sum by (instance) (rate(walraft_timer_delay_seconds_bucket{le="0.1"}[5m])) / ' +
       "sum by (instance) (rate(walraft_timer_delay_seconds_count[5m])) < 0.99",
     lasts: "5m",
@@ -188,7 +188,7 @@ const RULES: readonly Alert[] = [
   },
 ];
 
-/** YAML. Its texts are those of JSON, which need no rules for quotes. */
+/** Returns the rules as YAML. Strings are quoted as JSON, which is valid YAML. */
 export function prometheusAlerts(): string {
   const rules = RULES.map(({ name, when, lasts, severity, summary, whatToDo }) =>
     `      - alert: ${name}

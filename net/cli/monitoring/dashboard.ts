@@ -1,4 +1,4 @@
-/** What an operator looks at first, as a dashboard that Grafana imports. */
+/** Generates a Grafana dashboard of the main metrics. */
 import { command, EXIT } from "../command.ts";
 
 export const DASHBOARD = command({
@@ -17,9 +17,9 @@ export const DASHBOARD = command({
 interface Panel {
   readonly title: string;
   readonly help: string;
-  /** As Grafana calls it. */
+  /** A Grafana unit ID. */
   readonly unit: string;
-  /** PromQL by the text of the legend. */
+  /** PromQL queries, keyed by legend label. */
   readonly lines: Readonly<Record<string, string>>;
 }
 
@@ -139,7 +139,7 @@ const PANELS: readonly Panel[] = [
 ];
 
 const COLUMNS = 3;
-/** Of 24 that a row has. */
+/** A Grafana row is 24 units wide. */
 const WIDTH = 24 / COLUMNS;
 const HEIGHT = 7;
 

@@ -1,9 +1,9 @@
-/** What a node is in its cluster, as options: `serve` announces it, `member` changes it. */
+/** The options for a node's role, weight and failure domain. `serve` sets them and `member` changes them. */
 import type { OptionSpec } from "../options/option_spec.ts";
 
 const ROLES = ["voter", "stand_by", "spare"] as const;
 
-/** @param role default and help of `--role`, which means another thing for a node that starts */
+/** @param role the default and help text of `--role`, which differ between `serve` and `member` */
 export const memberTraits = (role: Pick<OptionSpec, "defaultText" | "help">) =>
   [
     { kind: "text", name: "role", value: "ROLE", choices: ROLES, ...role },
@@ -12,7 +12,7 @@ export const memberTraits = (role: Pick<OptionSpec, "defaultText" | "help">) =>
       name: "weight",
       value: "NUMBER",
       min: 0,
-      // Higher ones go through the HTTP API only.
+      // Larger values can be set only through the HTTP API.
       max: Number.MAX_SAFE_INTEGER,
       defaultText: "as it is, at first 0",
       help: "the lower, the sooner the member leads",

@@ -1,4 +1,4 @@
-/** What the nodes of a cluster have in common, as options of `serve`, `cluster` and `demo`. */
+/** Node options shared by `serve`, `cluster` and `demo`. */
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../options/amount.ts";
@@ -10,7 +10,7 @@ import type { Insistence } from "./older_directory.ts";
 
 const MIB = 1024 * 1024;
 
-/** What a search through all texts of letters and digits cannot reach. */
+/** Long enough to resist a brute-force search. */
 const CLUSTER_SECRET_LENGTH_MIN = 32;
 
 const CLUSTER_SECRET = [
@@ -28,7 +28,7 @@ const CLUSTER_SECRET = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-/** How much of the log and of the past a node keeps. */
+/** Options for Raft log size, history retention and caching. */
 export const STORAGE = [
   {
     kind: "duration",
@@ -44,7 +44,8 @@ export const STORAGE = [
     name: "log-bytes",
     value: "SIZE",
     default: "1GiB",
-    // Its files are a sixteenth of it; smaller ones than the 1 MiB that is written ahead would be mostly zeros.
+    // A segment is a sixteenth of this size. Segments smaller than the 1 MiB preallocation would be mostly
+    // zeros.
     min: 16 * MIB,
     max: MIB * MIB,
     help: "hard limit of the log on disk: beyond it history and slow members are given up",
@@ -78,7 +79,7 @@ export const STORAGE = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-/** Where the past of the databases goes, beyond this machine. */
+/** Options for continuous archiving to external storage. */
 const ARCHIVE = [
   {
     kind: "text",
@@ -111,7 +112,7 @@ const ARCHIVE = [
     value: "COUNT",
     default: 20,
     min: 1,
-    // S3 allows so many writes a second below one prefix.
+    // S3 allows this many writes per second under one prefix.
     max: 3_500,
     help: "requests a second for all databases together, since stores charge for each",
   },
@@ -217,7 +218,7 @@ const TUNING = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-/** What every node of a cluster has in common. */
+/** The options that all nodes of a cluster share. */
 export const NODE_TUNING = [...TOKEN, ...CLUSTER_SECRET, ...TUNING] as const;
 
 export function readNodeTuning(reader: OptionReader): NodeTuning {
@@ -246,9 +247,10 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
   return { ...tuning, ...secrets };
 }
 
-/** Whoever records a connection between nodes can try secrets on it, as many and as long as they like. */
+/** Rejects a short secret. An attacker who records traffic between nodes can try guesses offline without limit. */
 export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, insistence: Insistence): void {
-  // The others are on their way out: a cluster of version 0.1 may have a short one.
+  // Only the first secret is checked. The others are being rotated out, and may be short ones from version
+  // 0.1.
   if (first === undefined || first.length >= CLUSTER_SECRET_LENGTH_MIN) return;
   insistence.refuse(
     `Cannot use a cluster secret of ${first.length} characters: it could be guessed; use at least ` +
@@ -258,7 +260,10 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, insi
   );
 }
 
-/** What was given of these options, as flags for the nodes of a cluster. Secrets are not among them: process lists show flags. */
+/**
+ * Returns the explicitly set options as flags for a cluster's nodes. Secrets are excluded, because flags are
+ * visible in process lists.
+ */
 export function tuningFlags(reader: OptionReader): string[] {
   const forwarded: readonly OptionSpec[] = TUNING;
   return reader.given.filter(({ spec }) => forwarded.includes(spec)).map((option) =>

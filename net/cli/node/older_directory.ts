@@ -1,14 +1,15 @@
 /**
- * Later versions insist on more than version 0.1 did. An update of the program must not stop a cluster, so a data folder that
- * version 0.1 made goes on with the options that it was started with, and a warning at each start says what to give instead.
+ * Current versions enforce stricter security options than version 0.1. An upgrade must not stop a cluster, so
+ * a data directory created by version 0.1 keeps working with its old options, and the node logs a warning at
+ * each start.
  */
 import { UsageError } from "../../common/usage_error.ts";
 import { OLDER_DIRECTORY_MARK, type StartWarning } from "../../server/serve_options.ts";
 
 /**
- * Whether version 0.1 made a data folder, and no version that insists has been started there.
+ * Whether a data directory was created by version 0.1 and is still exempt from the stricter checks.
  *
- * @param readFile throws where there is no such file
+ * @param readFile throws if the file does not exist
  */
 export function isOlderDirectory(directory: string, readFile: (path: string) => string): boolean {
   const has = (name: string): boolean => {
@@ -19,11 +20,11 @@ export function isOlderDirectory(directory: string, readFile: (path: string) => 
       return false;
     }
   };
-  // All versions write the one, only later ones the other.
+  // Every version writes `node.json`, but only versions after 0.1 write `executors`.
   return has(OLDER_DIRECTORY_MARK) || (has("node.json") && !has("executors"));
 }
 
-/** Refuses options; with an older folder it warns. */
+/** Rejects unsafe options, or only warns about them for a version 0.1 directory. */
 export class Insistence {
   readonly isOlder: boolean;
   readonly warnings: StartWarning[];
@@ -33,7 +34,7 @@ export class Insistence {
     this.warnings = [...warnings];
   }
 
-  /** Throws UsageError unless the folder is an older one. */
+  /** Throws UsageError, or records a warning for a version 0.1 directory. */
   refuse(reason: string): void {
     if (!this.isOlder) throw new UsageError(reason);
     this.warnings.push({ event: "old_folder_accepted", facts: { reason } });

@@ -1,4 +1,4 @@
-/** Ports for clients: which protocols are spoken there, TLS, and the rule that says which may do without. */
+/** Options for client listeners and TLS, and the check that each listener is protected. */
 import { formatHostPort, type HostPort, isLoopback, parseHostPort } from "../../common/host_port.ts";
 import type { TlsFiles } from "../../common/tcp/credentials.ts";
 import type { OptionReader } from "../options/option_reader.ts";
@@ -33,7 +33,7 @@ export const SERVER_TLS = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-/** `PROTOCOL=HOST:PORT`, at most once for each protocol. */
+/** Parses `PROTOCOL=HOST:PORT` entries. Each protocol may appear only once. */
 export function readProtocolAddresses(
   texts: readonly string[],
   origin: string,
@@ -52,35 +52,36 @@ export function readProtocolAddresses(
   return addresses;
 }
 
-/** What decides who may reach a port for clients. */
+/** The settings that control access to client listeners. */
 export interface ClientAccess {
   readonly token: string | undefined;
-  /** Undefined: clients speak in clear. */
+  /** Undefined if client connections are unencrypted. */
   readonly tls?: TlsFiles | undefined;
-  /** Protocols that are in clear all the same, and open to everybody where they know no token. */
+  /** The protocols that may be unencrypted and, if they do not support tokens, unauthenticated. */
   readonly insecure: readonly string[];
 }
 
 export function readServerTls(reader: OptionReader): TlsFiles | undefined {
   const { tlsCert: certificate, tlsKey: key, tlsCa: authority } = reader.valuesOf(SERVER_TLS);
   if (certificate !== undefined && key !== undefined) {
-    // Said here because it may come from WALRAFT_TLS_CA, which was set for other commands in another folder.
+    // Read the file now for a clear error. The path may come from a WALRAFT_TLS_CA that was meant for client
+    // commands in another directory.
     reader.fileText("tls-ca");
     return { certificate, key, authority };
   }
-  // WALRAFT_TLS_CA alone is there for the other commands.
+  // WALRAFT_TLS_CA on its own is meant for client commands, so it is ignored here.
   if (certificate === undefined && key === undefined) return undefined;
   throw new UsageError(
     "Cannot speak TLS without both --tls-cert and --tls-key; `walraft certs` makes the files for them",
   );
 }
 
-/** Protocols whose clients show a token; those of the others show a certificate. */
+/** The protocols whose clients authenticate with a token. The others use client certificates. */
 const KNOWS_TOKENS: ReadonlySet<string> = new Set(["http", "line", "mysql", "pages"]);
 
 /**
- * One rule for all ports of clients: what leaves this machine is encrypted, and nobody gets in without a token or a certificate.
- * `--insecure` is for those who have seen to it in another way. Throws UsageError.
+ * Enforces one rule for every client listener: remote traffic must be encrypted and authenticated by a token
+ * or a certificate. `--insecure` exempts a listener that is protected some other way. Throws UsageError.
  */
 export function checkListeners(
   listeners: ReadonlyMap<string, HostPort>,
@@ -92,11 +93,11 @@ export function checkListeners(
   }
   for (const [protocol, address] of listeners) {
     const knowsTokens = KNOWS_TOKENS.has(protocol);
-    // The programs of this machine may do what they like unless there is a token to keep some of them out.
+    // A loopback listener is exempt, unless it would let local programs bypass the token.
     const isOwn = isLoopback(address.host) && (knowsTokens || token === undefined);
     if (isOwn || insecure.includes(protocol)) continue;
     const everybody = "whoever reaches the port could do everything";
-    // What to give `serve`, and what happens without.
+    // Maps each missing option to the risk of running without it.
     const missing = new Map<string, string>();
     if (tls === undefined) {
       missing.set(

@@ -1,4 +1,4 @@
-/** `walraft serve`: one node, its options, and the checks that one option needs of another. */
+/** `walraft serve`: the options of a node and the checks across them. */
 import {
   formatHostPort,
   type HostPort,
@@ -116,7 +116,7 @@ clients --tls-cert and --tls-key, with a token for --http and --tls-ca for a --l
   async run(options, { entry, signal }) {
     const { startNode } = await import("../../server/start_node.ts");
     const ending = endOf(signal, options.exitWithParent);
-    // A node that waits for its cluster can be stopped as well.
+    // The race lets a node be stopped while it is still waiting for its cluster.
     const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);
     node?.events.event("stopping", { reason: await ending });
     await node?.stop();
@@ -124,13 +124,13 @@ clients --tls-cert and --tls-key, with a token for --http and --tls-ca for a --l
   },
 });
 
-/** Resolves with the reason once the node has to stop. */
+/** Resolves with the reason when the node must stop. */
 function endOf(signal: CommandContext["signal"], endsWithInput: boolean): Promise<string> {
   return new Promise((resolve) => {
     const onAbort = (): void => resolve(String(signal.reason));
     if (signal.aborted) onAbort();
     signal.addEventListener("abort", onAbort);
-    // An input that cannot be read has ended.
+    // A read error counts as the end of input.
     if (endsWithInput) readToEnd().catch(() => {}).then(() => resolve("end of standard input"));
   });
 }
@@ -141,9 +141,10 @@ async function readToEnd(): Promise<void> {
 }
 
 /**
- * Options of `serve` that a program gives by their names. Throws UsageError, which names them as flags.
+ * Parses `serve` options that a program passes by name. Throws UsageError, whose message refers to them as
+ * flags.
  *
- * @param given no `…-file`, since no file is read
+ * @param given must not include `…-file` options, because no files are read
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {
   const unknown = Object.keys(given).find((name) => !SERVE_OPTIONS.some((spec) => spec.name === name));
@@ -203,7 +204,10 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
   return options;
 }
 
-/** Version 0.1 served HTTP in clear everywhere, and without a token also what a proxy of this machine forwarded. */
+/**
+ * Keeps the version 0.1 behavior for its data directories: unencrypted HTTP on any address, and no token for
+ * requests that a local proxy forwards.
+ */
 function readInsecure(access: ClientAccess, { host }: HostPort, insistence: Insistence): readonly string[] {
   const { token, tls, insecure } = access;
   const isSafe = isLoopback(host) && token !== undefined;
@@ -218,7 +222,7 @@ function readInsecure(access: ClientAccess, { host }: HostPort, insistence: Insi
   return [...insecure, "http"];
 }
 
-/** Members of version 0.1 do not encrypt, so a node of theirs that changes its version alone must take them as they are. */
+/** Version 0.1 nodes do not encrypt, so the first node to be upgraded must accept unencrypted peers by default. */
 function readAllowOldMembers(
   { allowOldMembers: isAllowed }: Given,
   reader: OptionReader,
@@ -265,7 +269,10 @@ function readAdvertised(text: string | undefined, origin: string): string | unde
   return text;
 }
 
-/** Where others may be, a node must not found a cluster by itself: one whose disk was lost would found a second one. */
+/**
+ * A node that may have peers never bootstraps by default. Otherwise, losing its disk would create a second
+ * cluster.
+ */
 function readStart(
   { join, bootstrap: isAnnounced }: Given,
   reader: OptionReader,
@@ -303,7 +310,7 @@ function checkExposed(
   }
 }
 
-/** Whether `announcedAddresses` finds out how others reach this node. */
+/** Whether `announcedAddresses` can determine this node's reachable address automatically. */
 function isFoundByOthers({ raft, join }: ServeOptions, name: "http" | "raft"): boolean {
   return name === "raft" ? join.length > 0 : !isLoopback(raft.host);
 }

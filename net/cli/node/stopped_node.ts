@@ -1,17 +1,17 @@
-/** The data of a node that is not running: no other process can open it meanwhile. */
+/** Opens and locks the data directory of a stopped node. */
 import { existsSync } from "node:fs";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Disk } from "../../../core/base/ports.ts";
 import { DataDirLock } from "../../../core/host/data_dir_lock.ts";
 import { DenoDisk } from "../../../core/host/deno_disk.ts";
 
-/** @param what is done with it, for messages */
+/** @param what the verb for error messages, such as "verify" */
 export async function withDataOf<T>(
   what: string,
   directory: string,
   action: (disk: Disk) => Promise<T>,
 ): Promise<T> {
-  // To lock a folder would create it.
+  // Check first, because taking the lock would create the directory.
   if (!existsSync(directory)) {
     throw new NodeError("not_found", `Cannot ${what} ${directory}: there is no such folder`);
   }

@@ -21,7 +21,7 @@ export const VERIFY = command({
   },
 });
 
-/** Gives the exit code, which is 1 when anything is damaged. */
+/** Prints the findings. Returns exit code 1 if anything is corrupt. */
 export function printFindings(
   findings: readonly Finding[],
   asJson: boolean,

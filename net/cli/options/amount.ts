@@ -1,4 +1,4 @@
-/** Lengths of time and sizes as people write them, such as `90m` and `256MiB`. Pure. */
+/** Parses and formats durations and sizes, such as `90m` and `256MiB`. */
 
 export const DAY_MS = 86_400_000;
 
@@ -7,7 +7,7 @@ interface Unit {
   readonly factor: number;
 }
 
-/** From the largest to the smallest. */
+/** Ordered from largest to smallest, as `format` requires. */
 const TIME_UNITS: readonly Unit[] = [
   { name: "d", factor: DAY_MS },
   { name: "h", factor: 3_600_000 },
@@ -22,17 +22,17 @@ const SIZE_UNITS: readonly Unit[] = [
   { name: "KiB", factor: 2 ** 10 },
 ];
 
-/** In milliseconds; undefined for what is no duration. A number needs its unit, but for 0. */
+/** Returns milliseconds, or undefined for invalid input. Every value except 0 needs a unit. */
 export function parseDuration(text: string): number | undefined {
   return text === "0" ? 0 : parse(text, TIME_UNITS);
 }
 
-/** In bytes; undefined for what is no size. A number without a unit is bytes. */
+/** Returns bytes, or undefined for invalid input. A number without a unit is in bytes. */
 export function parseSize(text: string): number | undefined {
   return /^\d+$/.test(text) ? exact(Number(text)) : parse(text, SIZE_UNITS);
 }
 
-/** In the largest unit that gives a whole number, so that `parseDuration` gives the same back. */
+/** Uses the largest unit that gives a whole number, so the result round-trips through `parseDuration`. */
 export function formatDuration(milliseconds: number): string {
   return format(milliseconds, TIME_UNITS);
 }

@@ -1,4 +1,4 @@
-/** Options of earlier versions that have another name now. They go on working, and a warning names their successor. */
+/** Renamed options. The old names still work, and a warning gives the new name. */
 import type { StartWarning } from "../../server/serve_options.ts";
 import { formatHostPort, isLoopback, parseHostPort } from "../../common/host_port.ts";
 import type { OptionSpec, ResolvedOption } from "./option_spec.ts";
@@ -20,7 +20,10 @@ export interface PresentOptions {
   readonly warnings: readonly StartWarning[];
 }
 
-/** The same options under their present names. Where both are given, the present name counts. Throws UsageError. */
+/**
+ * Translates renamed options to their current names. If both names are given, the current one wins. Throws
+ * UsageError.
+ */
 export function withPresentNames(given: ReadonlyMap<string, ResolvedOption>): PresentOptions {
   const wire = given.get("wire") ?? onLoopback(given.get("wire-port"));
   if (wire === undefined) return { options: given, warnings: [] };
@@ -40,7 +43,8 @@ export function withPresentNames(given: ReadonlyMap<string, ResolvedOption>): Pr
   rename(wire, "listen", `dqlite=${formatHostPort({ host, port })}`);
   if (advertised !== undefined) rename(advertised, "advertise", `dqlite=${advertised.value}`);
   const insecure = given.get("wire-insecure");
-  // The old option let in every program of this machine, beside a token too. Whoever has certificates knows the present ones.
+  // The old option admitted all local programs, even if a token was set. A configuration with certificates is
+  // newer and needs no exemption.
   if (!given.has("tls-cert") && (insecure?.value === true || isLoopback(host) && hasToken(given))) {
     rename(insecure?.value === true ? insecure : wire, "insecure", "dqlite");
   }

@@ -1,4 +1,4 @@
-/** Command lines of earlier versions. */
+/** Tests that command lines from earlier versions still work. */
 import assert from "node:assert/strict";
 import { mustReject, options, parse } from "../../../tests/support/parsed_line.ts";
 import type { Command } from "../command.ts";
@@ -49,7 +49,7 @@ Deno.test("parseCommandLine(): a lone word of shell is a host, as no database ma
   assert.deepEqual(read("shell shop --url http://a:1"), [["http://a:1"], "shop", undefined]);
 });
 
-/** As version 0.1 leaves it; later ones add `executors`. */
+/** A data directory as version 0.1 leaves it. Later versions add `executors`. */
 const OLDER = { "d/node.json": "{}" };
 
 Deno.test("parseCommandLine() takes --wire and its like, and names what they are called now", () => {

@@ -1,4 +1,4 @@
-/** What one command line gives a command, and where each value came from. */
+/** Gives a command its option values and the source of each. */
 import { messageOf } from "../terminal/describe_error.ts";
 import { isOlderDirectory } from "../node/older_directory.ts";
 import { withPresentNames } from "./old_options.ts";
@@ -18,24 +18,24 @@ import { UsageError } from "../../common/usage_error.ts";
 
 const SOURCE_STRENGTH = { flag: 3, environment: 2, file: 1, default: 0 } as const;
 
-/** Longest secret that is read from a file, in characters: more is another file by mistake. */
+/** The maximum length of a secret file, in characters. A longer file was probably named by mistake. */
 const SECRET_LENGTH_MAX = 4_096;
 
 export class OptionReader {
   readonly #specs: readonly OptionSpec[];
   readonly #sources: OptionSources;
   readonly #options: ReadonlyMap<string, ResolvedOption>;
-  /** Of options that have another name now. */
+  /** Warnings about renamed options. */
   readonly warnings: readonly StartWarning[];
 
-  /** Throws UsageError for a value that is not of its option's kind. */
+  /** Throws UsageError if a value is invalid for its option. */
   constructor(specs: readonly OptionSpec[], sources: OptionSources) {
     this.#specs = specs;
     this.#sources = sources;
     ({ options: this.#options, warnings: this.warnings } = withPresentNames(resolveOptions(specs, sources)));
   }
 
-  /** The same options, with others in place of some of them. */
+  /** Returns a reader in which these flags override the existing values. */
   with(flags: Readonly<Record<string, OptionValue>>): OptionReader {
     return new OptionReader(this.#specs, {
       ...this.#sources,
@@ -48,12 +48,12 @@ export class OptionReader {
     return this.#sources.readFile(path);
   }
 
-  /** Whether version 0.1 made the data folder. */
+  /** Whether version 0.1 created the data directory. */
   isOlderDirectory(directory: string): boolean {
     return isOlderDirectory(directory, (path) => this.#readFile(path));
   }
 
-  /** Where the value came from, for errors. */
+  /** Returns the flag, variable or config key that set an option, for error messages. */
   origin(name: string): string {
     return this.#options.get(name)?.origin ?? `--${name}`;
   }
@@ -62,7 +62,7 @@ export class OptionReader {
     return this.#options.get(name)?.source;
   }
 
-  /** Options that were given, wherever; not those that have their default value. */
+  /** The options that were set explicitly, from any source. */
   get given(): GivenOption[] {
     return this.#specs.flatMap((spec) => {
       const option = this.#options.get(spec.name);
@@ -70,12 +70,12 @@ export class OptionReader {
     });
   }
 
-  /** Arguments of the command by their names. */
+  /** The positional arguments by name. */
   get words(): Readonly<Record<string, string | undefined>> {
     return this.#sources.words ?? {};
   }
 
-  /** The values of some of its options. */
+  /** Returns the values of the given options. */
   valuesOf<Specs extends readonly OptionSpec[]>(specs: Specs): OptionValues<Specs> {
     const values = specs.map((spec) => {
       const none = spec.kind === "list" || spec.kind === "texts" ? [] : undefined;
@@ -84,7 +84,7 @@ export class OptionReader {
     return Object.fromEntries(values) as OptionValues<Specs>;
   }
 
-  /** The text of an option that the command cannot do without. Throws UsageError. */
+  /** Returns the value of a required string option. Throws UsageError if it is missing. */
   required(name: string): string {
     const value = this.#options.get(name)?.value;
     if (value !== undefined) return value as string;
@@ -95,12 +95,12 @@ export class OptionReader {
     );
   }
 
-  /** A secret from `--NAME` or from the file of `--NAME-file`, whichever comes from the stronger place. */
+  /** Returns a secret from `--NAME` or `--NAME-file`, whichever has the higher-precedence source. */
   secret(name: string): string | undefined {
     return this.#secretText(name, /^[\x21-\x7e]+$/);
   }
 
-  /** As `secret`, of a text that may hold several with white space between them: in a file, each on its line. */
+  /** Like `secret`, but returns several secrets separated by whitespace, such as one per line. */
   secrets(name: string): readonly string[] {
     return this.#secretText(name, /^[\x21-\x7e\s]+$/)?.trim().split(/\s+/) ?? [];
   }
@@ -118,7 +118,7 @@ export class OptionReader {
     return this.#readSecret(file, pattern);
   }
 
-  /** What the file has that the option names. */
+  /** Returns the content of the file that an option names. */
   fileText(name: string): string | undefined {
     const file = this.#options.get(name);
     return file === undefined ? undefined : this.#textOf(file);
@@ -136,7 +136,7 @@ export class OptionReader {
   #readSecret(file: ResolvedOption, pattern: RegExp): string {
     const path = file.value as string;
     const text = this.#textOf(file).trim();
-    // Characters a header or a shell would change make a secret that never fits.
+    // A secret with characters that an HTTP header or a shell would alter could never match.
     if (text === "" || text.length > SECRET_LENGTH_MAX || !pattern.test(text)) {
       throw new UsageError(
         `Cannot use ${path} for ${file.origin}: it must hold 1 to ${SECRET_LENGTH_MAX} printable ASCII characters without spaces`,

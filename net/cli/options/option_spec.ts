@@ -1,19 +1,19 @@
-/** Options as data, so that help, flags, environment variables and config file cannot disagree. */
+/** Describes options as data, so that help, flags, environment variables and the config file always agree. */
 import { formatDuration, formatSize, parseDuration, parseSize } from "./amount.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 interface BaseSpec {
-  /** The flag without dashes, such as `http-port`; also the key in the config file. */
+  /** The flag without its leading dashes, such as `http-port`. It is also the key in the config file. */
   readonly name: string;
   readonly help: string;
-  /** Shown in help where there is no `default`. */
+  /** Describes the default in help if there is no `default` value. */
   readonly defaultText?: string;
-  /** Not in help: `old_options.ts`. */
+  /** Hides the option from help. See `old_options.ts`. */
   readonly isHidden?: boolean;
 }
 
 interface ValueSpec extends BaseSpec {
-  /** Name of the value in help, such as `DIR`. */
+  /** The placeholder for the value in help, such as `DIR`. */
   readonly value: string;
 }
 
@@ -30,15 +30,21 @@ export type OptionSpec =
     readonly choices?: readonly string[];
     readonly short?: string;
   }
-  /** Words without spaces, also with commas between them. */
+  /** A list of words, which may also be separated by commas. */
   | ValueSpec & { readonly kind: "list" }
-  /** Texts in the order given, each as it is: commas belong to them. */
+  /** A list of strings in the order given. Commas are not separators. */
   | ValueSpec & { readonly kind: "texts"; readonly short?: string }
   | AmountSpec & { readonly kind: "integer"; readonly default?: number }
-  /** Written with a unit, such as `90m` and `256MiB`; value and bounds are in milliseconds, or in bytes. */
+  /**
+   * A value with a unit, such as `90m` or `256MiB`. The parsed value and the bounds are in milliseconds or
+   * bytes.
+   */
   | AmountSpec & { readonly kind: "duration" | "size"; readonly default: string };
 
-/** The values of these options by their names in code: `http-port` as `httpPort`, a duration `retain` as `retainMs`. */
+/**
+ * Option values by property name: `http-port` becomes `httpPort`, and the duration `retain` becomes
+ * `retainMs`.
+ */
 export type OptionValues<Specs extends readonly OptionSpec[]> = {
   readonly [Spec in Specs[number] as KeyOf<Spec>]: ValueOf<Spec>;
 };
@@ -59,7 +65,7 @@ type GivenValue<Spec extends OptionSpec> = Spec extends { readonly kind: "boolea
   : Spec extends { readonly kind: "text" } ? string
   : number;
 
-/** As `OptionValues` has it. */
+/** Returns an option's property name in `OptionValues`. */
 export function keyOf({ name, kind }: OptionSpec): string {
   return name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase()) +
     (kind === "duration" ? "Ms" : "");
@@ -67,25 +73,25 @@ export function keyOf({ name, kind }: OptionSpec): string {
 
 export type OptionValue = string | number | boolean | readonly string[];
 
-/** All that options can come from, by their names. */
+/** The sources of option values, each keyed by option name. */
 export interface OptionSources {
-  /** Arguments of the command, which count more than flags; undefined: left out. */
+  /** The positional arguments, which override flags. An omitted argument is undefined. */
   readonly words?: Readonly<Record<string, string | undefined>>;
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment?: Readonly<Record<string, string | undefined>>;
-  /** Content of the config file. */
+  /** The parsed config file. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** Reads the files that options name; undefined: none can be named. */
+  /** Reads the files that options name. If undefined, such options are rejected. */
   readonly readFile?: (path: string) => string;
 }
 
-/** Where a value came from, the strongest first. */
+/** The source of a value, from highest to lowest precedence. */
 export type OptionSource = "flag" | "environment" | "file" | "default";
 
 export interface ResolvedOption {
   readonly value: OptionValue;
   readonly source: OptionSource;
-  /** The value's name for errors, such as `--http-port` or `WALRAFT_HTTP_PORT`. */
+  /** The name under which the value was set, such as `--http-port` or `WALRAFT_HTTP_PORT`, for error messages. */
   readonly origin: string;
 }
 
@@ -93,7 +99,7 @@ export interface GivenOption extends ResolvedOption {
   readonly spec: OptionSpec;
 }
 
-/** The value as `readOptionValue` takes it. */
+/** Formats a value so that `readOptionValue` can parse it again. */
 export function optionText({ spec, value }: Pick<GivenOption, "spec" | "value">): string {
   if (spec.kind === "duration") return formatDuration(value as number);
   if (spec.kind === "size") return formatSize(value as number);
@@ -115,12 +121,12 @@ const BOOLEANS: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
   ["no", false],
 ]);
 
-/** Whether a word of the command line is the value of a boolean option. */
+/** Whether a command-line word is a valid value for a boolean option. */
 export function isTruthValue(word: string | undefined): boolean {
   return BOOLEANS.has(word);
 }
 
-/** Turns what was given into a value of the option's kind. `origin` names the place in errors. Throws UsageError. */
+/** Parses and validates an option value. `origin` names its source in error messages. Throws UsageError. */
 export function readOptionValue(spec: OptionSpec, given: unknown, origin: string): OptionValue {
   const reject = (must: string): never => {
     throw new UsageError(`Cannot use ${describe(given)} for ${origin}: it must be ${must}`);
@@ -170,7 +176,7 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
   }
 }
 
-/** The config file may hold a number where the command line has digits. */
+/** Converts a value to a string, because the config file may hold a number where the command line has digits. */
 function written(given: unknown): string {
   return typeof given === "string" || typeof given === "number" ? String(given) : "";
 }
@@ -181,8 +187,8 @@ function describe(given: unknown): string {
 }
 
 /**
- * The value of every option that has one: flag, then environment, then file, then default. Options whose name ends in
- * `token` or `secret` are never repeated in errors.
+ * Resolves each option from the first source that sets it: flag, environment variable, config file, then
+ * default.
  */
 export function resolveOptions(
   specs: readonly OptionSpec[],
@@ -194,7 +200,7 @@ export function resolveOptions(
     const variable = environment[environmentName(spec.name)];
     const places: [OptionSource, string, unknown][] = [
       ["flag", `--${spec.name}`, flag],
-      // An empty variable is how shells and container files leave something unset.
+      // Shells and container files use an empty variable to mean unset.
       ["environment", environmentName(spec.name), variable === "" ? undefined : variable],
       ["file", `"${spec.name}" in the config file`, config[spec.name]],
       ["default", `--${spec.name}`, "default" in spec ? spec.default : undefined],

@@ -3,10 +3,10 @@ import type { AsOf } from "../../client/mod.ts";
 import { DAY_MS } from "./amount.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
-/** For messages. */
+/** An example time for help and error messages. */
 export const TIME_EXAMPLE = "2026-11-21T10:00:00Z";
 
-/** The form that nodes accept, which is passed on unchanged. */
+/** The format that nodes accept. A time in this format is sent unchanged. */
 const EXACT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 const AGO = /^(\d+)\s*(ms|s|sec|second|m|min|minute|h|hour|d|day)s?(\s+ago)?$/i;
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
@@ -17,7 +17,7 @@ const ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?<offset>[+-]\d\d(?::?\d\d)?)(?: [
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? +)?";
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const MONTH = `(?<month>${MONTHS.join("|")})`;
-/** ISO 8601 and SQL; then mail and HTTP headers; then `date`; then `git log`. */
+/** The accepted formats, in order: ISO 8601 and SQL, mail and HTTP headers, `date`, and `git log`. */
 const FORMATS: readonly RegExp[] = [
   String.raw`${WEEKDAY}(?:(?<day>\d{4}-\d\d-\d\d|today|yesterday)(?:[T\s]\s*|$))?(?:${CLOCK}\s*${ZONE}?)?`,
   String.raw`${WEEKDAY}(?<date>\d\d?) ${MONTH} (?<year>\d{4}) ${CLOCK}\s*${ZONE}?`,
@@ -39,10 +39,13 @@ export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf 
   return EXACT.test(text) ? text : time.toISOString();
 }
 
-/** Clocks of two machines differ by less; zones differ by more. */
+/** The tolerance for future times. It is larger than typical clock skew and smaller than any time zone offset. */
 const AHEAD_MS_MAX = 5 * 60_000;
 
-/** Nodes answer a time of the future with the present: a wrong zone or year would pass for a rollback. Throws UsageError. */
+/**
+ * Throws UsageError for a future time. Nodes treat one as the present, so a wrong zone or year would look
+ * like a successful rollback.
+ */
 export function mustBePast(pointInTime: AsOf, nowMs: number = Date.now()): void {
   if (typeof pointInTime === "number" || new Date(pointInTime).getTime() <= nowMs + AHEAD_MS_MAX) return;
   const [then, now] = [pointInTime, nowMs].map((time) => new Date(time).toISOString());

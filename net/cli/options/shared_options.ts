@@ -1,4 +1,4 @@
-/** Options of nodes and of commands that speak to them. */
+/** Options shared by nodes and client commands. */
 import type { OptionSpec } from "./option_spec.ts";
 
 export const CONFIG = {

@@ -1,7 +1,9 @@
 /**
- * `deno task build`: makes `dist/walraft`, one file that runs on a machine without Deno; with `--target` for another platform.
+ * `deno task build`: creates `dist/walraft`, a single executable that does not need Deno installed.
+ * `--target` selects another platform.
  *
- * Usage: `deno run -A net/cli/packaging/build_executable.ts [--target linux-x64|linux-arm64|macos-x64|macos-arm64] [--output PATH]`
+ * Usage: `deno run -A net/cli/packaging/build_executable.ts [--target
+ * linux-x64|linux-arm64|macos-x64|macos-arm64] [--output PATH]`
  */
 import { parseArgs } from "node:util";
 import { bundleProgram } from "./bundle_program.ts";
@@ -11,13 +13,13 @@ import { denoBinary, esbuildBinary, ownTarget } from "./targets.ts";
 export interface BuildOptions {
   readonly entryPath: string;
   readonly outputPath: string;
-  /** Such as `linux-x64`. */
+  /** The platform, such as `linux-x64`. */
   readonly target: string;
-  /** Of gzip. 6 takes 5 s and gives 42 MB; 1 takes 2 s and gives 45 MB. */
+  /** The gzip level. Level 6 takes 5 s and produces 42 MB; level 1 takes 2 s and produces 45 MB. */
   readonly compressionLevel: number;
 }
 
-/** The file appears under its name at once and complete; an executable that runs meanwhile is not disturbed. */
+/** Builds the executable and replaces the output file atomically, so a running copy is not affected. */
 export async function buildExecutable(options: BuildOptions): Promise<void> {
   const directory = await Deno.makeTempDir({ prefix: "walraft-build-" });
   try {

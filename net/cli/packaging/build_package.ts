@@ -1,8 +1,9 @@
 /**
- * `deno task pack`: makes `dist/walraft-VERSION.tgz`, an npm package without dependencies: the command `walraft`, the client, and
- * the program for those who embed it in theirs. With `--folder` it makes `dist/npm` only, from which npm packs the same.
+ * `deno task pack`: creates `dist/walraft-VERSION.tgz`, a dependency-free npm package with the `walraft`
+ * command, the client and the embeddable node. With `--folder`, it creates only `dist/npm`, from which npm
+ * packs the same content.
  *
- * Usage: `deno run -A net/cli/packaging/build_package.ts [--output FOLDER | --folder [--if-missing]]`
+ * Usage: `deno run -A net/cli/packaging/build_package.ts [--output DIR | --folder [--if-missing]]`
  */
 import { existsSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -15,13 +16,16 @@ import { runDeno } from "./run_deno.ts";
 import { tarArchive, type TarFile } from "./tar_archive.ts";
 
 const ROOT = decodeURIComponent(new URL("../../../", import.meta.url).pathname);
-/** What is built for the package. `package.json` lists it with the other files, and points into it. */
+/** The build output directory. `package.json` lists it under `files` and points its exports into it. */
 const BUILT = "dist/npm/";
 const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "net/embedded/types.ts"];
-/** npm adds them by itself, whatever `files` says. */
+/** npm always includes these files, regardless of `files`. */
 const ALWAYS_PACKED = ["README.md", "LICENSE"];
 
-/** Locked apart from `deno.json`, whose packages everybody downloads who runs walraft: this one has 30 MB. */
+/**
+ * The compiler has its own lock file, because it is 30 MB and every user downloads the packages in
+ * `deno.json`.
+ */
 export const TSC: readonly string[] = [
   "run",
   "-A",
@@ -31,12 +35,15 @@ export const TSC: readonly string[] = [
   "npm:typescript@7.0.2/tsc",
 ];
 
-/** The code then imports `./a.js`. Declarations go on to say `./a.ts`, and TypeScript finds `./a.d.ts` for it. */
+/**
+ * The emitted code imports `./a.js`. Declarations still import `./a.ts`, which TypeScript resolves to
+ * `./a.d.ts`.
+ */
 const TSC_OPTIONS =
   "--ignoreConfig --declaration --rewriteRelativeImportExtensions --strict --target es2022 " +
   "--module esnext --moduleResolution bundler --lib es2023,dom,dom.iterable,dom.asynciterable";
 
-/** Gives the path of the package. */
+/** Builds the package and returns its path. */
 export async function buildPackage(outputDirectory: string): Promise<string> {
   return await withBuiltFiles(async (directory) => {
     const version = await programVersion(import.meta.url);
@@ -105,7 +112,10 @@ async function withBuiltFiles<T>(use: (directory: string) => Promise<T>): Promis
   }
 }
 
-/** For `npm_launcher.js`: which Deno it starts, and how. The bundle needs nothing from elsewhere. */
+/**
+ * Returns the Deno version and arguments for `npm_launcher.js`. The bundle is self-contained, so remote
+ * imports are disabled.
+ */
 function launchText(programName: string): string {
   const [, ...task] = project.tasks.walraft.split(" ");
   const args = [...task.slice(0, -1), "--no-prompt", "--no-config", "--no-lock", "--no-remote", "--no-npm"];
@@ -118,7 +128,7 @@ function filesBelow(directory: string, prefix = ""): string[] {
   ).sort();
 }
 
-/** npm unpacks what lies in the folder `package`. */
+/** npm expects every file to be under `package/`. */
 function toFile(name: string, bytes: Uint8Array): TarFile {
   return { name: `package/${name}`, bytes, executable: Object.values(manifest.bin).includes(name) };
 }

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * The command `walraft` of the npm package: gets Deno from npm once, and runs the program with it. Plain JavaScript without
- * dependencies, because npm links it as it is.
+ * The npm package's `walraft` command. It downloads Deno from npm once and runs the program with it. This is
+ * plain JavaScript without dependencies, because npm links the file as is.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -17,10 +17,13 @@ const BUILD_SCRIPT = path.join(ROOT, "net/cli/packaging/build_package.ts");
 /** Written by the build script. */
 const PROGRAM = path.join(ROOT, "dist/npm/program");
 const LAUNCH = path.join(PROGRAM, "launch.json");
-/** Those that a terminal, a service manager or a person sends. Others end this process, which the program notices. */
+/**
+ * The signals that terminals, service managers and users send. Any other signal kills this process, which the
+ * program detects.
+ */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
 
-/** Below the cache folder: what Deno keeps, and what npm keeps while there is no better place. */
+/** Subdirectories of the cache directory: one for Deno, and one for npm if there is no writable home. */
 const [DENO_CACHE, NPM_CACHE] = ["deno_dir", "npm"];
 
 /**
@@ -34,7 +37,7 @@ function fail(text) {
 
 function checkLibrary() {
   if (process.platform !== "linux" || process.report === undefined) return;
-  // Otherwise the report asks name servers for the names of open connections.
+  // Without this, the report does reverse DNS lookups for open connections.
   Object.assign(process.report, { excludeNetwork: true });
   const { header } = /** @type {{ header: Record<string, unknown> }} */ (process.report.getReport());
   if (header.glibcVersionRuntime !== undefined) return;
@@ -53,7 +56,7 @@ function isWritable(/** @type {string} */ folder) {
   }
 }
 
-/** Another user must not be able to place a program here that this user then runs. */
+/** Creates a directory and checks that this user owns it, so that another user cannot plant a program in it. */
 function ownFolder(/** @type {string} */ folder) {
   try {
     fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -64,7 +67,7 @@ function ownFolder(/** @type {string} */ folder) {
   }
 }
 
-/** As the one-file executable chooses it. */
+/** Chooses the cache directory by the same rules as the single-file executable. */
 function cacheFolder() {
   const { XDG_CACHE_HOME = "", HOME = "" } = process.env;
   const folders = [
@@ -96,7 +99,7 @@ function keepDeno(version, folder) {
   try {
     fs.mkdirSync(temporary);
     const found = installDeno(version, temporary);
-    // The name must not survive a power failure that the bytes do not survive.
+    // Sync before linking, so that a power failure cannot leave an incomplete binary under the final name.
     const file = fs.openSync(found, "r");
     fs.fsyncSync(file);
     fs.closeSync(file);
@@ -124,18 +127,18 @@ function installDeno(version, folder) {
   const { HOME = "", PATH = "" } = process.env;
   const npmBeside = path.join(nodeFolder, "npm");
   const options = {
-    // A project around the working directory has no say in what runs.
+    // Run outside the working directory, so that a surrounding project cannot affect what is installed.
     cwd: folder,
     encoding: /** @type {const} */ ("utf8"),
     input: "",
     env: {
       ...process.env,
-      // A service may have neither the folder of Node in its PATH nor a home.
+      // A service may have no home directory, and no Node in its PATH.
       PATH: `${PATH}${path.delimiter}${nodeFolder}`,
       ...(isWritable(HOME) ? {} : { npm_config_cache: path.join(folder, NPM_CACHE) }),
       DENO_DIR: path.join(folder, DENO_CACHE),
       NO_COLOR: "1",
-      // npm itself tries for more than a minute before it says that there is no network.
+      // By default, npm retries for over a minute before it reports a network failure.
       npm_config_fetch_retry_mintimeout: "1000",
       npm_config_fetch_retry_maxtimeout: "5000",
       DENO_NO_UPDATE_CHECK: "1",
@@ -217,7 +220,7 @@ function readLaunch() {
 }
 
 /**
- * For Node before 22.15, which cannot become another program.
+ * Runs Deno as a child process, for Node versions before 22.15, which lack `execve`.
  *
  * @param {string} deno
  * @param {string[]} args
@@ -251,7 +254,7 @@ const env = {
   ...process.env,
   WALRAFT_SELF_COMMAND: JSON.stringify([deno, ...args]),
   WALRAFT_INSTALLED_COMMAND: JSON.stringify([process.execPath, process.argv[1]]),
-  // Where the packages of a project lie that `walraft deploy` bundles.
+  // The user's Deno cache, which holds the packages of projects that `walraft deploy` bundles.
   WALRAFT_USER_DENO_DIR: process.env.DENO_DIR ?? "",
   DENO_DIR: path.join(folder, DENO_CACHE),
   DENO_NO_UPDATE_CHECK: "1",

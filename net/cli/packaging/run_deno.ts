@@ -1,12 +1,12 @@
 export interface DenoResult {
   readonly success: boolean;
-  /** Both streams, without colours. */
+  /** Standard output followed by standard error, without colors. */
   readonly output: string;
 }
 
 const REPOSITORY_ROOT = new URL("../../../", import.meta.url);
 
-/** Runs this very Deno with the repository's configuration, for at most `timeoutMs` when given. */
+/** Runs the current Deno binary with the repository's configuration and an optional timeout. */
 export async function runDeno(args: readonly string[], timeoutMs?: number): Promise<DenoResult> {
   const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {

@@ -9,26 +9,25 @@ export interface NamedFile {
 }
 
 export interface ExecutableParts {
-  /** The platform of the binary: the script refuses others. */
+  /** The binary's platform. The stub does not run on any other. */
   readonly target: string;
   /** The Deno binary, unchanged. */
   readonly runtime: Uint8Array;
   /** The program as one JavaScript module. */
   readonly program: NamedFile;
-  /** What the program looks for beside itself. */
+  /** The files that the program expects next to itself. */
   readonly assets: readonly NamedFile[];
-  /** Text of `stub.sh`. */
+  /** The content of `stub.sh`. */
   readonly stub: string;
 }
 
-/** The stub lists names between spaces, in a shell. */
+/** The stub lists file names unquoted, so they must be safe shell words. */
 const FILE_NAME = /^[a-z][a-z0-9_.-]*$/;
 
 /**
- * One file that is a shell script up to a known offset and a `tar.gz` from there on. The layout, and what the
- * script does at a run, are in the README beside.
+ * Builds a self-extracting executable: a shell script, followed at a known offset by a `tar.gz` payload.
  *
- * @param compressionLevel of gzip, 1 to 9
+ * @param compressionLevel the gzip level, from 1 to 9
  */
 export function selfExtracting(parts: ExecutableParts, compressionLevel: number): Uint8Array {
   const data = [parts.program, ...parts.assets];
@@ -40,7 +39,7 @@ export function selfExtracting(parts: ExecutableParts, compressionLevel: number)
     ...data.map((file) => ({ ...file, executable: false })),
   ]);
   const payload = gzipSync(archive, { level: compressionLevel });
-  // Of the content and not of the payload: another compression level finds what is unpacked already.
+  // Hash the uncompressed archive, so that a build with another compression level reuses the unpacked files.
   const hash = createHash("sha256").update(archive).digest("hex").slice(0, 32);
   const stub = filledStub(parts.stub, [
     ["@TARGET@", parts.target],
@@ -67,7 +66,8 @@ function filledStub(
     if (text.split(place).length !== 2) throw new Error(`Cannot fill stub.sh: ${place} must occur once`);
     text = text.replace(place, value);
   }
-  // `tail -c +N` counts from 1. As wide as its place, so that filling it in does not move the payload.
+  // `tail -c +N` counts from 1. The offset is padded to the placeholder's width so that the payload does not
+  // move.
   const offset = String(new TextEncoder().encode(text).length + 1).padEnd(OFFSET_PLACE.length);
   return new TextEncoder().encode(text.replace(OFFSET_PLACE, offset));
 }

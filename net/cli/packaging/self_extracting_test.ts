@@ -4,8 +4,8 @@ import { selfExtracting } from "./self_extracting.ts";
 import { ownTarget } from "./targets.ts";
 
 /**
- * The stub is run for real; what it starts is a script in place of the 95 MB runtime that reports how it was called.
- * `tests/build` runs the real one.
+ * These tests run the real stub, but replace the 95 MB runtime with a script that prints how it was called.
+ * `tests/build` uses the real runtime.
  */
 const REPORTER = `#!/bin/sh
 printf 'self=%s\\n' "$WALRAFT_SELF_COMMAND"
@@ -30,14 +30,15 @@ class Machine {
   }
 
   async install(program = "program", bytes = executable(program)): Promise<void> {
-    // By another process: a file that this one has open for writing while a test of another thread forks cannot be run.
+    // Copy the file in another process. If this process had it open for writing while another test forked, it
+    // could not be executed.
     await Deno.writeFile(`${this.folder}/written`, bytes, { mode: 0o755 });
     const { success } = await new Deno.Command("cp", { args: [`${this.folder}/written`, this.#executable] })
       .output();
     assert.ok(success);
   }
 
-  /** Runs with nothing but `env` in the environment, and a PATH that holds the tools the stub may use. */
+  /** Runs the executable with only `env` and a PATH that contains the tools the stub may use. */
   async run(env: Record<string, string>, args: string[] = [], command = this.#executable): Promise<Run> {
     const { code, stdout, stderr } = await new Deno.Command(command, {
       args,
@@ -117,7 +118,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
       ].map((each) => `argument=${each}`),
       `argument=${home}/walraft.js`,
       ...["serve", "--data", "a b", "$HOME"].map((each) => `argument=${each}`),
-      // The empty last argument: its line ends the output, and trim() took the newline.
+      // This is the empty last argument. trim() removed its newline.
       "argument=",
     ]);
     assert.equal(run.code, 7, "the exit code is that of the program");
@@ -173,7 +174,7 @@ Deno.test("stub.sh repairs an unpacked folder that lost a file", async () => {
     const runtime = (await Deno.stat(`${home}/deno`)).ino;
     await Deno.remove(`${home}/walraft.js`);
     await machine.run(env);
-    // A process that runs it starts others by its name.
+    // Running nodes start executors from this path, so the runtime must not be replaced.
     assert.equal((await Deno.stat(`${home}/deno`)).ino, runtime, "what is there stays");
     for (const file of ["deno", "walraft.js", "wa-sqlite.wasm", "cities.pbf"]) {
       await Deno.remove(`${home}/${file}`);
@@ -181,7 +182,7 @@ Deno.test("stub.sh repairs an unpacked folder that lost a file", async () => {
       assert.equal(run.code, 7, `${file}: ${run.error}`);
       assert.ok(isFile(`${home}/${file}`));
     }
-    // What a power failure leaves of a file that was never synced.
+    // A power failure leaves an unsynced file empty.
     await Deno.writeTextFile(`${home}/walraft.js`, "");
     await machine.run(env);
     assert.equal(await Deno.readTextFile(`${home}/walraft.js`), "program");
@@ -235,7 +236,7 @@ Deno.test("stub.sh tries HOME, then TMPDIR", async () => {
     await Deno.mkdir(`${folder}/tmp`);
     await machine.run({ HOME: `${folder}/home`, TMPDIR: `${folder}/tmp` });
     onlyDirectory(`${folder}/home/.cache/walraft`);
-    // A file where a folder should be cannot be written to by anyone, root included.
+    // With a file in place of the directory, not even root can write there.
     await Deno.writeTextFile(`${folder}/file`, "");
     for (
       const env of [{ HOME: `${folder}/missing` }, {

@@ -44,7 +44,7 @@ function header(file: TarFile): Uint8Array {
   put(octal(0, 11), 136);
   put("0", 156);
   put("ustar\x0000", 257);
-  // The checksum is taken with its own eight bytes as spaces.
+  // The checksum is computed with its own eight bytes set to spaces.
   put(" ".repeat(8), 148);
   const sum = block.reduce((total, byte) => total + byte, 0);
   put(`${octal(sum, 6)}\x00 `, 148);

@@ -1,7 +1,7 @@
 import { runDeno } from "./run_deno.ts";
 import type { NamedFile } from "./self_extracting.ts";
 
-/** What executables are made for, and the npm packages that hold Deno for it. `stub.sh` knows the names too. */
+/** Maps each build target to the npm package with its Deno binary. `stub.sh` uses the same target names. */
 const DENO_PACKAGES: Readonly<Record<string, string>> = {
   "linux-x64": "@deno/linux-x64-glibc",
   "linux-arm64": "@deno/linux-arm64-glibc",
@@ -9,15 +9,16 @@ const DENO_PACKAGES: Readonly<Record<string, string>> = {
   "macos-arm64": "@deno/darwin-arm64",
 };
 
-/** The name of the platform this runs on, which need not be one of the above. */
+/** Returns the name of the current platform, which may not be a supported target. */
 export function ownTarget(): string {
   const { os, arch } = Deno.build;
   return `${os === "darwin" ? "macos" : os}-${arch === "x86_64" ? "x64" : "arm64"}`;
 }
 
 /**
- * The Deno binary for a target, of the version that runs this. It comes from npm for every target: the one that runs may be a
- * system's own build, which needs libraries that other machines lack. Deno's npm client compares it with the registry's hash.
+ * Returns the current version of Deno for a target. It always comes from npm, because the running binary may
+ * be a distribution's build that needs libraries other machines lack. Deno's npm client verifies it against
+ * the registry's hash.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {
   const denoPackage = DENO_PACKAGES[target];
@@ -27,12 +28,15 @@ export async function denoBinary(target: string): Promise<Uint8Array> {
   return await fileOfPackage(`${denoPackage}@${Deno.version.deno}`, "deno");
 }
 
-/** esbuild for a target, with which `walraft deploy` needs no network. It has the name under which `deno bundle` keeps it. */
+/**
+ * Returns esbuild for a target, so that `walraft deploy` works offline. The file has the name under which
+ * `deno bundle` caches it.
+ */
 export async function esbuildBinary(target: string): Promise<NamedFile> {
   const { success, output } = await runDeno(["info", "--json", "--no-config"]);
   if (!success) throw new Error(`Cannot find the folder of Deno: ${output}`);
   const kept = [...Deno.readDirSync(`${JSON.parse(output).denoDir}/dl`)].map(({ name }) => name);
-  // The build has bundled the program with it.
+  // esbuild is in the cache, because the build has just used it to bundle the program.
   const name = kept.filter((each) => each.startsWith("esbuild-")).sort().at(-1)!;
   const version = name.split("-")[1];
   const platform = target.replace("macos", "darwin");

@@ -10,9 +10,9 @@ interface Missing {
 }
 
 /**
- * What is wrong in a module, out of what esbuild says.
+ * Turns esbuild's output into an explanation of what is wrong with a module.
  *
- * @param joined the file that Deno has made of the module, if it has
+ * @param joined Deno's intermediate bundle of the module, if there is one
  */
 export function explainBundling(message: string, joined: string | undefined): string {
   if (NO_MODULE.test(message)) return "it has no module; write export default procedures({ … })";
@@ -34,7 +34,7 @@ export function explainBundling(message: string, joined: string | undefined): st
   ].join("\n  ");
 }
 
-/** Deno writes the name of each file above what it had. */
+/** Finds the source file of a line. Deno's bundle has a comment with each file's name above its code. */
 function sourceAt(joined: string, line: number): string {
   const above = joined.split("\n").slice(0, line).findLast((text) => text.startsWith("// "));
   return above?.slice("// ".length) ?? "the module";

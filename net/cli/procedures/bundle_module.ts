@@ -11,16 +11,19 @@ const OUTPUT = "module.js";
 /** Ways to reach the global object, other than the entry's own assignment. Such code can look up any global by name. */
 const GLOBAL_OBJECT = /\bglobalThis\b(?!\.walraft=)|\bFunction\(|\beval\b|\breturn this\}\)?\(\)/;
 
-/** What a database stores. */
+/** A module in the form that a database stores. */
 export interface BundledModule {
-  /** Of the code. */
+  /** The SHA-256 hash of the code. */
   readonly hash: string;
   readonly code: string;
   /** Source map of the code, without the sources. */
   readonly map: string;
 }
 
-/** Joins a module with what it imports into one text that runs in a database. @throws Error that says what is wrong in it */
+/**
+ * Bundles a module and its imports into one script that runs in a database. Throws an error that explains any
+ * problem in the module.
+ */
 export async function bundleModule(path: string): Promise<BundledModule> {
   const file = await Deno.realPath(path).catch((cause) => {
     throw new Error(`Cannot read the module: ${cause.message}`, { cause });
@@ -51,20 +54,20 @@ export async function bundleModule(path: string): Promise<BundledModule> {
 interface Bundle {
   readonly esbuild: string;
   readonly file: string;
-  /** The same, or what Deno has made of it. */
+  /** The file to link: either `file` or Deno's bundle of it. */
   readonly source: string;
   readonly folder: string;
 }
 
 /** Optional parts of the library. */
 interface Parts {
-  /** Migrations and timers. */
+  /** Whether to include support for migrations and timers. */
   readonly hasMore: boolean;
-  /** All provided globals, as properties of `globalThis`. */
+  /** Whether to define all provided globals as properties of `globalThis`. */
   readonly setsGlobals: boolean;
 }
 
-/** Adds the library. */
+/** Bundles the module together with the procedure library. */
 async function link(
   { esbuild, file, source, folder }: Bundle,
   { hasMore, setsGlobals }: Parts,

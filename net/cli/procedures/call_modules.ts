@@ -2,7 +2,7 @@ import { type Database, isWalraftError } from "../../client/mod.ts";
 import type { CallOptions } from "../../client/values/row_types.ts";
 import type { BundledModule } from "./bundle_module.ts";
 
-/** Calls a procedure of `modules`, which every database has. */
+/** Calls a procedure of the built-in `modules` module. */
 export async function callModules<Result>(
   db: Database,
   procedure: "deploy" | "list" | "show" | "remove",
@@ -18,12 +18,15 @@ export async function callModules<Result>(
   return JSON.parse(rows[0]!.result);
 }
 
-/** Deploys a module to one database after the other. Its code is sent with the first ones only, if it is so long that databases share it. */
+/**
+ * Returns a function that deploys a module to one database per call. If the code is large enough to be shared
+ * between databases, only the first calls send it.
+ */
 export function deploying<Result>(
   { code, ...module }: BundledModule & { readonly name: string },
   options: CallOptions,
 ): (db: Database) => Promise<Result> {
-  /** Undefined until a database has the module. */
+  /** Whether the cluster stores the code centrally. Undefined until the first deployment succeeds. */
   let isShared: boolean | undefined;
   return async (db) => {
     if (isShared) {

@@ -3,10 +3,13 @@ import { dirname } from "node:path";
 import { lendEsbuild } from "./esbuild.ts";
 import { denoDirectory, runDeno } from "./own_deno.ts";
 
-/** What only Deno finds. */
+/** Matches imports that only Deno can resolve. */
 const DENO_IMPORT = /\b(?:from|import)\s*\(?\s*["'](?:npm|jsr|https?):/;
 
-/** Whether Deno has to find what a file imports: the closest configuration is Deno's, or an import says so. */
+/**
+ * Whether Deno must resolve a file's imports, because the nearest project file is Deno's or an import uses a
+ * Deno specifier.
+ */
 export function needsDeno(file: string): boolean {
   for (let at = file; at !== dirname(at);) {
     const directory = at = dirname(at);
@@ -16,9 +19,12 @@ export function needsDeno(file: string): boolean {
   return DENO_IMPORT.test(Deno.readTextFileSync(file));
 }
 
-/** Joins a file with what it imports, but for `walraft/procedures`. @throws Error with the words of Deno */
+/**
+ * Bundles a file with all its imports except `walraft/procedures`. Throws an error with Deno's output on
+ * failure.
+ */
 export async function joinWithDeno(file: string, output: string, esbuild: string): Promise<void> {
-  // Programs that bring their own Deno keep its files elsewhere, and remember here what the user had set.
+  // Builds that ship their own Deno override DENO_DIR, and save the user's value in WALRAFT_USER_DENO_DIR.
   const denoDir = await denoDirectory({
     denoDir: Deno.env.get("WALRAFT_USER_DENO_DIR") ?? Deno.env.get("DENO_DIR") ?? "",
   });

@@ -8,12 +8,12 @@ import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { deploying } from "./call_modules.ts";
 
-/** What `modules.deploy` answers. */
+/** The result of `modules.deploy`. */
 interface Deployed {
   readonly procedures: readonly string[];
-  /** False: the database had this very module. */
+  /** False if the database already had this version. */
   readonly changed: boolean;
-  /** Migrations that were new to the database. */
+  /** The number of migrations that were applied. */
   readonly applied: number;
 }
 
@@ -99,7 +99,7 @@ function describe(name: string, { procedures, changed, applied }: Deployed): str
   return `deployed ${name} with ${procedures.join(", ")}${migrations}`;
 }
 
-/** The name of a file without its ending, and with `_` for what no name of a module has. */
+/** Derives a module name from a file name by removing the extension and replacing invalid characters with `_`. */
 function nameOf(file: string): string {
   return file.replace(/^.*\//, "").replace(/\.\w+$/, "").replace(/\W/g, "_");
 }

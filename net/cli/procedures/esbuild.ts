@@ -3,15 +3,18 @@ import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { denoDirectory, runDeno } from "./own_deno.ts";
 
-/** The folder in which Deno keeps esbuild, and the file that the one-file executable has beside its program. */
+/**
+ * Matches the directory in which Deno caches esbuild. The single-file executable ships esbuild under the same
+ * name.
+ */
 const VERSION = /^esbuild-[\d.]+-\d+$/;
 
 /**
- * Path of esbuild, which joins a module with what it imports. `deno bundle` gets it from npm once and keeps it in Deno's folder;
- * the one-file executable has it with it, and puts it there.
+ * Returns the path of esbuild. `deno bundle` downloads it from npm once and caches it; the single-file
+ * executable copies its own into that cache.
  *
- * @param folder of the module: where npm cannot be reached, the esbuild of the project does as well
- * @throws Error that says how to get it
+ * @param directory the module's directory; if npm is unreachable, the project's own esbuild is used
+ * @throws an error that explains how to install esbuild
  */
 export async function findEsbuild(directory: string): Promise<string> {
   const denoDir = await denoDirectory();
@@ -29,7 +32,7 @@ export async function findEsbuild(directory: string): Promise<string> {
   );
 }
 
-/** Spares the user's own Deno the download. @param esbuild as `findEsbuild` has given it */
+/** Copies esbuild into the user's Deno cache to avoid a download. @param esbuild the path from `findEsbuild` */
 export function lendEsbuild(esbuild: string, denoDir: string): void {
   const version = basename(dirname(esbuild));
   if (VERSION.test(version) && keptIn(denoDir) === undefined) place(esbuild, denoDir, version);
@@ -44,7 +47,7 @@ function keptIn(denoDir: string): string | undefined {
     .find((path) => existsSync(path));
 }
 
-/** As Deno calls it. */
+/** Returns the file name that Deno uses for the esbuild binary. */
 function binaryName(): string {
   const { os, arch } = Deno.build;
   return `esbuild-${os}-${arch === "x86_64" ? "x64" : "arm64"}`;
@@ -56,7 +59,7 @@ function placeOwn(denoDir: string): string | undefined {
   return own && place(`${beside}/${own.name}`, denoDir, own.name);
 }
 
-/** The name appears when its bytes are complete: others may look for it in this moment. */
+/** Installs the binary atomically, because other processes may be looking for it. */
 function place(source: string, denoDir: string, version: string): string {
   const path = `${denoDir}/dl/${version}/${binaryName()}`;
   const temporary = `${path}.${crypto.randomUUID()}.tmp`;

@@ -2,15 +2,18 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 export interface LibraryFiles {
-  /** Has what authors import from `walraft/procedures`, and what speaks to the node for them. */
+  /** The exports of `walraft/procedures`, and the code that communicates with the node. */
   readonly library: string;
-  /** Tells a node of migrations and timers. */
+  /** The code that reports a module's migrations and timers to the node. */
   readonly facts: string;
-  /** Exports what QuickJS lacks, such as `URL`. */
+  /** The globals that QuickJS lacks, such as `URL`. */
   readonly globals: string;
 }
 
-/** Files that become a part of each module. The bundled program has them beside it: `net/cli/packaging/bundle_program.ts`. */
+/**
+ * Returns the files that are linked into each module. In a build, `net/cli/packaging/bundle_program.ts` puts
+ * them next to the program.
+ */
 export function libraryFiles(): LibraryFiles {
   const beside = {
     library: new URL("./procedures.js", import.meta.url),

@@ -6,7 +6,7 @@ import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { callModules } from "./call_modules.ts";
 
-/** What a database tells of a module. */
+/** A module's metadata, as the database reports it. */
 interface StoredModule {
   readonly name: string;
   readonly hash: string;

@@ -1,4 +1,4 @@
-/** The Deno that runs this program, for what only its commands can do. */
+/** Runs subcommands of the Deno binary that runs this program. */
 
 export interface DenoResponse {
   readonly success: boolean;
@@ -8,7 +8,7 @@ export interface DenoResponse {
 
 export interface DenoOptions {
   readonly cwd?: string;
-  /** Where it keeps what it downloads; without it, where this program's Deno does. An empty text: the folder of the user. */
+  /** Deno's cache directory. Defaults to this program's; an empty string selects the user's default. */
   readonly denoDir?: string;
 }
 
@@ -30,7 +30,7 @@ export async function runDeno(
   return { success, output: text.decode(stdout), error: text.decode(stderr).trim() };
 }
 
-/** Where Deno keeps its files, and esbuild below `dl`. */
+/** Returns Deno's cache directory, which holds esbuild under `dl`. */
 export async function denoDirectory(options: DenoOptions = {}): Promise<string> {
   const { output } = await runDeno(["info", "--json", "--no-config"], options);
   return (JSON.parse(output) as { denoDir: string }).denoDir;

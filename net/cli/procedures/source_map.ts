@@ -7,17 +7,17 @@ interface SourceMap {
   readonly mappings: string;
 }
 
-/** Where a piece of a line comes from: its column, then place in the list of sources, line and column there, from 0. */
+/** One source map segment: the generated column, then the source index, line and column. All are zero-based. */
 type Segment = readonly [column: number, source?: number, line?: number, sourceColumn?: number];
 
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /**
- * A source map as a database keeps it: with the author's own files only. Those of packages take nearly all of the bytes, and the
- * others tell nobody anything.
+ * Reduces a source map to the author's own files. Packages would take up nearly all the space, and generated
+ * files are of no use to the author.
  *
- * @param folder that the map was written into
- * @param file of the module
+ * @param directory the directory that the map was written to
+ * @param file the module's path
  */
 export function storedMap(text: string, directory: string, file: string): string {
   const { version, sources, mappings } = JSON.parse(text) as SourceMap;
@@ -32,7 +32,7 @@ export function storedMap(text: string, directory: string, file: string): string
   });
 }
 
-/** The outermost folder around a file that looks like a project, else its own. */
+/** Returns the outermost ancestor that looks like a project root, or else the file's directory. */
 function projectOf(file: string): string {
   let root = dirname(file);
   for (let at = root; at !== dirname(at); at = dirname(at)) {
@@ -43,7 +43,10 @@ function projectOf(file: string): string {
   return root;
 }
 
-/** A piece without a source ends the one before it. */
+/**
+ * Keeps a line's segments from the author's files. A segment without a source marks the end of the previous
+ * one.
+ */
 function ownOf(line: readonly Segment[], places: readonly number[]): Segment[] {
   const own: Segment[] = [];
   for (const [column, source, ...rest] of line) {
@@ -54,7 +57,10 @@ function ownOf(line: readonly Segment[], places: readonly number[]): Segment[] {
   return own;
 }
 
-/** All numbers but the first of each line are differences from the last of their kind. */
+/**
+ * Decodes VLQ mappings. Each number is a delta from the previous value of its field; the column resets on
+ * every line.
+ */
 function decode(mappings: string): Segment[][] {
   const last = [0, 0, 0, 0];
   return mappings.split(";").map((line) => {

@@ -62,7 +62,7 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
       "Cannot migrate: specify the databases, such as --database shop or --databases 'customer-*'",
     );
   },
-  /** Says what became of each database as soon as it is known. */
+  /** Prints each database's result as soon as it is known. */
   async run({ folder, databases, baseline, concurrency }, { client, output, signal }) {
     const { readMigrationFiles } = await import("./migration_files.ts");
     const files = await readMigrationFiles(
@@ -134,7 +134,7 @@ function hintFor(error: Error): string {
     : "";
 }
 
-/** The file of a migration that failed. */
+/** Returns a message prefix with the file name of the failed migration. */
 function placeOf(error: Error, files: readonly MigrationFile[]): string {
   const number = isWalraftError(error) ? error.details.migration : undefined;
   return typeof number === "number" ? `${files[number - 1]?.name}: ` : "";

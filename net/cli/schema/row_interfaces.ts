@@ -1,12 +1,12 @@
-/** Tables and columns in, text of TypeScript out. */
+/** Generates TypeScript interfaces from table columns. */
 
-/** As the client gives them. */
+/** The type in which the client returns integers. */
 export type IntegerType = "number" | "bigint";
 
 export interface ColumnInfo {
   readonly relation: string;
   readonly name: string;
-  /** As declared; empty where nothing is. */
+  /** The declared type, or an empty string if there is none. */
   readonly type: string;
   readonly isNullable: boolean;
   /** The SQL of its DEFAULT clause. */
@@ -28,10 +28,10 @@ const TYPES: readonly (readonly [RegExp, readonly string[]])[] = [
 ];
 /** Defaults that remain strings in a numeric column, as in `BOOLEAN DEFAULT 'false'`. */
 const STRING_DEFAULT = /^(?:'(?![+-]?\d+(?:\.\d*)?')|current_(?:date|time)|(?:date|time|datetime)\s*\()/i;
-/** Of a column that may hold anything. */
+/** The type of a column that can hold any value. */
 const ANY = "SqlValue";
 
-/** @param columns those of a relation one after the other */
+/** @param columns the columns of all tables and views, grouped by relation */
 export function rowInterfaces(
   database: string,
   columns: readonly ColumnInfo[],
@@ -58,7 +58,7 @@ function typeOf({ type, isNullable, defaultSql }: ColumnInfo, integers: IntegerT
   return [...names].join(" | ");
 }
 
-/** `order item` as `OrderItem`. Names that would be the same get a number. */
+/** Converts names to PascalCase, such as `order item` to `OrderItem`. Duplicates get a numeric suffix. */
 function interfaceNames(relations: readonly string[]): ReadonlyMap<string, string> {
   const taken = new Set([ANY]);
   return new Map(relations.map((relation) => {

@@ -3,7 +3,7 @@ import { runCommand } from "../../../tests/support/run_command.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect } from "../../client/mod.ts";
 
-/** A folder with these files, which is removed at the end. */
+/** Creates a temporary directory with these files. Disposing of the result removes it. */
 async function directoryOf(files: Readonly<Record<string, string | Uint8Array>>) {
   const path = await Deno.makeTempDir({ prefix: "walraft-schema-" });
   for (const [name, content] of Object.entries(files)) {

@@ -1,2 +1,2 @@
-/** A condition on `sqlite_schema`: what users made, not what SQLite and walraft keep in a database for themselves. */
+/** A `sqlite_schema` condition that excludes the internal objects of SQLite and walraft. */
 export const OF_USERS = "name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE 'walraft\\_%' ESCAPE '\\'";

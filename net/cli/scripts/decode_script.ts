@@ -1,10 +1,10 @@
-/** The text of a SQL script, however it was saved. */
+/** Decodes a SQL script, detecting its encoding. */
 
 import { otherFormat } from "../backup/other_formats.ts";
 import { HEADER_BYTES, isSqliteFile } from "../backup/sqlite_file.ts";
 import { adviceFor, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";
 
-/** So many bytes tell an encoding that begins with a mark, or has a zero in every other byte. */
+/** The number of bytes needed to detect a byte order mark, or UTF-16 by its zero bytes. */
 const MARK_BYTES = 4;
 
 interface Encoding {
@@ -17,9 +17,9 @@ const UTF16_LE: Encoding = { label: "utf-16le", name: "UTF-16 (little-endian)" }
 const UTF16_BE: Encoding = { label: "utf-16be", name: "UTF-16 (big-endian)" };
 
 /**
- * Decodes UTF-8 and UTF-16, with or without a byte order mark.
+ * Decodes UTF-8 and UTF-16, with or without a byte order mark. Invalid characters are never replaced.
  *
- * @throws Error what it is instead, and how to convert it: no character is ever replaced
+ * @throws an error that names the likely format and how to convert it
  */
 export async function* decodeScript(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let first: Uint8Array | undefined = new Uint8Array(0);
@@ -41,7 +41,7 @@ export async function* decodeScript(bytes: AsyncIterable<Uint8Array>): AsyncGene
 class ScriptDecoder {
   readonly #encoding: Encoding;
   readonly #decoder: TextDecoder;
-  /** What it is tells its beginning, also where it cannot be read. */
+  /** The start of the script, decoded leniently so that its origin can be identified even if decoding fails. */
   readonly #beginning: string;
   #line = 1;
 
@@ -93,7 +93,7 @@ function encodingOf(first: Uint8Array): Encoding {
   }
   if (start.startsWith("fffe")) return UTF16_LE;
   if (start.startsWith("feff")) return UTF16_BE;
-  // SQL begins with ASCII.
+  // SQL starts with ASCII characters, so the positions of zero bytes reveal UTF-16.
   const isZero = [...first.subarray(0, MARK_BYTES)].map((byte) => byte === 0).join();
   if (isZero === "false,true,false,true") return UTF16_LE;
   return isZero === "true,false,true,false" ? UTF16_BE : UTF8;

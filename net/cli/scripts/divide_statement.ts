@@ -1,9 +1,9 @@
-/** Makes smaller statements of one that is too large for a request. Pure. */
+/** Splits a statement that is too large for one request. */
 import { Buffer } from "node:buffer";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { CLOSINGS } from "../../common/sql_text.ts";
 
-/** Literals from this length on become parameters, which a request carries beside the text. */
+/** Literals of at least this length are sent as parameters instead of as SQL text. */
 const LITERAL_CHARACTERS_MIN = 1024;
 
 /** A part of a statement, with the values of its parameters. */
@@ -14,8 +14,9 @@ interface Part {
 }
 
 /**
- * Long texts and blobs become parameters. An INSERT of many rows becomes several of them, each of about so many bytes; a row
- * is never cut. What follows the rows (ON CONFLICT, RETURNING) belongs to each.
+ * Converts long strings and blobs to parameters, and splits a multi-row INSERT into statements of about
+ * `bytesMax` each. A row is never split. Trailing clauses (ON CONFLICT, RETURNING) are repeated in each
+ * statement.
  */
 export function divideStatement(sql: string, bytesMax: number): SqlStatement[] {
   const isInsert = /^(?:INSERT|REPLACE|WITH)\b/i.test(sql);
@@ -42,7 +43,7 @@ export function divideStatement(sql: string, bytesMax: number): SqlStatement[] {
   return statements;
 }
 
-/** What a statement takes in a request, about. */
+/** Estimates a statement's size in a request. */
 export function requestBytesOf({ sql, params = [] }: SqlStatement): number {
   return Buffer.byteLength(sql) +
     Object.values(params).reduce((sum: number, value) => sum + lengthOf(value), 0);
@@ -50,16 +51,16 @@ export function requestBytesOf({ sql, params = [] }: SqlStatement): number {
 
 function lengthOf(value: SqlParameter): number {
   if (typeof value === "string") return Buffer.byteLength(value);
-  // In base64.
+  // Blobs are sent as base64.
   return value instanceof Uint8Array ? Math.ceil(value.length / 3) * 4 : 20;
 }
 
-/** Takes the text apart from left to right: `head VALUES`, rows in parentheses, `tail`. */
+/** Splits SQL from left to right into a head (through VALUES), parenthesized rows, and a tail. */
 class PartBuilder {
   readonly #sql: string;
   #text: string[] = [];
   #params: SqlParameter[] = [];
-  /** What is before it has been taken. */
+  /** The offset of the first character that has not been consumed. */
   #from = 0;
 
   constructor(sql: string) {
@@ -72,7 +73,7 @@ class PartBuilder {
     this.#from = end;
   }
 
-  /** Ends a part there and begins the next one. */
+  /** Ends the current part at `end` and starts the next. */
   cut(end: number): Part {
     this.#text.push(this.#sql.slice(this.#from, end));
     const [sql, params] = [this.#text.join(""), this.#params];
@@ -80,7 +81,7 @@ class PartBuilder {
     return { text: sql, params, bytes: requestBytesOf({ sql, params }) };
   }
 
-  /** Leaves out what is there until then. */
+  /** Discards the text up to `position`. */
   skipTo(position: number): void {
     this.#from = position;
   }
@@ -88,7 +89,7 @@ class PartBuilder {
 
 const NOTHING: Part = { text: "", params: [], bytes: 0 };
 
-/** Names, strings, comments, parentheses, commas and words: all that decides where a row begins and ends. */
+/** Matches the tokens that determine row boundaries: quotes, comments, parentheses, commas and words. */
 const TOKEN = /'|"|`|\[|--|\/\*|[(),]|[A-Za-z_][\w$]*/g;
 
 interface Parts {
@@ -97,7 +98,10 @@ interface Parts {
   readonly tail: Part;
 }
 
-/** Undefined when rows were looked for and cannot be told apart, or depend on each other: a query could read what others add. */
+/**
+ * Returns undefined if the rows cannot be separated, or if they contain a subquery that could read rows added
+ * by an earlier part.
+ */
 function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   const builder = new PartBuilder(sql);
   const takesParameters = !/^(?:CREATE|PRAGMA)\b/i.test(sql);
@@ -129,7 +133,7 @@ function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   return head === undefined ? { head: rest, rows, tail: NOTHING } : { head, rows, tail: rest };
 }
 
-/** Behind the quote that ends a text: a quote written twice does not. */
+/** Returns the offset after a string's closing quote. A doubled quote does not close the string. */
 function endOfText(sql: string, start: number): number {
   for (let at = start + 1;;) {
     const quote = sql.indexOf("'", at);
@@ -149,7 +153,7 @@ function takeLiteral(builder: PartBuilder, sql: string, start: number, end: numb
   const isBlob = /^x$/i.test(sql[start - 1] ?? "") && !/[\w$]/.test(sql[start - 2] ?? " ");
   const content = sql.slice(start + 1, end - 1);
   if (!isBlob) return builder.replace(start, end, content.replaceAll("''", "'"));
-  // What is no blob SQLite refuses.
+  // An invalid blob literal is left in place for SQLite to reject.
   if (content.length % 2 === 0 && !/[^0-9a-f]/i.test(content)) {
     builder.replace(start - 1, end, Uint8Array.fromHex(content));
   }

@@ -41,7 +41,7 @@ Deno.test("divideStatement() cuts an INSERT between its rows, and does not chang
   const all = () => db.prepare("SELECT quote(a) AS a, quote(b) AS b FROM t ORDER BY rowid").all();
   fc.assert(
     fc.property(script, ({ head, rows, between, tail }) => {
-      // A quoted name is none among values.
+      // A quoted identifier is not a valid value, so it is replaced.
       const sql = (head + rows.join(between) + tail).replaceAll('"c"', "7");
       db.exec("DELETE FROM t");
       run(db, { sql });

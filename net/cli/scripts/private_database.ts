@@ -5,21 +5,25 @@ import { keywordOf } from "../../common/sql_text.ts";
 import { PythonDump } from "./python_dump.ts";
 import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 
-/** May run inside a transaction the script knows nothing of. */
+/** The statements that can safely run inside an implicit transaction. */
 const GROUPED: ReadonlySet<string> = new Set(["INSERT", "UPDATE", "DELETE", "REPLACE", "CREATE", "WITH"]);
 
 /**
- * A new SQLite file in which a script runs before it is uploaded as a whole. It is thrown away on failure, so it needs no journal on
- * disk and no fsync.
+ * A temporary SQLite file in which a script runs before the file is uploaded. It is discarded on failure, so
+ * it needs neither an on-disk journal nor fsync.
  */
 export class PrivateDatabase implements Disposable {
   readonly #db: DatabaseSync;
-  /** A transaction around statements that stand outside of one: four times faster for a script of inserts. */
+  /**
+   * Whether an implicit transaction is open. Grouping autocommit statements makes a script of inserts four
+   * times faster.
+   */
   #isGrouping = false;
   readonly #pythonDump = new PythonDump();
 
   constructor(path: string) {
-    // As sqlite3 runs it: a dump may write tables into the schema, rows before those they refer to, and CHECK (a <> "").
+    // Match the sqlite3 shell: a dump may write to the schema table, insert rows before their parents, and
+    // use CHECK (a <> "").
     const options = {
       defensive: false,
       enableForeignKeyConstraints: false,
@@ -29,23 +33,24 @@ export class PrivateDatabase implements Disposable {
     this.#db.exec("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF");
   }
 
-  /** Rows of a query are dropped. */
+  /** Runs a statement and discards any rows that it returns. */
   run(statement: SqlStatement, keyword?: string): void {
     try {
       const instead = this.#pythonDump.rewrite(statement.sql);
       if (instead === undefined) this.#run(statement, keyword ?? keywordOf(statement.sql));
       else for (const sql of instead) this.#run({ sql }, keywordOf(sql));
     } catch (cause) {
-      // Deno quotes the whole statement, which may have megabytes.
+      // Deno's message quotes the whole statement, which may be megabytes long.
       throw new Error(messageOf(cause).replace(` in ${statement.sql} at offset `, " at offset "), { cause });
     }
   }
 
   #run({ sql, params }: SqlStatement, keyword: string): void {
-    // VACUUM needs ATTACH, which Deno forbids, and a new file has nothing to gain by it. The nodes take UTF-8 only.
+    // VACUUM needs ATTACH, which Deno forbids, and would not shrink a new file. PRAGMA encoding is skipped
+    // because nodes accept only UTF-8.
     if (keyword === "VACUUM" || /^PRAGMA\s+(?:main\s*\.\s*)?encoding\b/i.test(sql)) return;
     if (CREATES_STATISTICS.test(sql)) return;
-    // Reserved, unless the schema is written; SQLite makes it for the first table that needs it.
+    // sqlite_sequence cannot be created directly, but SQLite creates it for the first AUTOINCREMENT table.
     if (CREATES_SEQUENCE.test(sql)) {
       this.#db.exec(
         "CREATE TABLE walraft_counted (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE walraft_counted",
@@ -66,13 +71,13 @@ export class PrivateDatabase implements Disposable {
     this.#isGrouping = false;
   }
 
-  /** The file is whole afterwards. Throws Error when the script has left a transaction open. */
+  /** Completes the file. Throws if the script left a transaction open. */
   finish(): void {
     this.#endGroup();
     if (this.#db.isTransaction) throw new Error("its last transaction has no COMMIT");
-    // Nothing may stay beside the file, whatever journal mode the script chose.
+    // Make sure that no WAL or journal remains, whichever journal mode the script chose.
     this.#db.exec("PRAGMA journal_mode = DELETE");
-    // A script without tables leaves an empty file; writing the version back gives it its first page.
+    // A script without tables leaves an empty file. Rewriting user_version creates the first page.
     const { user_version: version } = this.#db.prepare("PRAGMA user_version").get() as {
       user_version: number;
     };

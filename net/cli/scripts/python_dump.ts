@@ -1,4 +1,4 @@
-/** Rewrites the virtual tables in a dump from Python's `iterdump()` to the form that sqlite3's `.dump` writes. Pure. */
+/** Rewrites the virtual tables in a dump from Python's `iterdump()` to the form that sqlite3's `.dump` writes. */
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { ENTRY, SHADOW } from "./virtual_tables.ts";

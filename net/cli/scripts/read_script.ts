@@ -3,19 +3,19 @@ import { messageOf } from "../terminal/describe_error.ts";
 import { decodeScript } from "./decode_script.ts";
 import { adviceFor, dotLineOf, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";
 
-/** A file of SQL as a stream of statements. Errors name the file, and the line where there is one. */
+/** Reads a SQL file as a stream of statements. Errors include the file name and, if known, the line. */
 export class ScriptReader {
   readonly #name: string;
   readonly #bytes: AsyncIterable<Uint8Array>;
   #beginning = "";
 
-  /** @param name for errors */
+  /** @param name the file name for error messages */
   constructor(name: string, bytes: AsyncIterable<Uint8Array>) {
     this.#name = name;
     this.#bytes = bytes;
   }
 
-  /** In the groups in which they arrive. */
+  /** Yields the statements that each chunk of input completes. */
   async *statements(): AsyncGenerator<readonly StatementText[]> {
     const scanner = new StatementScanner();
     for await (const text of this.#texts()) {
@@ -35,7 +35,7 @@ export class ScriptReader {
     }
   }
 
-  /** SQLite would say less about these, or nothing. */
+  /** Rejects dot commands and NUL characters, which SQLite would report unclearly or not at all. */
   #checked(statements: readonly StatementText[]): readonly StatementText[] {
     for (const statement of statements) {
       const dotLine = dotLineOf(statement.text);
@@ -50,7 +50,7 @@ export class ScriptReader {
     return statements;
   }
 
-  /** The error of a statement, with what is to be done about the script. */
+  /** Creates the error for a failed statement, with any advice that applies to the script. */
   failure(statement: StatementText | undefined, problem: string, cause?: unknown): Error {
     const place = statement === undefined ? "" : `:${statement.line}`;
     return new Error(`Cannot load ${this.#name}${place}: ${this.explain(problem)}`, { cause });

@@ -1,12 +1,12 @@
-/** What to do with a script that SQLite does not take as it is. Pure. */
+/** Gives advice for scripts that SQLite cannot run, such as dumps from other databases. */
 
 const MYSQL =
   /^-- (?:MySQL|MariaDB) dump|^-- phpMyAdmin SQL Dump|^-- Adminer [\d.]+ MySQL|^\/\*!\d{5,6} SET |^\/\*M!/m;
 const POSTGRES = /^-- PostgreSQL database (?:cluster )?dump/m;
-/** Its beginning is enough. */
+/** How much of a script is examined to identify the program that wrote it. */
 export const ORIGIN_CHARACTERS_MAX = 4_096;
 
-/** What to do with a dump of another program; undefined: it is none that is known. @param beginning of the script */
+/** Returns advice for a dump from another database, or undefined if the start of the script is not recognized. */
 export function adviceFor(beginning: string): string | undefined {
   if (MYSQL.test(beginning)) {
     return "it is a dump of MySQL or MariaDB: start a node with --listen mysql=HOST:PORT and send it there, " +
@@ -19,16 +19,16 @@ export function adviceFor(beginning: string): string | undefined {
   return undefined;
 }
 
-/** SQLite names the schema when a foreign key leads to a table that is not there yet. */
+/** SQLite includes the schema name in the error when a foreign key refers to a table that does not exist yet. */
 const REFERS_AHEAD = /FOREIGN KEY constraint failed|no such table: main\./;
 
-/** What to do about a statement of a script that failed; undefined where the error says enough. */
+/** Returns advice for a failed statement, or undefined if the error needs none. */
 export function adviceForError(message: string): string | undefined {
   if (!REFERS_AHEAD.test(message)) return undefined;
   return "when the script has rows before those they refer to, begin it with PRAGMA foreign_keys=OFF;";
 }
 
-/** A line such as `.headers on`, which a statement begins with; undefined for SQL. */
+/** Returns the dot command, such as `.headers on`, at the start of a statement, if there is one. */
 export function dotLineOf(sql: string): string | undefined {
   return /^\.[A-Za-z][^\r\n]*/.exec(sql)?.[0].slice(0, 100);
 }

@@ -8,7 +8,7 @@ import { PythonDump } from "./python_dump.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { VirtualTables } from "./virtual_tables.ts";
 
-/** How a file is stored or a connection runs, which a cluster decides for itself. */
+/** Storage and connection PRAGMAs. The cluster controls these settings, so they are skipped. */
 const FILE_SETTINGS: ReadonlySet<string> = new Set([
   "auto_vacuum",
   "busy_timeout",
@@ -32,7 +32,7 @@ const PRAGMA = /^PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]*))?/i;
 const COMMENTS = /--[^\n]*|\/\*[^]*?\*\//g;
 
 const SEQUENCE = String.raw`["'\`[]?sqlite_sequence["'\`\]]?`;
-/** `.schema` and `.dump` write what SQLite makes by itself. */
+/** `.schema` and `.dump` include this table, although SQLite creates it automatically. */
 export const CREATES_SEQUENCE = new RegExp(
   String.raw`^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?${SEQUENCE}\s*\(`,
   "i",
@@ -42,15 +42,18 @@ const FILLS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*(?:\([^)]*\)\s*)?VALUES\s*\(\s*`,
   "i",
 );
-/** `.dump --preserve-rowids` numbers the counters, too. Others have these numbers here. */
+/**
+ * `.dump --preserve-rowids` includes the rowids of sqlite_sequence, which may already be in use in the target
+ * database.
+ */
 const NUMBERS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*\(rowid,\s*name,\s*seq\)\s*VALUES\s*\(\d+,\s*`,
   "i",
 );
-/** ANALYZE makes them. */
+/** Matches the creation of the statistics tables, which only ANALYZE may create. */
 export const CREATES_STATISTICS =
   /^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?["'`[]?sqlite_stat[134]["'`\]]?\s*\(/i;
-/** The tables in which virtual ones keep their rows. */
+/** The suffixes of the shadow tables in which each virtual table module stores its data. */
 const SHADOWS: Readonly<Record<string, readonly string[]>> = {
   fts5: ["data", "idx", "content", "docsize", "config"],
   rtree: ["node", "parent", "rowid"],
@@ -59,20 +62,23 @@ const CREATES_VIRTUAL = /^CREATE\s+VIRTUAL\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?/i
 const CREATES_IF_MISSING = /^CREATE\s+TABLE\s+IF\s+NOT\s+EXISTS\s+/i;
 
 /**
- * A script is written for a database and a connection of its own. This says what is sent instead to a database that many use and
- * that may have tables already. `foreignKeys` is what the script has switched them to.
+ * Translates a script for a shared database that may already have tables. Scripts usually assume a database
+ * and a connection of their own.
  */
 export class ScriptTranslator implements Disposable {
-  /** Undefined: the script has not said. */
+  /** The script's last `PRAGMA foreign_keys` setting, or undefined if it has none. */
   foreignKeys: "on" | "off" | undefined;
   #writesSchema = false;
   readonly #pythonDump = new PythonDump();
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
-  /** It would make other tables give ids away again. Sent when no new content follows, as a dump has it. */
+  /**
+   * Whether a `DELETE FROM sqlite_sequence` is being held back. It would make other tables reuse IDs, so it
+   * is dropped if inserts into that table follow, as they do in a dump.
+   */
   #emptiesSequence = false;
 
-  /** Throws Error for what cannot be sent. */
+  /** Yields the statements to send in place of this one. Throws if it cannot be sent. */
   *translate(statement: StatementText): Generator<SqlStatement> {
     const instead = this.#pythonDump.rewrite(statement.text);
     if (instead === undefined) yield* this.#translate(statement.text, statement.keyword);
@@ -105,7 +111,7 @@ export class ScriptTranslator implements Disposable {
     else yield* divideStatement(text, PART_BYTES_MAX);
   }
 
-  /** Whether a table is created that came with a virtual one, as `.schema` writes it. */
+  /** Whether the statement creates a shadow table of an earlier virtual table, as in `.schema` output. */
   #isShadow(text: string): boolean {
     const virtual = nameAt(text, CREATES_VIRTUAL.exec(text)?.[0].length);
     const [, module = ""] = /\bUSING\s+(fts5|rtree)\b/i.exec(virtual === undefined ? "" : text) ?? [];
@@ -114,7 +120,7 @@ export class ScriptTranslator implements Disposable {
     return this.#shadows.has(nameAt(text, CREATES_IF_MISSING.exec(text)?.[0].length) ?? "");
   }
 
-  /** Behind the last statement. */
+  /** Yields the statements to send after the script's last one. */
   *finish(): Generator<SqlStatement> {
     if (this.#emptiesSequence) yield { sql: "DELETE FROM sqlite_sequence" };
     this.#emptiesSequence = false;
@@ -129,7 +135,7 @@ export class ScriptTranslator implements Disposable {
     if (setting === "foreign_keys") this.foreignKeys = foreignKeysSwitch(text);
     else if (setting === "writable_schema") {
       const isOn = SWITCHED_ON.test(value ?? "");
-      // Everything else is there by then.
+      // By the time a dump turns writable_schema off, all other objects exist.
       if (!isOn) yield* this.finish();
       this.#writesSchema = isOn;
     } else yield { sql: text };
@@ -146,5 +152,5 @@ function settingOf(pragma: string): { setting: string; value: string | undefined
   return { setting: name.toLowerCase(), value };
 }
 
-/** So that a part has room for what stands before and behind its rows. */
+/** Half the limit, to leave space for the text before and after a part's rows. */
 const PART_BYTES_MAX = LIMITS.statementBytesMax / 2;

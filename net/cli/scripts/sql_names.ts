@@ -1,9 +1,9 @@
-/** Names and texts in SQL, as they are written. */
+/** Reads identifiers and string literals from SQL text. */
 
 const NAME = /"((?:[^"]|"")*)"|'((?:[^']|'')*)'|`((?:[^`]|``)*)`|\[([^\]]*)\]|([\w$\u0080-\uffff]+)/y;
 const TEXT = /'((?:[^']|'')*)'/y;
 
-/** The name of a table that stands there, in whatever quotes. */
+/** Returns the identifier at `position`, without its quotes. */
 export function nameAt(sql: string, position: number | undefined): string | undefined {
   if (position === undefined) return undefined;
   NAME.lastIndex = position;
@@ -12,7 +12,7 @@ export function nameAt(sql: string, position: number | undefined): string | unde
     bracket ?? plain;
 }
 
-/** The value of the text that stands there. */
+/** Returns the value of the string literal at `position`. */
 export function textAt(sql: string, position: number): string | undefined {
   TEXT.lastIndex = Math.max(0, position);
   return TEXT.exec(sql)?.[1]?.replaceAll("''", "'");

@@ -3,9 +3,9 @@ import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 
-/** What sqlite3's `.dump` writes in place of CREATE VIRTUAL TABLE, with the name and the statement as texts. */
+/** Matches the schema insert that sqlite3's `.dump` writes instead of CREATE VIRTUAL TABLE. */
 export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
-/** Tables in which FTS5 and R-Tree keep their rows. */
+/** Matches the names of FTS5 and R-Tree shadow tables. */
 export const SHADOW = /^(.+)_(?:data|idx|content|docsize|config|node|parent|rowid)$/s;
 const TARGET = /^(?:INSERT\s+INTO|CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?)\s+/i;
 
@@ -15,8 +15,9 @@ interface VirtualTable {
 }
 
 /**
- * Virtual tables of a dump, for a database that has tables already. A dump holds them as pages of their index, which only a
- * database of one's own can take. So they are put together in a private one, and their rows are read from it.
+ * Loads a dump's virtual tables into a database that already has tables. A dump contains their raw shadow
+ * tables, which cannot be written to a shared database. They are therefore rebuilt in a temporary database,
+ * and their rows are read back from it.
  */
 export class VirtualTables implements Disposable {
   readonly #tables = new Map<string, VirtualTable>();
@@ -36,8 +37,8 @@ export class VirtualTables implements Disposable {
   }
 
   /**
-   * @returns undefined when the statement is not about a virtual table; else what is sent instead of it. Throws Error when the
-   * table cannot be read back
+   * Returns the statements to send instead, or undefined if the statement does not involve a virtual table.
+   * Throws if the table's rows cannot be read back.
    */
   take(sql: string): readonly SqlStatement[] | undefined {
     const entry = ENTRY.exec(sql);
@@ -62,16 +63,16 @@ export class VirtualTables implements Disposable {
     return [];
   }
 
-  /** What fills the tables, when everything else is there. */
+  /** Yields the statements that fill the virtual tables. Call it after everything else has been loaded. */
   *rows(): Generator<SqlStatement> {
     this.#db.exec("COMMIT; PRAGMA writable_schema = OFF");
     this.#db.close();
-    // Only a new connection knows tables that were written into the schema.
+    // Tables written directly into the schema are visible only to a new connection.
     this.#db = this.#open();
     for (const { name, sql } of this.#tables.values()) {
       const isSearch = /\bUSING\s+fts5\b/i.test(sql);
       const table = quoteName(name);
-      // Its rows are those of another table.
+      // An external-content table is rebuilt from its content table.
       if (isSearch && /\bcontent\s*=/i.test(sql)) {
         yield { sql: `INSERT INTO ${table}(${table}) VALUES ('rebuild')` };
         continue;
@@ -93,7 +94,7 @@ export class VirtualTables implements Disposable {
   }
 }
 
-/** Integers come as bigints, so that a number is a REAL. */
+/** Integers are read as bigints, so any number is a REAL. */
 function toParameter(value: SQLOutputValue): SqlParameter {
   return typeof value === "number" ? { real: value } : value;
 }

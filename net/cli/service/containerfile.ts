@@ -1,10 +1,10 @@
 import { shellWord } from "../backup/shell_word.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
-/** Neither root nor a user that a host is likely to have. The manifest for Kubernetes names it too. */
+/** A non-root user ID that is unlikely to exist on the host. The Kubernetes manifest uses it too. */
 export const CONTAINER_USER = 10_001;
 
-/** An image that runs `serve` with these options. */
+/** Returns a Containerfile that runs `serve` with these options. */
 export function containerfile({ flags, archive }: ServiceOptions): string {
   const mounts = flags.filter(({ source }) => source !== undefined)
     .map(({ source, value }) => ` --volume ${shellWord(`${source}:${value}:ro`)}`);
@@ -28,7 +28,10 @@ CMD ${JSON.stringify(["serve", ...flags.map(({ name, value }) => `--${name}=${va
 `;
 }
 
-/** What `docker run` needs for an archive. A folder keeps its path, which all members must agree on. */
+/**
+ * Returns the `docker run` arguments for an archive. A directory is mounted at its own path, because all
+ * nodes must use the same one.
+ */
 function archiveOf(archive: ServiceOptions["archive"]): { words: string; note: string } {
   if (archive === undefined) return { words: "", note: "" };
   if ("bucket" in archive) {

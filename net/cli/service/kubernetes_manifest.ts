@@ -20,19 +20,19 @@ interface Ports {
   readonly raft: Port;
 }
 
-/** A secret of Kubernetes, and where a pod has it. */
+/** A Kubernetes secret and its mount point. */
 interface Secret {
   readonly name: string;
   readonly mountPath: string;
   readonly files: readonly {
     readonly key: string;
     readonly source: string;
-    /** Below `mountPath`, where it is not the key. */
+    /** The file's path under `mountPath`, if it differs from the key. */
     readonly path?: string;
   }[];
 }
 
-/** Three nodes that found one cluster, each with a volume, and what lets clients find them. */
+/** Returns a manifest for a three-node cluster, with a volume per node and a service for clients. */
 export function kubernetesManifest(options: ServiceOptions): string {
   const ports = portsOf(options.flags);
   const secrets = secretsOf(options).filter(({ files }) => files.length > 0);
@@ -57,7 +57,7 @@ export function kubernetesManifest(options: ServiceOptions): string {
   ].join("\n");
 }
 
-/** Has the keys of the archive, as variables. */
+/** The secret that provides the archive's access keys as environment variables. */
 const KEYS_SECRET = "walraft-archive";
 
 const CERTIFICATE_HOSTS =
@@ -194,7 +194,7 @@ function containers(
   const keys = archive === undefined
     ? ""
     : `\n          envFrom:\n            - secretRef: { name: ${KEYS_SECRET} }`;
-  // JSON texts are YAML as well.
+  // JSON strings are valid YAML.
   return `      containers:
         - name: walraft
           image: ${JSON.stringify(image)}
@@ -241,7 +241,7 @@ function volume({ name, files }: Secret): string {
 ${items.length === 0 ? "" : `            items:\n${items.join("").replaceAll(/^/gm, "  ").trimEnd()}\n`}`;
 }
 
-/** Kubernetes replaces variables, and two dollars by one: what people have written stays as it is. */
+/** Kubernetes expands `$(NAME)` and turns `$$` into `$`, so dollar signs in user-supplied values are escaped. */
 function toArgument({ name, value, isChosen }: ServiceFlag): string {
   return `--${name}=${isChosen ? value : value.replaceAll("$", "$$$$")}`;
 }

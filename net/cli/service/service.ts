@@ -14,7 +14,7 @@ import { readProtocolAddresses } from "../node/port_options.ts";
 import { SERVE, SERVE_OPTIONS } from "../node/serve.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
-/** What `service` has beside the options of `serve`. */
+/** The options that `service` adds to the `serve` options. */
 const SERVICE_OPTIONS = [
   { kind: "boolean", name: "container", default: false, help: "print a Containerfile, for Docker or Podman" },
   {
@@ -32,7 +32,7 @@ const SERVICE_OPTIONS = [
   },
 ] as const satisfies readonly OptionSpec[];
 
-/** What writes the text of each form. */
+/** Loads the generator for each output format. */
 const FORMS = {
   systemd: async () => (await import("./systemd_unit.ts")).systemdUnit,
   container: async () => (await import("./containerfile.ts")).containerfile,
@@ -44,13 +44,16 @@ export interface ServiceOptions {
   readonly image: string;
   readonly dataDirectory: string;
   readonly flags: readonly ServiceFlag[];
-  /** With one folder for each pod, as `walraft certs` makes it. */
+  /** The `walraft certs` directory, which has one subdirectory per pod. */
   readonly memberCertificates: string | undefined;
-  /** A folder must be writable; a bucket needs keys, which come as variables from a file or a secret. */
+  /**
+   * The archive location. A directory must be writable, and a bucket needs access keys from an environment
+   * file or a secret.
+   */
   readonly archive: ArchivePlace | undefined;
 }
 
-/** For the first lines of each form: what the file with the keys of a bucket holds. */
+/** Returns the header comment that describes the file with the bucket's access keys. */
 export const archiveKeysNote = (file: string): string =>
   `# ${file} has the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
 
@@ -72,35 +75,38 @@ names and addresses are chosen as well; --http, --raft and --listen say which po
   },
 });
 
-/** One option of `serve` as the service gives it. */
+/** One `serve` flag in the generated file. */
 export interface ServiceFlag {
   readonly name: string;
   readonly value: string;
-  /** File or folder of this machine that a container finds at `value`. */
+  /** The host file or directory that is mounted at `value` in a container. */
   readonly source?: string;
-  /** Not from the person: it may name variables of Kubernetes. */
+  /** Whether this command generated the value, in which case it may refer to Kubernetes variables. */
   readonly isChosen: boolean;
 }
 
-/** For the first start only, and for tests: a service has no parent, and a lost disk must not found a second cluster. */
+/**
+ * The flags that are never written. A service has no parent process, and `--bootstrap` would create a second
+ * cluster after a disk is lost.
+ */
 const NOT_WRITTEN: ReadonlySet<string> = new Set([
   "bootstrap",
   "exit-with-parent",
   ...SERVICE_OPTIONS.map(({ name }) => name),
 ]);
-/** Everybody may read units, images and process lists. */
+/** These options are rejected, because units, images and process lists are world-readable. */
 const SECRETS: ReadonlySet<string> = new Set(["token", "cluster-secret"]);
 
-/** Where a container has its data, below the volume: the root of one may hold `lost+found`. */
+/** The data directory in a container. It is below the volume's root, which may contain `lost+found`. */
 const CONTAINER_DATA = "/data/walraft";
 export const SECRETS_DIRECTORY = "/run/secrets/walraft";
 export const CERTIFICATES_DIRECTORY = "/run/secrets/walraft-members";
 export const PODS = [0, 1, 2].map((i) => `walraft-${i}`);
-/** What Kubernetes puts in place of these: `kubernetes_manifest.ts` sets the variables. */
+/** Kubernetes expands these variables, which `kubernetes_manifest.ts` defines. */
 const DOMAIN = "walraft.$(NAMESPACE).svc";
 const POD = "$(POD_NAME)";
 
-/** Throws UsageError for what `serve` would refuse, and for a secret that is not in a file. */
+/** Throws UsageError for options that `serve` would reject, and for a secret that is not in a file. */
 function readServiceOptions(
   { container: isContainer, kubernetes: isKubernetes, image }: OptionValues<typeof SERVICE_OPTIONS>,
   reader: OptionReader,
@@ -123,7 +129,7 @@ function readServiceOptions(
       `Cannot use the folder ${url} as an archive in Kubernetes: each pod would have its own, and lose it; use s3://BUCKET/PREFIX`,
     );
   }
-  // A service starts in another folder.
+  // The archive path must be absolute, because a service has a different working directory.
   const placed = reader.with({ ...chosen, ...archiveDirectory });
   const flags = placed.given.filter(({ spec, source }) => source !== "file" && !NOT_WRITTEN.has(spec.name))
     .map((option) => toFlag(option, option.spec.name in chosen, form !== "systemd"));
@@ -147,7 +153,7 @@ function readServiceOptions(
   return { form, image, dataDirectory, flags, memberCertificates, archive };
 }
 
-/** Only the ports are chosen by people: names and addresses are those that Kubernetes gives. */
+/** Returns a pod's address options. The user chooses only the ports; Kubernetes assigns the host names. */
 function addressesOfPod(reader: OptionReader): Record<string, OptionValue> {
   const given = reader.valuesOf(SERVE_OPTIONS);
   const port = (name: "http" | "raft"): number => parseHostPort(given[name], reader.origin(name)).port;
@@ -164,7 +170,10 @@ function addressesOfPod(reader: OptionReader): Record<string, OptionValue> {
   };
 }
 
-/** Each pod has a certificate of its own, which serves clients too unless there is another one. */
+/**
+ * Returns a pod's TLS options. Each pod has its own certificate, which also serves clients unless
+ * `--tls-cert` is set.
+ */
 function certificatesOfPod(reader: OptionReader): Record<string, OptionValue> {
   const { raftTls, tlsCert, insecure } = reader.valuesOf(SERVE_OPTIONS);
   if (raftTls === undefined) return {};
@@ -181,7 +190,7 @@ function toFlag(option: GivenOption, isChosen: boolean, isContainer: boolean): S
   const { name } = spec;
   if (isChosen) return { name, isChosen, value: String(value) };
   if ("value" in spec && ["DIR", "FILE"].includes(spec.value)) {
-    // A service starts in another folder.
+    // The path must be absolute, because a service has a different working directory.
     const source = resolve(value as string);
     return isContainer
       ? { name, isChosen, source, value: `${SECRETS_DIRECTORY}/${name}` }

@@ -3,7 +3,7 @@ import { parseAllDocuments } from "yaml";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { runCommandLine } from "../command_line.ts";
 
-/** A file without spaces that is there. */
+/** An existing file whose path has no spaces. */
 const SECRET_FILE = await Deno.makeTempFile();
 globalThis.addEventListener("unload", () => Deno.removeSync(SECRET_FILE));
 Deno.writeTextFileSync(SECRET_FILE, "s".repeat(32));
@@ -59,7 +59,7 @@ Deno.test("service --kubernetes keeps texts as they are", async () => {
   const documents = parseAllDocuments(unit).map((document) => document.toJS());
   const [container] = documents.find(({ kind }) => kind === "StatefulSet").spec.template.spec.containers;
   strictEqual(container.image, image);
-  // Kubernetes makes one dollar of two.
+  // Kubernetes turns `$$` into `$`.
   const args: readonly string[] = container.args.map((word: string) => word.replaceAll("$$", "$"));
   ok(args.includes(`--cors-origin=${origin}`), args.join(" "));
 });

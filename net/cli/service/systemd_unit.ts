@@ -2,13 +2,13 @@ import { resolve } from "node:path";
 import { shellWord } from "../backup/shell_word.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
-/** systemd reads it as root, so nobody else needs to. */
+/** systemd reads this file as root, so it does not need to be readable by other users. */
 const KEYS_FILE = "/etc/walraft/archive.env";
 
 /**
- * A systemd unit that runs `serve` with these options.
+ * Returns a systemd unit that runs `serve` with these options.
  *
- * @param program as in `CommandContext.installedCommand`
+ * @param program the value of `CommandContext.installedCommand`
  */
 export function systemdUnit(
   { flags, dataDirectory, archive }: ServiceOptions,
@@ -55,7 +55,7 @@ WantedBy=multi-user.target
 `;
 }
 
-/** One word of a command line in a unit: systemd replaces `%` and `$`. */
+/** Quotes one word of a unit's command line, escaping `%` and `$`, which systemd would expand. */
 function quote(word: string): string {
   const text = word.replaceAll("%", "%%").replaceAll("$", "$$$$");
   return /^[\w@%+=:,./$-]+$/.test(text) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;

@@ -1,13 +1,13 @@
-/** What a command of the shell that is not SQL consists of. */
+/** Defines the shape of a shell dot command, with helpers for implementing one. */
 import type { ShellSession } from "./shell_session.ts";
 
 export interface DotCommand {
-  /** With `…` behind an argument that may come several times. */
+  /** The usage line. `…` follows an argument that can be repeated. */
   readonly usage: string;
   readonly help: string;
-  /** Whatever `.asof` says. */
+  /** Set if the command always uses the current state, regardless of `.asof`. */
   readonly isOfPresent?: true;
-  /** Throws what is to be shown as an error. */
+  /** Runs the command. A thrown error is shown to the user. */
   readonly run: (session: ShellSession, args: readonly string[], signal: AbortSignal) => Promise<void> | void;
 }
 
@@ -19,7 +19,7 @@ export function required(args: readonly string[], usage: string): string {
   return first;
 }
 
-/** Sets one of a few values, or shows the present one when none is given. */
+/** Sets a setting to one of the allowed values, or prints the current value if none is given. */
 export function choose<T extends string>(
   session: ShellSession,
   name: string,
@@ -36,7 +36,7 @@ export function choose<T extends string>(
   set(value);
 }
 
-/** A setting that is on or off. */
+/** Creates the dot command for an on/off setting. */
 export function toggle(
   name: "headers" | "timer" | "echo" | "bail" | "changes" | "guard",
   help: string,

@@ -1,4 +1,4 @@
-/** Commands of the shell that are not SQL. */
+/** Lists and dispatches the shell's dot commands. */
 import type { DotCommand } from "./dot_command.ts";
 import { FILE_COMMANDS } from "./file_commands.ts";
 import { SCHEMA_COMMANDS } from "./schema_commands.ts";
@@ -30,7 +30,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
   ["save", "backup"],
 ]);
 
-/** Commands of sqlite3 that have another way here. */
+/** The sqlite3 commands that are not supported, each with an alternative. */
 const ELSEWHERE: ReadonlyMap<string, string> = new Map([
   ["excel", "use .mode spreadsheet, then .once FILE.csv"],
   ["shell", "run programs outside of this shell"],
@@ -62,7 +62,7 @@ export function isDotCommand(line: string): boolean {
   return /^\s*\.[A-Za-z]/.test(line);
 }
 
-/** Throws what is to be shown as an error. */
+/** Runs a dot command. A thrown error is shown to the user. */
 export async function runDotCommand(session: ShellSession, line: string, signal: AbortSignal): Promise<void> {
   const [word = "", ...args] = splitArguments(line.trim().replace(/(?<=\S);$/, ""));
   const name = word.slice(1).toLowerCase();
@@ -80,7 +80,7 @@ export async function runDotCommand(session: ShellSession, line: string, signal:
   await command.run(session, args, signal);
 }
 
-/** Words, with single or double quotes around those that have spaces. */
+/** Splits a line into words. Single or double quotes group words that contain spaces. */
 export function splitArguments(line: string): string[] {
   return [...line.matchAll(/'([^']*)'|"([^"]*)"|(\S+)/g)].map((match) =>
     match[1] ?? match[2] ?? match[3] ?? ""

@@ -1,15 +1,14 @@
-/** Points at the part of a statement that an error of SQLite speaks of. Pure. */
+/** Draws a caret under the part of a statement that a SQLite error refers to. */
 import { errorPlace } from "../../common/error_position.ts";
 import { displayWidth, visible } from "../../common/table_format.ts";
 
-/** Characters of the line that are shown around the place. */
+/** The maximum number of characters shown around the error position. */
 const LINE_WIDTH_MAX = 100;
 
 /**
- * Two lines: the line of the statement and a caret below the place. Undefined where it is not
- * known.
+ * Returns the statement's line with a caret below the error, or undefined if the position is unknown.
  *
- * @param offsetBytes place in the UTF-8 text of the statement
+ * @param offsetBytes the error's offset in the statement's UTF-8 encoding
  */
 export function caretHint(sql: string, message: string, offsetBytes?: number): string | undefined {
   const at = errorPlace(sql, message, offsetBytes);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { caretHint } from "./error_hint.ts";
 
-/** The hint for the error native SQLite gives, and the text from the caret on. */
+/** Runs the SQL in native SQLite and returns the hint's text from the caret onward. */
 function pointed(sql: string): string | undefined {
   const db = new DatabaseSync(":memory:");
   db.exec("CREATE TABLE t (a, b)");

@@ -1,4 +1,4 @@
-/** Commands that read and write files. */
+/** The dot commands that read and write files. */
 import { saveDatabase, targetName } from "../backup/save_database.ts";
 import { decodeScript } from "../scripts/decode_script.ts";
 import { formatBytes } from "../../common/table_format.ts";
@@ -57,7 +57,7 @@ function withoutPipe(path: string | undefined): string | undefined {
   return path;
 }
 
-/** What queries see, for calls that take all of a database. */
+/** Returns the session's read level and point in time, for calls that read a whole database. */
 function pointInTimeOf({ runner }: ShellSession) {
   const { level, asOf } = runner;
   return {

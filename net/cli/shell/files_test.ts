@@ -1,4 +1,4 @@
-/** Commands of sqlite3 that scripts use: how results look, and where they go. */
+/** Tests the sqlite3 dot commands that scripts use to format and redirect results. */
 import assert from "node:assert/strict";
 import { shell } from "../../../tests/support/piped_shell.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";

@@ -1,9 +1,9 @@
-/** Lines typed in earlier shells. A shell without a writable history works, it only forgets. */
+/** Stores the shell's input history. The shell still works if the file is not writable. */
 const LINES_MAX = 1_000;
-/** A pasted script does not belong into the history. */
+/** Longer lines, such as pasted scripts, are not saved. */
 const LINE_LENGTH_MAX = 10_000;
 
-/** The cache folder of the user, by the custom of the platform; undefined when there is no home. */
+/** Returns the history path in the platform's cache directory, or undefined if there is no home directory. */
 export function defaultHistoryFile(
   environment: Readonly<Record<string, string | undefined>>,
 ): string | undefined {
@@ -12,7 +12,7 @@ export function defaultHistoryFile(
   return directory === undefined ? undefined : `${directory}/walraft/history`;
 }
 
-/** Newest line first, as line editors want it. */
+/** Returns the history, newest line first, as line editors expect. */
 export async function readHistory(path: string | undefined): Promise<string[]> {
   if (path === undefined) return [];
   try {
@@ -23,7 +23,10 @@ export async function readHistory(path: string | undefined): Promise<string[]> {
   }
 }
 
-/** Replaces the file by these lines, newest first. Readable for the user only: statements hold data. */
+/**
+ * Replaces the history with these lines, given newest first. Only the owner can read the file, because
+ * statements may contain sensitive data.
+ */
 export async function writeHistory(path: string | undefined, lines: readonly string[]): Promise<void> {
   if (path === undefined) return;
   const kept = lines.filter((line) => line.trim() !== "" && line.length <= LINE_LENGTH_MAX).slice(
@@ -36,6 +39,6 @@ export async function writeHistory(path: string | undefined, lines: readonly str
     if (directory !== path) await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
     await Deno.writeTextFile(path, text, { mode: 0o600 });
   } catch {
-    // A read-only home is no reason to end with an error.
+    // A read-only home directory is not an error.
   }
 }

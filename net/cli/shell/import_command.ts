@@ -1,4 +1,4 @@
-/** `.import`: sqlite3's command, with the readers of `walraft load`. */
+/** Implements sqlite3's `.import` with the readers from `walraft load`. */
 import { readTable } from "../../client/tabular/target_table.ts";
 import { openSource } from "../backup/source.ts";
 import { OptionReader } from "../options/option_reader.ts";
@@ -7,15 +7,15 @@ import { READ_OPTIONS, toReadOptions } from "../tables/table_options.ts";
 import type { ShellSession } from "./shell_session.ts";
 
 const USAGE = ".import [OPTIONS…] FILE TABLE";
-/** For one batch. */
+/** The time limit for each batch. */
 const TIMEOUT_MS = 600_000;
 const NOT_TAKEN: Readonly<Record<string, string>> = {
   ascii: "it is for files with other separators: say --delimiter",
 };
 
 /**
- * As sqlite3 has it: a table that is missing is made, with names from the first row; in one that exists every row of the file is
- * added, column by column, unless `--skip 1` leaves the first one out.
+ * Imports a file as sqlite3 does. A missing table is created with column names from the first row. For an
+ * existing table, every row is appended by position, unless `--skip 1` skips the first.
  */
 export async function importFile(
   session: ShellSession,

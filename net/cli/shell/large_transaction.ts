@@ -4,8 +4,8 @@ import { explainUnknownOutcome } from "../backup/unknown_outcome.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 
 /**
- * A transaction that no request could carry, such as a whole dump. A database without tables can take it nevertheless: it is made
- * here, and uploaded in one atomic step.
+ * A transaction that is too large for one request, such as a whole dump. If the database has no tables, the
+ * transaction runs in a local file, which is then uploaded atomically.
  */
 export class LargeTransaction implements Disposable {
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-shell-" });

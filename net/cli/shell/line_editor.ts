@@ -1,4 +1,4 @@
-/** The keyboard of the shell, as a port: editing, history and Ctrl-C. */
+/** The shell's interface for line editing, history and Ctrl-C. Tests replace it. */
 import process from "node:process";
 import { createInterface } from "node:readline";
 
@@ -6,20 +6,20 @@ export interface LineEditor {
   setPrompt(text: string): void;
   /** Shows the prompt for the next line. */
   prompt(): void;
-  /** Lines as they are entered; ends at end of file (Ctrl-D). */
+  /** Yields lines as they are entered, until end of file (Ctrl-D). */
   lines(): AsyncIterable<string>;
-  /** Ctrl-C. It does not end the program: the terminal is in raw mode. */
+  /** Registers the Ctrl-C handler. The terminal is in raw mode, so Ctrl-C does not end the program. */
   onInterrupt(handler: () => void): void;
-  /** Drops what is typed in the line under way. Returns whether there was anything. */
+  /** Discards the line being typed. Returns whether it had any text. */
   clearLine(): boolean;
-  /** Newest first. */
+  /** Returns the history, newest line first. */
   history(): readonly string[];
   close(): void;
 }
 
 const HISTORY_LINES_MAX = 1_000;
 
-/** The terminal of this process. */
+/** Creates a line editor on this process's terminal. */
 export function terminalEditor(history: readonly string[], words: readonly string[]): LineEditor {
   let lines: readonly string[] = history;
   const editor = createInterface({
@@ -43,7 +43,7 @@ export function terminalEditor(history: readonly string[], words: readonly strin
     },
     clearLine: () => {
       const hadText = editor.line !== "";
-      // Ctrl-U and Ctrl-K: everything before and behind the cursor.
+      // Ctrl-U and Ctrl-K delete the text before and after the cursor.
       editor.write(null, { ctrl: true, name: "u" });
       editor.write(null, { ctrl: true, name: "k" });
       return hadText;

@@ -1,4 +1,4 @@
-/** The rows of a statement in the form that a user chose. Pure. */
+/** Formats query results in the selected output mode. */
 import type { SqlValue } from "../../client/mod.ts";
 import { rowWriter } from "../../client/tabular/row_writer.ts";
 import { formatReal, formatValue, quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
@@ -31,23 +31,23 @@ export type OutputMode = typeof OUTPUT_MODES[number];
 
 export interface ResultStyle {
   readonly mode: OutputMode;
-  /** Print the names of the columns, where the mode can do without them. */
+  /** Whether to print column names, in the modes where they are optional. */
   readonly headers: boolean;
-  /** Width of the terminal; undefined where the text goes to a file. */
+  /** The terminal width, or undefined if the output goes to a file. */
   readonly columns: number | undefined;
-  /** Of `list` and `csv`; undefined: that of the mode. */
+  /** The separator for `list` and `csv`. Undefined selects the mode's default. */
   readonly separator?: string | undefined;
-  /** Undefined: `NULL` in tables, and nothing in `list` and `csv`. */
+  /** The text for NULL. The default is `NULL` in tables, and empty in `list` and `csv`. */
   readonly nullText?: string | undefined;
-  /** Of columns in tables; 0: as wide as needed; negative: aligned to the right. */
+  /** The column widths in tables. Zero fits the content, and a negative width aligns right. */
   readonly widths?: readonly number[];
-  /** Of `insert`. */
+  /** The table name for `insert` mode. */
   readonly table?: string;
 }
 
 type Rows = readonly (readonly SqlValue[])[];
 
-/** The start of a value in one line; long blobs are not turned into text as a whole. */
+/** Formats the start of a value on one line. Long blobs are truncated before they are converted to hex. */
 function formatCell(value: SqlValue, nullText: string): string {
   if (value === null) return nullText;
   if (value instanceof Uint8Array && value.length > CELL_WIDTH_MAX) {
@@ -59,7 +59,7 @@ function formatCell(value: SqlValue, nullText: string): string {
   return visible(formatValue(value));
 }
 
-/** Those with numbers and nothing else. */
+/** Returns, for each column, whether all its non-NULL values are numbers. */
 function numberColumns(names: readonly string[], rows: Rows): boolean[] {
   return names.map((_, i) =>
     rows.some((row) => row[i] !== null) &&
@@ -73,7 +73,7 @@ function formatTable(names: readonly string[], rows: Rows, style: ResultStyle): 
   return alignTable(header, cells, numberColumns(names, rows), style.columns, style.widths);
 }
 
-/** With lines around the cells. */
+/** Formats a table with borders, for the `box` and `markdown` modes. */
 function formatFrame(names: readonly string[], rows: Rows, style: ResultStyle): string {
   const isBox = style.mode === "box";
   const escape = (text: string) => isBox ? text : text.replaceAll("|", "\\|");
@@ -101,7 +101,7 @@ function formatFrame(names: readonly string[], rows: Rows, style: ResultStyle): 
   return `${rule("┌", "┬", "┐")}${inner}${rule("└", "┴", "┘")}`;
 }
 
-/** An array of objects, one a line, with values in the JSON form of the HTTP API. */
+/** Formats rows as a JSON array with one object per line. Values use the HTTP API's encoding. */
 function formatJson(names: readonly string[], rows: Rows): string {
   const cell = (value: SqlValue): string => {
     if (typeof value === "bigint") {
@@ -148,7 +148,6 @@ function formatHtml(names: readonly string[], rows: Rows, { headers, nullText = 
   return (headers ? line("TH", names) : "") + body.join("");
 }
 
-/** A result in the form a user chose. */
 export function formatRows(names: readonly string[], rows: Rows, style: ResultStyle): string {
   const { mode, headers, separator, nullText = "" } = style;
   switch (mode) {

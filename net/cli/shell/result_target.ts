@@ -2,7 +2,7 @@ import type { Output } from "../terminal/output.ts";
 
 const encoder = new TextEncoder();
 
-/** Where results go: standard output, or the file of `.output` and `.once`. */
+/** The destination for results: standard output, or the file set by `.output` or `.once`. */
 export class ResultTarget implements Disposable {
   readonly #output: Output;
   #file: Deno.FsFile | undefined;
@@ -14,12 +14,12 @@ export class ResultTarget implements Disposable {
     this.#output = output;
   }
 
-  /** For people. */
+  /** The destination's name, for display. */
   get path(): string {
     return this.#path;
   }
 
-  /** Width of the terminal; undefined where results go to a file. */
+  /** The terminal width, or undefined if results go to a file. */
   get columns(): number | undefined {
     return this.#file === undefined ? this.#output.columns : undefined;
   }
@@ -32,7 +32,7 @@ export class ResultTarget implements Disposable {
     }
   }
 
-  /** @param path undefined: standard output */
+  /** @param path the file to write to, or undefined for standard output */
   open(path: string | undefined, isOnce: boolean): void {
     this[Symbol.dispose]();
     if (path === undefined || path === "stdout" || path === "-") return;
@@ -45,7 +45,7 @@ export class ResultTarget implements Disposable {
     this.#hasWritten = false;
   }
 
-  /** After a statement, or a command that may have had a result. */
+  /** Closes a `.once` file after a statement, or after a dot command that wrote a result. */
   endResult(isStatement: boolean): void {
     if (this.#isOnce && (isStatement || this.#hasWritten)) this[Symbol.dispose]();
   }

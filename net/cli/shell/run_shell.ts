@@ -9,7 +9,7 @@ import type { ShellOptions } from "./shell.ts";
 import { ShellSession } from "./shell_session.ts";
 import { StatementRunner } from "./statement_runner.ts";
 
-/** `-c SQL`, piped input, or a conversation when standard input is a terminal. */
+/** Runs `-c` commands, piped input, or an interactive session if standard input is a terminal. */
 export async function runShell(options: ShellOptions, context: ClientContext): Promise<number> {
   const { assumedHost: host, command: commands } = options;
   if (host !== undefined) {
@@ -50,7 +50,7 @@ async function* only(text: string): AsyncIterable<string> {
   yield text;
 }
 
-/** Says where one is; that no node answers is worth knowing before the first statement. */
+/** Prints the connection banner, so that the user learns of an unreachable cluster before typing a statement. */
 async function greet(session: ShellSession): Promise<void> {
   const { client, database } = session.runner;
   try {
@@ -63,7 +63,10 @@ async function greet(session: ShellSession): Promise<void> {
   session.output.stdout(" Type .help for commands, Ctrl-D to leave.\n");
 }
 
-/** Reads and runs lines until the user leaves. Ctrl-C stops the running statement, else drops what is typed. */
+/**
+ * Reads and runs lines until the user exits. Ctrl-C cancels the running statement or, if there is none,
+ * discards the input.
+ */
 export async function converse(
   session: ShellSession,
   editor: LineEditor,

@@ -1,11 +1,14 @@
-/** Commands that tell what there is in a database and a cluster. */
+/** The dot commands that describe a database or the cluster. */
 import { fetchStatus, formatDatabases, formatStatus } from "../admin/status.ts";
 import { visible } from "../../common/table_format.ts";
 import { OF_USERS } from "../schema/user_objects.ts";
 import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";
 
-/** Lists what queries see of `sqlite_schema`. @param column of it @param named whose name the argument gives */
+/**
+ * Creates a command that lists `column` from `sqlite_schema`, at the session's read level and time. The
+ * command's argument is matched against `named`.
+ */
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>
   async ({ runner: { database, view }, results }, [pattern = null], signal) => {

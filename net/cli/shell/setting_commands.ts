@@ -1,11 +1,11 @@
-/** Commands that change how the shell works and shows results. */
+/** The dot commands that change the shell's settings. */
 import { readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { OUTPUT_MODES } from "./result_format.ts";
 import { choose, type DotCommands, required, toggle } from "./dot_command.ts";
 import { SHELL_LEVELS } from "./shell.ts";
 import type { ShellSession } from "./shell_session.ts";
 
-/** `\t` as people type it. */
+/** Expands backslash escapes such as `\t`. */
 const unescape = (text: string): string =>
   text.replace(/\\([tnr\\])/g, (_, sign: string) => ({ t: "\t", n: "\n", r: "\r" })[sign] ?? "\\");
 

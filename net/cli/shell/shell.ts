@@ -6,16 +6,16 @@ export const SHELL_LEVELS = ["linearizable", "index", "stale"] as const;
 export type ShellLevel = typeof SHELL_LEVELS[number];
 
 export interface ShellOptions {
-  /** Run in this order instead of standard input; empty: there are none. */
+  /** The `-c` commands, run in order. If there are none, the shell reads standard input. */
   readonly command: readonly string[];
   readonly database: string;
   readonly mode: OutputMode;
   readonly level: ShellLevel;
   readonly guard: boolean;
   readonly dryRun: boolean;
-  /** File of the lines typed before; undefined: the usual one. */
+  /** The history file. Undefined selects the default path. */
   readonly history: string | undefined;
-  /** A lone word that is taken for a host, though somebody may mean a database. */
+  /** The only argument, if it was treated as a host although the user may have meant a database. */
   readonly assumedHost?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** The shell without its keyboard: lines in, text out. */
+/** The shell's core, independent of the terminal: it takes lines and prints results. */
 import { isWalraftError, type SqlValue } from "../../client/mod.ts";
 import { describeError, messageOf } from "../terminal/describe_error.ts";
 import { isDotCommand, runDotCommand } from "./dot_commands.ts";
@@ -14,44 +14,44 @@ import { ResultTarget } from "./result_target.ts";
 
 export type SessionState = "running" | "failed" | "quit";
 
-/** A line of input longer than this is refused: a file of another kind by mistake. */
+/** Longer input lines are rejected, because the file is probably not a script. */
 const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
-/** Scripts that read scripts; a script that reads itself ends here. */
+/** The nesting limit for `.read`, which stops a script that reads itself. */
 const SCRIPT_DEPTH_MAX = 16;
 
-/** They show the names of the columns also where there are no rows. */
+/** The modes that print column names even if there are no rows. */
 const TABLES: ReadonlySet<OutputMode> = new Set<OutputMode>(["table", "column"]);
 
 export class ShellSession implements Disposable {
   readonly runner: StatementRunner;
-  /** Notes and errors. */
+  /** Receives notes and errors. */
   readonly output: Output;
   readonly results: ResultTarget;
   mode: OutputMode;
   headers = true;
   timer = false;
   changes = false;
-  /** Print statements before they run. */
+  /** Whether to print statements before they run. */
   echo = false;
-  /** A script ends at its first failure. */
+  /** Whether a script stops at its first error. */
   bail = true;
-  /** Refuse an UPDATE or DELETE that means every row, before it is sent or gathered. */
+  /** Whether to reject an UPDATE or DELETE without a WHERE clause before it is sent or buffered. */
   guard = false;
-  /** What the mode would decide. */
+  /** Overrides for the output mode's defaults. */
   style: { -readonly [K in "separator" | "nullText" | "widths" | "table"]?: ResultStyle[K] } = {};
   exitCode = 0;
-  /** Something failed, though the script went on. */
+  /** Whether any statement failed, even if the script continued. */
   hasFailed = false;
   #totalChanges = 0;
-  /** Somebody watches: say what happened, and go on after errors. */
+  /** An interactive session prints status messages and continues after errors. */
   readonly isInteractive: boolean;
   #scanner = new StatementScanner();
   #state: SessionState = "running";
-  /** Scripts under way, one inside the other; only in scripts do lines have numbers. */
+  /** The number of nested scripts in progress. Errors include line numbers only inside a script. */
   #depth = 0;
-  /** Of the script under way. */
+  /** The translator for the current script. */
   #translator: ScriptTranslator | undefined;
-  /** What is to be done about a script that another program wrote. */
+  /** Advice to add to errors if the script is a dump from another database. */
   #advice: string | undefined;
 
   constructor(runner: StatementRunner, output: Output, mode: OutputMode, isInteractive: boolean) {
@@ -66,7 +66,7 @@ export class ShellSession implements Disposable {
     return this.#state;
   }
 
-  /** What the next line goes on with. */
+  /** The prompt, which shows the database and any open transaction or incomplete statement. */
   get prompt(): string {
     const { asOf, database } = this.runner;
     const name = asOf === undefined ? database.name : `${database.name}@${asOf}`;
@@ -85,7 +85,7 @@ export class ShellSession implements Disposable {
     this.results[Symbol.dispose]();
   }
 
-  /** Drops the statement that is being typed. Returns whether there was one. */
+  /** Discards the incomplete statement. Returns whether there was one. */
   clearInput(): boolean {
     const wasOpen = this.#scanner.open !== "nothing";
     this.#scanner.clear();
@@ -93,7 +93,8 @@ export class ShellSession implements Disposable {
   }
 
   /**
-   * Takes one line without its end; a carriage return there may be part of a text. Prints results and errors, and never throws.
+   * Processes one line, given without its newline. A trailing carriage return is kept, because it may be
+   * inside a string. Errors are printed rather than thrown.
    */
   async line(line: string, signal: AbortSignal): Promise<void> {
     if (this.#scanner.open === "nothing" && isDotCommand(line)) {
@@ -107,7 +108,7 @@ export class ShellSession implements Disposable {
     await this.#runAll(() => this.#scanner.push(`${line}\n`), signal);
   }
 
-  /** Takes a script as it comes, to its end. Stops at the first failure. */
+  /** Runs a script as it streams in, stopping at the first error. */
   async script(chunks: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
     const outer = { scanner: this.#scanner, translator: this.#translator };
     this.#scanner = new StatementScanner();
@@ -121,7 +122,7 @@ export class ShellSession implements Disposable {
       let [rest, beginning] = ["", ""];
       for await (const chunk of chunks) {
         if (beginning.length < ORIGIN_CHARACTERS_MAX) this.#advice = adviceFor(beginning += chunk);
-        // A line may come in thousands of pieces: only its end is a reason to look at it.
+        // A long line may arrive in thousands of chunks, so only the new chunk is searched for newlines.
         const lines = chunk.split("\n");
         lines[0] = rest + lines[0];
         rest = lines.pop() as string;
@@ -147,13 +148,13 @@ export class ShellSession implements Disposable {
     }
   }
 
-  /** Runs a script of its own, such as a file; its failure is a failure of this session only when nobody watches. */
+  /** Runs a nested script, such as a file. Its failure ends the session only if the session is not interactive. */
   async nestedScript(chunks: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
     await this.script(chunks, signal);
     if (this.isInteractive && this.#state === "failed") this.#state = "running";
   }
 
-  /** The last statement of a script may lack its semicolon. */
+  /** Finishes a script. Its last statement may lack a semicolon. */
   async #end(signal: AbortSignal): Promise<void> {
     const { last, open } = this.#scanner.finish();
     if (open !== "nothing") return this.#fail(`Cannot run the last statement: a ${open} is not closed`);
@@ -164,7 +165,7 @@ export class ShellSession implements Disposable {
     }
   }
 
-  /** After the last script. */
+  /** Reports an uncommitted transaction. Call it after the last script. */
   finish(): void {
     if (this.#state !== "running" || this.runner.gathered === undefined) return;
     this.#fail("Cannot end here: BEGIN has no COMMIT, so nothing of the transaction was sent");
@@ -185,12 +186,15 @@ export class ShellSession implements Disposable {
         for (const outcome of outcomes) this.print(outcome, performance.now() - startMs);
       });
       this.results.endResult(true);
-      // What was typed behind a statement that failed was meant for after its success.
+      // Skip the rest of the line, because it assumes that the failed statement succeeded.
       if (!isDone && this.bail) return;
     }
   }
 
-  /** What is typed runs as it is. A script may be written for a database of its own. */
+  /**
+   * Runs a statement. Typed statements run unchanged, while a script's statements are translated for a shared
+   * database.
+   */
   async #run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
     const { runner } = this;
     if (this.guard) mustHaveWhere([{ sql: statement.text }]);
@@ -230,7 +234,7 @@ export class ShellSession implements Disposable {
     }
   }
 
-  /** Runs something and prints what it throws, with a caret where the statement is known. Returns success. */
+  /** Calls `run` and prints any error, with a caret if the statement is known. Returns whether it succeeded. */
   async #guard(statement: StatementText | undefined, run: () => Promise<void>): Promise<boolean> {
     try {
       await run();
@@ -255,7 +259,7 @@ export class ShellSession implements Disposable {
     if (this.bail || this.isInteractive) this.#state = "failed";
   }
 
-  /** Goes on after a failure: for interactive use. */
+  /** Lets an interactive session continue after an error. */
   resume(): void {
     if (this.#state === "failed") this.#state = "running";
   }

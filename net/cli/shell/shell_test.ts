@@ -386,7 +386,7 @@ Deno.test("a script that reads itself ends", async () => {
   assert.match(err, /more than 16 deep/);
 });
 
-/** A keyboard for tests: lines and Ctrl-C come from the test, each when the one before has been dealt with. */
+/** A line editor for tests. It yields each scripted line after the previous one has been processed. */
 class TestKeyboard implements LineEditor {
   readonly prompts: string[] = [];
   #interrupt = () => {};

@@ -1,4 +1,4 @@
-/** Runs the statements of the shell one by one, and BEGIN … COMMIT as one batch. */
+/** Runs the shell's statements one at a time, and BEGIN … COMMIT as one batch. */
 import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import type {
   AsOf,
@@ -20,20 +20,23 @@ import type { ShellLevel } from "./shell.ts";
 export interface StatementOutcome {
   readonly columns: readonly string[];
   readonly rows: readonly SqlRowArray[];
-  /** Log index of the answer; undefined where nothing was sent. */
+  /** The log index in the response, or undefined if nothing was sent. */
   readonly index: number | undefined;
   readonly nodeMs: number | undefined;
-  /** Rows changed; undefined where nothing was sent. */
+  /** The number of changed rows, or undefined if nothing was sent. */
   readonly changes?: number;
-  /** A sentence for interactive users. */
+  /** A status message for interactive sessions. */
   readonly note: string | undefined;
 }
 
-/** A transaction is held in memory until COMMIT; a request body has 16 MiB and JSON needs some room. */
+/**
+ * A transaction is buffered until COMMIT. This limit leaves space for JSON overhead within the 16 MiB request
+ * limit.
+ */
 const TRANSACTION_BYTES_MAX = 12 * 1024 * 1024;
 const TRANSACTION_STATEMENTS_MAX = 100_000;
 
-/** Columns of the same name survive, and a REAL is told from an INTEGER. */
+/** These options preserve duplicate column names and the difference between REAL and INTEGER. */
 const EXACT_ROWS = { rows: "arrays", integers: "bigint" } as const;
 
 function reject(message: string): WalraftError {
@@ -52,16 +55,16 @@ export class StatementRunner implements Disposable {
   readonly #client: Client;
   #database: Database;
   level: ShellLevel;
-  /** Change nothing, and show what would change. */
+  /** Whether to report what would change without changing it. */
   dryRun = false;
   #asOf: AsOf | undefined;
   #transaction: SqlStatement[] | undefined;
   #transactionBytes = 0;
-  /** Has taken the statements over, because they are too many. */
+  /** Holds the transaction's statements once they no longer fit in one request. */
   #large: LargeTransaction | undefined;
   #lastWrite = new LastWrite();
   #foreignKeys: "on" | "off" = "on";
-  /** As they were at its BEGIN. */
+  /** The foreign key setting at the time of BEGIN. */
   #transactionForeignKeys: "on" | "off" = "on";
 
   constructor(client: Client, database: string, level: ShellLevel) {
@@ -74,12 +77,12 @@ export class StatementRunner implements Disposable {
     return this.#client;
   }
 
-  /** The moment queries show; undefined for the present, read at `level`. */
+  /** The point in time that queries read. If undefined, they read the current state at `level`. */
   get asOf(): AsOf | undefined {
     return this.#asOf;
   }
 
-  /** What queries are to see. */
+  /** The query options that select the read level or point in time. */
   get view(): Pick<QueryOptions, "level" | "asOf"> {
     return this.#asOf === undefined ? { level: this.level } : { asOf: this.#asOf };
   }
@@ -88,12 +91,12 @@ export class StatementRunner implements Disposable {
     return this.#database;
   }
 
-  /** Statements gathered since BEGIN; undefined outside of a transaction. */
+  /** The statements buffered since BEGIN, or undefined outside a transaction. */
   get gathered(): readonly SqlStatement[] | undefined {
     return this.#transaction;
   }
 
-  /** Throws when a transaction is being gathered. */
+  /** Switches databases. Throws if a transaction is open. */
   useDatabase(name: string): void {
     if (this.#transaction !== undefined) {
       throw reject("Cannot change the database in a transaction: COMMIT or ROLLBACK first");
@@ -102,7 +105,7 @@ export class StatementRunner implements Disposable {
     this.#lastWrite = new LastWrite();
   }
 
-  /** Throws when a transaction is being gathered: it is for the present. */
+  /** Sets the point in time for queries. Throws if a transaction is open. */
   showPointInTime(asOf: AsOf | undefined): void {
     if (this.#transaction !== undefined) {
       throw reject("Cannot change the moment in a transaction: COMMIT or ROLLBACK first");
@@ -114,7 +117,7 @@ export class StatementRunner implements Disposable {
     if (this.#asOf !== undefined) throw reject("Cannot write in the past: .asof off returns to the present");
   }
 
-  /** As `PRAGMA foreign_keys` does, and in a transaction as well. */
+  /** Emulates `PRAGMA foreign_keys`. Unlike in SQLite, it also works inside a transaction. */
   async switchForeignKeys(to: "on" | "off", signal: AbortSignal): Promise<StatementOutcome> {
     this.#foreignKeys = to;
     const sql = `PRAGMA foreign_keys = ${to}`;
@@ -138,14 +141,14 @@ export class StatementRunner implements Disposable {
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#gather({ sql: statement.text }, signal)];
-    // A batch cannot hold VACUUM, and a query breaks no foreign key.
+    // VACUUM cannot run in a batch, and a query cannot violate a foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {
       return await this.#runAlone(statement, signal);
     }
     return await this.runTogether([{ sql: statement.text }], signal);
   }
 
-  /** In the open transaction, or in one of their own. */
+  /** Runs statements in the open transaction, or else in a new one. */
   async runTogether(statements: readonly SqlStatement[], signal: AbortSignal): Promise<StatementOutcome[]> {
     if (this.#transaction !== undefined) {
       const outcomes: StatementOutcome[] = [];
@@ -153,7 +156,8 @@ export class StatementRunner implements Disposable {
       return outcomes;
     }
     this.#mustBePresent();
-    // What stands alone may be a step of something larger, such as the DROP of a table that is rebuilt.
+    // These statements may be one step of a larger change, such as dropping a table to rebuild it, so foreign
+    // keys may be left unchecked.
     return await this.#send(statements, this.#foreignKeys === "on" ? "on" : "unchecked", signal);
   }
 
@@ -196,7 +200,7 @@ export class StatementRunner implements Disposable {
     for (const statement of transaction.splice(0)) this.#large.add(statement);
   }
 
-  /** Gives up a transaction that was not committed. */
+  /** Discards any uncommitted transaction. */
   [Symbol.dispose](): void {
     this.#large?.[Symbol.dispose]();
     this.#large = undefined;
@@ -274,7 +278,7 @@ export class StatementRunner implements Disposable {
     const options = { ...EXACT_ROWS, ...this.view, dryRun: this.dryRun, signal } as const;
     try {
       const response = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {
-        // One that sets something creates the database, as every write does.
+        // A PRAGMA that sets a value is a write, so it creates the database if needed.
         const isFirst = keyword === "PRAGMA" && isWalraftError(error, "database_not_found");
         if (isFirst) return this.#database.execute<SqlRowArray>(text, [], options);
         throw error;
@@ -291,7 +295,7 @@ export class StatementRunner implements Disposable {
   }
 }
 
-/** What a dry run would change, as a result of its own. */
+/** Converts a dry run's changes to a result set. */
 function toOutcomes({ wouldChange }: WriteFacts): StatementOutcome[] {
   if (wouldChange === undefined) return [];
   const rows = wouldChange.map(({ table, added, changed, removed }): SqlRowArray => [
@@ -310,7 +314,7 @@ function countRows(changes: number): string {
   return changes === 1 ? "1 row changed" : `${changes} rows changed`;
 }
 
-/** Puts the statement of a batch that failed into the message. */
+/** Adds the failing statement of a batch to the error message. */
 function nameStatement(error: unknown, statements: readonly SqlStatement[]): unknown {
   if (!isWalraftError(error) || typeof error.details.statement_index !== "number") return error;
   const position = error.details.statement_index;

@@ -1,12 +1,12 @@
-/** What a file does not tell is asked in a terminal, and refused where nobody can answer. */
+/** Resolves ambiguities in a file by prompting on a terminal. Without a terminal, the load fails. */
 import { type Question, type ReadOptions, toResponse } from "../../client/tabular/tabular_types.ts";
 import type { CommandContext } from "../command.ts";
 import { visible } from "../../common/table_format.ts";
 import { optionFor } from "./table_options.ts";
 
 /**
- * @param name of the file, for messages
- * @returns the options that the answers decide. Throws Error when nobody can be asked.
+ * @param name the file name for messages
+ * @returns the options that the user chose. Throws if there is no terminal.
  */
 export async function askQuestions(
   questions: readonly Question[],

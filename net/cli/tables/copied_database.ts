@@ -1,13 +1,13 @@
-/** A database as it is at one moment, to be read with SQLite itself, for as long as that takes. */
+/** A local snapshot of a database, which native SQLite can read without a time limit. */
 import { DatabaseSync, type SQLOutputValue } from "node:sqlite";
 import type { BackupOptions, Database, SqlRowArray } from "../../client/mod.ts";
 import { writeChunks } from "../backup/file_stream.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 
-/** Rows that are turned into text at once. */
+/** The number of rows that are formatted at a time. */
 const BATCH_ROWS = 1_000;
 
-/** Copies the database into a temporary file for `use`, and removes it whatever happens. */
+/** Copies the database to a temporary file, calls `use`, and always removes the file. */
 export async function withCopy<T>(
   database: Database,
   options: BackupOptions & { readonly onBytes?: (bytes: number) => void },
@@ -32,12 +32,12 @@ export class CopiedDatabase implements Disposable {
     this.#db = new DatabaseSync(path, { readOnly: true });
   }
 
-  /** Rows in pieces, with INTEGER as bigint. Throws Error with what SQLite says. */
+  /** Returns a query's rows in chunks, with INTEGER values as bigints. Throws with SQLite's message on failure. */
   query(sql: string, params: readonly string[] = []): { columns: string[]; rows: Generator<SqlRowArray[]> } {
     try {
       const statement = this.#db.prepare(sql);
       statement.setReadBigInts(true);
-      // Missing from the types of this Deno.
+      // This method is missing from Deno's type definitions.
       (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
       const columns = statement.columns().map(({ name }) => name);
       return { columns, rows: inChunks(statement.iterate(...params) as Iterable<unknown>) };

@@ -1,4 +1,4 @@
-/** A database as a script, in the form of sqlite3's `.dump`, which sqlite3, `walraft load` and the shell read. */
+/** Dumps a database in sqlite3's `.dump` format, which sqlite3, `walraft load` and the shell can read. */
 import { Buffer } from "node:buffer";
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
@@ -17,9 +17,9 @@ const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
 const isVirtual = (sql: string): boolean => /^CREATE\s+VIRTUAL\s+TABLE/i.test(sql);
 
 /**
- * The script in pieces.
+ * Yields the script in chunks.
  *
- * @param patterns of tables, as LIKE has them; none: everything
+ * @param patterns LIKE patterns for table names; if empty, everything is dumped
  */
 export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = []): Generator<string> {
   const entries = readSchema(db, patterns);
@@ -31,7 +31,7 @@ export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = 
   const tables = entries.filter(({ type }) => type === "table");
   for (const { name, sql } of tables) {
     if (isVirtual(sql)) {
-      // Its rows lie in tables that follow.
+      // A virtual table's rows are in the shadow tables that follow.
       const entry = `'table',${sqlLiteral(name)},${sqlLiteral(name)},0,${sqlLiteral(sql)}`;
       yield "PRAGMA writable_schema=ON;\n";
       yield `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES(${entry});\n`;
@@ -53,7 +53,7 @@ function readSchema(db: CopiedDatabase, patterns: readonly string[]): SchemaEntr
     patterns,
   );
   const entries = rows.map(([type, name, sql]) => ({ type, name, sql }) as unknown as SchemaEntry);
-  // With a virtual table come those that hold its rows.
+  // A selected virtual table needs its shadow tables too.
   const missing = patterns.length === 0
     ? []
     : entries.filter(({ sql }) => isVirtual(sql)).flatMap(({ name }) =>
@@ -92,7 +92,10 @@ function toLiterals(row: SqlRowArray, width: number): string {
   }).join(",");
 }
 
-/** The name of the rowid where rows would get other ones: full text tables refer to them. */
+/**
+ * Returns a name for the rowid if reloading would renumber the rows. Rowids must be preserved because
+ * full-text tables refer to them.
+ */
 function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
   const keys = info.filter(([, , position]) => position !== 0n);
   const isAlias = keys.length === 1 && /^INTEGER$/i.test(String(keys[0]?.[3]));
@@ -106,7 +109,7 @@ function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArr
   return isDense ? undefined : rowid;
 }
 
-/** What AUTOINCREMENT has counted, also of rows that are gone. */
+/** Dumps the AUTOINCREMENT counters, which also account for deleted rows. */
 function* dumpSequences(
   db: CopiedDatabase,
   tables: readonly SchemaEntry[],

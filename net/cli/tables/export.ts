@@ -6,16 +6,16 @@ import { UsageError } from "../../common/usage_error.ts";
 
 export interface ExportOptions extends StateOptions {
   readonly database: string;
-  /** `-`: standard output. */
+  /** The output file, or `-` for standard output. */
   readonly file: string;
-  /** Neither a table nor a query: the whole database. */
+  /** If neither `table` nor `query` is set, the whole database is exported. */
   readonly table: string | undefined;
   readonly query: string | undefined;
   readonly format: ExportFormat;
   readonly replace: boolean;
   readonly header: boolean;
   readonly delimiter: string;
-  /** Text that a spreadsheet would run is guarded. */
+  /** Whether to escape text that a spreadsheet would run as a formula. */
   readonly spreadsheet: boolean;
 }
 
@@ -103,7 +103,7 @@ a blob in a TEXT column. A note names each column that \`walraft load\` would no
   run: async (options, context) => await (await import("./write_export.ts")).runExport(options, context),
 });
 
-/** Throws UsageError for the name of a file that other programs would not open as what it is called. */
+/** Throws UsageError if the file extension implies a format that `export` cannot write. */
 function rejectOtherFile(file: string, database: string): void {
   const [, stem = "", end = ""] = /([^/]*)\.(\w+)$/.exec(file) ?? [];
   if (/^(?:xlsx?|xlsm|ods|numbers)$/i.test(end)) {

@@ -14,7 +14,7 @@ Deno.test("export writes over a file only when it is told to, and never over wha
     match((await write("t.csv")).err, /it exists; --replace overwrites it/);
     equal((await write("t.csv", "--replace", "--spreadsheet")).code, 0);
     deepEqual(await Deno.readFile(`${directory}/t.csv`), new TextEncoder().encode("\ufeffa\nä\n"));
-    // As a device such as /dev/null, which an administrator could replace.
+    // The FIFO stands in for a device such as /dev/null, which root could otherwise replace.
     await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
     match((await write("pipe", "--replace")).err, /it is not a file; for a pipe use -/);
     equal((await Deno.stat(`${directory}/pipe`)).isFifo, true);

@@ -1,4 +1,4 @@
-/** `walraft load DB people.csv`, and `.import` of the shell: rows of a file into one table. */
+/** Loads the rows of a file into one table, for `walraft load` and the shell's `.import`. */
 import { type ImportOptions, type ImportResult, importRows } from "../../client/tabular/import_rows.ts";
 import { encodingOf } from "../../client/tabular/file_text.ts";
 import { inspectFile } from "../../client/tabular/inspect_file.ts";
@@ -14,15 +14,15 @@ import { askQuestions } from "./ask_questions.ts";
 import { withTableFile } from "./table_file.ts";
 
 export interface TableLoad {
-  /** Undefined: as the file is called. */
+  /** The target table. Defaults to the file name. */
   readonly table: string | undefined;
   readonly read: ReadOptions;
-  /** Rows that the table has are replaced. */
+  /** Whether to replace the table's existing rows. */
   readonly replace: boolean;
   readonly timeoutMs: number;
   /** As in sqlite3's `.import`: for an existing table, a CSV file has no header unless `read` says so. */
   readonly isPositional?: boolean;
-  /** Another way to write the rows of a file with so many bytes; undefined where there is none. */
+  /** Returns an alternative writer for a file of this size, or undefined to use the default. */
   readonly ownWriter?: (bytes: number) => Promise<RowWriter | undefined>;
 }
 
@@ -33,21 +33,24 @@ export type RowWriter = (
   options: ImportOptions,
 ) => Promise<ImportResult>;
 
-/** Workbooks too, which are refused with advice: many that are called so hold CSV. */
+/**
+ * Workbook extensions are included, because such files often contain CSV. Real workbooks are rejected later,
+ * with advice.
+ */
 const EXTENSION = /\.(?:csv|tsv|tab|json|ndjson|jsonl|xlsx?|xlsm|ods)(?:\.gz)?$/i;
-/** Spreadsheets save tables under this name, and people SQL. */
+/** A `.txt` file may hold either a spreadsheet export or SQL. */
 const EITHER = /\.txt$/i;
 const SQL_START =
   /^(?:--|\/\*|;|(?:alter|analyze|begin|create|delete|drop|explain|insert|pragma|reindex|release|replace|rollback|savepoint|select|set|update|use|vacuum|values|with)\s|(?:begin|commit|end|vacuum)\s*;)/i;
 
-/** Whether a file has rows, and no SQL. @param header its first bytes */
+/** Whether a file contains rows rather than SQL. @param header the file's first bytes */
 export function isTableFile(name: string, header: Uint8Array): boolean {
   if (EXTENSION.test(name)) return true;
   const start = new TextDecoder(encodingOf(header)).decode(header).trimStart();
   return /^[[{]/.test(start) || (EITHER.test(name) && !SQL_START.test(start) && !start.startsWith("SQLite "));
 }
 
-/** `people.csv.gz` gives `people`. Throws Error for a pipe. */
+/** Derives a table name from the file name, such as `people` from `people.csv.gz`. Throws for a pipe. */
 export function tableNameOf(source: Source): string {
   const name = source.path?.split("/").pop()?.replace(/\.gz$/i, "").replace(/\.[A-Za-z0-9]{1,6}$/, "") ?? "";
   const table = name.replace(/[^\p{L}\p{M}\p{N}_]+/gu, "_").replace(/^_+|_+$/g, "");
@@ -55,7 +58,7 @@ export function tableNameOf(source: Source): string {
   return table;
 }
 
-/** Shows what is in the file, asks what it does not tell, and writes its rows: all or none. */
+/** Inspects the file, prompts about anything ambiguous, and writes the rows atomically. */
 export async function loadTable(
   database: Database,
   source: Source,
@@ -109,7 +112,7 @@ async function inspect(
   return await inspectFile(file, read, { signal, onBytes: (bytes) => bar.update(bytes) });
 }
 
-/** What to do when the guess was wrong: by then the rows are written. */
+/** Returns advice for correcting a guessed encoding after the rows have been written. */
 export function encodingAdvice({ layout }: Pick<Inspection, "layout">, read: ReadOptions): string[] {
   return layout.encoding !== "windows-1252" || read.encoding !== undefined
     ? []
@@ -129,7 +132,7 @@ function report(output: CommandContext["output"], notes: readonly string[]): voi
   for (const note of notes) output.stderr(`Note: ${visible(note)}\n`);
 }
 
-/** Columns with types, examples and reasons. */
+/** Formats a table of each column's inferred type, an example value, and the reason for the type. */
 function describePlan({ columns }: Inspection, width: number | undefined): string {
   const rows = columns.map((column) => {
     const { name, type, examples: [example = ""], why } = column;

@@ -1,10 +1,10 @@
-/** A file or pipe that can be read twice. */
+/** Makes a file or pipe readable more than once. */
 import type { FileSource } from "../../client/tabular/tabular_types.ts";
 import { openStream, readChunks, writeChunks } from "../backup/file_stream.ts";
 import type { Source } from "../backup/source.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 
-/** Runs `use` with the file; what came through a pipe lies on the disk meanwhile, and goes whatever happens. */
+/** Calls `use` with the file. Piped input is spooled to a temporary file, which is always removed. */
 export async function withTableFile<T>(source: Source, use: (file: FileSource) => Promise<T>): Promise<T> {
   const { name, path, bytes } = source;
   if (path !== undefined) {
@@ -15,9 +15,9 @@ export async function withTableFile<T>(source: Source, use: (file: FileSource) =
   return await use({ name, bytes: size, open: () => ReadableStream.from(readChunks(file)) });
 }
 
-/** A file without a name: the system removes it when this program ends, even when it is killed. */
+/** Copies the input to an unlinked file, which the system frees even if this process is killed. */
 async function spool(source: Source): Promise<Deno.FsFile> {
-  // For nobody else to read: mode 0600.
+  // The file is created with mode 0600, so other users cannot read it.
   const path = await Deno.makeTempFile({ prefix: "walraft-load-" });
   try {
     const file = await Deno.open(path, { read: true, write: true });

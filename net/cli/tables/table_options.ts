@@ -1,4 +1,4 @@
-/** How CSV and JSON files are read, as options of a command line and of the shell's `.import`. */
+/** The options for reading CSV and JSON files, shared by `walraft load` and the shell's `.import`. */
 import type { ColumnType, ReadOptions } from "../../client/tabular/tabular_types.ts";
 import { shellWord } from "../backup/shell_word.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
@@ -109,7 +109,7 @@ export const READ_OPTIONS = [
 
 const DELIMITERS: Readonly<Record<string, string>> = { tab: "\t", "\\t": "\t", comma: ",", semicolon: ";" };
 
-/** Throws UsageError. */
+/** Validates the options and converts them for the file reader. Throws UsageError. */
 export function toReadOptions(given: OptionValues<typeof READ_OPTIONS>): ReadOptions {
   const { delimiter, quote, escape, encoding, header, null: nullText, type: types, ...others } = given;
   const separator = delimiter === undefined ? undefined : DELIMITERS[delimiter] ?? delimiter;
@@ -160,7 +160,7 @@ function readType(text: string): [string, ColumnType] {
   throw new UsageError(`Cannot use "${text}" for --type: write COLUMN=TYPE with one of ${TYPES.join(", ")}`);
 }
 
-/** What to say where nobody can be asked. */
+/** Formats a question's choices as flags, for when there is no terminal to prompt on. */
 export const optionFor = (
   option: string,
   choices: readonly { readonly value: string; readonly meaning: string }[],

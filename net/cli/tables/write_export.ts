@@ -1,4 +1,4 @@
-/** `walraft export`: rows as text, from one moment and of any size. */
+/** Implements `walraft export`, which writes a consistent snapshot of any size as text. */
 import { type Client, type Database, isWalraftError, type SqlRowArray } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { ExportNotes } from "../../client/tabular/export_notes.ts";
@@ -23,7 +23,7 @@ interface WritingOptions extends ExportOptions {
   readonly onNotes: (notes: readonly string[]) => void;
 }
 
-/** Exit code 1 when not everything was written; a file is there whole or not at all. */
+/** Runs the export. A file is written atomically, and any failure throws. */
 export async function runExport(options: ExportOptions, context: ClientContext): Promise<number> {
   const { output } = context;
   let notes: readonly string[] = [];
@@ -35,7 +35,7 @@ export async function runExport(options: ExportOptions, context: ClientContext):
   return EXIT.ok;
 }
 
-/** Undefined for a query, a view or a whole database. */
+/** Returns the table's definition, or undefined for a query, a view or a whole database. */
 async function readDefinition(
   database: Database,
   { table, asOf, level, timeoutMs }: ExportOptions,
@@ -47,7 +47,10 @@ async function readDefinition(
   return found?.isView ? undefined : found;
 }
 
-/** A larger database is not copied for one of its tables: their rows are asked for in pages, for ten minutes at most. */
+/**
+ * A larger database is not copied just to export one table. The rows are fetched in pages instead, for up to
+ * ten minutes.
+ */
 const COPIED_BYTES_MAX = 1024 * 1024 * 1024;
 
 async function writeExport(
@@ -78,7 +81,7 @@ async function writeExport(
   });
 }
 
-/** Undefined when the rows are too many for an answer. */
+/** Runs the query on the cluster. Returns undefined if the result is too large for one response. */
 async function askDatabase(
   database: Database,
   sql: string,
@@ -95,7 +98,7 @@ async function askDatabase(
   }
 }
 
-/** Text of a table as it comes; whoever writes it decides when the next page is asked for. */
+/** Streams a table as text. The next page is fetched only when the consumer is ready for it. */
 export async function* tablePages(
   database: Database,
   table: string,

@@ -1,29 +1,28 @@
-/** Where commands print. A port, so that tests read what users would see. */
+/** A command's output streams. Tests replace them to capture what users would see. */
 export interface Output {
-  /** Results. Throws ReaderGone, as `stdoutBytes` does. */
+  /** Writes results. Like `stdoutBytes`, it throws ReaderGone if the pipe is closed. */
   stdout(text: string): void;
-  /** A result that is no text. Resolves when it is taken: whoever reads may be slow. */
+  /** Writes binary results. Resolves once they are written, which provides backpressure. */
   stdoutBytes(bytes: Uint8Array): Promise<void>;
-  /** Progress and errors. */
+  /** Writes progress and errors. */
   stderr(text: string): void;
-  /** Standard output is a terminal. */
+  /** Whether standard output is a terminal. */
   readonly isTerminal: boolean;
-  /** Standard error is a terminal: progress bars may redraw their line. */
+  /** Whether standard error is a terminal, so that progress bars can redraw their line. */
   readonly isErrorTerminal: boolean;
-  /** Width of the terminal, or undefined where there is none. */
+  /** The terminal width, or undefined if there is no terminal. */
   readonly columns: number | undefined;
 }
 
-/** Nobody reads standard output any more, as when `head` has its lines. */
+/** Thrown when the reader has closed standard output, as `head` does. */
 export class ReaderGone extends Error {
   constructor() {
     super("Broken pipe: nobody reads standard output any more");
   }
 }
 
-/** Where the shell reads. */
+/** A command's standard input. */
 export interface Input {
   readonly isTerminal: boolean;
-  /** Standard input as it comes. */
   bytes(): ReadableStream<Uint8Array<ArrayBuffer>>;
 }

@@ -2,10 +2,10 @@ import type { Output } from "./output.ts";
 import { formatBytes } from "../../common/table_format.ts";
 
 const BAR_WIDTH = 30;
-/** Redrawing more often costs more than it tells. */
+/** The minimum interval between redraws. */
 const REDRAW_MS = 100;
 
-/** A line on standard error that is redrawn while bytes move; silent when standard error is no terminal. */
+/** A progress bar on standard error. It prints nothing unless standard error is a terminal. */
 export class ProgressBar implements Disposable {
   readonly #output: Output;
   readonly #label: string;
@@ -15,7 +15,7 @@ export class ProgressBar implements Disposable {
   #lastDrawMs = Number.NEGATIVE_INFINITY;
   #lineLength = 0;
 
-  /** @param bytesTotal undefined for what comes through a pipe */
+  /** @param bytesTotal undefined if the size is unknown, as for a pipe */
   constructor(
     output: Output,
     label: string,
@@ -29,7 +29,7 @@ export class ProgressBar implements Disposable {
     this.#startMs = nowMs();
   }
 
-  /** `bytes` from the beginning. */
+  /** @param bytes the total transferred so far */
   update(bytes: number): void {
     const nowMs = this.#nowMs();
     if (!this.#output.isErrorTerminal || nowMs - this.#lastDrawMs < REDRAW_MS) return;
@@ -50,7 +50,7 @@ export class ProgressBar implements Disposable {
       }`;
   }
 
-  /** Clears the line, so that what comes next starts on an empty one. */
+  /** Clears the line so that later output starts on an empty one. */
   end(): void {
     if (this.#lineLength === 0) return;
     this.#output.stderr(`\r${" ".repeat(this.#lineLength)}\r`);

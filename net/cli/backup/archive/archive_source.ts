@@ -1,4 +1,4 @@
-/** An archive as the command line reads it: which databases it has, and each as a file of this machine. */
+/** Reads an archive for the CLI: lists its databases and downloads them to local files. */
 import { basename, dirname, resolve } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
@@ -17,25 +17,25 @@ import { SystemRandom } from "../../../../core/host/system_random.ts";
 import { openStore } from "../../../common/object_stores/open_store.ts";
 import type { CommandContext } from "../../command.ts";
 
-/** What Litestream adds to a database for its own use. */
+/** The tables that Litestream adds to a database for its own use. */
 const LITESTREAM_TABLES = ["_litestream_seq", "_litestream_lock"];
-/** The folders of one database: in S3, and on a disk. */
+/** Matches the subdirectories of one database: `000N` in S3, and `ltx` on disk. */
 const LEVEL_DIRECTORY = /^(000\d|ltx)$/;
-/** So long a file is unpacked before other transfers, and Ctrl-C, have their turn. */
+/** How long unpacking runs before it yields to other transfers and to Ctrl-C. */
 const TURN_MS = 20;
 
 type Context = Pick<CommandContext, "environment" | "readFile" | "signal">;
 
-/** A database in a file that goes with this. */
+/** A downloaded database. Disposing of it deletes the file. */
 export interface FetchedDatabase extends RestoredDatabase, Disposable {
   readonly path: string;
 }
 
 export class ArchiveSource implements Disposable {
   readonly store: ObjectStore;
-  /** What lies in the store side by side: databases, unless `explainDirectory` says otherwise. */
+  /** The store's top-level directories. Each is a database unless `explainDirectory` reports otherwise. */
   readonly directories: readonly string[];
-  /** The URL names a single database, and the store is the place above it. */
+  /** Whether the URL names a single database. If so, `store` is its parent. */
   readonly isOfOne: boolean;
   readonly #signal: AbortSignal;
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
@@ -49,7 +49,7 @@ export class ArchiveSource implements Disposable {
     this.#signal = signal;
   }
 
-  /** @param url of an archive, or of one database in it */
+  /** @param url the URL of an archive, or of one database in it */
   static async open(url: string, context: Context): Promise<ArchiveSource> {
     const store = storeAt(url, context);
     const directories = await Array.fromAsync(store.listDirectories(""));
@@ -60,12 +60,12 @@ export class ArchiveSource implements Disposable {
     return new ArchiveSource(storeAt(above, context), [directory], true, context.signal);
   }
 
-  /** Rejects as `fetch` would when the archive has no such state, without fetching it. */
+  /** Throws as `fetch` would if the archive lacks the requested state, but downloads nothing. */
   async mustHave(database: string, asOf: AsOf | undefined): Promise<void> {
     await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf);
   }
 
-  /** @param onBytes hears of each piece that arrives */
+  /** @param onBytes receives the size of each downloaded chunk */
   async fetch(
     database: string,
     asOf: AsOf | undefined,
@@ -88,7 +88,10 @@ export class ArchiveSource implements Disposable {
     return { ...restored, path, [Symbol.dispose]: () => this.#disk.remove(into) };
   }
 
-  /** Of a folder without a state: why its files are not restored. Undefined: it has none, and is somebody else's. */
+  /**
+   * Explains why a directory has no restorable state. Returns undefined if it holds no files and is therefore
+   * not part of the archive.
+   */
   async explainDirectory(directory: string): Promise<string | undefined> {
     const place = `${this.store.name}/${directory}`;
     const inner = await Array.fromAsync(this.store.listDirectories(`${directory}/`));
@@ -125,14 +128,17 @@ function storeAt(url: string, { environment, readFile, signal }: Context): Objec
   return openStore(url, deps, { variable: (name) => environment[name], readFile });
 }
 
-/** Not by the names of the folders alone: a database may be called `0001`. */
+/**
+ * Whether the store holds a single database. Directory names are not enough, because a database may be named
+ * `0001`.
+ */
 async function isOneDatabase(store: ObjectStore, directories: readonly string[]): Promise<boolean> {
   const level = directories.find((name) => LEVEL_DIRECTORY.test(name));
   const file = level === undefined ? undefined : await firstFileBelow(store, level);
   return /^(000\d|ltx\/\d)\/[^/]+$/.test(file ?? "");
 }
 
-/** The place above, and the last part. */
+/** Splits a URL into its parent and its last segment. */
 function splitUrl(url: string): readonly [string, string] {
   if (!/^s3:/i.test(url)) {
     const path = resolve(/^file:/i.test(url) ? fileURLToPath(url) : url);

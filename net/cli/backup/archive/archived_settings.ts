@@ -1,6 +1,7 @@
 /**
- * The settings of an archived cluster go into the new one row by row, not as a file: the caller's own token stays, and so does all
- * else that the new cluster has. The other tables of the settings name log indexes of the old cluster; the new one makes its own.
+ * Copies an archived cluster's settings into a new cluster. They are copied row by row rather than as a file,
+ * so that the new cluster keeps its existing rows, including the caller's token. The remaining settings
+ * tables refer to the old cluster's log indexes and are not copied.
  */
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
@@ -8,18 +9,18 @@ import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 
-/** Rows of one request. That of a module has up to some MiB, the others some hundred bytes. */
+/** Rows per request. A module row can be several MiB; the other rows are a few hundred bytes. */
 const ROWS_PER_BATCH = { module_code: 1, tokens: 500, quotas: 500 } as const;
 
 interface CopyOptions {
-  /** Otherwise a row stays that the cluster has under the same key. */
+  /** Whether to overwrite existing rows with the same key. */
   readonly replace?: boolean;
-  /** Left out: all rows. */
+  /** The keys to copy. Defaults to all rows. */
   readonly keys?: readonly string[];
 }
 
 /**
- * Copies a table of the settings in a file into those of the cluster. May be repeated.
+ * Copies one table from a settings file into the cluster's settings. It is safe to retry.
  *
  * @returns the number of rows
  */
@@ -53,7 +54,7 @@ export async function copySettings(
   return count;
 }
 
-/** The hashes of the modules of a database whose code lies in the settings. */
+/** Returns the hashes of the database's modules whose code is stored in the settings database. */
 export function sharedCodeOf(path: string): string[] {
   using file = new DatabaseSync(path);
   const modules = file.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_walraft_modules'").get();

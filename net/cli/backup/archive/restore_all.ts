@@ -1,4 +1,4 @@
-/** All databases of an archive into a cluster, with tokens and quotas; then the cluster continues the archive. */
+/** Restores all databases, tokens and quotas from an archive. The cluster then takes over the archive. */
 import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
@@ -18,20 +18,24 @@ import { beginRestore, endRestore } from "./unfinished_restore.ts";
 
 export interface RestoreAllOptions extends RestoreOptions {
   readonly asOf: { readonly wallMs: number } | undefined;
-  /** Names that are left out. */
+  /** The databases to leave out. */
   readonly skip: readonly string[];
-  /** Databases at once. */
+  /** How many databases are restored concurrently. */
   readonly concurrency: number;
 }
 
-/** After so many in a row the store or the cluster is to blame, and 100,000 further attempts would tell nothing new. */
+/**
+ * This many consecutive failures point to a problem with the store or the cluster, so the remaining databases
+ * are not tried.
+ */
 const FAILURES_IN_A_ROW_MAX = 20;
-/** In one message. */
+/** The maximum number of database names in one message. */
 const NAMES_MAX = 10;
 
 /**
- * The code of modules comes first, since a database may call it as soon as it is there. Tokens and quotas come last: no application
- * creates an empty database in the place of one that is on its way, and no quota refuses a database that was larger before it was set.
+ * Module code is restored first, because a database may call it as soon as it exists. Tokens come last, so
+ * that no application can create an empty database in place of one that is still being restored. Quotas also
+ * come last, so that they cannot reject a database that predates them.
  */
 export async function runRestoreAll(
   source: ArchiveSource,
@@ -48,7 +52,7 @@ export async function runRestoreAll(
     throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has nothing of that name`);
   }
   const isOwn = (await readOwner(store))?.clusterId === (await client.cluster({ signal })).clusterId;
-  // The settings that a cluster has are newer than those in its own archive.
+  // A cluster's live settings are newer than the settings in its own archive.
   using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
   const time = asOf === undefined ? "" : timeText(asOf.wallMs);
   const sinceIndex = await beginRestore(store.name, time, context);
@@ -74,7 +78,7 @@ export async function runRestoreAll(
   throw new Error(`The restore is complete, but damage has cost the last changes of ${listed(run.older)}`);
 }
 
-/** Always the newest ones: a token that was revoked must not come back with an earlier moment. */
+/** Fetches the latest settings regardless of `--as-of`, so that a revoked token is never restored. */
 async function fetchSettings(source: ArchiveSource): Promise<FetchedDatabase | undefined> {
   try {
     return await source.fetch(SETTINGS_DATABASE, undefined);
@@ -93,14 +97,14 @@ async function nothingIn(source: ArchiveSource): Promise<Error> {
   return new Error(`Nothing to restore: ${source.store.name} has no file NAME.db, and no archive${found}`);
 }
 
-/** @returns what became of the archive, for people */
+/** @returns a message that describes what happened to the archive */
 async function takeOver(
   name: string,
   fingerprint: string,
   { client, signal }: ClientContext,
 ): Promise<string> {
   const { archive, continued } = await client.takeOverArchive(fingerprint, { signal }).catch((error) => {
-    // Versions without archives.
+    // Older nodes do not have this route.
     if (isWalraftError(error, "not_found")) return { archive: undefined, continued: false };
     throw error;
   });
@@ -112,9 +116,9 @@ async function takeOver(
   return `${name} is left as it is; the archive of this cluster is another one, ${archive}`;
 }
 
-/** The databases of one run of the command. */
+/** Restores the databases for one run of the command and counts the outcomes. */
 class DatabasesRun {
-  /** Restored without their last changes. */
+  /** The databases that were restored without their latest changes. */
   readonly older: string[] = [];
   readonly #failed: string[] = [];
   readonly #counts = { restored: 0, "there already": 0, dropped: 0, "made later": 0, skipped: 0 };
@@ -132,7 +136,7 @@ class DatabasesRun {
     this.#bar = new ProgressBar(context.output, "fetched and sent", undefined);
   }
 
-  /** Resolves when every database is in the cluster, or has a reason not to be. */
+  /** Resolves once every database has been restored or deliberately skipped. */
   async restore(done: ReadonlySet<string>): Promise<void> {
     const { output, signal } = this.#context;
     const { skip, concurrency } = this.#options;
@@ -184,7 +188,7 @@ class DatabasesRun {
     }
   }
 
-  /** @returns what became of it, for people */
+  /** @returns a message that describes the outcome */
   async #restore(name: string): Promise<string> {
     if (!DATABASE_NAME_PATTERN.test(name)) return await this.#mustBeNoDatabase(name);
     const onBytes = (count: number) => this.#bar.update(this.#bytes += count);

@@ -5,7 +5,7 @@ import { ArchiveSource } from "./archive_source.ts";
 import { runRestoreAll } from "./restore_all.ts";
 import { runRestoreOne } from "./restore_one.ts";
 
-/** `walraft restore` where the path is that of an archive. */
+/** Runs `walraft restore` when the source is an archive. */
 export async function runRestoreArchive(
   { database, path, timeMs, ...rest }: RestoreCopyOptions & Pick<ConnectionOptions, "timeoutMs">,
   context: ClientContext,

@@ -1,4 +1,4 @@
-/** One database from an archive into a cluster. */
+/** Restores one database from an archive. */
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { timeText } from "../../../../core/base/time_text.ts";
@@ -15,29 +15,29 @@ import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
 
 export interface RestoreOptions {
-  /** Undefined: the newest state. */
+  /** Undefined selects the latest state. */
   readonly asOf: AsOf | undefined;
   readonly replace: boolean;
   readonly timeoutMs: number;
 }
 
-/** The cluster has a database of the name, and may not replace it. */
+/** Thrown if the database already exists and `--replace` was not given. */
 export class DatabaseExists extends Error {}
 
 export interface RestoredState {
-  /** For people. */
+  /** A description of the result for the user. */
   readonly summary: string;
-  /** Files of the archive were damaged or gone, so that the state is older than it should be. For people. */
+  /** A message for the user if corrupt or missing archive files made the restored state older than requested. */
   readonly loss: string | undefined;
 }
 
 export interface OneDatabase {
-  /** In the archive, and in the cluster. */
+  /** The database's directory in the archive. `name` is its name in the cluster. */
   readonly folder: string;
   readonly name: string;
-  /** Hears of each piece that is fetched or sent. */
+  /** Receives the size of each chunk that is downloaded or uploaded. */
   readonly onBytes: (count: number) => void;
-  /** What has to be in the cluster before the database is. */
+  /** Runs before the upload, to copy anything that the database depends on. */
   readonly prepare?: (file: FetchedDatabase) => Promise<void>;
 }
 
@@ -51,7 +51,7 @@ export async function restoreOne(
   const { client, signal } = context;
   const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
   if (old !== undefined && !replace) {
-    // A database that the archive has dropped is in nobody's way.
+    // If the archive records the database as dropped, report that instead of a name conflict.
     await source.mustHave(folder, asOf);
     throw new DatabaseExists(
       `Cannot restore ${name}: it exists, with ${formatBytes(old)}; --replace replaces it`,
@@ -88,7 +88,10 @@ export function describeLoss({ isOlder, damaged }: FetchedDatabase): string | un
   return `later changes are missing, because files of the archive cannot be used: ${files.join(", ")}`;
 }
 
-/** The whole command, where the URL names one database. Its archive is never taken over: others may lie beside it. */
+/**
+ * Runs the restore of a single database. The cluster never takes over the archive, which may hold other
+ * databases.
+ */
 export async function runRestoreOne(
   source: ArchiveSource,
   folder: string,

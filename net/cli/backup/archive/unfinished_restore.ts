@@ -1,6 +1,7 @@
 /**
- * What a restore needs to go on after it was stopped: one row in the cluster, with the log index at which it began. A database that was
- * uploaded behind that index is done. So nothing is noted for a database, and no moment lies between its upload and a note.
+ * Lets an interrupted restore resume. One row in the cluster records the log index at which the restore
+ * began, and any database uploaded after that index is done. There is no per-database record, so a crash
+ * cannot fall between an upload and its record.
  */
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -10,12 +11,12 @@ const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
 ) STRICT, WITHOUT ROWID`;
 const ADD = "INSERT OR IGNORE INTO unfinished_restores VALUES (?, ?, ?)";
 const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
-/** What a restore of another moment or archive has uploaded must not pass for done. */
+/** Uploads from a restore of another archive or point in time must not count as done. */
 const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
 
 /**
- * @param asOf empty: the newest state
- * @returns the log index at which this restore began, now or in an earlier run
+ * @param asOf empty for the latest state
+ * @returns the log index at which this restore began, in this run or an earlier one
  */
 export async function beginRestore(
   archive: string,

@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { formatActivity } from "./activity.ts";
 
-Deno.test("formatActivity() shows who waits for whom, and what is missing", () => {
+Deno.test('"formatActivity() shows blocked statements and unreachable nodes"', () => {
   const entries = [
     {
       id: "1-7",

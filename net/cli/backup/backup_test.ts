@@ -59,7 +59,7 @@ function valueIn(path: string): unknown {
   return db.prepare("SELECT a FROM t").get()?.a;
 }
 
-Deno.test("backup saves one database or all, and overwrites only what it is told to", async () => {
+Deno.test('"backup saves one or all databases and overwrites only with --replace"', async () => {
   await withScene(async ({ node, folder, run, files }) => {
     assert.equal((await run("backup URL main DIR/a.db")).out, "main: saved as DIR/a.db, 8.0 KiB\n");
     assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o077, 0, "nobody else may read it");
@@ -97,7 +97,7 @@ Deno.test("backup - writes the database and nothing else to standard output", as
   });
 });
 
-Deno.test("backup writes through links, and not where SQLite would change the file or where no file is", async () => {
+Deno.test('"backup follows symlinks, and rejects non-files and paths with a leftover WAL"', async () => {
   await withScene(async ({ node, folder, run, files }) => {
     await run("backup URL stock DIR/a.db");
     await Deno.symlink("a.db", `${folder}/link.db`);
@@ -131,7 +131,7 @@ Deno.test("backup writes through links, and not where SQLite would change the fi
   });
 });
 
-Deno.test("backup --as-of saves the past of one database or of all", async () => {
+Deno.test('"backup --as-of saves an earlier state of one or all databases"', async () => {
   await withScene(async ({ node, run }) => {
     const time = "2026-11-21T10:00:00+01:00";
     assert.equal(
@@ -148,7 +148,7 @@ Deno.test("backup --as-of saves the past of one database or of all", async () =>
   });
 });
 
-Deno.test("backup goes on after a failure, names it at the end, and leaves nothing incomplete", async () => {
+Deno.test('"backup continues after a failure, reports it, and leaves no partial file"', async () => {
   await withScene(async ({ node, folder, run, files }) => {
     await run("backup URL --all DIR");
     const before = await Deno.readFile(`${folder}/main.db`);
@@ -169,7 +169,7 @@ Deno.test("backup goes on after a failure, names it at the end, and leaves nothi
   });
 });
 
-Deno.test("backup writes nowhere else, whatever names a node gives, and fails when there is nothing to save", async () => {
+Deno.test('"backup rejects unsafe database names and fails if there is nothing to save"', async () => {
   await withScene(async ({ node, run, files }) => {
     const whole = node.script;
     const databases = ["../up", "/up", "stock"].map((name) => ({ name }));
@@ -191,7 +191,7 @@ Deno.test("backup writes nowhere else, whatever names a node gives, and fails wh
   });
 });
 
-Deno.test("restore replaces a database only when told to, and says what it replaced", async () => {
+Deno.test('"restore overwrites a database only with --replace and reports what it replaced"', async () => {
   await withScene(async ({ node, run }) => {
     await run("backup URL --all DIR");
     node.databases.get("main")?.exec("UPDATE t SET a = 'new'");
@@ -218,7 +218,7 @@ Deno.test("restore replaces a database only when told to, and says what it repla
   });
 });
 
-Deno.test("restore sends nothing that is no SQLite database", async () => {
+Deno.test('"restore uploads only SQLite databases"', async () => {
   await withScene(async ({ node, folder, run }) => {
     await Deno.mkdir(`${folder}/none`);
     await Deno.writeTextFile(`${folder}/dump.sql`, "CREATE TABLE t (a);".repeat(9));
@@ -235,7 +235,7 @@ Deno.test("restore sends nothing that is no SQLite database", async () => {
   });
 });
 
-Deno.test("backup and restore want one database and its file, or a folder", async () => {
+Deno.test('"backup and restore require a database and a file, or --all"', async () => {
   await withScene(async ({ run }) => {
     for (
       const line of ["backup URL", "backup URL main", "restore URL main --all DIR", "restore URL main a b"]
@@ -245,7 +245,7 @@ Deno.test("backup and restore want one database and its file, or a folder", asyn
   });
 });
 
-Deno.test("the cron line in the help of backup is understood", async () => {
+Deno.test('"the crontab line in the backup help parses"', async () => {
   await withScene(async ({ run }) => {
     const { out } = await run("backup --help");
     const [, line = ""] = /^ +15 3 \* \* \* +\S+walraft (.*) >\/dev\/null$/m.exec(out) ?? [];

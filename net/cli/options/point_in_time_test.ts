@@ -5,7 +5,7 @@ const NOW = new Date(2026, 11, 20, 12, 30).getTime();
 const local = (day: number, hour: number, minute = 0, second = 0): string =>
   new Date(2026, 11, day, hour, minute, second).toISOString();
 
-Deno.test("readDateTime() takes log indexes, and times as people type them", () => {
+Deno.test('"readPointInTime() accepts log indexes and common time formats"', () => {
   for (
     const [text, pointInTime] of Object.entries({
       "1234": 1234,
@@ -41,7 +41,7 @@ Deno.test("readDateTime() takes log indexes, and times as people type them", () 
   ) strictEqual(readPointInTime(text, NOW), pointInTime, text);
 });
 
-Deno.test("readDateTime() refuses what is no moment, or could be several", () => {
+Deno.test('"readPointInTime() rejects invalid and ambiguous times"', () => {
   const texts = [
     "",
     " ",

@@ -30,12 +30,12 @@ Deno.test("tarArchive() is unpacked by tar with contents and modes intact", asyn
   }
 });
 
-Deno.test("tarArchive() gives the same bytes for the same files", () => {
+Deno.test('"tarArchive() is deterministic"', () => {
   const files = [{ name: "a", bytes: bytesOf("b"), executable: false }];
   assert.deepEqual(tarArchive(files), tarArchive(files));
 });
 
-Deno.test("tarArchive() refuses a name that the header cannot hold", () => {
+Deno.test('"tarArchive() rejects a name that does not fit in the header"', () => {
   const file = (name: string) => [{ name, bytes: bytesOf("b"), executable: false }];
   assert.equal(tarArchive(file("n".repeat(100))).length, 4 * 512);
   assert.throws(() => tarArchive(file("n".repeat(101))), /names have 1 to 100 bytes/);

@@ -13,7 +13,7 @@ async function directoryOf(files: Readonly<Record<string, string | Uint8Array>>)
   return { path, [Symbol.asyncDispose]: () => Deno.remove(path, { recursive: true }) };
 }
 
-Deno.test("migrate applies the files of a folder in the order that people read, without those that undo", async () => {
+Deno.test('"migrate applies files in natural order and skips undo files"', async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({
     "10_add.sql": "INSERT INTO note VALUES ('ten')",
@@ -48,7 +48,7 @@ Deno.test("migrate applies the files of a folder in the order that people read, 
   );
 });
 
-Deno.test("migrate names the database, the file and the statement that failed, and does the others", async () => {
+Deno.test('"migrate reports the failing database, file and statement, and continues with the other databases"', async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({
     "1.sql": "CREATE TABLE a (x)",
@@ -64,7 +64,7 @@ Deno.test("migrate names the database, the file and the statement that failed, a
   deepEqual(node.rows("other", "SELECT count(*) AS n FROM sqlite_schema"), [{ n: 1 }]);
 });
 
-Deno.test("migrate needs databases and files, and says so", async () => {
+Deno.test('"migrate reports missing databases and files"', async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({ "notes.txt": "" });
   match(
@@ -196,7 +196,7 @@ Deno.test("types covers the values that SQLite lets a column store, and skips a 
   equal(code, 0);
 });
 
-Deno.test("types prints what the client gives for the rows of each table and view", async () => {
+Deno.test('"types prints the row type of each table and view"', async () => {
   await using node = new SqliteNode();
   const db = connect(node.url, { database: "shop" });
   await db.batch([

@@ -7,7 +7,7 @@ import { divideStatement, requestBytesOf } from "./divide_statement.ts";
 const run = (db: DatabaseSync, { sql, params = [] }: SqlStatement) =>
   db.prepare(sql).run(...params as SQLInputValue[]);
 
-Deno.test("divideStatement() cuts an INSERT between its rows, and does not change what it inserts", () => {
+Deno.test('"divideStatement() splits an INSERT between rows without changing the result"', () => {
   const value = fc.oneof(
     fc.constantFrom(
       "NULL",
@@ -58,7 +58,7 @@ Deno.test("divideStatement() cuts an INSERT between its rows, and does not chang
   db.close();
 });
 
-Deno.test("divideStatement() leaves whole what would mean something else in parts", () => {
+Deno.test('"divideStatement() does not split a statement whose meaning would change"', () => {
   const long = `'${"x".repeat(5_000)}'`;
   for (
     const sql of [

@@ -136,7 +136,7 @@ function readConfigFile(path: string, readFile: (path: string) => string): Recor
     throw new UsageError(`Cannot ${verb} the config file ${path}: ${messageOf(cause)}`, { cause });
   }
   if (config === null || typeof config !== "object" || Array.isArray(config)) {
-    throw new UsageError(`Cannot use the config file ${path}: it must hold one JSON object`);
+    throw new UsageError(`Cannot use the config file ${path}: it must contain one JSON object`);
   }
   const known = COMMANDS.flatMap((command) => command.options).filter((option) => option.name !== "config");
   for (const [key, value] of Object.entries(config)) {

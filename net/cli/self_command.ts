@@ -53,7 +53,7 @@ function givenCommand(
   }
   if (!Array.isArray(command) || command.length === 0 || command.some((part) => typeof part !== "string")) {
     throw new Error(
-      `Cannot use ${name}: it must be a JSON array of texts, found ${text.slice(0, 100)}`,
+      `Cannot use ${name}: it must be a JSON array of strings, but is ${text.slice(0, 100)}`,
     );
   }
   return command as string[];

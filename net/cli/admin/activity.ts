@@ -5,19 +5,25 @@ import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
-  cancelled: "is cancelled",
+  cancelled: "was cancelled",
   stopping: "is being stopped",
-  logged: "is in the log already and goes on",
+  logged: "is already in the Raft log and cannot be cancelled",
 };
 
 export const ACTIVITY = clientCommand({
   name: "activity",
-  summary: "show which statements run or wait, and cancel one",
+  summary: "list running and waiting statements, or cancel one",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
-  options: [{ kind: "text", name: "cancel", value: "ID", help: "stop the one with this id" }],
+  options: [{
+    kind: "text",
+    name: "cancel",
+    value: "ID",
+    help: "cancel the statement or transaction with this ID",
+  }],
   notes:
-    `What takes longest comes first, with ? for each value. An idle transaction keeps the writer of the database until its
-client goes on; others then wait for it. To cancel a transaction rolls it back. Clients hear of it: the error is "cancelled".`,
+    `The longest-running entries come first, and values are shown as ?. An idle transaction holds the database's
+write lock, so it blocks other writes until its client continues. Cancelling a transaction rolls it back, and
+its client receives a "cancelled" error.`,
   async run({ database, cancel }, { client, output, signal }) {
     if (cancel === undefined) {
       output.stdout(formatActivity(await client.database(database).activity({ signal }), output.columns));
@@ -30,9 +36,9 @@ client goes on; others then wait for it. To cancel a transaction rolls it back. 
 });
 
 export function formatActivity({ entries, silentMembers }: Activity, columns: number | undefined): string {
-  const unresponsive = silentMembers.map((id) => `node ${id} does not answer: what runs there is missing\n`)
+  const unresponsive = silentMembers.map((id) => `node ${id} is unreachable, so its activity is not shown\n`)
     .join("");
-  if (entries.length === 0) return `${unresponsive}nothing runs or waits\n`;
+  if (entries.length === 0) return `${unresponsive}no running or waiting statements\n`;
   const rows = entries.map(({ id, kind, state, waitsFor, tokenId, ms, sql }) => [
     id,
     `${(ms / 1_000).toFixed(1)} s`,

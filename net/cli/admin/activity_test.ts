@@ -33,5 +33,8 @@ id     for  what         state          token         sql
 1-8  0.0 s  write        waits for 1-7  -             DELETE␊FROM t
 `,
   );
-  strictEqual(formatActivity({ entries: [], silentMembers: [] }, undefined), "nothing runs or waits\n");
+  strictEqual(
+    formatActivity({ entries: [], silentMembers: [] }, undefined),
+    "no running or waiting statements\n",
+  );
 });

@@ -9,10 +9,10 @@ const LISTED_MAX = 1_000;
 
 export const JOBS = clientCommand({
   name: "jobs",
-  summary: "list, show, retry and remove the jobs of a database",
+  summary: "list, inspect, retry or remove jobs",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT, {
     name: "[jobs]",
-    help: "an id, a name, or names such as 'mail.*'",
+    help: "a job ID, a job name, or a pattern such as 'mail.*'",
   }],
   options: [
     {
@@ -20,21 +20,23 @@ export const JOBS = clientCommand({
       name: "state",
       value: "STATE",
       choices: ["waiting", "running", "failed"],
-      help: "only jobs in this state",
+      help: "select only jobs in this state",
     },
-    { kind: "boolean", name: "retry", default: false, help: "give failed jobs new attempts" },
-    { kind: "boolean", name: "remove", default: false, help: "remove the jobs" },
+    { kind: "boolean", name: "retry", default: false, help: "retry the selected failed jobs" },
+    { kind: "boolean", name: "remove", default: false, help: "remove the selected jobs" },
   ],
-  notes: "An id shows the job with its data and its error. Programs add jobs with `db.jobs.add`.",
+  notes: "Pass a job ID to see the job's data and last error. Applications add jobs with db.jobs.add().",
   read(given) {
-    if (given.retry && given.remove) throw new UsageError("Cannot both retry and remove jobs: choose one");
+    if (given.retry && given.remove) throw new UsageError("Cannot combine --retry with --remove; choose one");
     if (given.retry && (given.state ?? "failed") !== "failed") {
       throw new UsageError(
         `Cannot combine --retry with --state ${given.state}; remove --state, and give an id to retry a waiting job`,
       );
     }
     if (given.jobs !== undefined || !(given.retry || given.remove)) return given;
-    throw new UsageError("Cannot do that to all jobs: name them, as in: walraft jobs shop 'mail.*' --retry");
+    throw new UsageError(
+      "Specify the jobs to retry or remove, for example: walraft jobs shop 'mail.*' --retry",
+    );
   },
   async run({ database, jobs: which = "*", state: given, retry, remove }, { client, output }) {
     const { jobs } = client.database(database);
@@ -55,7 +57,7 @@ export const JOBS = clientCommand({
     const found = await jobs.list(state === undefined ? filter : { ...filter, state });
     const columns = ["id", "name", "state", "due", "attempt", "error"];
     output.stdout(alignTable(columns, found.map(toRow), [true], output.columns));
-    if (found.length === LISTED_MAX) output.stdout(`the first ${LISTED_MAX}\n`);
+    if (found.length === LISTED_MAX) output.stdout(`showing only the first ${LISTED_MAX} jobs\n`);
     return EXIT.ok;
   },
 });

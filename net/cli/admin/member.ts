@@ -6,21 +6,22 @@ import { UsageError } from "../../common/usage_error.ts";
 
 export const MEMBER = clientCommand({
   name: "member",
-  summary: "give a member another role, weight or failure domain, or remove it",
-  args: [URL_ARGUMENT, { name: "<id>", help: "the member, as `status` shows it" }],
+  summary: "change a node's role, weight or failure domain, or remove it",
+  args: [URL_ARGUMENT, { name: "<id>", help: "node ID, as shown by walraft status" }],
   options: [
-    ...memberTraits({ defaultText: "as it is", help: "its new role" }),
-    { kind: "boolean", name: "remove", default: false, help: "remove it from the cluster for good" },
+    ...memberTraits({ defaultText: "unchanged", help: "new role" }),
+    { kind: "boolean", name: "remove", default: false, help: "permanently remove the node from the cluster" },
   ],
   notes:
-    `Voters count in every majority and may lead. A stand_by receives everything and has no vote. A spare receives nothing:
-it answers from the leader, and costs the cluster next to nothing. A member that is to vote gets its vote when it has
-caught up, and the command waits for that, up to --timeout-ms; after that it gets it by itself. A leader that is to
-lose its vote hands over first.`,
+    `A voter counts toward the quorum and can become leader. A standby receives all data but does not vote. A spare
+receives no data and forwards requests to the leader, so it adds almost no load.
+
+A node is promoted to voter once it has caught up. The command waits for that until --timeout expires; after
+that, the promotion completes in the background. A leader transfers leadership before it is demoted.`,
   read({ id, role, weight, failureDomain, remove }) {
     if (!/^[1-9][0-9]{0,14}$/.test(id)) {
       throw new UsageError(
-        `Cannot change member "${id}": a member is named by its number, as "status" shows it`,
+        `Cannot change member "${id}": specify the numeric node ID that walraft status shows`,
       );
     }
     const change = Object.fromEntries(
@@ -29,12 +30,12 @@ lose its vote hands over first.`,
     const isChange = Object.keys(change).length > 0;
     if (remove && isChange) {
       throw new UsageError(
-        "Cannot use --remove with --role, --weight or --failure-domain: the member is gone then",
+        "Cannot use --remove with --role, --weight or --failure-domain",
       );
     }
     if (!remove && !isChange) {
       throw new UsageError(
-        `Nothing to do for member ${id}: give --role, --weight, --failure-domain or --remove`,
+        `Nothing to do for member ${id}: specify --role, --weight, --failure-domain or --remove`,
       );
     }
     return { memberId: Number(id), change: remove ? undefined : change };

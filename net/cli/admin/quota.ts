@@ -12,25 +12,26 @@ const NONE = "none";
 
 export const QUOTA = clientCommand({
   name: "quota",
-  summary: "show or set what a database may take: its size, writes and queries",
+  summary: "show or set limits on database size, writes and queries",
   args: [
     URL_ARGUMENT,
-    { name: "[database]", help: "without one, the quota is for all databases that have none of their own" },
+    { name: "[database]", help: "database name; omit it to set the default for all databases" },
   ],
   options: [
-    { kind: "text", name: "size", value: "SIZE", help: "how large it may be, such as 1GiB" },
-    { kind: "text", name: "writes", value: "N/s", help: "writes a second, such as 100/s" },
+    { kind: "text", name: "size", value: "SIZE", help: "maximum database size, such as 1GiB" },
+    { kind: "text", name: "writes", value: "N/s", help: "maximum write rate, such as 100/s" },
     {
       kind: "text",
       name: "share",
       value: "PERCENT",
-      help: "queries at once, as a share of those that each node runs, such as 25%",
+      help: "maximum share of each node's concurrent queries, such as 25%",
     },
     { kind: "boolean", name: "remove", default: false, help: "remove the quota" },
   ],
   notes:
-    `Without options the quotas are shown. With "${NONE}" there is no limit. A limit that is set for a database replaces the one
-for all databases, which otherwise holds and is shown in brackets. A statement, a batch and a transaction count as one write each.`,
+    `Without options, the command lists the quotas. The value "${NONE}" means unlimited. A database's own limit
+overrides the default; inherited defaults are shown in parentheses. A statement, a batch and a transaction
+each count as one write.`,
   read({ database, size, writes, share, remove }, reader) {
     const limits = {
       sizeBytes: readLimit("size", size, reader),
@@ -70,11 +71,11 @@ const PAGE_BYTES = 4096;
 /** The syntax of each limit. `parse` returns undefined or NaN for invalid input. */
 const LIMITS = {
   size: {
-    must: "a size with its unit, such as 1GiB",
+    must: "a size in KiB, MiB, GiB or TiB, such as 1GiB",
     parse: (text: string) => Number(parseSize(text)) < PAGE_BYTES ? undefined : parseSize(text),
   },
   writes: {
-    must: "a number of writes a second, such as 100/s",
+    must: "a number of writes per second, such as 100/s",
     parse: (text: string) => Number(/^(\d{1,9})(?:\/s)?$/.exec(text)?.[1]),
   },
   share: {

@@ -12,15 +12,15 @@ const SHOWN_MAX = 1_000;
 
 export const STATUS = clientCommand({
   name: "status",
-  summary: "show members and databases of a cluster",
+  summary: "show the cluster's nodes, databases and problems",
   args: [URL_ARGUMENT],
   options: [{
     kind: "text",
     name: "prefix",
     value: "TEXT",
-    help: "show only the databases whose names begin so",
+    help: "list only databases whose names start with this prefix",
   }],
-  notes: `Shows the first ${SHOWN_MAX} databases. Exit code 1 when no node answers or no leader is known.`,
+  notes: `Lists at most ${SHOWN_MAX} databases. Exits with code 1 if no node responds or there is no leader.`,
   endsWithReader: true,
   run: (options, context) => runStatus(options, context),
 });
@@ -61,7 +61,7 @@ export function formatStatus(
   const shown = typeof databases === "string" ? databases : databases.slice(0, SHOWN_MAX);
   const more = shown.length === databases.length
     ? ""
-    : "and more: choose some with walraft status --prefix TEXT\n";
+    : "and more: narrow the list with walraft status --prefix TEXT\n";
   return `${head}${members}\n${formatDatabases(shown, columns)}${more}`;
 }
 
@@ -71,10 +71,12 @@ function formatArchive(archive: ArchiveInfo | undefined): string {
   const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt, problem } = archive;
   const lag = behindMs === 0 ? "up to date" : `${roughDuration(behindMs)} behind`;
   const behind = problem === undefined ? lag : `not archiving${behindMs === 0 ? "" : `, ${lag}`}`;
-  const verified = provenAt === undefined ? "not proven yet" : `proven ${timeText(provenAt.getTime())}`;
+  const verified = provenAt === undefined ? "not verified yet" : `proven ${timeText(provenAt.getTime())}`;
   const stretched =
-    `  each database is written every ${roughDuration(intervalMs)}, not every ${roughDuration(everyMs)}: ` +
-    `${waitingDatabases} wait for their turn; --archive-requests allows more\n`;
+    `  each database is uploaded every ${roughDuration(intervalMs)} instead of every ${
+      roughDuration(everyMs)
+    }: ` +
+    `${waitingDatabases} are waiting; raise --archive-requests\n`;
   return `archive ${url}  ${behind}  ${verified}\n${intervalMs > everyMs ? stretched : ""}`;
 }
 

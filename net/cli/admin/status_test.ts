@@ -25,7 +25,7 @@ Deno.test("status shows members and databases", async () => {
     context.output.out,
     [
       "cluster c1  leader node 1  term 2  committed 10  tip 10",
-      "answered by node 1 (leader)",
+      "reported by node 1 (leader)",
       "",
       "id  role    http             raft            weight  domain  match index  lag  last contact",
       "--  ------  ---------------  --------------  ------  ------  -----------  ---  ------------",

@@ -4,7 +4,7 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 
 export const TAKE_ARCHIVE = clientCommand({
   name: "take-archive",
-  summary: "resume archiving after a copy of this cluster has written to its archive",
+  summary: "resume archiving after another cluster wrote to the archive",
   args: [URL_ARGUMENT],
   options: [],
   notes:

@@ -13,32 +13,31 @@ type TokenAction =
 
 export const TOKEN = clientCommand({
   name: "token",
-  summary: "create, list and revoke tokens",
+  summary: "create, list or revoke access tokens",
   args: [
     { name: "<action>", help: "create, list or revoke" },
     URL_ARGUMENT,
-    { name: "[id]", help: "the token to revoke, as `token list` shows it" },
+    { name: "[id]", help: "ID of the token to revoke, as shown by walraft token list" },
   ],
   options: [
     {
       kind: "text",
       name: "database",
       value: "NAME",
-      help: "what it opens: names with commas, or patterns such as 'shop-*'",
+      help: "databases that the token can access: comma-separated names, or patterns such as 'shop-*'",
     },
     {
       kind: "text",
       name: "call",
       value: "MODULES",
-      help:
-        "it may only call procedures: those of these modules, with commas, or '*' for all that were deployed",
+      help: "allow only procedure calls, in these comma-separated modules or '*' for all deployed modules",
     },
-    { kind: "boolean", name: "read-only", default: false, help: "it may not change anything" },
+    { kind: "boolean", name: "read-only", default: false, help: "allow only reads" },
     {
       kind: "boolean",
       name: "keep-schema",
       default: false,
-      help: "it may change rows, but not create, change or drop tables and databases",
+      help: "allow changing rows, but not creating, altering or dropping tables and databases",
     },
     {
       kind: "text",
@@ -46,7 +45,7 @@ export const TOKEN = clientCommand({
       value: "ROLE",
       choices: ["monitor", "admin"],
       help:
-        "instead of --database. monitor sees metrics and the state of the cluster; admin may do everything",
+        "cluster-wide role, instead of --database; monitor can read metrics and cluster state, admin can do everything",
     },
     {
       kind: "duration",
@@ -55,31 +54,33 @@ export const TOKEN = clientCommand({
       default: "0",
       min: 0,
       max: 3_650 * DAY_MS,
-      help: "how long it is valid, such as 30d; 0 for good",
+      help: "lifetime of the token, such as 30d; 0 never expires",
     },
-    { kind: "text", name: "note", value: "TEXT", help: "who has it, for the list" },
+    { kind: "text", name: "note", value: "TEXT", help: "description shown by walraft token list" },
   ],
   notes:
-    `create prints the token, alone on its line, and never again: the cluster keeps only its hash. It works on every node from
-then on, for HTTP, libSQL's clients and all other protocols; where a user and a password are asked for, they are the id and
-the token. A revoked token ends at once, also for connections that are open.`,
+    `"create" prints the token once, on a line of its own; the cluster stores only its hash. The token works on
+every node and for every protocol. If a protocol asks for a user name and password, use the token's ID and the
+token. Revoking a token takes effect immediately, including on open connections.`,
   read({ action, id, role, database, call, readOnly, keepSchema, expiresMs, note = "" }): TokenAction {
     if (action === "revoke" && id !== undefined) return { action, id };
     if (action === "revoke") {
-      throw new UsageError("Cannot revoke a token without its id: `token list` shows it");
+      throw new UsageError("Specify the ID of the token to revoke; walraft token list shows the IDs");
     }
-    if (id !== undefined) throw new UsageError(`Cannot use "${id}": token ${action} takes a URL only`);
+    if (id !== undefined) throw new UsageError(`Unexpected argument "${id}": token ${action} takes no ID`);
     if (action === "list") return { action };
     if (action !== "create") {
-      throw new UsageError(`There is no "token ${action}": use create, list or revoke`);
+      throw new UsageError(`Unknown command "token ${action}"; use create, list or revoke`);
     }
     if ((role === undefined) === (database === undefined)) {
-      throw new UsageError("Cannot create a token: say what it opens with --database NAME, or give --role");
+      throw new UsageError("Cannot create a token: specify either --database NAME or --role ROLE");
     }
     const tokenRequest = { note, lifetimeMs: expiresMs || undefined };
     if (role !== undefined) return { action, tokenRequest: { ...tokenRequest, role } };
     if (call !== undefined && (readOnly || keepSchema)) {
-      throw new UsageError("Cannot create a token: --call already says that it may do nothing else");
+      throw new UsageError(
+        "Cannot combine --call with --read-only or --keep-schema: --call allows only procedure calls",
+      );
     }
     const permissions: Omit<Grant, "database"> = call === undefined
       ? { right: readOnly ? "read" : keepSchema ? "write" : "schema" }
@@ -91,11 +92,11 @@ the token. A revoked token ends at once, also for connections that are open.`,
     switch (options.action) {
       case "create": {
         const { id, token } = await client.createToken(options.tokenRequest, { signal });
-        output.stderr(`Token ${id}, which is shown only now:\n`);
+        output.stderr(`Created token ${id}. Save it now; it cannot be shown again:\n`);
         output.stdout(`${token}\n`);
         if (options.token === undefined) {
           output.stderr(
-            "Note: this cluster also serves who has no token: it keeps nobody out until its nodes have --token-file\n",
+            "Note: this cluster accepts requests without a token; start its nodes with --token-file to require one\n",
           );
         }
         break;

@@ -3,27 +3,23 @@ import { copyArguments, readCopy, readState, replaceOption, STATE } from "./file
 
 export const BACKUP = clientCommand({
   name: "backup",
-  summary: "save a database, or all of them, as SQLite files",
-  args: copyArguments("file to write; - for standard output"),
+  summary: "save one or all databases as SQLite files",
+  args: copyArguments("file to write, or - for standard output"),
   options: [
-    { kind: "text", name: "all", value: "DIR", help: "save every database, as DIR/NAME.db" },
-    replaceOption("overwrite files that exist"),
+    { kind: "text", name: "all", value: "DIR", help: "save every database as DIR/NAME.db" },
+    replaceOption("overwrite existing files"),
     ...STATE,
   ],
   notes:
-    `Each file shows its database at one moment, while the cluster goes on writing. It appears under its name when it is
-complete and on the disk; until then it ends in .partial. With --all a database that fails does not keep the others from
-being saved; the last line names those that failed, and the exit code is 1.
+    `Each file is a consistent snapshot, taken without blocking writes. The file name ends in .partial until the
+file is complete and synced to disk. With --all, a failed database does not stop the others; the last line
+lists the failures and the exit code is 1. When writing to standard output, only the exit code shows whether
+the backup is complete, so use set -o pipefail in scripts.
 
-On standard output the exit code tells whether the database is whole: in scripts, set -o pipefail.
+To recover deleted rows, back up the database with --as-of and restore the file under another name.
 
-To get rows back that were deleted by mistake, save the database as it was, and restore it under another name:
-
-  walraft backup shop before.db --as-of 2026-11-21T10:00:00Z && walraft restore shop-before before.db
-
-Every night at 3:15, in a folder for each day. Cron mails what goes wrong:
-
-  15 3 * * *  /usr/local/bin/walraft backup http://127.0.0.1:4001 --all /var/backups/walraft/$(date +\\%F) >/dev/null`,
+This crontab line saves all databases at 3:15 every night, in one directory per day. Cron mails any errors:
+  15 3 * * *  /usr/local/bin/walraft backup --all /var/backups/walraft/$(date +\\%F) >/dev/null`,
   read: (given, reader) => ({ ...readCopy(given), ...readState(given, reader) }),
   run: async (options, context) => await (await import("./copy_databases.ts")).runBackup(options, context),
 });

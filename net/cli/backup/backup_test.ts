@@ -62,16 +62,23 @@ function valueIn(path: string): unknown {
 Deno.test('"backup saves one or all databases and overwrites only with --replace"', async () => {
   await withScene(async ({ node, folder, run, files }) => {
     assert.equal((await run("backup URL main DIR/a.db")).out, "main: saved as DIR/a.db, 8.0 KiB\n");
-    assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o077, 0, "nobody else may read it");
+    assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o077, 0, "only the owner can read the file");
     node.databases.get("main")?.exec("UPDATE t SET a = 'new'");
     const rejected = await run("backup URL main DIR/a.db");
     assert.deepEqual([rejected.code, rejected.out], [1, ""]);
-    assert.equal(rejected.err, "walraft backup: Cannot write DIR/a.db: it exists; --replace overwrites it\n");
+    assert.equal(
+      rejected.err,
+      "walraft backup: Cannot write DIR/a.db: it already exists; use --replace to overwrite it\n",
+    );
     assert.equal(valueIn(`${folder}/a.db`), "main");
     Deno.chmodSync(`${folder}/a.db`, 0o640);
     assert.equal((await run("backup URL --replace main DIR/a.db")).code, 0);
     assert.equal(valueIn(`${folder}/a.db`), "new");
-    assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o777, 0o640, "as the file that it replaced");
+    assert.equal(
+      (Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o777,
+      0o640,
+      "the replaced file's mode is kept",
+    );
     assert.equal((await run("backup URL --all DIR/of/today")).code, 0);
     assert.deepEqual(files("of/today"), ["main.db", "stock.db"]);
     assert.match((await run("backup URL nope DIR/b.db")).err, /There is no database nope/);
@@ -200,7 +207,7 @@ Deno.test('"restore overwrites a database only with --replace and reports what i
     assert.deepEqual([rejected.code, rejected.out], [1, ""]);
     assert.equal(
       rejected.err,
-      "walraft restore: Cannot restore main: it exists, with 12.0 KiB; --replace replaces it by DIR/main.db\n",
+      "walraft restore: Cannot restore main: it already exists (12.0 KiB); use --replace to overwrite it with DIR/main.db\n",
     );
     assert.deepEqual(value(), [{ a: "new" }]);
     const replaced = await run("restore URL main DIR/main.db --replace");

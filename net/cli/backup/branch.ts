@@ -7,21 +7,19 @@ import { noteCorruptFiles } from "./restore_past.ts";
 
 export const BRANCH = clientCommand({
   name: "branch",
-  summary: "make a writable copy of a database, as it is or as it was at a time",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT, { name: "<branch>", help: "name of the copy, which must be free" }],
+  summary: "create a writable copy of a database, optionally from an earlier time",
+  args: [URL_ARGUMENT, DATABASE_ARGUMENT, { name: "<branch>", help: "name of the new database" }],
   options: [
     {
       kind: "text",
       name: "as-of",
       value: "TIME",
-      help: `as the database was then, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
+      help: `copy the state at this time, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
     },
   ],
-  notes: `The branch is a database like any other: a write to one of the two does not reach the other one.
-
-  walraft branch shop shop-test
-  walraft branch shop shop-before --as-of 10m`,
-  timeout: { ...UPLOAD, help: "time for the whole copy" },
+  notes:
+    "A branch is an ordinary, independent database. Writes to it do not affect the original, and vice versa.",
+  timeout: { ...UPLOAD, help: "time limit for the whole copy" },
   read: (given, reader) => ({ ...given, ...readState({ ...given, level: "linearizable" }, reader) }),
   async run({ database, branch, asOf, timeoutMs }, { client, output, signal }) {
     const options = { timeoutMs, signal, ...(asOf === undefined ? {} : { asOf }) };

@@ -33,7 +33,7 @@ export async function runBackup(
   }
   if (database === undefined) await Deno.mkdir(path, { recursive: true, mode: 0o700 });
   else if (asOf === undefined && !present.has(database)) {
-    throw new Error(`There is no database ${database}; "status" lists them`);
+    throw new Error(`Database ${database} does not exist; walraft status lists the databases`);
   }
   const entries = database === undefined ? await entriesOf(path) : undefined;
   const copies = (database === undefined ? [...present.keys()] : [database]).map((name) => ({
@@ -63,9 +63,9 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
     });
     if (old !== undefined && !replace) {
       throw new Error(
-        `Cannot restore ${name}: it exists, with ${
+        `Cannot restore ${name}: it already exists (${
           formatBytes(old)
-        }; --replace replaces it by ${source.name}`,
+        }); use --replace to overwrite it with ${source.name}`,
       );
     }
     const ifUnchangedSince = replace ? undefined : index;
@@ -95,7 +95,7 @@ async function copiesIn(directory: string): Promise<Copy[]> {
     }
     files.set(name, file);
   }
-  if (files.size === 0) throw new Error(`Nothing to restore: ${directory} has no file NAME.db`);
+  if (files.size === 0) throw new Error(`Nothing to restore: ${directory} has no NAME.db files`);
   return [...files.keys()].sort().map((name) => ({ name, file: `${directory}/${files.get(name)}` }));
 }
 
@@ -109,7 +109,7 @@ async function copyEach(
   for (const copy of copies) {
     try {
       // The name becomes part of a path, so it must be validated.
-      if (!DATABASE_NAME_PATTERN.test(copy.name)) throw new Error("This cannot be the name of a database");
+      if (!DATABASE_NAME_PATTERN.test(copy.name)) throw new Error("Invalid database name");
       const done = `${copy.name}: ${await run(copy)}\n`;
       // When the database goes to standard output, nothing else may be written there.
       if (isStandardOutput(copy.file)) output.stderr(done);

@@ -4,10 +4,10 @@ import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 
 export const DROP = clientCommand({
   name: "drop",
-  summary: "delete a database, such as a branch, or what a rollback has undone",
+  summary: "delete a database",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
   options: [],
-  notes: "Only an archive (serve --archive) or a backup brings it back.",
+  notes: "A dropped database can be recovered only from an archive (serve --archive) or a backup.",
   async run({ database, timeoutMs }, { client, output, signal }) {
     const { index } = await client.dropDatabase(database, { timeoutMs, signal });
     output.stdout(`${database}: dropped, index ${index}\n`);

@@ -23,14 +23,14 @@ export const STATE = [
     value: "LEVEL",
     default: "linearizable",
     choices: ["linearizable", "stale"],
-    help: "stale: what the node at the URL has, also while the cluster has no leader",
+    help: "read consistency; stale reads the node's local copy and works without a leader",
   },
   {
     kind: "text",
     name: "as-of",
     value: "TIME",
     help:
-      `the past: a time such as ${TIME_EXAMPLE} or 10m, or a log index; nodes keep it with --retain and --archive`,
+      `read the state at this time, such as ${TIME_EXAMPLE}, 10m, or a log index; needs serve --retain or --archive`,
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -43,9 +43,8 @@ export function readState(
   if (asOf !== undefined) mustBePast(asOf);
   if (given === undefined || asOf !== undefined) return { level, asOf };
   throw new UsageError(
-    `Cannot use "${given}" for ${
-      reader.origin("as-of")
-    }: specify a log index, or a date and time that exist, such as ${TIME_EXAMPLE}, "yesterday 14:30" or 10m`,
+    `Cannot use "${given}" for ${reader.origin("as-of")}: specify a log index or a valid time, ` +
+      `such as ${TIME_EXAMPLE}, "yesterday 14:30" or 10m`,
   );
 }
 
@@ -61,7 +60,7 @@ export interface CopyOptions {
 export const copyArguments = (file: string) =>
   [
     URL_ARGUMENT,
-    { name: "[database]", help: "name of the database" },
+    { name: "[database]", help: "database name" },
     { name: "[file]", help: file },
   ] as const;
 
@@ -78,9 +77,9 @@ export function readCopy({ database, file, all, replace }: GivenCopy): CopyOptio
   const path = all ?? file;
   if (path === undefined || path === "" || (all !== undefined && database !== undefined)) {
     throw new UsageError(
-      "Name a database and its file, or a folder for all databases: [URL] NAME FILE, or [URL] --all DIR",
+      "Specify a database and a file, or --all DIR for all databases",
     );
   }
-  if (all === "-") throw new UsageError("Cannot use - for --all: several databases need a folder");
+  if (all === "-") throw new UsageError("Cannot use - for --all: specify a directory");
   return { database, path, replace };
 }

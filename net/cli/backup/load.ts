@@ -17,18 +17,17 @@ export interface LoadOptions {
 
 export const LOAD = clientCommand({
   name: "load",
-  summary: "load a SQLite database, a SQL script, or the rows of a CSV or JSON file",
+  summary: "import a SQLite database, a SQL script, or a CSV or JSON file",
   args: [
     URL_ARGUMENT,
     DATABASE_ARGUMENT,
     {
       name: "<file>",
-      help:
-        "SQLite database, SQL script, or rows as CSV or JSON (told apart by content); - for standard input",
+      help: "file to load, or - for standard input; the format is detected from the content",
     },
   ],
   options: [
-    replaceOption("replace the tables that the database has; with rows, those of their table"),
+    replaceOption("replace the existing database or, for CSV and JSON, the table's rows"),
     {
       kind: "integer",
       name: "batch-statements",
@@ -36,30 +35,30 @@ export const LOAD = clientCommand({
       default: 1_000,
       min: 1,
       max: 100_000,
-      help: "statements of one batch",
+      help: "statements per batch",
     },
     {
       kind: "text",
       name: "table",
       value: "NAME",
-      defaultText: "the name of the file",
-      help: "the file has rows, such as CSV: the table they go into",
+      defaultText: "the file name",
+      help: "table to load a CSV or JSON file into",
     },
     ...READ_OPTIONS,
   ],
   notes:
-    `Rows of a CSV or JSON file go into one table, all or none of them. It is made with types that fit all rows, which are
-shown first; where the table exists, columns are matched by name. What the file does not tell, such as whether
-01/02/2024 is in January, is asked in a terminal; elsewhere the command names the option that decides, and ends.
+    `A CSV or JSON file is loaded into one table, atomically. A new table gets column types that fit every row, and
+the types are shown first. For an existing table, columns are matched by name. If the file is ambiguous (is
+01/02/2024 in January or February?), the command asks on a terminal, and otherwise fails and names the option
+to set.
 
-  walraft load shop people.csv
-  zcat prices.csv.gz | walraft load shop - --table price --decimal ,
+A SQLite file is loaded atomically. Replacing a database that has tables requires --replace.
 
-A database file becomes the database in one atomic step; a database that has tables is replaced with --replace only.
-A script for a database that does not exist or has no tables is run here in a private native SQLite file, which is then
-uploaded in one atomic step. For a database with tables the script is sent in batches, each of which is atomic: BEGIN,
-COMMIT, END, SAVEPOINT and RELEASE are dropped, and ROLLBACK is refused. Each batch checks foreign keys at its end,
-unless the script says PRAGMA foreign_keys=OFF. When a batch fails, the batches before it stay, and the line is named.`,
+A SQL script for a new or empty database runs locally, and the result is uploaded atomically. If the database
+has tables, the script is sent in batches, each of which is atomic. BEGIN, COMMIT, END, SAVEPOINT and RELEASE
+are then ignored, and ROLLBACK is rejected. Foreign keys are checked at the end of each batch, unless the
+script sets PRAGMA foreign_keys=OFF. If a batch fails, earlier batches stay committed and the error names the
+line.`,
   timeout: UPLOAD,
   read: (given, reader): LoadOptions => ({ ...given, read: toReadOptions(reader.valuesOf(READ_OPTIONS)) }),
   run: async (options, context) => await (await import("./load_file.ts")).runLoad(options, context),

@@ -107,7 +107,7 @@ function mustBeScript({ name, header }: Source): void {
   const isNamedDatabase = /\.(db|sqlite3?|db3)$/i.test(name);
   const problem = otherFormat(header) ??
     (isNamedDatabase
-      ? "it is not a SQLite database, or it is encrypted; a script needs another name"
+      ? "it is not a SQLite database, or it is encrypted; if it is a SQL script, rename it to end in .sql"
       : undefined);
   if (problem !== undefined) throw new Error(`Cannot load ${name}: ${problem}`);
 }
@@ -115,7 +115,7 @@ function mustBeScript({ name, header }: Source): void {
 function wouldReplace({ urls, database, file }: LoadOptions, { name }: Source, bytes: number): Error {
   const command = `walraft load ${urls.join(",")} ${database}`;
   return new Error(
-    `Cannot load ${name}: ${database} has tables already (${formatBytes(bytes)}). To replace all of it: ` +
+    `Cannot load ${name}: ${database} already has tables (${formatBytes(bytes)}). To replace the database: ` +
       `${command} ${shellWord(file)} --replace. To add to it: sqlite3 FILE .dump | ${command} -`,
   );
 }

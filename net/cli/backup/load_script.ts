@@ -129,7 +129,7 @@ export async function sendScript(
 const PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
 
 const TOO_LARGE =
-  "a single value of more than 11 MiB goes in with a new database only: load the script as one, or a SQLite file";
+  "a value larger than 11 MiB can be loaded only into a new database, from a script or a SQLite file";
 
 function note(done: Progress, { parts }: ScriptBatch, changes: number, index: number): void {
   const whole = parts.filter(({ isLast }) => isLast);

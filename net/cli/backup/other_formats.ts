@@ -11,12 +11,12 @@ const FORMATS: readonly (readonly [start: string, name: string, unpack: string])
   ["425a68", "compressed", "bzcat"],
   ["504b0304", "a ZIP archive", "unzip -p"],
   // "PGDMP", written by pg_dump -Fc.
-  ["5047444d50", "an archive of PostgreSQL", "pg_restore -f -"],
+  ["5047444d50", "a PostgreSQL archive", "pg_restore -f -"],
 ];
 
 /** Returns advice for a file that starts with these bytes, or undefined if it could be a script. */
 export function otherFormat(header: Uint8Array): string | undefined {
   const start = header.toHex();
   const [, name, unpack] = FORMATS.find(([bytes]) => start.startsWith(bytes)) ?? [];
-  return name && `it is ${name}; send what is in it to standard input: ${unpack} FILE | walraft load … -`;
+  return name && `it is ${name}; unpack it to standard input: ${unpack} FILE | walraft load … -`;
 }

@@ -14,18 +14,19 @@ export interface RestoreCopyOptions extends CopyOptions {
 
 export const RESTORE = clientCommand({
   name: "restore",
-  summary: "bring databases back from the files of a backup, from an archive, or as they were at a time",
-  args: copyArguments("SQLite database, or an archive; - for standard input"),
+  summary: "restore databases from a backup, an archive or a point in time",
+  args: copyArguments("SQLite file or archive, or - for standard input"),
   options: [
     {
       kind: "text",
       name: "all",
       value: "FROM",
-      help: "every database of an archive (s3://BUCKET/PREFIX or a folder), or every NAME.db of a folder",
+      help:
+        "restore every database in an archive (s3://BUCKET/PREFIX or a directory), or every NAME.db file in a directory",
     },
-    replaceOption("replace databases that exist; what was written to them since the backup is lost"),
+    replaceOption("overwrite existing databases, discarding any later writes"),
     ...PAST,
-    { kind: "list", name: "skip", value: "NAME", help: "with --all and an archive: leave this database out" },
+    { kind: "list", name: "skip", value: "NAME", help: "with --all and an archive, leave out this database" },
     {
       kind: "integer",
       name: "concurrency",
@@ -33,29 +34,26 @@ export const RESTORE = clientCommand({
       default: 8,
       min: 1,
       max: 64,
-      help: "with --all and an archive: databases at once; each needs room in TMPDIR",
+      help:
+        "with --all and an archive, how many databases to restore in parallel; each needs space in TMPDIR",
     },
   ],
   notes:
-    `Each database is restored in one atomic step, after its file was checked. One that exists is left alone without
---replace. With --all a file that fails does not keep the others from being restored; the last line names those that
-failed, and the exit code is 1.
+    `Each file is checked and then restored atomically. Existing databases are overwritten only with --replace. With
+--all, a failed database does not stop the others; the last line lists the failures and the exit code is 1.
 
-To go back to a time, no file is needed. The nodes take it from their log, or from their archive (serve --archive):
+Point-in-time recovery with --as-of needs no file. The nodes read the state from their Raft log or archive.
 
-  walraft restore shop --as-of "yesterday 14:30" --replace
-
-When all machines are lost, start new ones with the same --archive. This brings back databases, tokens and quotas, and
-the new cluster continues the archive. If it is stopped, run it again. Archives of Litestream 0.5 are read, too.
-
-  walraft restore --all s3://BUCKET/PREFIX`,
+If all nodes are lost, start new ones with the same --archive and run restore --all on that archive. This
+restores databases, tokens and quotas, and the new cluster takes over the archive. If the restore is
+interrupted, run it again. Litestream 0.5 archives are also supported.`,
   timeout: UPLOAD,
   read(given, reader) {
     const past = readPast(given, reader);
     if (past !== undefined) return past;
     if (given.file === undefined && given.all === undefined) {
       throw new UsageError(
-        "Say what to restore from: NAME FILE, NAME --as-of TIME, or --all with an archive or a folder of backups",
+        "Specify what to restore: DATABASE FILE, DATABASE --as-of TIME, or --all with an archive or a backup directory",
       );
     }
     const { skip, concurrency } = given;
@@ -67,7 +65,7 @@ the new cluster continues the archive. If it is stopped, run it again. Archives 
       return await (await import("./archive/restore_archive.ts")).runRestoreArchive(options, context);
     }
     if (options.timeMs !== undefined || options.skip.length > 0) {
-      throw new UsageError(`Cannot use --as-of or --skip with ${options.path}: it is no archive`);
+      throw new UsageError(`Cannot use --as-of or --skip with ${options.path}: it is not an archive`);
     }
     return await (await import("./copy_databases.ts")).runRestore(options, context);
   },
@@ -77,7 +75,7 @@ function readTime(text: string | undefined, reader: OptionReader): number | unde
   const { asOf } = readState({ asOf: text, level: "linearizable" }, reader);
   if (typeof asOf !== "number") return asOf === undefined ? undefined : new Date(asOf).getTime();
   throw new UsageError(
-    "Cannot use a log index for --as-of with an archive: only its cluster knows that; give a time",
+    "Cannot use a log index for --as-of when restoring from an archive; specify a time",
   );
 }
 

@@ -14,14 +14,13 @@ export const PAST = [
     kind: "text",
     name: "as-of",
     value: "TIME",
-    help:
-      `without a file, or from an archive: as it was then, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
+    help: `restore the state at this time, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
   },
   {
     kind: "text",
     name: "from",
     value: "DATABASE",
-    help: "with --as-of: what another database was then, even one that was dropped",
+    help: "with --as-of, restore the earlier state of this other database, even if it was dropped",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -45,11 +44,13 @@ export function readPast(given: GivenPast, reader: OptionReader): PastOptions | 
   const { asOf } = readState({ asOf: given.asOf, level: "linearizable" }, reader);
   const hasPath = file !== undefined || all !== undefined;
   if (from !== undefined && (asOf === undefined || hasPath)) {
-    throw new UsageError("Name a time and no file with --from: [URL] NAME --from DATABASE --as-of TIME");
+    throw new UsageError(
+      "--from requires --as-of and takes no file: walraft restore NAME --from DATABASE --as-of TIME",
+    );
   }
   if (asOf === undefined || hasPath) return undefined;
   if (database !== undefined) return { database, from, asOf, replace };
-  throw new UsageError("Name a database, or an archive, with --as-of: [URL] NAME, or [URL] --all ARCHIVE");
+  throw new UsageError("--as-of requires a database name or --all ARCHIVE");
 }
 
 export async function restorePast(
@@ -61,7 +62,9 @@ export async function restorePast(
     .catch((error) => {
       if (replace || !isWalraftError(error, "database_exists")) throw explainUnknownOutcome(error, database);
       const other = `walraft restore ${database}-before --from ${from ?? database} --as-of …`;
-      throw new Error(`Cannot restore ${database}: it exists; --replace replaces it, and ${other} leaves it`);
+      throw new Error(
+        `Cannot restore ${database}: it already exists; use --replace to overwrite it, or keep it and run ${other}`,
+      );
     });
   const pointInTime = shows.time?.toISOString() ?? `index ${shows.index}`;
   output.stdout(
@@ -75,6 +78,6 @@ export function noteCorruptFiles(files: readonly string[], output: ClientContext
   if (files.length === 0) return;
   const names = files.join(", ");
   output.stderr(
-    `Note: files of the archive were damaged or gone, so that later changes may be missing: ${names}\n`,
+    `Note: later changes may be missing because these archive files are corrupt or missing: ${names}\n`,
   );
 }

@@ -9,34 +9,31 @@ import { noteCorruptFiles } from "./restore_past.ts";
 
 export const ROLLBACK = clientCommand({
   name: "rollback",
-  summary: "take a database back to a time, and keep what is undone under another name",
+  summary: "roll a database back to an earlier time, keeping the current state",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
   options: [
     {
       kind: "text",
       name: "as-of",
       value: "TIME",
-      help: `as the database was then, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
+      help: `time to roll back to, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
     },
     {
       kind: "text",
       name: "to",
       value: "DATABASE",
-      help: "in place of a time: this database takes over the name, which undoes a rollback",
+      help: "swap in this database instead of an earlier state; use it to undo a rollback",
     },
     {
       kind: "text",
       name: "keep-as",
       value: "NAME",
-      help: "name for the database as it is now; without it: NAME-undone-DATE-TIME, in UTC",
+      help: "name under which the current state is kept (default: NAME-undone-DATE-TIME, in UTC)",
     },
   ],
   notes:
-    `Nothing is lost: the database as it is now gets another name, with every write that was acknowledged, in the same step
-in which the past gets its name. Open transactions that have written fail; their clients can repeat them.
-
-  walraft rollback shop --as-of 10m
-  walraft rollback shop --to shop-undone-20261220-101500`,
+    `No data is lost. In one atomic step, the current database is renamed, with every acknowledged write, and the
+earlier state takes its name. Open transactions that have written fail and can be retried.`,
   timeout: UPLOAD,
   read(given, reader) {
     const { to } = given;
@@ -45,7 +42,7 @@ in which the past gets its name. Open transactions that have written fail; their
       ? asOf === undefined ? undefined : { asOf }
       : { to };
     if (target !== undefined && (to === undefined || asOf === undefined)) return { ...given, target };
-    throw new UsageError("Say where to go back to, in one way: --as-of TIME, or --to DATABASE");
+    throw new UsageError("Specify either --as-of TIME or --to DATABASE");
   },
   async run({ database, target, keepAs, urls, timeoutMs }, { client, output, signal }) {
     const options = { ...target, timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
@@ -64,15 +61,14 @@ function explain(
   { index, keptAs, shows }: RollbackResult,
 ): string {
   const state = shows === undefined
-    ? `the database that was called ${target.to} (index ${index})`
-    : `as it was after its change of ${
+    ? `the database previously named ${target.to} (index ${index})`
+    : `as it was after the change at ${
       shows.time?.toISOString() ?? `index ${shows.index}`
     } (from the ${shows.source}; index ${index})`;
   return `Rolled back: ${name} is ${state}.
-Nothing is lost: ${name} as it was until now is the database ${keptAs}.
-
-  compare them:  walraft diff ${urls} ${name} ${keptAs}
-  undo this:     walraft rollback ${urls} ${name} --to ${keptAs}
-  drop the rest: walraft drop ${urls} ${keptAs}
+The previous state of ${name} is kept as the database ${keptAs}.
+  To compare: walraft diff ${name} ${keptAs} --url ${urls}
+  To undo:    walraft rollback ${name} --to ${keptAs} --url ${urls}
+  To discard: walraft drop ${keptAs} --url ${urls}
 `;
 }

@@ -25,12 +25,11 @@ Deno.test('"rollback reports the result and how to compare, undo and discard"', 
     code: 0,
     asked: [{ as_of: "2025-12-20T10:00:00.000Z", timeout_ms: 600_000 }],
     out:
-      `Rolled back: shop is as it was after its change of 2025-12-20T09:59:58.120Z (from the log; index 12).
-Nothing is lost: shop as it was until now is the database shop-undone.
-
-  compare them:  walraft diff URL shop shop-undone
-  undo this:     walraft rollback URL shop --to shop-undone
-  drop the rest: walraft drop URL shop-undone
+      `Rolled back: shop is as it was after the change at 2025-12-20T09:59:58.120Z (from the log; index 12).
+The previous state of shop is kept as the database shop-undone.
+  To compare: walraft diff shop shop-undone --url URL
+  To undo:    walraft rollback shop --to shop-undone --url URL
+  To discard: walraft drop shop-undone --url URL
 `,
   });
   const { asked, out } = await run("rollback", "shop --to shop-undone --keep-as attempt");

@@ -34,7 +34,7 @@ export async function saveDatabase(
   const chunks = checked(database.backup(options), onBytes);
   return await withTarget(path, async () => {
     if (!isStandardOutput(path)) return await writeFile(chunks, await placeOf(path, replace));
-    if (output.isTerminal) throw new Error("it is a terminal; send it to a file or a program");
+    if (output.isTerminal) throw new Error("it is a terminal; redirect it to a file or a pipe");
     return await writeToOutput(chunks, output);
   });
 }
@@ -132,7 +132,7 @@ async function placeOf(path: string, replace: boolean): Promise<string> {
     const leftover = await findLeftover(path);
     if (leftover === undefined) return path;
     throw new Error(
-      `${leftover} is left from another file, and SQLite would apply it to this one; remove it`,
+      `${leftover} is left over from another database, and SQLite would apply it to this one; remove it`,
     );
   }
   const place = await replacedPlace(path, replace);
@@ -144,8 +144,8 @@ async function placeOf(path: string, replace: boolean): Promise<string> {
 async function replacedPlace(path: string, replace: boolean): Promise<string> {
   // This also throws for a dangling symlink.
   const { isFile } = await Deno.stat(path);
-  if (!isFile) throw new Error("it is not a file; for a pipe use -, which is standard output");
-  if (!replace) throw new Error("it exists; --replace overwrites it");
+  if (!isFile) throw new Error("it is not a file; use - to write to standard output");
+  if (!replace) throw new Error("it already exists; use --replace to overwrite it");
   return await Deno.realPath(path);
 }
 

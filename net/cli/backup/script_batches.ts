@@ -30,7 +30,9 @@ const DROPPED: ReadonlySet<string> = new Set(["BEGIN", "COMMIT", "END", "SAVEPOI
 /** Whether a statement should be sent. Throws if it cannot be loaded at all. */
 export function isSent(statement: StatementText): boolean {
   if (statement.keyword === "ROLLBACK") {
-    throw new Error("ROLLBACK cannot be loaded: the script is sent in batches, and those before it stay");
+    throw new Error(
+      "ROLLBACK cannot be loaded: the script is sent in batches, and earlier batches are already committed",
+    );
   }
   rejectOtherFiles(statement);
   return !DROPPED.has(statement.keyword);
@@ -39,7 +41,7 @@ export function isSent(statement: StatementText): boolean {
 /** Throws if a statement would access other files on the local machine. */
 export function rejectOtherFiles({ keyword, text }: StatementText): void {
   if (keyword === "ATTACH" || keyword === "DETACH" || /^VACUUM\b.*\bINTO\b/is.test(text)) {
-    throw new Error(`${keyword} cannot be loaded: a script works on one database`);
+    throw new Error(`${keyword} cannot be loaded: a script may access only one database`);
   }
 }
 

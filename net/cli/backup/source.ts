@@ -55,7 +55,7 @@ async function openFile(path: string, first: Deno.FileInfo): Promise<Source> {
       const now = await Deno.stat(path);
       const isSame = now.ino === first.ino && now.dev === first.dev && now.size === first.size &&
         now.mtime?.getTime() === first.mtime?.getTime();
-      if (!isSame) throw new Error(`Cannot load ${path}: a program wrote to it meanwhile`);
+      if (!isSame) throw new Error(`Cannot load ${path}: it was modified while it was being read`);
     },
   };
 }

@@ -18,7 +18,7 @@ export function checkSqliteHeader(
   fileBytes: number,
 ): { pageSize: number; pages: number } {
   if (header.length < HEADER_BYTES) {
-    throw new Error(`it has ${fileBytes} bytes, less than the header of a database`);
+    throw new Error(`it has only ${fileBytes} bytes, less than a database header`);
   }
   if (!isSqliteFile(header)) {
     throw new Error(otherFormat(header) ?? "it is not a SQLite database");
@@ -27,15 +27,17 @@ export function checkSqliteHeader(
   const stored = fields.getUint16(16);
   const pageSize = stored === 1 ? 65_536 : stored;
   if (pageSize < 512 || (pageSize & (pageSize - 1)) !== 0) {
-    throw new Error(`its page size ${pageSize} is not allowed`);
+    throw new Error(`its page size ${pageSize} is invalid`);
   }
   if (fileBytes % pageSize !== 0) {
-    throw new Error(`its ${fileBytes} bytes are not a whole number of pages of ${pageSize}: it is cut off`);
+    throw new Error(
+      `it is truncated: its ${fileBytes} bytes are not a whole number of ${pageSize}-byte pages`,
+    );
   }
   const pages = fileBytes / pageSize;
   // The header's page count is valid only if the change counter matches the version-valid-for number.
   if (fields.getUint32(24) === fields.getUint32(92) && fields.getUint32(28) > pages) {
-    throw new Error(`it has ${pages} of its ${fields.getUint32(28)} pages: it is cut off`);
+    throw new Error(`it is truncated: it has ${pages} of its ${fields.getUint32(28)} pages`);
   }
   return { pageSize, pages };
 }

@@ -62,7 +62,7 @@ export async function mustStillBeEmpty(
   const { bytes, index } = await findContent(client, name, options);
   if (bytes === undefined) return index;
   throw new Error(
-    `Cannot replace ${name}: others have made tables there in the meantime; nothing was sent, try again`,
+    `Cannot replace ${name}: another client created tables in it during the load; nothing was uploaded, so try again`,
   );
 }
 
@@ -76,8 +76,8 @@ export async function checkSource(
     const isAllSeen = path !== undefined && await mustBeWhole(path);
     if (isAllSeen || !isInWalMode(header)) return;
     output.stderr(
-      `Note: ${name} is a database in WAL mode. When a program still uses it, its newest changes are in a -wal file that ` +
-        `cannot be seen from here; sqlite3's .backup makes a copy with all changes\n`,
+      `Note: ${name} is a database in WAL mode. If it is still in use, its latest changes are in a -wal file that ` +
+        `cannot be seen from here; use sqlite3's .backup to make a complete copy\n`,
     );
   } catch (cause) {
     throw new Error(`Cannot load ${name}: ${messageOf(cause)}`, { cause });
@@ -149,8 +149,8 @@ function explainOlderNode(error: unknown): unknown {
   const isOlder = isWalraftError(error, "bad_request") && error.details.field === "query.if_unchanged_since";
   if (!isOlder) return error;
   return new Error(
-    "Cannot upload safely: the node has an older version of walraft, which would replace what others write meanwhile. " +
-      "Upgrade it; or, when nobody else writes, use --replace",
+    "Cannot upload safely: the node has an older version of walraft, which could overwrite concurrent writes. " +
+      "Upgrade it or, if no other client is writing, use --replace",
     { cause: error },
   );
 }

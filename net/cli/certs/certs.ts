@@ -15,18 +15,19 @@ export interface CertsOptions {
 
 export const CERTS = command({
   name: "certs",
-  summary: "make certificates for nodes and clients, and a private authority that signs them",
+  summary: "create TLS certificates for nodes and clients, signed by a private CA",
   args: [
-    { name: "<dir>", help: "folder of the authority, which is made where there is none" },
-    { name: "<name>", help: "whom the certificate is for, such as node-1" },
+    { name: "<dir>", help: "directory of the certificate authority (CA); created if needed" },
+    { name: "<name>", help: "name of the node or client, such as node-1" },
   ],
   options: [
     {
       kind: "list",
       name: "host",
       value: "HOST",
-      defaultText: "those of the certificate that is replaced; none: a client",
-      help: "name or address at which others reach this node; repeatable",
+      defaultText:
+        "the hosts in the certificate being renewed; without hosts, a client certificate is created",
+      help: "host name or IP address of the node; repeatable",
     },
     {
       kind: "integer",
@@ -36,31 +37,24 @@ export const CERTS = command({
       default: 825,
       min: 1,
       max: 3_650,
-      help: "how long the certificate is valid",
+      help: "validity period in days",
     },
     CONFIG,
   ],
-  notes: `Writes
+  notes: `The command writes these files:
+  DIR/ca.pem, DIR/ca-key.pem           the CA, created on first use; anyone with its key can issue certificates
+  DIR/NAME/cert.pem, DIR/NAME/key.pem  the certificate and its private key
+  DIR/NAME/ca.pem                      a copy of the CA certificate, so that DIR/NAME is self-contained
 
-  DIR/ca.pem, DIR/ca-key.pem       the authority, at the first call; whoever has its key can make certificates
-  DIR/NAME/cert.pem, NAME/key.pem  the certificate and its key
-  DIR/NAME/ca.pem                  a copy, so that the folder DIR/NAME is all that its machine needs
+dqlite clients authenticate with a certificate instead of a token. The certificate's name determines their
+permissions: use admin, or a token ID from walraft token list.
 
-For two nodes and a client:
-
-  walraft certs certs node-1 --host 10.0.0.1
-  walraft certs certs node-2 --host 10.0.0.2 --host node-2.example
-  walraft certs certs admin
-
-Clients of dqlite's protocol show a certificate instead of a token. Its name says what they may do: admin, or the id of
-a token that "walraft token list" shows.
-
-A certificate of a node is also valid for localhost, 127.0.0.1 and ::1. To renew one, call this again: \`walraft certs certs
-node-1\`. Its node takes the new files without a restart.`,
+Node certificates are also valid for localhost, 127.0.0.1 and ::1. To renew a certificate, run the command
+again with the same name. The node picks up the new files without a restart.`,
   read({ dir, name, host: hosts, days }, reader): CertsOptions {
     if (!/^[A-Za-z0-9][\w.@-]{0,63}$/.test(name) || /^ca(-key)?\.pem$/.test(name)) {
       throw new UsageError(
-        `Cannot make a certificate for "${name}": a name has up to 64 letters, digits, dots and dashes, such as node-1`,
+        `Cannot create a certificate for "${name}": use up to 64 letters, digits, dots and dashes, such as node-1`,
       );
     }
     for (const host of hosts) {

@@ -48,7 +48,11 @@ Deno.test('"certs renews a node certificate for the same hosts unless others are
     assert.equal(await hostsAfter("node-1"), first);
     assert.match(`${await hostsAfter("node-1", "10.0.0.2")}`, /:1, IP Address:10\.0\.0\.2$/);
     for (let i = 0; i < 2; i++) await hostsAfter("alice");
-    assert.deepEqual(hostsOf(Deno.readTextFileSync(`${folder}/alice/cert.pem`)), [], "a client stays one");
+    assert.deepEqual(
+      hostsOf(Deno.readTextFileSync(`${folder}/alice/cert.pem`)),
+      [],
+      "a renewed client certificate has no hosts",
+    );
   });
 });
 

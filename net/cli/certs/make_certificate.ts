@@ -26,7 +26,7 @@ export async function runCerts(
   await place(`${own}/cert.pem`, certificate, PUBLIC);
   await place(`${own}/ca.pem`, authority.certificate, PUBLIC);
   const whom = hosts.length === 0 ? "a client" : `a node at ${hosts.join(", ")}`;
-  output.stdout(`${own}: cert.pem and key.pem for ${whom}, valid for ${days} days, and ca.pem\n`);
+  output.stdout(`${own}: wrote ca.pem, and cert.pem and key.pem for ${whom}, valid for ${days} days\n`);
   return EXIT.ok;
 }
 
@@ -42,7 +42,7 @@ async function openCertificateAuthority(
   if (certificate !== undefined || key !== undefined) {
     const [there, missing] = key === undefined ? [path, keyPath] : [keyPath, path];
     throw new Error(
-      `Cannot use the authority in ${folder}: there is ${there}, but not ${missing}; bring it back, or name a new folder`,
+      `Cannot use the CA in ${folder}: ${there} exists, but ${missing} is missing; restore it, or use a new directory`,
     );
   }
   const made = await CertificateAuthority.create();

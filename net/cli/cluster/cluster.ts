@@ -28,34 +28,36 @@ const port = <Name extends string>(name: Name, standard: number, help: string) =
 /** The first node's ports. The other nodes use the ports that follow. */
 export const PORTS = [
   port("http-port", 4_001, "HTTP port of the first node"),
-  port("raft-port", 7_001, "port of the first node for other nodes"),
+  port("raft-port", 7_001, "Raft port of the first node"),
 ] as const;
 
 export const CLUSTER = command({
   name: "cluster",
-  summary: "run a development cluster on this machine, each node a process of its own",
+  summary: "run a local development cluster",
   args: [],
   options: [
     {
       kind: "text",
       name: "data",
       value: "DIR",
-      help: "folder with one folder for each node below it (required)",
+      help: "parent directory of the nodes' data directories (required)",
     },
     { kind: "integer", name: "nodes", value: "COUNT", default: 3, min: 1, max: 9, help: "number of nodes" },
     ...PORTS,
     LISTEN,
-    { kind: "boolean", name: "restart", default: false, help: "start a node again that ended by itself" },
+    { kind: "boolean", name: "restart", default: false, help: "restart a node that exits" },
     ...NODE_TUNING,
     ...OLD_CLUSTER_OPTIONS,
     CONFIG,
   ],
   notes:
-    `Node i listens on PORT + i, counted from 0, of each kind: with --nodes 3 the URLs are http://127.0.0.1:4001, :4002 and
-:4003 (folders node-1, node-2, node-3). Started again on the same folder it continues with the data there. When a
-leader serves and all nodes are ready, one line "ready URL URL URL" is printed. The process id of each node is printed,
-so that one can be killed to see what happens; it is reported, and started again only with --restart. Ctrl-C and
-SIGTERM stop all nodes cleanly (exit code 0); the nodes also stop when this process dies.`,
+    `Each node runs in its own process, on consecutive ports. By default, the nodes listen on 127.0.0.1:4001, :4002
+and :4003, and store their data in node-1, node-2 and node-3. Running the command again on the same directory
+reuses that data.
+
+The command prints "ready URL URL URL" once there is a leader and all nodes are ready. It also prints each
+node's process ID, so you can kill a node to test failover. Ctrl-C or SIGTERM stops all nodes cleanly (exit
+code 0). The nodes also stop if this process dies.`,
   endsBySignal: true,
   read(given, reader): ClusterOptions {
     const { nodes, httpPort, raftPort } = given;
@@ -66,7 +68,7 @@ SIGTERM stop all nodes cleanly (exit code 0); the nodes also stop when this proc
     for (const [protocol, { host, port }] of listen) {
       if (!isLoopback(host)) {
         throw new UsageError(
-          `Cannot listen on ${host} with a development cluster: it serves this machine only; use 127.0.0.1`,
+          `Cannot listen on ${host}: a development cluster is local only; use 127.0.0.1`,
         );
       }
       checkPort(port, nodes, reader.origin("listen"));
@@ -115,6 +117,6 @@ export function checkPort(first: number, nodes: number, origin: string): void {
   const last = first + nodes - 1;
   if (last <= 65_535) return;
   throw new UsageError(
-    `Cannot use ${first} for ${origin}: ${nodes} nodes need ports up to ${last}, the last is 65535`,
+    `Cannot use ${first} for ${origin}: ${nodes} nodes need ports up to ${last}, but the highest port is 65535`,
   );
 }

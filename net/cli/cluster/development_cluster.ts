@@ -17,7 +17,7 @@ const RESTART_PAUSE_MS = 1_000;
 /** Runs a development cluster until a signal arrives. Throws if it cannot start. */
 export async function runCluster(options: ClusterOptions, context: CommandContext): Promise<number> {
   for (const { facts: { option, use } } of options.warnings) {
-    context.output.stderr(`${option} goes on working, and is written ${use} now\n`);
+    context.output.stderr(`${option} still works, but has been renamed to ${use}\n`);
   }
   const cluster = new DevelopmentCluster(options, context);
   try {
@@ -114,7 +114,7 @@ export class DevelopmentCluster {
       for (const child of children) {
         if (child.hasExited) continue;
         this.#say(
-          `${child.node.name} (pid ${child.pid}) did not stop within ${STOP_MS_MAX} ms and is killed`,
+          `${child.node.name} (pid ${child.pid}) did not stop within ${STOP_MS_MAX} ms; killing it`,
         );
         child.kill("SIGKILL");
       }
@@ -145,10 +145,10 @@ export class DevelopmentCluster {
     if (this.#stopping.signal.aborted || this.#isStarting || this.#expected.has(child)) return;
     const { node } = child;
     if (!this.#options.restart) {
-      this.#say(`${describeEnd(child)}; it is not started again (--restart would)`);
+      this.#say(`${describeEnd(child)}; use --restart to restart nodes automatically`);
       return;
     }
-    this.#say(`${describeEnd(child)} and is started again`);
+    this.#say(`${describeEnd(child)}; restarting it`);
     await sleep(RESTART_PAUSE_MS, this.#stopping.signal);
     if (!this.#stopping.signal.aborted) this.#startNode(node);
   }
@@ -167,11 +167,11 @@ export class DevelopmentCluster {
       const ended = nodes.map((node) => this.#children.get(node.name)).find((child) => child?.hasExited);
       if (ended !== undefined) {
         await ended.ended;
-        throw new Error(`${describeEnd(ended)} while the cluster was starting; its lines above say why`);
+        throw new Error(`${describeEnd(ended)} while the cluster was starting; see its output above`);
       }
       if (performance.now() > deadline) {
         throw new Error(
-          `Cannot start the cluster: it is not ready after ${READY_MS_MAX} ms; the lines above say why`,
+          `Cannot start the cluster: it was not ready after ${READY_MS_MAX} ms; see the output above`,
         );
       }
       await sleep(POLL_MS, signal);
@@ -216,7 +216,7 @@ function describeNode({ name, url, raftAddress, dataDirectory }: PlannedNode, pi
 }
 
 function describeEnd(child: ChildNode): string {
-  return `${child.node.name} (pid ${child.pid}) ended with ${child.exitReason}`;
+  return `${child.node.name} (pid ${child.pid}) exited with ${child.exitReason}`;
 }
 
 /** Waits for `ms`, or until the signal is aborted. */

@@ -36,8 +36,8 @@ interface ClientDefinition<Args extends Arguments, Specs extends readonly Option
   run(options: Own & ConnectionOptions, context: ClientContext): Promise<number>;
 }
 
-const REQUEST = { defaultMs: 30_000, help: "time for one request with all its retries" };
-export const UPLOAD = { defaultMs: 600_000, help: "time for one upload or one batch" };
+const REQUEST = { defaultMs: 30_000, help: "time limit for each request, including retries" };
+export const UPLOAD = { defaultMs: 600_000, help: "time limit for each upload or batch" };
 
 const CONNECTION = [
   {
@@ -45,15 +45,15 @@ const CONNECTION = [
     name: "url",
     value: "URL",
     default: "http://127.0.0.1:4001",
-    help: "a node, or several with commas; the same as the argument",
+    help: "URL of a node, or several separated by commas",
   },
   ...TOKEN,
   {
     kind: "text",
     name: "tls-ca",
     value: "FILE",
-    defaultText: "those that everybody trusts",
-    help: "authority that signed the certificates of the nodes, for https:// URLs",
+    defaultText: "public CAs",
+    help: "CA certificate for verifying https:// nodes",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -94,7 +94,7 @@ function readCaCertificate(reader: OptionReader): string | undefined {
   const text = reader.fileText("tls-ca");
   if (text === undefined || text.includes("-----BEGIN CERTIFICATE-----")) return text;
   throw new UsageError(
-    `Cannot use ${reader.required("tls-ca")} for ${reader.origin("tls-ca")}: it has no certificate in PEM`,
+    `Cannot use ${reader.required("tls-ca")} for ${reader.origin("tls-ca")}: it contains no PEM certificate`,
   );
 }
 

@@ -25,7 +25,7 @@ export function untilFirstResponse(
   let isUnresponsive = true;
   const say = () => {
     if (isUnresponsive) {
-      output.stderr(`No answer yet from ${urls().join(", ")}; trying for ${timeoutMs / 1_000} s\n`);
+      output.stderr(`No response yet from ${urls().join(", ")}; retrying for up to ${timeoutMs / 1_000} s\n`);
     }
     isUnresponsive = false;
   };

@@ -41,5 +41,5 @@ Deno.test('"a command reports after a second which node it is waiting for"', asy
   const url = `http://127.0.0.1:${unresponsive.addr.port}`;
   const { client, output } = clientOf([url], 1_500);
   await assert.rejects(client.cluster());
-  assert.equal(output.err, `No answer yet from ${url}; trying for 1.5 s\n`);
+  assert.equal(output.err, `No response yet from ${url}; retrying for up to 1.5 s\n`);
 });

@@ -7,7 +7,7 @@ export const URL_ARGUMENT = {
   help: "a node, or several with commas in case one is down; without it, --url or WALRAFT_URL counts",
 } as const;
 
-export const DATABASE_ARGUMENT = { name: "<database>", help: "name of the database" } as const;
+export const DATABASE_ARGUMENT = { name: "<database>", help: "database name" } as const;
 
 /**
  * Matches URLs with a scheme or a port. No database name matches, and neither does `shop@10:00`, which is a

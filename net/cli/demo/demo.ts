@@ -17,22 +17,22 @@ export const NODE_COUNT = 3;
 
 export const DEMO = command({
   name: "demo",
-  summary: "start three nodes, load real data, show writes, reads and the loss of a leader",
+  summary: "run a three-node demo with sample data and a leader failover",
   args: [],
   options: [
     {
       kind: "text",
       name: "data",
       value: "DIR",
-      defaultText: "a new temporary folder",
-      help: "folder of the nodes' data",
+      defaultText: "a new temporary directory",
+      help: "directory for the nodes' data",
     },
     ...PORTS,
-    { kind: "boolean", name: "stay", default: true, help: "keep the cluster running afterwards" },
+    { kind: "boolean", name: "stay", default: true, help: "keep the cluster running after the demo" },
     ...STORAGE,
     CONFIG,
   ],
-  notes: "Ctrl-C ends the demonstration and its nodes.",
+  notes: "Press Ctrl-C to stop the demo and its nodes.",
   endsBySignal: true,
   read({ data, httpPort, raftPort, stay }, reader): DemoOptions {
     checkPort(httpPort, NODE_COUNT, reader.origin("http-port"));

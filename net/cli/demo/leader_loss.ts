@@ -14,7 +14,7 @@ export async function killLeader(cluster: DevelopmentCluster, database: string):
   const leaderName = async (): Promise<string> => {
     const { members, leaderId } = await client.cluster();
     const leader = members.find((member) => member.id === leaderId);
-    if (leader === undefined) throw new Error("Nobody leads the demo cluster");
+    if (leader === undefined) throw new Error("The demo cluster has no leader");
     return cluster.nameOf(leader.httpAddress);
   };
   const name = await leaderName();
@@ -54,13 +54,15 @@ export class Outage {
 
   async begin(): Promise<void> {
     if (this.#isInFlight) {
-      this.#say("One node is away already: without a second one, nobody could write");
+      this.#say("One node is already down; killing a second would leave no quorum");
       return;
     }
     this.#isInFlight = true;
     try {
       const { name, nextWriteMs, nextLeader } = await killLeader(this.#cluster, this.#database);
-      this.#say(`${name}, the leader, is killed; the next write took ${nextWriteMs} ms, ${nextLeader} leads`);
+      this.#say(
+        `Killed the leader, ${name}; the next write took ${nextWriteMs} ms, and ${nextLeader} is the new leader`,
+      );
       await sleep(this.#awayMs, this.#signal);
       if (this.#signal.aborted) return;
       await this.#cluster.startAgain(name);

@@ -69,7 +69,7 @@ class Demo {
   }
 
   async run(): Promise<void> {
-    this.#say(`Three nodes, each a process of its own, with data in ${this.#directory}`);
+    this.#say(`Starting three nodes as separate processes, with data in ${this.#directory}`);
     await this.#cluster.start();
     const nodes = this.#cluster.urls.map((url) => connect(url).database(DATABASE));
     await this.#load();
@@ -88,7 +88,7 @@ class Demo {
     await Deno.remove(path);
     const [megabytes, seconds] = [size / 1e6, (performance.now() - startMs) / 1_000];
     this.#say(
-      `${count} cities of the world loaded: ${megabytes.toFixed(1)} MB, on a majority after ${
+      `Loaded ${count} cities: ${megabytes.toFixed(1)} MB, replicated to a majority in ${
         seconds.toFixed(2)
       } s`,
     );
@@ -118,7 +118,7 @@ class Demo {
       const last = "SELECT city FROM visit ORDER BY id DESC";
       readBack.push(String((await reader.first(last, [], { level: "index", index }))?.city));
     }
-    this.#say(`A write on each node, read back on the next one: ${readBack.join(", ")}`);
+    this.#say(`Wrote on each node and read back from the next: ${readBack.join(", ")}`);
   }
 
   async #loseLeader(nodes: readonly Database[]): Promise<void> {
@@ -149,12 +149,12 @@ class Demo {
 
   #invite(hasKeys: boolean): void {
     const [url] = this.#cluster.urls as [string];
-    this.#say(`\nOpen this page: ${url}/console/`);
+    this.#say(`\nWeb console: ${url}/console/`);
     this.#say(`SQL: ${this.#programName()} shell ${url} ${DATABASE}`);
     this.#say(
       hasKeys
-        ? "Keys: k kills the leader, Ctrl-C ends all"
-        : `ready ${this.#cluster.urls.join(" ")}   (Ctrl-C ends all)`,
+        ? "Press k to kill the leader, or Ctrl-C to stop"
+        : `ready ${this.#cluster.urls.join(" ")}   (Ctrl-C to stop)`,
     );
   }
 

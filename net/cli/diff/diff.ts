@@ -29,18 +29,23 @@ interface Side {
 
 export const DIFF = clientCommand({
   name: "diff",
-  summary: "show what has changed between two databases, or two moments of one",
+  summary: "compare two databases, or one database at two points in time",
   args: [
     URL_ARGUMENT,
     {
       name: "<from>",
       help:
-        `DATABASE, or DATABASE@TIME with a time such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
+        `DATABASE or DATABASE@TIME, where TIME is like ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
     },
-    { name: "[to]", help: "the same; without it, the database of <from> as it is now" },
+    { name: "[to]", help: "same format (default: the current state of the first database)" },
   ],
   options: [
-    { kind: "text", name: "table", value: "TABLE", help: "only this table, with its indexes and triggers" },
+    {
+      kind: "text",
+      name: "table",
+      value: "TABLE",
+      help: "compare only this table, with its indexes and triggers",
+    },
     {
       kind: "integer",
       name: "limit",
@@ -48,30 +53,27 @@ export const DIFF = clientCommand({
       default: 20,
       min: 0,
       max: LIMITS.resultRowsMax,
-      help: "rows that are shown of each table; all are counted",
+      help: "maximum rows to show per table; all rows are counted",
     },
     { kind: "boolean", name: "all-rows", default: false, help: "show every row that differs" },
-    { kind: "boolean", name: "json", default: false, help: "print one object of JSON a line" },
+    { kind: "boolean", name: "json", default: false, help: "print one JSON object per line" },
     {
       kind: "boolean",
       name: "exit-code",
       default: false,
-      help: `end with code ${EXIT_DIFFERENT} when something differs`,
+      help: `exit with code ${EXIT_DIFFERENT} if there are differences`,
     },
   ],
-  notes: `Rows are matched by their primary key, else by their rowid: + is added, - removed, ~ changed.
-If <from> names a time before the database was created, the comparison starts at its creation.
-
-  walraft diff shop shop-test
-  walraft diff shop@10m
-  walraft diff "shop@yesterday 14:30" shop@1h --table orders --all-rows`,
-  timeout: { ...UPLOAD, help: "time to count the differences" },
+  notes:
+    `Rows are matched by primary key, or by rowid if there is none. Added rows are marked +, removed rows -, and
+changed rows ~. If <from> names a time before the database existed, the comparison starts at its creation.`,
+  timeout: { ...UPLOAD, help: "time limit for counting the differences" },
   read({ from, to, ...given }) {
     const before = readSide(from);
     if (to !== undefined) return { ...given, from: before, to: readSide(to) };
     if (before.asOf !== undefined) return { ...given, from: before, to: { ...before, asOf: undefined } };
     throw new UsageError(
-      `Cannot compare ${from} with itself: name a second database, or a time: ${from}@10m`,
+      `Cannot compare ${from} with itself; specify a second database, or a time such as ${from}@10m`,
     );
   },
   endsWithReader: true,
@@ -112,7 +114,7 @@ function readSide(word: string): Side {
   if (asOf !== undefined) mustBePast(asOf);
   if (at > 0 && asOf !== undefined) return { database: word.slice(0, at), asOf };
   throw new UsageError(
-    `Cannot compare "${word}": write DATABASE@TIME, with a log index or a time such as ${TIME_EXAMPLE} or 10m`,
+    `Cannot compare "${word}": use DATABASE@TIME, with a log index or a time such as ${TIME_EXAMPLE} or 10m`,
   );
 }
 

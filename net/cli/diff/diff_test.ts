@@ -74,7 +74,7 @@ Deno.test('"diff prints one line per row, distinguishes types, and escapes contr
     `~ id=1  v: 1 → 1.0, note: '…${"x".repeat(20)}a' → '…${"x".repeat(20)}b'`,
     "- id=9007199254740993 v=NULL note='it''s␊␛[2J'",
     "+ id=3 v=x'00ff' note='ab…' (5.0 KiB)",
-    "… and 1,199 more; --all-rows shows them",
+    "… and 1,199 more; use --all-rows to show them",
     "",
   ]);
 });

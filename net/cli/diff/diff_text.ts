@@ -45,7 +45,7 @@ export const AS_TEXT: DiffFormat = {
     });
     return `~ ${found}  ${changes.join(", ")}\n`;
   },
-  more: (more) => `… and ${count(more)} more; --all-rows shows them\n`,
+  more: (more) => `… and ${count(more)} more; use --all-rows to show them\n`,
 };
 
 function describeSide(database: string, { time, index, source }: DiffSide): string {

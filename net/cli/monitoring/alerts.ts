@@ -3,12 +3,12 @@ import { command, EXIT } from "../command.ts";
 
 export const ALERTS = command({
   name: "alerts",
-  summary: "print alert rules for Prometheus",
+  summary: "print Prometheus alerting rules",
   args: [],
   options: [],
   notes:
-    `YAML to name under rule_files in Prometheus' configuration. Each alert says what to do. The rules expect a scrape job
-named walraft.`,
+    `Save the YAML output and list it under rule_files in the Prometheus configuration. The rules expect a scrape job
+named walraft. Each alert's description explains what to do.`,
   endsWithReader: true,
   run: (_, { output }) => {
     output.stdout(prometheusAlerts());
@@ -34,32 +34,33 @@ const RULES: readonly Alert[] = [
     when: '(sum by (job) (walraft_is_leader) or 0 * sum by (job) (up{job="walraft"})) == 0',
     lasts: "30s",
     severity: "critical",
-    summary: "No node leads: nothing can be written",
-    whatToDo: "Run walraft status: it names the members that are silent. Start them again.",
+    summary: "The cluster has no leader and cannot accept writes",
+    whatToDo: "Run walraft status to see which nodes are unreachable, and restart them.",
   },
   {
     name: "WalraftNodeDown",
     when: 'up{job="walraft"} == 0',
     lasts: "1m",
     severity: "warning",
-    summary: "{{ $labels.instance }} does not answer",
-    whatToDo: "Read the end of its log and start it again, before another node fails.",
+    summary: "{{ $labels.instance }} is down",
+    whatToDo: "Check the node's server log and restart it before another node fails.",
   },
   {
     name: "WalraftMemberSilent",
     when: "walraft_member_silence_seconds > 10",
     lasts: "30s",
     severity: "warning",
-    summary: "The leader, {{ $labels.instance }}, has not heard a member for {{ $value | humanizeDuration }}",
-    whatToDo: "Run walraft status: it names the member, why it takes no part, and what to do.",
+    summary:
+      "The leader, {{ $labels.instance }}, has had no response from a member for {{ $value | humanizeDuration }}",
+    whatToDo: "Run walraft status to see which member is affected, the cause and the fix.",
   },
   {
     name: "WalraftDiskFull",
     when: "walraft_disk_full == 1",
     lasts: "0s",
     severity: "critical",
-    summary: "The disk of {{ $labels.instance }} is full",
-    whatToDo: "Make room on that disk, or lower --log-bytes. The node goes on by itself.",
+    summary: "The disk on {{ $labels.instance }} is full",
+    whatToDo: "Free up disk space or lower --log-bytes. The node resumes automatically.",
   },
   {
     name: "WalraftDataOld",
@@ -68,26 +69,25 @@ const RULES: readonly Alert[] = [
     lasts: "1m",
     severity: "warning",
     summary: "{{ $labels.instance }} lags behind by {{ $value | humanizeDuration }}",
-    whatToDo:
-      "Run walraft status. Look at the disk and the network of this node: one of them is too slow, or full.",
+    whatToDo: "Run walraft status, and check this node for a slow or full disk and a slow network.",
   },
   {
     name: "WalraftLeaderChanges",
     when: "max by (job) (delta(walraft_raft_term[15m])) > 3",
     lasts: "0s",
     severity: "warning",
-    summary: "The leader changes again and again",
+    summary: "The leader is changing frequently",
     whatToDo:
-      "Look for slow disks, a lossy network, or machines without processor time; else raise --election-timeout-ms.",
+      "Check for slow disks, packet loss and CPU starvation. If there are none, raise --election-timeout-ms.",
   },
   {
     name: "WalraftDamage",
     when: "increase(walraft_damage_not_repaired_total[15m]) > 0",
     lasts: "0s",
     severity: "critical",
-    summary: "{{ $labels.instance }} holds damaged data that no member could repair",
+    summary: "{{ $labels.instance }} has corrupt data that no other node could repair",
     whatToDo:
-      "See that all members run. If it goes on, stop this node and run walraft verify on its data folder.",
+      "Make sure that all nodes are running. If the alert persists, stop this node and run walraft verify on its data directory.",
   },
   {
     name: "WalraftMainThreadLate",
@@ -96,34 +96,35 @@ const RULES: readonly Alert[] = [
       "sum by (instance) (rate(walraft_timer_delay_seconds_count[5m])) < 0.99",
     lasts: "5m",
     severity: "warning",
-    summary: "On {{ $labels.instance }} more than 1 in 100 timers is over 0.1 s late",
-    whatToDo: "Give the machine more processor time, or move other programs away: a late leader is replaced.",
+    summary: "More than 1% of timers on {{ $labels.instance }} fire over 0.1 s late",
+    whatToDo:
+      "Give the machine more CPU, or move other workloads off it. A leader that falls behind triggers an election.",
   },
   {
     name: "WalraftStatementRefused",
     when: "max by (job) (walraft_refused_statements) > 0",
     lasts: "0s",
     severity: "warning",
-    summary: "A statement has ended processes that run SQL, and is refused",
-    whatToDo: "Run walraft status: it shows the statement. Change it, or the program that sends it.",
+    summary: "A statement crashed SQL executors and is quarantined",
+    whatToDo: "Run walraft status to see the statement. Fix it, or the application that sends it.",
   },
   {
     name: "WalraftTimersLate",
     when: "walraft_module_timer_late_seconds > 60",
     lasts: "5m",
     severity: "warning",
-    summary: "The timer of a module has been due for {{ $value | humanizeDuration }}",
+    summary: "A module timer is overdue by {{ $value | humanizeDuration }}",
     whatToDo:
-      "Run walraft activity: it shows who has the writer of its database, or that procedures take long.",
+      "Run walraft activity to see what holds the database's write lock, or which procedures are slow.",
   },
   {
     name: "WalraftTimersFail",
     when: "increase(walraft_module_timers_failed_total[15m]) > 0",
     lasts: "0s",
     severity: "warning",
-    summary: "Procedures that timers run have failed",
+    summary: "Procedures started by timers are failing",
     whatToDo:
-      "Look for timer_failed in the log of the leader: it names database and procedure. CALL timers.list() there shows the error.",
+      "Search the leader's server log for timer_failed to find the database. CALL timers.list() there shows the error.",
   },
   {
     name: "WalraftArchiveConflict",
@@ -140,25 +141,25 @@ const RULES: readonly Alert[] = [
       "max by (job) (walraft_archive_behind_seconds) > 300 + max by (job) (walraft_archive_interval_seconds)",
     lasts: "0s",
     severity: "critical",
-    summary: "The archive lacks the changes of the last {{ $value | humanizeDuration }}",
-    whatToDo: "Run walraft status: it says what the store answers, or which member has another --archive.",
+    summary: "The archive is {{ $value | humanizeDuration }} behind",
+    whatToDo: "Run walraft status to see the object store's error, or which node has a different --archive.",
   },
   {
     name: "WalraftArchiveSlow",
     when: "max by (job) (walraft_archive_interval_seconds) > 900",
     lasts: "30m",
     severity: "warning",
-    summary: "Busy databases are archived every {{ $value | humanizeDuration }}",
-    whatToDo: "Raise --archive-requests, or see why the store is slow.",
+    summary: "Busy databases are archived only every {{ $value | humanizeDuration }}",
+    whatToDo: "Raise --archive-requests, or find out why the object store is slow.",
   },
   {
     name: "WalraftArchiveUnproven",
     when: "time() - max by (job) (walraft_archive_proven_timestamp_seconds) > 2 * 86400",
     lasts: "6h",
     severity: "warning",
-    summary: "No check has restored the archive for two days",
+    summary: "The archive has not been verified for two days",
     whatToDo:
-      "Run walraft status: it names what could not be checked. With many databases, raise --archive-requests.",
+      "Run walraft status to see what could not be verified. If there are many databases, raise --archive-requests.",
   },
   {
     name: "WalraftArchiveFlaw",
@@ -167,16 +168,16 @@ const RULES: readonly Alert[] = [
     severity: "critical",
     summary: "Files in the archive were missing or corrupt",
     whatToDo:
-      "Run walraft status: it names the database and the file. See who else changes or removes objects there.",
+      "Run walraft status to see the database and the file. Check whether anything else modifies or deletes objects there.",
   },
   {
     name: "WalraftReadsWait",
     when: "min_over_time(walraft_waiting_reads[5m]) > 0",
     lasts: "0s",
     severity: "warning",
-    summary: "Queries have waited for a free process on {{ $labels.instance }} for 5 minutes",
+    summary: "Queries on {{ $labels.instance }} have been queuing for an executor for 5 minutes",
     whatToDo:
-      "Run walraft activity: it shows the slow ones. Add indexes, spread reads over all nodes, or raise --readers.",
+      "Run walraft activity to find slow queries. Add indexes, spread reads across nodes, or raise --readers.",
   },
   {
     name: "WalraftCertificateExpires",
@@ -184,7 +185,8 @@ const RULES: readonly Alert[] = [
     lasts: "0s",
     severity: "warning",
     summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}",
-    whatToDo: "Make a new one, with walraft certs or as before, and replace the files: no restart is needed.",
+    whatToDo:
+      "Renew the certificate, for example with walraft certs, and replace the files. No restart is needed.",
   },
 ];
 

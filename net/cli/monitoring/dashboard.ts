@@ -3,10 +3,11 @@ import { command, EXIT } from "../command.ts";
 
 export const DASHBOARD = command({
   name: "dashboard",
-  summary: "print a dashboard for Grafana",
+  summary: "print a Grafana dashboard",
   args: [],
   options: [],
-  notes: "JSON to import in Grafana; it shows what Prometheus collects from /metrics of all nodes.",
+  notes:
+    "Import the JSON output into Grafana. It charts the metrics that Prometheus scrapes from /metrics on each node.",
   endsWithReader: true,
   run: (_, { output }) => {
     output.stdout(grafanaDashboard());
@@ -29,37 +30,37 @@ const STAGES = ["parse", "queue", "sqlite", "log", "fsync", "network", "answer"]
 const PANELS: readonly Panel[] = [
   {
     title: "Leader",
-    help: "1 for the node that leads. A cluster without a leader takes no writes.",
+    help: "1 on the leader. A cluster without a leader cannot accept writes.",
     unit: "none",
     lines: { "{{instance}}": "walraft_is_leader" },
   },
   {
     title: "Writes",
-    help: "Committed writes, over all protocols.",
+    help: "Committed writes across all protocols.",
     unit: "wps",
     lines: { "writes": WRITES },
   },
   {
     title: "Procedures and jobs",
-    help: "Calls of procedures, and jobs. When more jobs are added than done, start more workers.",
+    help: "Procedure calls and jobs. If jobs are added faster than they complete, start more workers.",
     unit: "ops",
     lines: {
       "calls": "sum(rate(walraft_procedure_calls_total[$__rate_interval]))",
       "failed calls": "sum(rate(walraft_procedure_calls_failed_total[$__rate_interval]))",
       "jobs added": "sum(rate(walraft_jobs_added_total[$__rate_interval]))",
-      "jobs done": "sum(rate(walraft_jobs_done_total[$__rate_interval]))",
-      "jobs given up": "sum(rate(walraft_jobs_given_up_total[$__rate_interval]))",
+      "jobs completed": "sum(rate(walraft_jobs_done_total[$__rate_interval]))",
+      "jobs failed": "sum(rate(walraft_jobs_given_up_total[$__rate_interval]))",
     },
   },
   {
     title: "Requests",
-    help: "HTTP requests by call: query reads, execute and batch write.",
+    help: "HTTP requests by route. The query route reads; execute and batch write.",
     unit: "reqps",
     lines: { "{{route}}": "sum by (route) (rate(walraft_http_requests_total[$__rate_interval]))" },
   },
   {
     title: "Failed requests",
-    help: "HTTP requests answered with a status of 500 or more.",
+    help: "HTTP requests that returned a 5xx status.",
     unit: "reqps",
     lines: {
       "{{instance}}": 'sum by (instance) (rate(walraft_http_requests_total{status="5xx"}[$__rate_interval]))',
@@ -67,7 +68,7 @@ const PANELS: readonly Panel[] = [
   },
   {
     title: "Mean latency",
-    help: "Mean time of HTTP requests by call.",
+    help: "Mean HTTP request latency by route.",
     unit: "s",
     lines: {
       "{{route}}": "sum by (route) (rate(walraft_http_request_seconds_total[$__rate_interval])) / " +
@@ -75,8 +76,9 @@ const PANELS: readonly Panel[] = [
     },
   },
   {
-    title: "Where writes spend their time",
-    help: "Mean time of a write by stage. Slow disks show as fsync, slow networks as network.",
+    title: "Write latency by stage",
+    help:
+      "Mean time that a write spends in each stage. A slow disk shows under fsync, and a slow network under network.",
     unit: "s",
     lines: Object.fromEntries(
       STAGES.map((stage) => [
@@ -86,40 +88,39 @@ const PANELS: readonly Panel[] = [
     ),
   },
   {
-    title: "Age of data",
+    title: "Data staleness",
     help:
-      "How old the data of a node may be. A node that has not caught up since its start, and a spare, show nothing.",
+      "Upper bound on the age of each node's data. Spares and nodes that have not caught up since startup are omitted.",
     unit: "s",
     lines: { "{{instance}}": "walraft_data_age_seconds < 1e9" },
   },
   {
-    title: "Entries behind",
-    help: "How many entries of the log a node has yet to publish.",
+    title: "Replication lag",
+    help: "Raft log entries that each node has yet to commit.",
     unit: "short",
     lines: { "{{instance}}": "scalar(max(walraft_commit_index)) - walraft_commit_index" },
   },
   {
-    title: "Archive behind",
-    help: "What would be lost with all machines. Nodes without --archive show nothing.",
+    title: "Archive lag",
+    help: "The span of changes that would be lost if all nodes failed. Empty without --archive.",
     unit: "s",
     lines: { "behind": "max(walraft_archive_behind_seconds)" },
   },
   {
     title: "Full disks",
-    help: "1 while a node refuses writes because its disk has no room.",
+    help: "1 while a node rejects writes because its disk is full.",
     unit: "none",
     lines: { "{{instance}}": "walraft_disk_full" },
   },
   {
-    title: "Log size",
-    help: "The log on disk. At --log-bytes the oldest history is deleted.",
+    title: "Raft log size",
+    help: "Size of the Raft log on disk. The oldest history is deleted when it reaches --log-bytes.",
     unit: "bytes",
     lines: { "{{instance}}": "walraft_log_bytes" },
   },
   {
-    title: "Lateness of the main thread",
-    help:
-      "How late the latest of 100 timers is, up to 0.1 s. A leader whose main thread is late is replaced.",
+    title: "Event loop delay",
+    help: "99th percentile of timer delay, capped at 0.1 s. A leader with long delays triggers an election.",
     unit: "s",
     lines: {
       "{{instance}}":
@@ -128,7 +129,7 @@ const PANELS: readonly Panel[] = [
   },
   {
     title: "Waiting for executors",
-    help: "Statements that wait for a process to run them, and processes that died or were killed.",
+    help: "Statements queued for an executor, and executors that crashed or were killed.",
     unit: "short",
     lines: {
       "{{instance}} reads": "walraft_waiting_reads",

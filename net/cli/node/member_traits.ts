@@ -14,8 +14,8 @@ export const memberTraits = (role: Pick<OptionSpec, "defaultText" | "help">) =>
       min: 0,
       // Larger values can be set only through the HTTP API.
       max: Number.MAX_SAFE_INTEGER,
-      defaultText: "as it is, at first 0",
-      help: "the lower, the sooner the member leads",
+      defaultText: "unchanged; initially 0",
+      help: "leader preference; nodes with lower weights are preferred",
     },
     {
       kind: "integer",
@@ -23,7 +23,7 @@ export const memberTraits = (role: Pick<OptionSpec, "defaultText" | "help">) =>
       value: "NUMBER",
       min: 0,
       max: Number.MAX_SAFE_INTEGER,
-      defaultText: "as it is, at first 0",
-      help: "the same for members that fail together, such as those of one site",
+      defaultText: "unchanged; initially 0",
+      help: "number shared by nodes that can fail together, such as the nodes at one site",
     },
   ] as const satisfies readonly OptionSpec[];

@@ -18,13 +18,13 @@ const CLUSTER_SECRET = [
     kind: "text",
     name: "cluster-secret",
     value: "TEXT",
-    help: "secret that encrypts what nodes say: at least 32 random characters",
+    help: "shared secret that encrypts traffic between nodes; at least 32 random characters",
   },
   {
     kind: "text",
     name: "cluster-secret-file",
     value: "FILE",
-    help: "file that holds the secret; while it is changed, the new one above the old one",
+    help: "file containing the cluster secret; during rotation, list the new secret above the old one",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -37,7 +37,7 @@ export const STORAGE = [
     default: "0",
     min: 0,
     max: 3_650 * DAY_MS,
-    help: "how far back queries can read the past, such as 24h; 0 keeps only what the node itself needs",
+    help: "how long to keep history for point-in-time queries, such as 24h; 0 keeps only what the node needs",
   },
   {
     kind: "size",
@@ -48,7 +48,7 @@ export const STORAGE = [
     // zeros.
     min: 16 * MIB,
     max: MIB * MIB,
-    help: "hard limit of the log on disk: beyond it history and slow members are given up",
+    help: "maximum size of the Raft log; beyond it, history is dropped and lagging nodes need a snapshot",
   },
   {
     kind: "integer",
@@ -56,8 +56,8 @@ export const STORAGE = [
     value: "BYTES",
     min: MIB,
     max: MIB * MIB,
-    defaultText: "chosen by the node",
-    help: "log size after which pages are copied into the .db files",
+    defaultText: "automatic",
+    help: "Raft log growth that triggers a checkpoint to the .db files",
   },
   {
     kind: "duration",
@@ -66,7 +66,7 @@ export const STORAGE = [
     default: "5m",
     min: 1_000,
     max: 30 * DAY_MS,
-    help: "age of a change after which its pages are copied into the .db file",
+    help: "age of the oldest change that triggers a checkpoint to the .db file",
   },
   {
     kind: "size",
@@ -75,7 +75,7 @@ export const STORAGE = [
     default: "8MiB",
     min: MIB / 16,
     max: MIB * 1024,
-    help: "SQLite's page cache of each open connection",
+    help: "size of SQLite's page cache per connection",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -85,8 +85,7 @@ const ARCHIVE = [
     kind: "text",
     name: "archive",
     value: "URL",
-    help:
-      "write every change of the databases there: s3://BUCKET/PREFIX, or a folder; the same on every node",
+    help: "archive all changes to s3://BUCKET/PREFIX or a directory; must be the same on every node",
   },
   {
     kind: "duration",
@@ -95,7 +94,7 @@ const ARCHIVE = [
     default: "10s",
     min: 1_000,
     max: DAY_MS,
-    help: "pause between two files of a database that changes: what is lost when all machines are",
+    help: "upload interval per database; if all nodes are lost, changes since the last upload are lost",
   },
   {
     kind: "duration",
@@ -104,7 +103,7 @@ const ARCHIVE = [
     default: "30d",
     min: DAY_MS / 24,
     max: 3_650 * DAY_MS,
-    help: "how far back any moment can be restored from the archive",
+    help: "how long the archive keeps history for point-in-time recovery",
   },
   {
     kind: "integer",
@@ -114,7 +113,7 @@ const ARCHIVE = [
     min: 1,
     // S3 allows this many writes per second under one prefix.
     max: 3_500,
-    help: "requests a second for all databases together, since stores charge for each",
+    help: "maximum object store requests per second across all databases, to limit cost",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -130,20 +129,20 @@ const TUNING = [
     kind: "list",
     name: "cors-origin",
     value: "ORIGIN",
-    help: "let pages of this origin use the HTTP API, such as https://app.example; repeatable",
+    help: "allow web pages from this origin, such as https://app.example, to use the HTTP API; repeatable",
   },
   {
     kind: "list",
     name: "insecure",
     value: "PROTOCOL",
     help:
-      "serve clients in clear too, also beyond this machine, and everybody where there are no tokens: http, or one of --listen",
+      "allow unencrypted remote clients for http or a --listen protocol, and unauthenticated ones if it has no tokens",
   },
   {
     kind: "boolean",
     name: "create-databases",
     default: true,
-    help: "let the first write create its database",
+    help: "create a database on its first write",
   },
   {
     kind: "integer",
@@ -152,7 +151,7 @@ const TUNING = [
     default: 1_000,
     min: 50,
     max: 60_000,
-    help: "silence of the leader after which a node stands for election",
+    help: "time without contact from the leader before a node starts an election",
   },
   {
     kind: "integer",
@@ -161,7 +160,7 @@ const TUNING = [
     default: 100,
     min: 5,
     max: 10_000,
-    help: "pause between signs of life of the leader",
+    help: "interval between the leader's heartbeats",
   },
   {
     kind: "integer",
@@ -170,7 +169,8 @@ const TUNING = [
     default: 0,
     min: 0,
     max: LIMITS.leaseMsMax,
-    help: "leader leases: reads without a round; 0: none; the same on every node",
+    help:
+      "leader lease for linearizable reads without a quorum round trip; 0 disables it; must be the same on every node",
   },
   {
     kind: "integer",
@@ -178,8 +178,8 @@ const TUNING = [
     value: "COUNT",
     min: 1,
     max: 256,
-    defaultText: "cores minus 1, from 2 to 16",
-    help: "processes for short statements, beside the first one; long statements get more",
+    defaultText: "CPU cores minus 1, from 2 to 16",
+    help: "additional executor processes for short statements; long statements get extra ones",
   },
   ...STORAGE,
   ...ARCHIVE,
@@ -189,7 +189,7 @@ const TUNING = [
     value: "NAME",
     choices: ["wa-sqlite", "sqlite-wasm"],
     defaultText: "sqlite-wasm",
-    help: "build of SQLite; the nodes of a cluster may differ",
+    help: "SQLite build; can differ between nodes",
   },
   {
     kind: "integer",
@@ -198,7 +198,7 @@ const TUNING = [
     default: 1_000,
     min: 0,
     max: 3_600_000,
-    help: "statements that take this long are in the node's log, without their values; 0 for none",
+    help: "log statements that take at least this long, without their values; 0 disables it",
   },
   {
     kind: "text",
@@ -206,7 +206,7 @@ const TUNING = [
     value: "LEVEL",
     default: "info",
     choices: ["debug", "info", "warn", "error"],
-    help: "least level that is logged",
+    help: "minimum level to log",
   },
   {
     kind: "text",
@@ -214,7 +214,7 @@ const TUNING = [
     value: "FORMAT",
     default: "text",
     choices: ["text", "json"],
-    help: "form of log lines",
+    help: "server log format",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -233,7 +233,7 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
   if (leaseMs * 2 > electionTimeoutMs) {
     throw new UsageError(
       `Cannot use --lease-ms ${leaseMs} with --election-timeout-ms ${electionTimeoutMs}: ` +
-        "a lease may last half of the timeout at most, or handing leadership over takes too long",
+        "the lease must be at most half the timeout, or leadership transfers take too long",
     );
   }
   const secrets = { token: reader.secret("token"), clusterSecrets: reader.secrets("cluster-secret") };
@@ -254,9 +254,9 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, insi
   if (first === undefined || first.length >= CLUSTER_SECRET_LENGTH_MIN) return;
   insistence.refuse(
     `Cannot use a cluster secret of ${first.length} characters: it could be guessed; use at least ` +
-      `${CLUSTER_SECRET_LENGTH_MIN} random ones, such as "openssl rand -hex 32" prints. To change the secret of a ` +
-      "cluster, put the new one on a line above the old one in the file of --cluster-secret-file, restart one node " +
-      "after the other, remove the old one, and restart them again",
+      `${CLUSTER_SECRET_LENGTH_MIN} random characters, such as the output of "openssl rand -hex 32". To rotate the secret, ` +
+      "add the new one on a line above the old one in the --cluster-secret-file, restart the nodes one at a time, " +
+      "remove the old secret, and restart them again",
   );
 }
 

@@ -9,7 +9,7 @@ export const LISTEN = {
   kind: "list",
   name: "listen",
   value: "PROTOCOL=HOST:PORT",
-  help: "speak a further protocol there, such as dqlite=127.0.0.1:9001; repeatable",
+  help: "serve an additional protocol at this address, such as dqlite=127.0.0.1:9001; repeatable",
 } as const satisfies OptionSpec;
 
 export const SERVER_TLS = [
@@ -17,19 +17,19 @@ export const SERVER_TLS = [
     kind: "text",
     name: "tls-cert",
     value: "FILE",
-    help: "certificate of this node: clients speak TLS; `walraft certs` makes one",
+    help: "TLS certificate for client connections; walraft certs can create one",
   },
   {
     kind: "text",
     name: "tls-key",
     value: "FILE",
-    help: "its key; the files are read again when they change",
+    help: "private key for --tls-cert; both files are reloaded when they change",
   },
   {
     kind: "text",
     name: "tls-ca",
     value: "FILE",
-    help: "authority whose certificates let clients in where the protocol knows no token: dqlite",
+    help: "CA for verifying client certificates, for protocols without tokens (dqlite)",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -72,7 +72,7 @@ export function readServerTls(reader: OptionReader): TlsFiles | undefined {
   // WALRAFT_TLS_CA on its own is meant for client commands, so it is ignored here.
   if (certificate === undefined && key === undefined) return undefined;
   throw new UsageError(
-    "Cannot speak TLS without both --tls-cert and --tls-key; `walraft certs` makes the files for them",
+    "TLS requires both --tls-cert and --tls-key; walraft certs can create the files",
   );
 }
 
@@ -89,33 +89,31 @@ export function checkListeners(
 ): void {
   for (const protocol of insecure) {
     if (protocol === "http" || listeners.has(protocol)) continue;
-    throw new UsageError(`Cannot use --insecure for ${protocol}: no --listen opens it`);
+    throw new UsageError(`Cannot use --insecure for ${protocol}: there is no --listen for that protocol`);
   }
   for (const [protocol, address] of listeners) {
     const knowsTokens = KNOWS_TOKENS.has(protocol);
     // A loopback listener is exempt, unless it would let local programs bypass the token.
     const isOwn = isLoopback(address.host) && (knowsTokens || token === undefined);
     if (isOwn || insecure.includes(protocol)) continue;
-    const everybody = "whoever reaches the port could do everything";
+    const everybody = "anyone who can reach the port would have full access";
     // Maps each missing option to the risk of running without it.
     const missing = new Map<string, string>();
     if (tls === undefined) {
       missing.set(
-        "a certificate with --tls-cert and --tls-key",
-        "what is said there could be read on the way",
+        "--tls-cert and --tls-key",
+        "traffic would be unencrypted",
       );
     }
     if (knowsTokens && token === undefined) missing.set("a --token", everybody);
     if (!knowsTokens && tls?.authority === undefined) {
-      missing.set("the authority of its clients with --tls-ca", everybody);
+      missing.set("--tls-ca", everybody);
     }
     if (missing.size === 0) continue;
     const [gifts, reasons] = [missing.keys(), missing.values()].map((texts) => [...texts].join(", and "));
-    const advice = tls === undefined ? " (see `walraft certs --help`)" : "";
+    const advice = tls === undefined ? " (see walraft certs --help)" : "";
     throw new UsageError(
-      `Cannot listen on ${protocol}=${
-        formatHostPort(address)
-      }: ${reasons}; give \`serve\` ${gifts}${advice}, ` +
+      `Cannot listen on ${protocol}=${formatHostPort(address)}: ${reasons}; set ${gifts}${advice}, ` +
         `or accept it with --insecure ${protocol}`,
     );
   }

@@ -27,40 +27,40 @@ import {
 } from "./port_options.ts";
 
 export const SERVE_OPTIONS = [
-  { kind: "text", name: "data", value: "DIR", help: "folder of this node's data (required)" },
+  { kind: "text", name: "data", value: "DIR", help: "data directory (required)" },
   {
     kind: "text",
     name: "http",
     value: "HOST:PORT",
     default: "127.0.0.1:4001",
-    help: "where clients connect",
+    help: "listen address for HTTP clients",
   },
   {
     kind: "text",
     name: "raft",
     value: "HOST:PORT",
     default: "127.0.0.1:7001",
-    help: "where other nodes connect",
+    help: "listen address for other nodes",
   },
   {
     kind: "text",
     name: "advertise-http",
     value: "HOST:PORT",
-    defaultText: "same as --http, on the host of --advertise-raft where that is everywhere",
-    help: "where clients reach --http from elsewhere",
+    defaultText: "--http, with the host of --advertise-raft if --http is a wildcard",
+    help: "address that clients use to reach --http",
   },
   {
     kind: "text",
     name: "advertise-raft",
     value: "HOST:PORT",
-    defaultText: "same as --raft, or the address of --join that is this machine",
-    help: "where other nodes reach --raft from elsewhere",
+    defaultText: "--raft, or this machine's address in --join",
+    help: "address that other nodes use to reach --raft",
   },
   {
     kind: "text",
     name: "raft-tls",
     value: "DIR",
-    help: "certificate shown to other nodes in place of the secret: a folder that `walraft certs` made",
+    help: "certificate directory from walraft certs, for TLS between nodes instead of a cluster secret",
   },
   LISTEN,
   {
@@ -68,49 +68,54 @@ export const SERVE_OPTIONS = [
     name: "advertise",
     value: "PROTOCOL=HOST:PORT",
     defaultText: "same as --listen",
-    help: "where clients reach --listen from elsewhere, as they write it",
+    help: "address that clients use to reach a --listen protocol",
   },
   {
     kind: "boolean",
     name: "bootstrap",
     default: false,
-    help: "found a new cluster of this one node; for its first start only",
+    help: "create a new single-node cluster; use only for the first start",
   },
   {
     kind: "list",
     name: "join",
     value: "HOST:PORT",
-    help: "--raft address of a member of the cluster; repeatable, and the same list for all nodes",
+    help: "Raft address of a cluster member; repeatable; give every node the same list",
   },
   ...memberTraits({
-    defaultText: "that of the node it replaces, else voter",
-    help: "what it joins as; counts with --join and an empty folder only; who founds a cluster votes",
+    defaultText: "the role of the node it replaces, otherwise voter",
+    help:
+      "role when joining an existing cluster with an empty data directory; initial nodes are always voters",
   }),
   {
     kind: "boolean",
     name: "allow-old-members",
     default: false,
-    help: "accept nodes whose version does not encrypt yet, although there is a secret; for upgrades",
+    help: "during an upgrade, accept nodes whose version does not support encryption",
   },
   ...SERVER_TLS,
   ...NODE_TUNING,
-  { kind: "boolean", name: "exit-with-parent", default: false, help: "stop when standard input ends" },
+  { kind: "boolean", name: "exit-with-parent", default: false, help: "stop when standard input closes" },
   ...OLD_SERVE_OPTIONS,
   CONFIG,
 ] as const satisfies readonly OptionSpec[];
 
 export const SERVE = command({
   name: "serve",
-  summary: "run one node",
+  summary: "run a node",
   args: [],
   options: SERVE_OPTIONS,
   notes:
-    `A node whose folder has data goes on with it, whatever --bootstrap and --join say. With an empty folder it joins the
-cluster of the members that --join names. When the nodes there are all empty and have the same --join, they found one
-together. With neither option, and without a cluster secret or --raft-tls, it becomes a cluster of one node.
-Listening on an address other than 127.0.0.1, localhost or ::1 needs --raft-tls or a cluster secret for --raft, and for
-clients --tls-cert and --tls-key, with a token for --http and --tls-ca for a --listen that knows no token; or
---insecure. Ctrl-C and SIGTERM stop the node cleanly (exit code 0).`,
+    `A node with existing data resumes from it and ignores --bootstrap and --join. A node with an empty data
+directory joins the cluster at the --join addresses. If all of those nodes are empty and have the same --join
+list, they bootstrap a cluster together. A node with no --bootstrap, --join, cluster secret or --raft-tls
+starts a single-node cluster.
+
+Listening on an address other than 127.0.0.1, localhost or ::1 requires protection. --raft needs a cluster
+secret or --raft-tls. Client listeners need --tls-cert and --tls-key, plus a token (or --tls-ca for a protocol
+without tokens). --insecure relaxes the rules for client listeners.
+
+Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
   endsBySignal: true,
   read: readServeOptions,
   async run(options, { entry, signal }) {
@@ -194,7 +199,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
     throw new UsageError(
       `Cannot use ${
         reader.origin("role")
-      } without --join: a role counts when a node joins; later "walraft member" gives it`,
+      } without --join: it applies only when a node joins; use walraft member to change a role`,
     );
   }
   checkExposed(options, "http", options.token, "--token or --token-file");
@@ -214,10 +219,10 @@ function readInsecure(access: ClientAccess, { host }: HostPort, insistence: Insi
   if (!insistence.isOlder || isSafe || tls !== undefined || insecure.includes("http")) return insecure;
   insistence.refuse(
     isLoopback(host)
-      ? "Requests that a proxy forwards are served without a token, so whoever reaches the proxy could do everything: " +
-        "give `serve` a --token, or accept it with --insecure http"
-      : "Clients speak HTTP in clear beyond this machine, so their token and their data can be read on the way: give " +
-        "`serve` --tls-cert and --tls-key, or accept it with --insecure http",
+      ? "Proxied requests are accepted without a token, so anyone who can reach the proxy has full access; " +
+        "set --token, or accept it with --insecure http"
+      : "HTTP traffic from other machines is unencrypted, so tokens and data can be intercepted; " +
+        "set --tls-cert and --tls-key, or accept it with --insecure http",
   );
   return [...insecure, "http"];
 }
@@ -233,8 +238,8 @@ function readAllowOldMembers(
     reader.source("allow-old-members") === "default";
   if (!isAsked) return isAllowed;
   insistence.refuse(
-    "Members that do not encrypt what they say are accepted, as while a cluster is upgraded: when all members run this " +
-      "version, start each with --allow-old-members=false",
+    "Unencrypted connections from other nodes are accepted to allow a rolling upgrade; once all nodes run this " +
+      "version, restart each with --allow-old-members=false",
   );
   return true;
 }
@@ -244,16 +249,14 @@ function readListeners(given: Given, reader: OptionReader): readonly ProtocolLis
   const advertise = readProtocolAddresses(given.advertise, reader.origin("advertise"));
   for (const protocol of advertise.keys()) {
     if (listeners.has(protocol)) continue;
-    throw new UsageError(`Cannot use --advertise for ${protocol}: no --listen opens it`);
+    throw new UsageError(`Cannot use --advertise for ${protocol}: there is no --listen for that protocol`);
   }
   return [...listeners].map(([protocol, address]) => {
     const reported = advertise.get(protocol) ?? address;
     if (reported.port === 0 || isWildcard(reported.host)) {
       throw new UsageError(
-        `Cannot listen on ${protocol}=${formatHostPort(address)} and tell clients ${
-          formatHostPort(reported)
-        }: ` +
-          `nobody can connect to it; name the address that they use with --advertise ${protocol}=HOST:PORT`,
+        `Cannot advertise ${formatHostPort(reported)} for ${protocol}=${formatHostPort(address)}: ` +
+          `clients cannot connect to that address; set a reachable one with --advertise ${protocol}=HOST:PORT`,
       );
     }
     return { protocol, ...address, advertised: formatHostPort(reported) };
@@ -264,7 +267,7 @@ function readAdvertised(text: string | undefined, origin: string): string | unde
   if (text === undefined) return undefined;
   const address = parseHostPort(text, origin);
   if (address.port === 0 || isWildcard(address.host)) {
-    throw new UsageError(`Cannot use "${text}" for ${origin}: nobody can connect to it`);
+    throw new UsageError(`Cannot use "${text}" for ${origin}: a wildcard address or port 0 is not reachable`);
   }
   return text;
 }
@@ -281,7 +284,7 @@ function readStart(
   for (const address of join) parseHostPort(address, reader.origin("join"));
   if (isAnnounced && join.length > 0) {
     throw new UsageError(
-      "Cannot use --bootstrap with --join: a node either founds a cluster alone or is one of several",
+      "Cannot use --bootstrap with --join: a node either creates a cluster on its own or joins other nodes",
     );
   }
   return { join, bootstrap: isAnnounced || (join.length === 0 && !hasSecret) };
@@ -298,7 +301,7 @@ function checkExposed(
   if (isLoopback(host)) return;
   if (secret === undefined) {
     throw new UsageError(
-      `Cannot listen on ${formatHostPort(options[name])} without ${flags}: others could reach it; ` +
+      `Cannot listen on ${formatHostPort(options[name])} without ${flags}: other machines could connect; ` +
         "set one, or listen on 127.0.0.1",
     );
   }

@@ -13,7 +13,7 @@ export async function withDataOf<T>(
 ): Promise<T> {
   // Check first, because taking the lock would create the directory.
   if (!existsSync(directory)) {
-    throw new NodeError("not_found", `Cannot ${what} ${directory}: there is no such folder`);
+    throw new NodeError("not_found", `Cannot ${what} ${directory}: the directory does not exist`);
   }
   const lock = DataDirLock.take(directory);
   try {

@@ -4,14 +4,16 @@ import { CONFIG } from "../options/shared_options.ts";
 
 export const VERIFY = command({
   name: "verify",
-  summary: "check the data folder of a stopped node, without changing it",
+  summary: "check a stopped node's data directory for corruption",
   args: [],
   options: [
-    { kind: "text", name: "data", value: "DIR", default: "data", help: "the folder" },
+    { kind: "text", name: "data", value: "DIR", default: "data", help: "data directory" },
     { kind: "boolean", name: "json", default: false, help: "print JSON" },
     CONFIG,
   ],
-  notes: "Exit code 1 when anything is damaged. Where a fork has stopped the node, the report is explained.",
+  notes:
+    `The check changes nothing. Exits with code 1 if anything is corrupt. If the node stopped because its Raft log
+diverged from the cluster's, the output explains that report.`,
   async run({ data, json }, context) {
     const [{ withDataOf }, { verifyData }] = await Promise.all([
       import("./stopped_node.ts"),
@@ -32,7 +34,7 @@ export function printFindings(
     output.stdout(`${JSON.stringify({ sound: isIntact, findings })}\n`);
   } else {
     for (const { what, state, text } of findings) output.stdout(`${state.padEnd(8)} ${what}: ${text}\n`);
-    output.stdout(isIntact ? "The data folder is sound.\n" : "The data folder is damaged.\n");
+    output.stdout(isIntact ? "The data directory is intact.\n" : "The data directory is corrupt.\n");
   }
   return isIntact ? EXIT.ok : EXIT.failure;
 }

@@ -13,8 +13,8 @@ Deno.test('"printFindings() prints one line per finding and fails on corruption"
   assert.equal(printFindings(FINDINGS.slice(0, 1), false, context), 0);
   assert.equal(
     context.output.out,
-    "ok       node.json: node 1\ndamaged  db/main.db: page 3\nThe data folder is damaged.\n" +
-      "ok       node.json: node 1\nThe data folder is sound.\n",
+    "ok       node.json: node 1\ndamaged  db/main.db: page 3\nThe data directory is corrupt.\n" +
+      "ok       node.json: node 1\nThe data directory is intact.\n",
   );
 });
 

@@ -69,7 +69,11 @@ Deno.test('"parseCommandLine() accepts the --wire options and reports their new 
     ...expected,
     said: said('"wire" in the config file'),
   });
-  assert.deepEqual(serve("--wire 127.0.0.1:9001 --token t").insecure, ["dqlite"], "programs of this machine");
+  assert.deepEqual(
+    serve("--wire 127.0.0.1:9001 --token t").insecure,
+    ["dqlite"],
+    "local programs are still admitted",
+  );
   const far = "--wire 0.0.0.0:9001 --advertise-wire db.example:9001";
   assert.deepEqual(serve(`${far} --wire-insecure`), {
     listeners: [{ ...dqlite, host: "0.0.0.0", advertised: "db.example:9001" }],
@@ -82,7 +86,7 @@ Deno.test('"parseCommandLine() accepts the --wire options and reports their new 
   });
   mustReject(/accept it with --insecure dqlite/, `serve --data d ${far}`);
   const both = serve("--listen dqlite=127.0.0.1:9001 mysql=127.0.0.1:3306", { WALRAFT_WIRE: "127.0.0.1:5" });
-  assert.deepEqual(both.listeners.map(({ port }) => port), [9001, 3306], "the present name counts");
+  assert.deepEqual(both.listeners.map(({ port }) => port), [9001, 3306], "the current name wins");
   const cluster = options(CLUSTER, "cluster --data d --wire-port 9001 --token t");
   assert.deepEqual([...cluster.listen], [["dqlite", { host: "127.0.0.1", port: 9001 }]]);
   assert.equal(cluster.warnings.length, 2);
@@ -95,7 +99,7 @@ Deno.test('"parseCommandLine() accepts the --wire options and reports their new 
     ["data", "/d"],
     ["listen", "dqlite=127.0.0.1:9001"],
     ["readers", "2"],
-  ], "a unit has the present names");
+  ], "a unit uses the current names");
   assert.doesNotMatch(String(parse("serve --help")), /--wire/);
 });
 
@@ -127,6 +131,6 @@ Deno.test('"parseCommandLine() accepts unsafe options only for a version 0.1 dat
     false,
   ]);
   const { bootstrap } = options(SERVE, `serve --data d --cluster-secret ${SECRET}`, {}, OLDER);
-  assert.equal(bootstrap, false, "no second cluster is founded");
+  assert.equal(bootstrap, false, "no second cluster is bootstrapped");
   mustReject(/without --token/, "serve --data d --http 10.0.0.1:4001", {}, OLDER);
 });

@@ -44,7 +44,7 @@ export class OptionReader {
   }
 
   #readFile(path: string): string {
-    if (this.#sources.readFile === undefined) throw new Error(`${path} is not read here`);
+    if (this.#sources.readFile === undefined) throw new Error(`files are not supported here (${path})`);
     return this.#sources.readFile(path);
   }
 
@@ -112,7 +112,7 @@ export class OptionReader {
       option ? SOURCE_STRENGTH[option.source] : -1
     ) as [number, number];
     if (direct !== undefined && file !== undefined && directStrength === fileStrength) {
-      throw new UsageError(`Cannot use ${direct.origin} with ${file.origin}: give the secret once`);
+      throw new UsageError(`Cannot use ${direct.origin} with ${file.origin}: specify only one of them`);
     }
     if (file === undefined || directStrength > fileStrength) return direct?.value as string | undefined;
     return this.#readSecret(file, pattern);
@@ -139,7 +139,7 @@ export class OptionReader {
     // A secret with characters that an HTTP header or a shell would alter could never match.
     if (text === "" || text.length > SECRET_LENGTH_MAX || !pattern.test(text)) {
       throw new UsageError(
-        `Cannot use ${path} for ${file.origin}: it must hold 1 to ${SECRET_LENGTH_MAX} printable ASCII characters without spaces`,
+        `Cannot use ${path} for ${file.origin}: it must contain 1 to ${SECRET_LENGTH_MAX} printable ASCII characters without spaces`,
       );
     }
     return text;

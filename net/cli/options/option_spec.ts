@@ -145,18 +145,18 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
       const value = parseDuration(written(given));
       if (value !== undefined && value >= spec.min && value <= spec.max) return value;
       const bounds = `from ${formatDuration(spec.min)} to ${formatDuration(spec.max)}`;
-      return reject(`a duration ${bounds} with its unit (ms, s, m, h, d), such as 30s or 24h`);
+      return reject(`a duration ${bounds} with a unit (ms, s, m, h, d), such as 30s or 24h`);
     }
     case "size": {
       const value = parseSize(written(given));
       if (value !== undefined && value >= spec.min && value <= spec.max) return value;
       const bounds = `from ${formatSize(spec.min)} to ${formatSize(spec.max)}`;
-      return reject(`a size ${bounds}, in bytes or with its unit (KiB, MiB, GiB, TiB), such as 256MiB`);
+      return reject(`a size ${bounds}, in bytes or with a binary unit (KiB, MiB, GiB, TiB), such as 256MiB`);
     }
     case "list": {
       const parts = typeof given === "string" ? given.split(",") : given;
       if (!Array.isArray(parts) || parts.some((part) => typeof part !== "string")) {
-        return reject("a list of texts");
+        return reject("a list of strings");
       }
       return parts.flatMap((part: string) => part.split(",")).map((part) => part.trim()).filter((part) =>
         part !== ""
@@ -165,10 +165,10 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
     case "texts": {
       const texts = typeof given === "string" ? [given] : given;
       const isUsable = Array.isArray(texts) && texts.every((text) => typeof text === "string" && text !== "");
-      return isUsable ? texts : reject("a text that is not empty, or a list of them");
+      return isUsable ? texts : reject("a non-empty string, or a list of them");
     }
     case "text":
-      if (typeof given !== "string" || given === "") return reject("a text that is not empty");
+      if (typeof given !== "string" || given === "") return reject("a non-empty string");
       if (spec.choices !== undefined && !spec.choices.includes(given)) {
         return reject(`one of ${spec.choices.join(", ")}`);
       }

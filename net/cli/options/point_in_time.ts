@@ -49,7 +49,9 @@ const AHEAD_MS_MAX = 5 * 60_000;
 export function mustBePast(pointInTime: AsOf, nowMs: number = Date.now()): void {
   if (typeof pointInTime === "number" || new Date(pointInTime).getTime() <= nowMs + AHEAD_MS_MAX) return;
   const [then, now] = [pointInTime, nowMs].map((time) => new Date(time).toISOString());
-  throw new UsageError(`Cannot go back to ${then}: it is ${now} now; check the date and the zone`);
+  throw new UsageError(
+    `Cannot use ${then}: it is in the future (the time is now ${now}); check the date and time zone`,
+  );
 }
 
 function readTime(text: string, nowMs: number): Date | undefined {

@@ -62,5 +62,5 @@ Deno.test('"readPointInTime() rejects invalid and ambiguous times"', () => {
     "2026-12-19 22:10:16 +25",
   ];
   const taken = texts.filter((text) => readPointInTime(text, NOW) !== undefined);
-  deepStrictEqual(taken, ["10"], "an index");
+  deepStrictEqual(taken, ["10"], "a bare number is a log index");
 });

@@ -5,7 +5,7 @@ export const CONFIG = {
   kind: "text",
   name: "config",
   value: "FILE",
-  help: "JSON file with options by their names",
+  help: "JSON file of options, keyed by flag name",
 } as const satisfies OptionSpec;
 
 export const TOKEN = [
@@ -13,7 +13,7 @@ export const TOKEN = [
     kind: "text",
     name: "token",
     value: "TEXT",
-    help: "token of the HTTP API (visible in process lists: prefer a file)",
+    help: "access token; visible in process lists, so prefer --token-file",
   },
-  { kind: "text", name: "token-file", value: "FILE", help: "file that holds the token" },
+  { kind: "text", name: "token-file", value: "FILE", help: "file containing the access token" },
 ] as const satisfies readonly OptionSpec[];

@@ -61,7 +61,7 @@ async function main(): Promise<void> {
   await buildExecutable({ entryPath, outputPath, target, compressionLevel: 6 });
   const { size } = await Deno.stat(outputPath);
   console.log(
-    `${outputPath}: ${(size / 1_000_000).toFixed(1)} MB for ${target}; unpacks itself at its first start`,
+    `${outputPath}: ${(size / 1_000_000).toFixed(1)} MB for ${target}; it unpacks itself on first run`,
   );
 }
 

@@ -83,7 +83,7 @@ async function bundle(
 function withVersion(program: string, version: string): string {
   const places = program.match(VERSION)?.length ?? 0;
   if (places !== 1) {
-    throw new Error(`Cannot write the version into the program: ${places} places have it, not 1`);
+    throw new Error(`Cannot embed the version in the program: expected 1 occurrence, found ${places}`);
   }
   return program.replace(VERSION, JSON.stringify(version));
 }

@@ -42,8 +42,8 @@ function checkLibrary() {
   const { header } = /** @type {{ header: Record<string, unknown> }} */ (process.report.getReport());
   if (header.glibcVersionRuntime !== undefined) return;
   fail(
-    "Cannot run on this Linux: Deno needs glibc, and there is none, as on Alpine. Use a system or an image with glibc, " +
-      "such as Debian or node:24-slim. The client works here.",
+    "Cannot run on this Linux system: Deno needs glibc, which systems such as Alpine lack. Use a system or image with glibc, " +
+      "such as Debian or node:24-slim. The client library works without it.",
   );
 }
 
@@ -77,7 +77,9 @@ function cacheFolder() {
   ];
   return folders.find(ownFolder) ??
     fail(
-      `Cannot write to ${folders.join(" or ")}: set XDG_CACHE_HOME to a folder of this user with 100 MB free`,
+      `Cannot write to ${
+        folders.join(" or ")
+      }: set XDG_CACHE_HOME to a directory that you own, with 100 MB free`,
     );
 }
 
@@ -92,7 +94,7 @@ function keepDeno(version, folder) {
   const kept = path.join(folder, `deno-${version}`);
   if (fs.existsSync(kept)) return kept;
   checkLibrary();
-  fs.writeSync(2, `walraft: Getting Deno ${version} from npm into ${folder}, once for this version\n`);
+  fs.writeSync(2, `walraft: Downloading Deno ${version} from npm into ${folder} (first run only)\n`);
   const temporary = `${kept}.${randomUUID()}.tmp`;
   const removeTemporary = () => fs.rmSync(temporary, { recursive: true, force: true });
   process.on("exit", removeTemporary);
@@ -111,7 +113,7 @@ function keepDeno(version, folder) {
       if (!fs.existsSync(kept)) fs.renameSync(found, kept);
     }
   } catch (error) {
-    fail(`Cannot keep Deno in ${folder}: ${error instanceof Error ? error.message : error}`);
+    fail(`Cannot install Deno in ${folder}: ${error instanceof Error ? error.message : error}`);
   }
   removeTemporary();
   return kept;
@@ -159,7 +161,7 @@ function installDeno(version, folder) {
   const [, said] = /^npm (?:error|ERR!) (?!code |errno |syscall )(.+)$/m.exec(stderr ?? "") ?? [];
   const reason = error?.message ?? said ?? `exit code ${status}: ${stderr.trim()}`;
   return fail(
-    `Cannot get Deno ${version} from npm: the first start needs the network; try again when npm reaches its registry (${reason})`,
+    `Cannot download Deno ${version} from npm: the first run needs network access; retry when the registry is reachable (${reason})`,
   );
 }
 
@@ -242,7 +244,7 @@ function runBeside(deno, args, env) {
 
 if (process.platform === "win32") {
   fail(
-    "Cannot run on Windows itself yet: install it in WSL, where it runs as on Linux. The client works here.",
+    "Cannot run natively on Windows yet; install walraft in WSL. The client library works on Windows.",
   );
 }
 const folder = cacheFolder();

@@ -121,7 +121,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
       // This is the empty last argument. trim() removed its newline.
       "argument=",
     ]);
-    assert.equal(run.code, 7, "the exit code is that of the program");
+    assert.equal(run.code, 7, "the stub returns the program's exit code");
     assert.equal(run.error, `walraft: Unpacking 1 MB into ${home}, once for this version`);
     assert.equal((await machine.run({ XDG_CACHE_HOME: cache })).error, "");
   });
@@ -175,7 +175,7 @@ Deno.test('"stub.sh restores files missing from the unpacked directory"', async 
     await Deno.remove(`${home}/walraft.js`);
     await machine.run(env);
     // Running nodes start executors from this path, so the runtime must not be replaced.
-    assert.equal((await Deno.stat(`${home}/deno`)).ino, runtime, "what is there stays");
+    assert.equal((await Deno.stat(`${home}/deno`)).ino, runtime, "existing files are kept");
     for (const file of ["deno", "walraft.js", "wa-sqlite.wasm", "cities.pbf"]) {
       await Deno.remove(`${home}/${file}`);
       const run = await machine.run(env);

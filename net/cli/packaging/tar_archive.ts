@@ -31,7 +31,7 @@ export function tarArchive(files: readonly TarFile[]): Uint8Array<ArrayBuffer> {
 function header(file: TarFile): Uint8Array {
   const name = encoder.encode(file.name);
   if (name.length === 0 || name.length > NAME_BYTES_MAX) {
-    throw new RangeError(`Cannot archive "${file.name}": names have 1 to ${NAME_BYTES_MAX} bytes`);
+    throw new RangeError(`Cannot archive "${file.name}": names must be 1 to ${NAME_BYTES_MAX} bytes long`);
   }
   const block = new Uint8Array(BLOCK_BYTES);
   const put = (text: string, at: number) => block.set(encoder.encode(text), at);

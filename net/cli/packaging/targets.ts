@@ -23,7 +23,9 @@ export function ownTarget(): string {
 export async function denoBinary(target: string): Promise<Uint8Array> {
   const denoPackage = DENO_PACKAGES[target];
   if (denoPackage === undefined) {
-    throw new Error(`Cannot build for ${target}: --target knows ${Object.keys(DENO_PACKAGES).join(", ")}`);
+    throw new Error(
+      `Cannot build for ${target}: --target must be one of ${Object.keys(DENO_PACKAGES).join(", ")}`,
+    );
   }
   return await fileOfPackage(`${denoPackage}@${Deno.version.deno}`, "deno");
 }
@@ -34,7 +36,7 @@ export async function denoBinary(target: string): Promise<Uint8Array> {
  */
 export async function esbuildBinary(target: string): Promise<NamedFile> {
   const { success, output } = await runDeno(["info", "--json", "--no-config"]);
-  if (!success) throw new Error(`Cannot find the folder of Deno: ${output}`);
+  if (!success) throw new Error(`Cannot find Deno's cache directory: ${output}`);
   const kept = [...Deno.readDirSync(`${JSON.parse(output).denoDir}/dl`)].map(({ name }) => name);
   // esbuild is in the cache, because the build has just used it to bundle the program.
   const name = kept.filter((each) => each.startsWith("esbuild-")).sort().at(-1)!;

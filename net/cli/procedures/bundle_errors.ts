@@ -15,7 +15,7 @@ interface Missing {
  * @param joined Deno's intermediate bundle of the module, if there is one
  */
 export function explainBundling(message: string, joined: string | undefined): string {
-  if (NO_MODULE.test(message)) return "it has no module; write export default procedures({ … })";
+  if (NO_MODULE.test(message)) return "it has no default export; add export default procedures({ … })";
   const missing = [...message.matchAll(NOT_FOUND)].map(([, name, file, line]): Missing => ({
     name: name!,
     place: joined !== undefined && file!.endsWith("/joined.js")
@@ -26,10 +26,12 @@ export function explainBundling(message: string, joined: string | undefined): st
   const ofPrograms = missing.filter(({ name }) => name.startsWith("node:") || BUILT_IN.has(name));
   const others = missing.filter((each) => !ofPrograms.includes(each));
   return [
-    ...others.map(({ name, place }) => `${place} imports "${name}", which is not there; is it installed?`),
-    ...ofPrograms.map(({ name, place }) => `${place} imports "${name}", which a database has not`),
+    ...others.map(({ name, place }) => `${place} imports "${name}", which was not found; is it installed?`),
+    ...ofPrograms.map(({ name, place }) =>
+      `${place} imports "${name}", which is not available in procedures`
+    ),
     ...(ofPrograms.length === 0 ? [] : [
-      "A procedure has no files, network or processes: do that in the program that calls it, or add a job",
+      "Procedures cannot access files, the network or processes; do that work in the calling program, or add a job",
     ]),
   ].join("\n  ");
 }

@@ -19,27 +19,30 @@ interface Deployed {
 
 export const DEPLOY = clientCommand({
   name: "deploy",
-  summary: "store the procedures of a file in a database, where they run beside the data",
-  args: [URL_ARGUMENT, { name: "<file>", help: "TypeScript or JavaScript that exports procedures({ … })" }],
+  summary: "deploy a module of stored procedures to one or more databases",
+  args: [URL_ARGUMENT, {
+    name: "<file>",
+    help: "TypeScript or JavaScript file that exports procedures({ … })",
+  }],
   options: [
     {
       kind: "text",
       name: "database",
       value: "NAME",
-      help: "name of the database (required, or --databases)",
+      help: "target database (this or --databases is required)",
     },
     {
       kind: "list",
       name: "databases",
       value: "NAME",
-      help: "names, or patterns such as 'customer-*', which skip databases kept by a rollback",
+      help: "database names, or patterns such as 'customer-*'; patterns skip databases kept by a rollback",
     },
     {
       kind: "text",
       name: "name",
       value: "NAME",
-      help: "name of the module",
-      defaultText: "that of the file",
+      help: "module name",
+      defaultText: "the file name",
     },
     {
       kind: "integer",
@@ -48,18 +51,18 @@ export const DEPLOY = clientCommand({
       default: 4,
       min: 1,
       max: 64,
-      help: "databases that get it at the same time",
+      help: "how many databases to deploy to in parallel",
     },
   ],
   notes:
-    `Example: walraft deploy orders.ts --database shop, then CALL orders.buy('{"item":7}') from any client.
-The file may import others, and packages of its project. After a failure the other databases go on; the same command then does
-what is left: who has this very module is not changed.`,
+    `After deploying orders.ts, any client can run a procedure with CALL orders.buy('{"item":7}'). The file can import
+other files and its project's packages. If one database fails, the others continue; run the command again to
+finish. Databases that already have this version are skipped.`,
   read({ database, databases, ...given }) {
     const names = database === undefined ? databases : [database, ...databases];
     if (names.length > 0) return { ...given, databases: names };
     throw new UsageError(
-      "Cannot deploy: say to which database, such as --database shop or --databases 'customer-*'",
+      "Cannot deploy: specify the databases, such as --database shop or --databases 'customer-*'",
     );
   },
   async run({ file, databases, name = nameOf(file), concurrency }, { client, output, signal }) {
@@ -92,7 +95,7 @@ what is left: who has this very module is not changed.`,
 });
 
 function describe(name: string, { procedures, changed, applied }: Deployed): string {
-  if (!changed) return `has this very ${name} already`;
+  if (!changed) return `already has this version of ${name}`;
   const migrations = applied === 0
     ? ""
     : `, and applied ${applied === 1 ? "1 migration" : `${applied} migrations`}`;

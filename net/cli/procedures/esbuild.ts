@@ -27,7 +27,7 @@ export async function findEsbuild(directory: string): Promise<string> {
   const found = keptIn(denoDir) ?? ofProject(directory);
   if (found !== undefined) return found;
   throw new Error(
-    "the first deploy gets esbuild from npm, which did not answer; try again when it does, or install esbuild in the " +
+    "the first deployment downloads esbuild from npm, which is unreachable; try again later, or install esbuild in the " +
       `project: npm install --save-dev esbuild\n${error}`,
   );
 }

@@ -21,18 +21,23 @@ interface StoredModule {
 
 export const MODULES = clientCommand({
   name: "modules",
-  summary: "list, show and remove the modules of a database, whose procedures run beside the data",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT, { name: "[module]", help: "show this one, with its procedures" }],
+  summary: "list, inspect or remove procedure modules",
+  args: [URL_ARGUMENT, DATABASE_ARGUMENT, { name: "[module]", help: "module to inspect or remove" }],
   options: [
-    { kind: "boolean", name: "code", default: false, help: "print the code of the module as it runs" },
-    { kind: "boolean", name: "remove", default: false, help: "remove the module; tables and rows stay" },
+    { kind: "boolean", name: "code", default: false, help: "print the module's bundled code" },
+    {
+      kind: "boolean",
+      name: "remove",
+      default: false,
+      help: "remove the module, keeping its tables and rows",
+    },
   ],
   notes:
-    "`walraft deploy` stores modules. The list also shows which modules need redeploying after an upgrade.",
+    "Use walraft deploy to add modules. The list also shows which modules need redeploying after an upgrade.",
   read(given) {
     if (given.module !== undefined || !(given.remove || given.code)) return given;
     throw new UsageError(
-      "Cannot do that to all modules: name one, as in: walraft modules shop orders --remove",
+      "Specify a module, for example: walraft modules shop orders --remove",
     );
   },
   async run({ database, module: name, code, remove }, { client, output, signal }) {

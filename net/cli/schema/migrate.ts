@@ -17,18 +17,23 @@ import type { MigrationFile } from "./migration_files.ts";
 
 export const MIGRATE = clientCommand({
   name: "migrate",
-  summary: "apply new migrations, files of SQL, to one database or many",
+  summary: "apply SQL migrations to one or more databases",
   args: [
     URL_ARGUMENT,
-    { name: "<folder>", help: "folder of .sql files, applied in the order of their names; or one file" },
+    { name: "<folder>", help: "directory of .sql files, applied in name order, or a single file" },
   ],
   options: [
-    { kind: "text", name: "database", value: "NAME", help: "database to migrate (required, or --databases)" },
+    {
+      kind: "text",
+      name: "database",
+      value: "NAME",
+      help: "database to migrate (this or --databases is required)",
+    },
     {
       kind: "list",
       name: "databases",
       value: "NAME",
-      help: "names, or patterns such as 'customer-*', which skip databases kept by a rollback",
+      help: "database names, or patterns such as 'customer-*'; patterns skip databases kept by a rollback",
     },
     {
       kind: "text",
@@ -43,7 +48,7 @@ export const MIGRATE = clientCommand({
       default: 4,
       min: 1,
       max: 64,
-      help: "databases that are migrated at the same time",
+      help: "how many databases to migrate in parallel",
     },
   ],
   notes:

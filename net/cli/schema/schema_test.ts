@@ -44,7 +44,7 @@ Deno.test('"migrate applies files in natural order and skips undo files"', async
   equal(
     again.out,
     "databases: 0 changed, 1 unchanged, 0 failed\n",
-    "other line ends make no other migration",
+    "changing line endings does not change a migration",
   );
 });
 

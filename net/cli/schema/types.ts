@@ -26,7 +26,7 @@ interface ColumnRow extends Pick<ColumnInfo, "name" | "type" | "defaultSql"> {
 
 export const TYPES = clientCommand({
   name: "types",
-  summary: "print the tables of a database as types of TypeScript",
+  summary: "generate TypeScript types from a database's schema",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
   options: [
     {
@@ -35,10 +35,11 @@ export const TYPES = clientCommand({
       value: "TYPE",
       default: "number",
       choices: ["number", "bigint"],
-      help: "type of integers, as the client's option of the same name gives them",
+      help: "type for integer columns; match the client's integers option",
     },
   ],
-  notes: `Example: walraft types shop > shop_schema.ts, then db.query<Customer>("SELECT * FROM customer").`,
+  notes:
+    `Save the output to a file and use the types in queries, as in db.query<Customer>("SELECT * FROM customer").`,
   endsWithReader: true,
   async run({ database, integers }, { client, output, signal }) {
     const db = client.database(database);

@@ -76,10 +76,10 @@ class ScriptDecoder {
     const advice = dumped !== undefined
       ? dumped
       : this.#encoding === UTF8
-      ? "it is probably in Windows-1252, or in another encoding of its country; convert it: " +
+      ? "it is probably in Windows-1252 or another legacy encoding; convert it: " +
         "iconv -f WINDOWS-1252 -t UTF-8 OLD.sql > NEW.sql"
-      : "it is damaged, or not whole";
-    return new Error(`it is not ${name} text, as line ${line} shows; ${advice}`, { cause });
+      : "it is corrupt or truncated";
+    return new Error(`it is not ${name} text (line ${line}); ${advice}`, { cause });
   }
 }
 
@@ -87,7 +87,7 @@ function encodingOf(first: Uint8Array): Encoding {
   const start = first.toHex().slice(0, 2 * MARK_BYTES);
   const other = otherFormat(first.subarray(0, HEADER_BYTES));
   if (other !== undefined) throw new Error(other);
-  if (isSqliteFile(first)) throw new Error("it is a SQLite database, and no script: walraft load takes it");
+  if (isSqliteFile(first)) throw new Error("it is a SQLite database, not a script; use walraft load");
   if (start === "fffe0000" || start === "0000feff") {
     throw new Error("it is in UTF-32; convert it: iconv -f UTF-32 -t UTF-8 OLD.sql > NEW.sql");
   }

@@ -23,7 +23,7 @@ export class ScriptReader {
       yield this.#checked(scanner.push(text));
     }
     const { last, open } = scanner.finish();
-    if (open !== "nothing") throw this.failure(undefined, `it ends within a ${open}`);
+    if (open !== "nothing") throw this.failure(undefined, `it ends inside an unclosed ${open}`);
     if (last !== undefined) yield this.#checked([last]);
   }
 
@@ -41,11 +41,14 @@ export class ScriptReader {
       const dotLine = dotLineOf(statement.text);
       if (dotLine !== undefined) {
         const problem =
-          `"${dotLine}" is a command for a shell, and no SQL; remove the line, or give the script to walraft shell`;
+          `"${dotLine}" is a shell command, not SQL; remove the line, or run the script with walraft shell`;
         throw this.failure(statement, problem);
       }
       if (!statement.text.includes("\0")) continue;
-      throw this.failure(statement, "it has a NUL character, at which SQLite would stop reading; remove it");
+      throw this.failure(
+        statement,
+        "it contains a NUL character, at which SQLite would stop reading; remove it",
+      );
     }
     return statements;
   }

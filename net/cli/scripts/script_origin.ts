@@ -9,11 +9,11 @@ export const ORIGIN_CHARACTERS_MAX = 4_096;
 /** Returns advice for a dump from another database, or undefined if the start of the script is not recognized. */
 export function adviceFor(beginning: string): string | undefined {
   if (MYSQL.test(beginning)) {
-    return "it is a dump of MySQL or MariaDB: start a node with --listen mysql=HOST:PORT and send it there, " +
+    return "it is a MySQL or MariaDB dump: start a node with --listen mysql=HOST:PORT and load it " +
       "with mysql -h HOST -P PORT DATABASE < FILE";
   }
   if (POSTGRES.test(beginning)) {
-    return "it is a dump of PostgreSQL, whose SQL SQLite does not take: make a SQLite file of that database, for example with " +
+    return "it is a PostgreSQL dump, which SQLite cannot run: convert the database to a SQLite file, for example with " +
       "db-to-sqlite, and load that";
   }
   return undefined;
@@ -25,7 +25,7 @@ const REFERS_AHEAD = /FOREIGN KEY constraint failed|no such table: main\./;
 /** Returns advice for a failed statement, or undefined if the error needs none. */
 export function adviceForError(message: string): string | undefined {
   if (!REFERS_AHEAD.test(message)) return undefined;
-  return "when the script has rows before those they refer to, begin it with PRAGMA foreign_keys=OFF;";
+  return "if the script inserts rows before the rows they reference, start it with PRAGMA foreign_keys=OFF;";
 }
 
 /** Returns the dot command, such as `.headers on`, at the start of a statement, if there is one. */

@@ -48,8 +48,8 @@ export class VirtualTables implements Disposable {
       if (name === undefined || create === undefined) return undefined;
       if (/\bfts5\b[^]*\bcontent\s*=\s*(?:''|"")/i.test(create)) {
         throw new Error(
-          `the table ${name} keeps no rows, only their index, which cannot be added to a database with tables; ` +
-            "load the script as a new database",
+          `the contentless table ${name} stores only an index, which cannot be added to a database that has tables; ` +
+            "load the script into a new database",
         );
       }
       this.#tables.set(name, { name, sql: create });

@@ -50,7 +50,7 @@ export function kubernetesManifest(options: ServiceOptions): string {
     ...(hasArchive ? [archiveKeysNote("archive.env")] : []),
     `# Clients connect to walraft-client:${
       ports.clients[0]?.port
-    }. Its image is made with walraft service --container.`,
+    }. Create the image with walraft service --container.`,
     ...(hasTls ? [CERTIFICATE_HOSTS] : []),
     services(ports),
     statefulSet(options, ports, secrets),
@@ -61,7 +61,7 @@ export function kubernetesManifest(options: ServiceOptions): string {
 const KEYS_SECRET = "walraft-archive";
 
 const CERTIFICATE_HOSTS =
-  `# The certificate of walraft-0 names the hosts walraft-client and walraft-0.walraft.NAMESPACE.svc, and so on.`;
+  `# The certificate for walraft-0 must list the hosts walraft-client and walraft-0.walraft.NAMESPACE.svc, and so on.`;
 
 function portsOf(flags: readonly ServiceFlag[]): Ports {
   const valueOf = (wanted: string): string => flags.find(({ name }) => name === wanted)?.value ?? "";

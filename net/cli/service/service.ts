@@ -16,19 +16,19 @@ import { UsageError } from "../../common/usage_error.ts";
 
 /** The options that `service` adds to the `serve` options. */
 const SERVICE_OPTIONS = [
-  { kind: "boolean", name: "container", default: false, help: "print a Containerfile, for Docker or Podman" },
+  { kind: "boolean", name: "container", default: false, help: "print a Containerfile for Docker or Podman" },
   {
     kind: "boolean",
     name: "kubernetes",
     default: false,
-    help: "print a manifest for Kubernetes: three nodes that are one cluster",
+    help: "print a Kubernetes manifest for a three-node cluster",
   },
   {
     kind: "text",
     name: "image",
     value: "NAME",
     default: "walraft",
-    help: "with --kubernetes: the image made from the Containerfile",
+    help: "with --kubernetes, the image built from the Containerfile",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -55,17 +55,19 @@ export interface ServiceOptions {
 
 /** Returns the header comment that describes the file with the bucket's access keys. */
 export const archiveKeysNote = (file: string): string =>
-  `# ${file} has the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
+  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
 
 export const SERVICE = command({
   name: "service",
-  summary: "print a systemd unit that runs a node with these options, or files for containers",
+  summary: "print a systemd unit, Containerfile or Kubernetes manifest",
   args: [],
   options: [...SERVICE_OPTIONS, ...SERVE_OPTIONS],
   notes:
-    `The options are those of serve, and are checked; --bootstrap is left out, as it is for the first start only. Secrets
-must be in files. In a container, --data is chosen for you, and files are read from /run/secrets. With --kubernetes,
-names and addresses are chosen as well; --http, --raft and --listen say which ports.`,
+    `The command accepts and validates the same options as serve. It omits --bootstrap, which is only for the first
+start. Secrets must be passed as files.
+
+In a container, --data is set automatically and files are read from /run/secrets. With --kubernetes, host names
+and addresses are also set automatically; --http, --raft and --listen select only the ports.`,
   read: (given, reader) => readServiceOptions(given, reader),
   endsWithReader: true,
   async run(options, { output, installedCommand }) {
@@ -112,7 +114,7 @@ function readServiceOptions(
   reader: OptionReader,
 ): ServiceOptions {
   if (isContainer && isKubernetes) {
-    throw new UsageError("Cannot print --container and --kubernetes at once: ask for one after the other");
+    throw new UsageError("Cannot combine --container with --kubernetes; run the command once for each");
   }
   const form = isContainer ? "container" : isKubernetes ? "kubernetes" : "systemd";
   const chosen = form === "systemd" ? {} : {
@@ -126,7 +128,7 @@ function readServiceOptions(
     : undefined;
   if (isKubernetes && archiveDirectory !== undefined) {
     throw new UsageError(
-      `Cannot use the folder ${url} as an archive in Kubernetes: each pod would have its own, and lose it; use s3://BUCKET/PREFIX`,
+      `Cannot use the directory ${url} as an archive in Kubernetes: each pod would have its own temporary copy; use s3://BUCKET/PREFIX`,
     );
   }
   // The archive path must be absolute, because a service has a different working directory.
@@ -135,7 +137,7 @@ function readServiceOptions(
     .map((option) => toFlag(option, option.spec.name in chosen, form !== "systemd"));
   const secret = flags.find(({ name }) => SECRETS.has(name))?.name;
   if (secret !== undefined) {
-    throw new UsageError(`Cannot write --${secret} where everybody can read it: use --${secret}-file`);
+    throw new UsageError(`Cannot write --${secret} to a world-readable file; use --${secret}-file`);
   }
   const directory = isKubernetes ? reader.valuesOf(SERVE_OPTIONS).raftTls : undefined;
   const memberCertificates = directory === undefined ? undefined : resolve(directory);
@@ -147,7 +149,7 @@ function readServiceOptions(
   const broken = texts.find((text) => /\p{Cc}/u.test(text));
   if (broken !== undefined) {
     throw new UsageError(
-      `Cannot write ${JSON.stringify(broken)}: it has a line break or another control character`,
+      `Cannot write ${JSON.stringify(broken)}: it contains a line break or another control character`,
     );
   }
   return { form, image, dataDirectory, flags, memberCertificates, archive };

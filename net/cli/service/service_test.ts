@@ -124,7 +124,7 @@ Deno.test('"systemd accepts the unit"', async (test) => {
   });
   await Deno.remove(directory, { recursive: true });
   await test.step({
-    name: result === undefined ? "skipped: there is no systemd-analyze here" : "systemd-analyze verify",
+    name: result === undefined ? "skipped: systemd-analyze is not installed" : "systemd-analyze verify",
     ignore: result === undefined,
     fn: () => {
       const { code, stderr } = result!;

@@ -9,13 +9,13 @@ const COMMANDS: ReadonlyMap<string, DotCommand> = new Map<string, DotCommand>([
   ...SCHEMA_COMMANDS,
   ...FILE_COMMANDS,
   ...SETTING_COMMANDS,
-  ["help", { usage: ".help", help: "this list", run: (session) => session.results.write(helpText()) }],
+  ["help", { usage: ".help", help: "show this list", run: (session) => session.results.write(helpText()) }],
   ["quit", {
     usage: ".quit [CODE]",
-    help: "leave (also .exit and Ctrl-D), with an exit code",
+    help: "exit the shell, optionally with an exit code (also .exit and Ctrl-D)",
     run: (session, [code = "0"]) => {
       if (!/^\d{1,3}$/.test(code)) {
-        throw new Error(`Cannot leave with "${code}": an exit code is a number up to 255`);
+        throw new Error(`Cannot exit with "${code}": the exit code must be a number from 0 to 255`);
       }
       session.quit(Number(code));
     },
@@ -33,17 +33,17 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
 /** The sqlite3 commands that are not supported, each with an alternative. */
 const ELSEWHERE: ReadonlyMap<string, string> = new Map([
   ["excel", "use .mode spreadsheet, then .once FILE.csv"],
-  ["shell", "run programs outside of this shell"],
-  ["system", "run programs outside of this shell"],
+  ["shell", "run programs outside this shell"],
+  ["system", "run programs outside this shell"],
   ["restore", "use walraft restore DB FILE, or walraft load DB FILE"],
   ["clone", "use .backup FILE"],
-  ["load", "nodes load no extensions"],
+  ["load", "nodes cannot load extensions"],
   ["parameter", "write the values into the statement"],
-  ["log", "nodes write logs"],
-  ["trace", "walraft activity shows what runs"],
-  ["timeout", "use --timeout-ms of walraft shell"],
-  ["prompt", "the prompt shows the database"],
-  ["connection", "use .open NAME for another database"],
+  ["log", "see the nodes' server logs"],
+  ["trace", "use walraft activity to see running statements"],
+  ["timeout", "start walraft shell with --timeout-ms"],
+  ["prompt", "the prompt always shows the database name"],
+  ["connection", "use .open NAME to switch databases"],
 ]);
 
 export function dotCommandNames(): string[] {
@@ -69,13 +69,15 @@ export async function runDotCommand(session: ShellSession, line: string, signal:
   const command = COMMANDS.get(ALIASES.get(name) ?? name);
   if (command === undefined) {
     const instead = ELSEWHERE.get(name);
-    if (instead !== undefined) throw new Error(`${word} is not there: ${instead}`);
+    if (instead !== undefined) throw new Error(`${word} is not supported: ${instead}`);
     throw new Error(`Unknown command ${word}: .help lists the commands`);
   }
   const argumentsMax = command.usage.includes("…") ? Infinity : command.usage.split(" ").length - 1;
   if (args.length > argumentsMax) throw new Error(`Too many arguments: ${command.usage}`);
   if (command.isOfPresent && session.runner.asOf !== undefined) {
-    session.output.stderr(`Note: ${word} is about the present; .asof is for queries, .dump and .backup\n`);
+    session.output.stderr(
+      `Note: ${word} uses the current state; .asof applies only to queries, .dump and .backup\n`,
+    );
   }
   await command.run(session, args, signal);
 }

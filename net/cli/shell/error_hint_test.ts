@@ -23,7 +23,7 @@ Deno.test('"caretHint() points at the token that native SQLite reports"', () => 
   assert.equal(pointed("SELECT a FORM t"), "t");
   assert.equal(pointed("SELEC a"), "SELEC a");
   assert.equal(pointed("SELECT a,\n  cc\nFROM t"), "cc");
-  assert.equal(pointed("SELECT * FROM tt WHERE a = 'tt' || t"), undefined, "tt stands in two places");
+  assert.equal(pointed("SELECT * FROM tt WHERE a = 'tt' || t"), undefined, "tt appears twice");
   assert.equal(pointed("SELECT upperr(a) FROM t"), "upperr(a) FROM t");
   assert.equal(pointed("CREATE TABLE t (x)"), "t (x)");
   assert.equal(pointed("SELECT a FROM"), "");

@@ -11,7 +11,7 @@ import type { ShellSession } from "./shell_session.ts";
 export const FILE_COMMANDS: DotCommands = [
   ["read", {
     usage: ".read FILE",
-    help: "run the statements of a file",
+    help: "run the statements in a file",
     run: async (session, args, signal) => {
       const file = await Deno.open(required(args, ".read FILE"));
       await session.nestedScript(decodeScript(file.readable), signal);
@@ -19,18 +19,18 @@ export const FILE_COMMANDS: DotCommands = [
   }],
   ["import", {
     usage: ".import [OPTIONS…] FILE TABLE",
-    help: "rows of a CSV or JSON file into a table; options as of walraft load, such as --skip 1",
+    help: "import a CSV or JSON file into a table; accepts walraft load options, such as --skip 1",
     isOfPresent: true,
     run: importFile,
   }],
   ["dump", {
     usage: ".dump [TABLE…]",
-    help: "the database, or tables LIKE these names, as SQL",
+    help: "print the database, or tables LIKE these names, as SQL",
     run: dump,
   }],
   ["output", {
     usage: ".output [FILE]",
-    help: "write results to a file; without FILE, to the screen again",
+    help: "write results to a file, or to the screen if FILE is omitted",
     run: (session, [path]) => session.results.open(withoutPipe(path), false),
   }],
   ["once", {
@@ -40,12 +40,12 @@ export const FILE_COMMANDS: DotCommands = [
   }],
   ["backup", {
     usage: ".backup FILE",
-    help: "save the database as a SQLite file, in the past after .asof; at .level stale without a leader",
+    help: "save the database as a SQLite file; respects .asof and .level stale",
     run: backup,
   }],
   ["cd", {
     usage: ".cd FOLDER",
-    help: "look for files there",
+    help: "change the working directory",
     run: (_, args) => Deno.chdir(required(args, ".cd FOLDER")),
   }],
 ];

@@ -10,7 +10,7 @@ const USAGE = ".import [OPTIONS…] FILE TABLE";
 /** The time limit for each batch. */
 const TIMEOUT_MS = 600_000;
 const NOT_TAKEN: Readonly<Record<string, string>> = {
-  ascii: "it is for files with other separators: say --delimiter",
+  ascii: "use --delimiter for files with other separators",
 };
 
 /**
@@ -25,7 +25,7 @@ export async function importFile(
   const { words, flags } = readWords(args);
   const [path, table, ...others] = words;
   if (path === undefined || table === undefined || others.length > 0) {
-    throw new Error(`Name a file and a table: ${USAGE}`);
+    throw new Error(`Specify a file and a table: ${USAGE}`);
   }
   if (path.startsWith("|")) {
     throw new Error("Cannot import from a program: pipe it into walraft load DB - --table TABLE");
@@ -40,7 +40,7 @@ export async function importFile(
   const load = { table, read, isPositional: true, replace: false, timeoutMs: TIMEOUT_MS };
   const summary = await loadTable(database, source, load, context).catch((cause: Error) => {
     if (target === undefined || !/\bline 1 has\b/.test(cause.message)) throw cause;
-    throw new Error(`${cause.message}; when the first row has names, say .import --skip 1`, { cause });
+    throw new Error(`${cause.message}; if the first row is a header, use .import --skip 1`, { cause });
   });
   if (session.isInteractive) session.output.stdout(`${summary}\n`);
 }
@@ -62,7 +62,7 @@ function readWords(args: readonly string[]) {
           `Cannot use ${word} here: ${NOT_TAKEN[name] ?? "walraft load --help lists the options"}`,
         );
       }
-      if (value === undefined) throw new Error(`Missing value of ${word}: ${USAGE}`);
+      if (value === undefined) throw new Error(`Missing value for ${word}: ${USAGE}`);
       if (name === "type") type.push(value);
       else flags[name] = value;
     }

@@ -14,7 +14,7 @@ export async function runShell(options: ShellOptions, context: ClientContext): P
   const { assumedHost: host, command: commands } = options;
   if (host !== undefined) {
     context.output.stderr(
-      `walraft shell: "${host}" is taken for a host; for a database write --database ${host}\n`,
+      `walraft shell: treating "${host}" as a host; to open a database, use --database ${host}\n`,
     );
   }
   const isInteractive = commands.length === 0 && context.input.isTerminal;
@@ -56,11 +56,13 @@ async function greet(session: ShellSession): Promise<void> {
   try {
     const cluster = await client.cluster({ timeoutMs: 3_000 });
     const leader = cluster.leaderId === undefined ? "no leader" : `leader node ${cluster.leaderId}`;
-    session.output.stdout(`Cluster of ${cluster.members.length}, ${leader}, database ${database.name}.`);
+    session.output.stdout(
+      `Connected to a ${cluster.members.length}-node cluster, ${leader}, database ${database.name}.`,
+    );
   } catch (error) {
     session.output.stdout(`Not connected: ${describeError(error)}.`);
   }
-  session.output.stdout(" Type .help for commands, Ctrl-D to leave.\n");
+  session.output.stdout(" Type .help for commands, Ctrl-D to exit.\n");
 }
 
 /**
@@ -80,7 +82,7 @@ export async function converse(
   editor.onInterrupt(() => {
     if (running !== undefined) return running.abort("SIGINT");
     const [hadLine, hadStatement] = [editor.clearLine(), session.clearInput()];
-    session.output.stdout(hadLine || hadStatement ? "\n" : "\nCtrl-D or .quit leaves.\n");
+    session.output.stdout(hadLine || hadStatement ? "\n" : "\nPress Ctrl-D or type .quit to exit.\n");
     ask();
   });
   const leave = () => editor.close();

@@ -24,12 +24,12 @@ const list =
 export const SCHEMA_COMMANDS: DotCommands = [
   ["tables", {
     usage: ".tables [PATTERN]",
-    help: "names of tables and views, all or those LIKE the pattern",
+    help: "list tables and views, optionally filtered by a LIKE pattern",
     run: list("name", "type IN ('table', 'view')", "name"),
   }],
   ["indexes", {
     usage: ".indexes [TABLE]",
-    help: "names of indexes, all or those of one table",
+    help: "list indexes, optionally for one table",
     run: list("name", "type = 'index'", "tbl_name"),
   }],
   ["schema", {
@@ -39,7 +39,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
   }],
   ["databases", {
     usage: ".databases",
-    help: "databases of the cluster",
+    help: "list the cluster's databases",
     isOfPresent: true,
     run: async (session, _args, signal) => {
       const databases = await session.runner.client.databases({ signal });
@@ -48,12 +48,12 @@ export const SCHEMA_COMMANDS: DotCommands = [
   }],
   ["open", {
     usage: ".open NAME",
-    help: "work on another database",
+    help: "switch to another database",
     run: (session, args) => session.runner.useDatabase(required(args, ".open NAME")),
   }],
   ["status", {
     usage: ".status",
-    help: "members of the cluster and databases",
+    help: "show the cluster's nodes and databases",
     isOfPresent: true,
     run: async (session, _args, signal) => {
       const { cluster, databases } = await fetchStatus(session.runner.client, signal);
@@ -62,7 +62,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
   }],
   ["checkpoint", {
     usage: ".checkpoint [full]",
-    help: "bring the .db file of the leader up to date; full gives up the history before it",
+    help: "update the leader's .db file; full also discards earlier history",
     isOfPresent: true,
     run: checkpoint,
   }],
@@ -76,6 +76,6 @@ async function checkpoint(
   if (mode !== undefined && mode !== "full") throw new Error(`Unknown mode "${mode}": .checkpoint [full]`);
   const { database } = session.runner;
   const result = await database.checkpoint({ mode: mode ?? "passive", signal });
-  const rest = result.complete ? "all of it" : "the rest is still needed in the log";
-  session.results.write(`${database.name} is in its file up to index ${result.checkpointIndex}, ${rest}\n`);
+  const rest = result.complete ? "complete" : "later entries are still needed in the log";
+  session.results.write(`${database.name} is checkpointed up to index ${result.checkpointIndex}; ${rest}\n`);
 }

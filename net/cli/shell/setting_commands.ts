@@ -12,7 +12,7 @@ const unescape = (text: string): string =>
 export const SETTING_COMMANDS: DotCommands = [
   ["mode", {
     usage: ".mode [MODE] [TABLE]",
-    help: `form of results: ${OUTPUT_MODES.join(", ")}; TABLE is for insert`,
+    help: `set the output mode: ${OUTPUT_MODES.join(", ")}; TABLE is for insert`,
     run: (session, [given, table]) => {
       choose(session, "mode", OUTPUT_MODES, given, session.mode, (mode) => {
         session.mode = mode;
@@ -21,40 +21,40 @@ export const SETTING_COMMANDS: DotCommands = [
       if (table !== undefined) session.style.table = table;
     },
   }],
-  toggle("headers", "names of columns above the rows"),
+  toggle("headers", "show column names"),
   ["separator", {
     usage: ".separator CHARACTERS",
-    help: "what stands between values in the modes list, tabs, quote and csv",
+    help: "set the value separator for the list, tabs, quote and csv modes",
     run: (session, args) => {
       session.style.separator = unescape(required(args, ".separator CHARACTERS"));
     },
   }],
   ["nullvalue", {
     usage: ".nullvalue TEXT",
-    help: 'what NULL looks like; "" for nothing',
+    help: 'set the text shown for NULL; "" shows nothing',
     run: (session, [text = ""]) => {
       session.style.nullText = text;
     },
   }],
   ["width", {
     usage: ".width [NUMBER…]",
-    help: "widths of columns in tables; 0: as needed; negative: aligned to the right",
+    help: "set table column widths; 0 fits the content, and a negative width aligns right",
     run: (session, args) => {
       const widths = args.map(Number);
       if (!widths.every(Number.isInteger)) {
-        throw new Error(`Cannot use "${args.join(" ")}" for .width: give numbers`);
+        throw new Error(`Cannot use "${args.join(" ")}" for .width: specify whole numbers`);
       }
       session.style.widths = widths;
     },
   }],
-  toggle("timer", "time and log index after each statement"),
-  toggle("changes", "number of rows changed after each statement"),
+  toggle("timer", "show the time and log index after each statement"),
+  toggle("changes", "show the number of changed rows after each statement"),
   toggle("echo", "print each statement before it runs"),
-  toggle("bail", "end a script at its first failure"),
-  toggle("guard", "refuse UPDATE and DELETE without a WHERE"),
+  toggle("bail", "stop a script at its first error"),
+  toggle("guard", "reject UPDATE and DELETE without a WHERE clause"),
   ["level", {
     usage: ".level [LEVEL]",
-    help: `level of reads: ${SHELL_LEVELS.join(", ")}`,
+    help: `set the read consistency: ${SHELL_LEVELS.join(", ")}`,
     run: (session, args) =>
       choose(
         session,
@@ -67,7 +67,7 @@ export const SETTING_COMMANDS: DotCommands = [
   }],
   ["asof", {
     usage: ".asof [INDEX|TIME|off]",
-    help: "show the past: a log index, or a time such as 2026-11-21T10:00:00Z",
+    help: "query an earlier state, by log index or by a time such as 2026-11-21T10:00:00Z",
     run: showPointInTime,
   }],
   ["print", {
@@ -77,7 +77,7 @@ export const SETTING_COMMANDS: DotCommands = [
   }],
   ["show", {
     usage: ".show",
-    help: "all settings",
+    help: "show all settings",
     run: (session) => session.results.write(describe(session)),
   }],
 ];
@@ -88,7 +88,7 @@ function showPointInTime(session: ShellSession, [given]: readonly string[]): voi
   const pointInTime = given === "off" ? undefined : readPointInTime(given);
   if (pointInTime === undefined && given !== "off") {
     throw new Error(
-      `Cannot use "${given}" for .asof: give a log index, a time such as ${TIME_EXAMPLE}, or off`,
+      `Cannot use "${given}" for .asof: specify a log index, a time such as ${TIME_EXAMPLE}, or off`,
     );
   }
   runner.showPointInTime(pointInTime);
@@ -108,9 +108,9 @@ function describe(
     ["headers", onOff(headers)],
     ["level", runner.level],
     ["mode", mode],
-    ["nullvalue", style.nullText === undefined ? "as the mode has it" : JSON.stringify(style.nullText)],
+    ["nullvalue", style.nullText === undefined ? "mode default" : JSON.stringify(style.nullText)],
     ["output", results.path],
-    ["separator", style.separator === undefined ? "as the mode has it" : JSON.stringify(style.separator)],
+    ["separator", style.separator === undefined ? "mode default" : JSON.stringify(style.separator)],
     ["timer", onOff(timer)],
     ["width", (style.widths ?? []).join(" ")],
   ];

@@ -21,24 +21,24 @@ export interface ShellOptions {
 
 export const SHELL = clientCommand({
   name: "shell",
-  summary: "run SQL, interactively or from standard input",
-  args: [URL_ARGUMENT, { name: "[database]", help: "the same as --database" }],
+  summary: "run SQL interactively or from a script",
+  args: [URL_ARGUMENT, { name: "[database]", help: "database name; same as --database" }],
   options: [
     {
       kind: "texts",
       name: "command",
       short: "c",
       value: "SQL",
-      help: "run this and end; several run in their order, in one session",
+      help: "run this SQL or dot command and exit; repeatable, within one session",
     },
-    { kind: "text", name: "database", value: "NAME", default: "main", help: "database to work on" },
+    { kind: "text", name: "database", value: "NAME", default: "main", help: "database to open" },
     {
       kind: "text",
       name: "mode",
       value: "MODE",
       default: "table",
       choices: OUTPUT_MODES,
-      help: "form of results; spreadsheet is csv with a ' before text that would become a formula",
+      help: "output format; spreadsheet is csv with a ' before text that would run as a formula",
     },
     {
       kind: "text",
@@ -46,31 +46,31 @@ export const SHELL = clientCommand({
       value: "LEVEL",
       default: "linearizable",
       choices: SHELL_LEVELS,
-      help: "level of reads",
+      help: "read consistency",
     },
     {
       kind: "boolean",
       name: "guard",
       default: false,
-      help: "refuse UPDATE and DELETE without a WHERE",
+      help: "reject UPDATE and DELETE without a WHERE clause",
     },
     {
       kind: "boolean",
       name: "dry-run",
       default: false,
-      help: "change nothing, and show how many rows of which tables would change",
+      help: "show how many rows would change in each table, without changing them",
     },
     {
       kind: "text",
       name: "history",
       value: "FILE",
-      defaultText: "walraft/history in the cache folder of the user",
-      help: "file of the lines typed before",
+      defaultText: "walraft/history in the user's cache directory",
+      help: "history file",
     },
   ],
   notes:
-    `Type .help in the shell for its commands. BEGIN … COMMIT gathers statements and sends them as one transaction.
-With -c or piped input the first failing statement ends the shell with exit code 1.`,
+    `Type .help in the shell to list its commands. Statements between BEGIN and COMMIT are buffered and sent as one
+transaction. With -c or piped input, the first failing statement stops the shell with exit code 1.`,
   prefersHost: true,
   read: (given, { words: { url, database } }): ShellOptions => ({
     ...given,

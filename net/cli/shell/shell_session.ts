@@ -117,7 +117,7 @@ export class ShellSession implements Disposable {
     this.#depth++;
     try {
       if (this.#depth > SCRIPT_DEPTH_MAX) {
-        return this.#fail(`Cannot read scripts more than ${SCRIPT_DEPTH_MAX} deep`);
+        return this.#fail(`Cannot nest scripts more than ${SCRIPT_DEPTH_MAX} deep`);
       }
       let [rest, beginning] = ["", ""];
       for await (const chunk of chunks) {
@@ -168,7 +168,7 @@ export class ShellSession implements Disposable {
   /** Reports an uncommitted transaction. Call it after the last script. */
   finish(): void {
     if (this.#state !== "running" || this.runner.gathered === undefined) return;
-    this.#fail("Cannot end here: BEGIN has no COMMIT, so nothing of the transaction was sent");
+    this.#fail("BEGIN has no COMMIT, so the transaction was not sent");
   }
 
   async #runAll(split: () => readonly StatementText[], signal: AbortSignal): Promise<void> {
@@ -227,9 +227,9 @@ export class ShellSession implements Disposable {
     }
     if (this.timer && outcome.nodeMs !== undefined) {
       results.write(
-        `time ${elapsedMs.toFixed(1)} ms, of it ${
+        `time ${elapsedMs.toFixed(1)} ms (${
           outcome.nodeMs.toFixed(1)
-        } ms in the node, index ${outcome.index}\n`,
+        } ms on the node), index ${outcome.index}\n`,
       );
     }
   }

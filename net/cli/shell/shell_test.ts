@@ -153,8 +153,8 @@ Deno.test('".backup respects .asof, and commands that ignore it print a note"', 
   assert.deepEqual(asked, [time, "12", null]);
   assert.deepEqual(err.replaceAll(directory, "DIR").split("\n"), [
     `DIR/a.db: 8.0 KiB, as of ${time}`,
-    "Note: .databases is about the present; .asof is for queries, .dump and .backup",
-    "Note: .status is about the present; .asof is for queries, .dump and .backup",
+    "Note: .databases uses the current state; .asof applies only to queries, .dump and .backup",
+    "Note: .status uses the current state; .asof applies only to queries, .dump and .backup",
     "DIR/a.db: 8.0 KiB, as of 12",
     "DIR/a.db: 8.0 KiB",
     "",
@@ -283,7 +283,7 @@ Deno.test('"dot commands show and change settings"', async () => {
     assert.equal(
       (Deno.statSync(`${directory}/copy.db`).mode ?? 0) & 0o077,
       0,
-      "nobody else may read the copy",
+      "only the owner can read the copy",
     );
     assert.deepEqual([...Deno.readDirSync(directory)].map((entry) => entry.name).sort(), [
       "copy.db",
@@ -326,8 +326,8 @@ Deno.test('".checkpoint reports the checkpoint index"', async () => {
   const { out, err } = await shell(node, ".checkpoint\n.checkpoint full");
   assert.equal(
     out,
-    "main is in its file up to index 9, the rest is still needed in the log\n" +
-      "main is in its file up to index 9, all of it\n",
+    "main is checkpointed up to index 9; later entries are still needed in the log\n" +
+      "main is checkpointed up to index 9; complete\n",
     err,
   );
 });

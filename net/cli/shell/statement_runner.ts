@@ -108,13 +108,15 @@ export class StatementRunner implements Disposable {
   /** Sets the point in time for queries. Throws if a transaction is open. */
   showPointInTime(asOf: AsOf | undefined): void {
     if (this.#transaction !== undefined) {
-      throw reject("Cannot change the moment in a transaction: COMMIT or ROLLBACK first");
+      throw reject("Cannot change .asof in a transaction: COMMIT or ROLLBACK first");
     }
     this.#asOf = asOf;
   }
 
   #mustBePresent(): void {
-    if (this.#asOf !== undefined) throw reject("Cannot write in the past: .asof off returns to the present");
+    if (this.#asOf !== undefined) {
+      throw reject("Cannot write to an earlier state; use .asof off to return to the present");
+    }
   }
 
   /** Emulates `PRAGMA foreign_keys`. Unlike in SQLite, it also works inside a transaction. */
@@ -169,7 +171,7 @@ export class StatementRunner implements Disposable {
     this.#transaction = [];
     this.#transactionBytes = 0;
     this.#transactionForeignKeys = this.#foreignKeys;
-    return noted("Statements are gathered until COMMIT sends them as one transaction.");
+    return noted("Statements are buffered until COMMIT sends them as one transaction.");
   }
 
   async #gather(statement: SqlStatement, signal: AbortSignal): Promise<StatementOutcome> {
@@ -185,15 +187,15 @@ export class StatementRunner implements Disposable {
 
   async #becomeLarge(transaction: SqlStatement[], signal: AbortSignal): Promise<void> {
     if (this.dryRun) {
-      throw reject("Cannot run so many statements dry: a transaction of this size is uploaded");
+      throw reject("Cannot dry-run a transaction this large, because it must be uploaded as a file");
     }
     const { name } = this.#database;
     const { bytes } = await findContent(this.#client, name, { signal });
     if (bytes !== undefined) {
       this.#transaction = undefined;
       throw reject(
-        `Cannot gather more than ${TRANSACTION_STATEMENTS_MAX} statements or ${TRANSACTION_BYTES_MAX} bytes ` +
-          `in one transaction, because ${name} has tables: it was rolled back; use walraft load for such scripts`,
+        `Cannot buffer more than ${TRANSACTION_STATEMENTS_MAX} statements or ${TRANSACTION_BYTES_MAX} bytes ` +
+          `in one transaction, because ${name} has tables; the transaction was rolled back. Use walraft load for large scripts`,
       );
     }
     this.#large = new LargeTransaction();
@@ -211,15 +213,15 @@ export class StatementRunner implements Disposable {
     if (/\bTO\b/i.test(text)) {
       throw reject("Cannot ROLLBACK TO a savepoint: a transaction is sent as a whole at COMMIT");
     }
-    if (this.#transaction === undefined) throw reject("Cannot ROLLBACK: no transaction was begun");
+    if (this.#transaction === undefined) throw reject("Cannot ROLLBACK: no transaction is open");
     const count = this.#large?.count ?? this.#transaction.length;
     this[Symbol.dispose]();
-    return noted(`${countStatements(count)} dropped, nothing was sent.`);
+    return noted(`${countStatements(count)} discarded; nothing was sent.`);
   }
 
   async #commit(signal: AbortSignal): Promise<StatementOutcome[]> {
     const statements = this.#transaction;
-    if (statements === undefined) throw reject("Cannot COMMIT: no transaction was begun");
+    if (statements === undefined) throw reject("Cannot COMMIT: no transaction is open");
     if (this.#large !== undefined) return [await this.#upload(this.#large, signal)];
     this.#transaction = undefined;
     if (statements.length === 0) return [noted("Nothing to commit.")];

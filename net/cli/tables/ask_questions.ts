@@ -14,7 +14,7 @@ export async function askQuestions(
   { input, output }: Pick<CommandContext, "input" | "output">,
 ): Promise<ReadOptions> {
   if (!input.isTerminal || !output.isErrorTerminal) {
-    const all = questions.map(({ option, text, choices }) => `${text}; say ${optionFor(option, choices)}`);
+    const all = questions.map(({ option, text, choices }) => `${text}; use ${optionFor(option, choices)}`);
     throw new Error(`Cannot load ${name}: ${all.join("\nAlso: ")}`);
   }
   const lines = readLines(input.bytes());
@@ -40,7 +40,7 @@ async function ask(
   for (;;) {
     output.stderr(`1 to ${choices.length}? `);
     const { done, value } = await lines.next();
-    if (done) throw new Error("Cannot go on without an answer");
+    if (done) throw new Error("Cannot continue without an answer");
     const choice = choices[Number(value.trim()) - 1] ?? choices.find((each) => each.value === value.trim());
     if (choice !== undefined) return choice.value;
   }

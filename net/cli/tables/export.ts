@@ -23,62 +23,59 @@ const FORMATS = ["csv", "json", "ndjson", "sql"] as const satisfies readonly Exp
 
 export const EXPORT = clientCommand({
   name: "export",
-  summary: "write a table, a query or a database as CSV, JSON or SQL",
+  summary: "export a table, a query or a database as CSV, JSON or SQL",
   args: [
     URL_ARGUMENT,
     DATABASE_ARGUMENT,
-    { name: "[file]", help: "file to write; - or nothing for standard output" },
+    { name: "[file]", help: "file to write (default: standard output)" },
   ],
   options: [
-    { kind: "text", name: "table", value: "NAME", help: "this table or view" },
-    { kind: "text", name: "query", value: "SQL", help: "the rows of a query" },
+    { kind: "text", name: "table", value: "NAME", help: "export this table or view" },
+    { kind: "text", name: "query", value: "SQL", help: "export the result of this query" },
     {
       kind: "text",
       name: "format",
       value: "FORMAT",
       choices: FORMATS,
-      defaultText: "as the file is called, else csv; sql for a whole database",
-      help: "form of the rows",
+      defaultText: "from the file extension, otherwise csv; sql for a whole database",
+      help: "output format",
     },
     ...STATE,
-    replaceOption("overwrite a file that exists"),
+    replaceOption("overwrite an existing file"),
     {
       kind: "text",
       name: "header",
       value: "true|false",
       choices: ["true", "false"],
       default: "true",
-      help: "names of the columns in the first line of CSV",
+      help: "write column names on the first line of CSV",
     },
     {
       kind: "text",
       name: "delimiter",
       value: "CHARACTER",
       default: ",",
-      help: "separator between CSV cells; tab for a tab, which a .tsv file gets automatically",
+      help: "CSV delimiter; use tab for a tab, which is automatic for a .tsv file",
     },
     {
       kind: "boolean",
       name: "spreadsheet",
       default: false,
-      help: "CSV for Excel: a byte order mark, and a ' before text that would run as a formula",
+      help: "write CSV for Excel, with a byte order mark and a ' before text that would run as a formula",
     },
   ],
   notes:
-    `All of it is from one moment, whatever its size. When the rows do not fit into one answer (64 MiB), the database is
-copied into the folder for temporary files first, and removed after that.
+    `The export is a consistent snapshot, whatever its size. If the rows do not fit in one response (64 MiB), the
+database is first copied to a temporary file.
 
-  walraft export shop people.csv --table person
-  walraft export shop --query "SELECT city, count(*) AS people FROM person GROUP BY city" --format json
-  walraft export shop shop.sql
-
-SQL keeps every value exactly; sqlite3 and \`walraft load\` read it. In CSV an empty cell is NULL and "" an empty text, a blob
-is written as x'00ff', and infinity as Inf. CSV cannot represent a value whose type differs from the column's type, such as
-a blob in a TEXT column. A note names each column that \`walraft load\` would not read back unchanged.`,
+SQL output preserves every value exactly, and both sqlite3 and walraft load can read it. In CSV, an empty cell
+is NULL, "" is an empty string, a blob is written as x'00ff', and infinity as Inf. CSV cannot represent a value
+whose type differs from its column's, such as a blob in a TEXT column. A note names each column that walraft
+load would not read back unchanged.`,
   read({ file = "-", ...given }, reader): ExportOptions {
     const { database, table, query } = given;
     if (table !== undefined && query !== undefined) {
-      throw new UsageError("Cannot use --table with --query: name one of them");
+      throw new UsageError("Cannot combine --table with --query; choose one");
     }
     const isWhole = table === undefined && query === undefined;
     const byName = /\.jsonl$/i.test(file)
@@ -88,7 +85,7 @@ a blob in a TEXT column. A note names each column that \`walraft load\` would no
     const format = given.format ?? byName ?? (isWhole ? "sql" : "csv");
     if (isWhole && format !== "sql") {
       throw new UsageError(
-        `Cannot write a whole database as ${format}: name a --table or a --query, or use --format sql`,
+        `Cannot export a whole database as ${format}: specify --table or --query, or use --format sql`,
       );
     }
     const isTsv = /\.(?:tsv|tab)$/i.test(file) && reader.source("delimiter") === "default";
@@ -107,9 +104,9 @@ a blob in a TEXT column. A note names each column that \`walraft load\` would no
 function rejectOtherFile(file: string, database: string): void {
   const [, stem = "", end = ""] = /([^/]*)\.(\w+)$/.exec(file) ?? [];
   if (/^(?:xlsx?|xlsm|ods|numbers)$/i.test(end)) {
-    throw new UsageError(`Cannot write a workbook: call it ${stem}.csv and add --spreadsheet`);
+    throw new UsageError(`Cannot write a workbook; export to ${stem}.csv with --spreadsheet instead`);
   }
   if (/^(?:db3?|sqlite3?)$/i.test(end)) {
-    throw new UsageError(`Cannot export a SQLite file: walraft backup ${database} ${file} makes one`);
+    throw new UsageError(`Cannot export a SQLite file; use walraft backup ${database} ${file} instead`);
   }
 }

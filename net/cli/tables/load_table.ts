@@ -54,7 +54,7 @@ export function isTableFile(name: string, header: Uint8Array): boolean {
 export function tableNameOf(source: Source): string {
   const name = source.path?.split("/").pop()?.replace(/\.gz$/i, "").replace(/\.[A-Za-z0-9]{1,6}$/, "") ?? "";
   const table = name.replace(/[^\p{L}\p{M}\p{N}_]+/gu, "_").replace(/^_+|_+$/g, "");
-  if (table === "") throw new Error(`Cannot load ${source.name}: say into which table, with --table NAME`);
+  if (table === "") throw new Error(`Cannot load ${source.name}: specify the table with --table NAME`);
   return table;
 }
 
@@ -114,9 +114,9 @@ async function inspect(
 
 /** Returns advice for correcting a guessed encoding after the rows have been written. */
 export function encodingAdvice({ layout }: Pick<Inspection, "layout">, read: ReadOptions): string[] {
-  return layout.encoding !== "windows-1252" || read.encoding !== undefined
-    ? []
-    : ["if letters are wrong, load it again with --replace and its --encoding, such as windows-1250"];
+  return layout.encoding !== "windows-1252" || read.encoding !== undefined ? [] : [
+    "if characters look wrong, load the file again with --replace and its --encoding, such as windows-1250",
+  ];
 }
 
 /** In a file with only text, nothing distinguishes a header from data. */

@@ -26,6 +26,6 @@ async function spool(source: Source): Promise<Deno.FsFile> {
     return file;
   } catch (cause) {
     await Deno.remove(path).catch(() => {});
-    throw new Error(`Cannot keep ${source.name} in a temporary file: ${messageOf(cause)}`, { cause });
+    throw new Error(`Cannot copy ${source.name} to a temporary file: ${messageOf(cause)}`, { cause });
   }
 }

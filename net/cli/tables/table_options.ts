@@ -12,30 +12,30 @@ export const READ_OPTIONS = [
     name: "format",
     value: "FORMAT",
     choices: ["csv", "json", "ndjson"],
-    defaultText: "what the file is",
-    help: "form of the rows",
+    defaultText: "auto-detected",
+    help: "input format",
   },
   {
     kind: "text",
     name: "delimiter",
     value: "CHARACTER",
-    defaultText: "found out: comma, semicolon, tab or |",
-    help: "separator between cells; tab for a tab, none for a file with one column",
+    defaultText: "auto-detected from comma, semicolon, tab and |",
+    help: "CSV delimiter; use tab for a tab, or none for a single column",
   },
   {
     kind: "text",
     name: "encoding",
     value: "NAME",
-    defaultText: "found out",
-    help: "encoding of the file, such as windows-1252",
+    defaultText: "auto-detected",
+    help: "character encoding, such as windows-1252",
   },
   {
     kind: "text",
     name: "header",
     value: "true|false",
     choices: ["true", "false"],
-    defaultText: "found out",
-    help: "whether the first row has the names of the columns",
+    defaultText: "auto-detected",
+    help: "whether the first row contains column names",
   },
   {
     kind: "integer",
@@ -43,67 +43,72 @@ export const READ_OPTIONS = [
     value: "ROWS",
     min: 0,
     max: 1_000_000,
-    help: "leave out so many rows at the beginning",
+    help: "number of leading rows to skip",
   },
   {
     kind: "text",
     name: "decimal",
     value: "SIGN",
     choices: [".", ","],
-    defaultText: "found out",
-    help: "decimal sign",
+    defaultText: "auto-detected",
+    help: "decimal separator",
   },
   {
     kind: "text",
     name: "dates",
     value: "ORDER",
     choices: ["dmy", "mdy"],
-    defaultText: "found out",
-    help: "day or month first, as in 01/02/2024",
+    defaultText: "auto-detected",
+    help: "order of day and month in dates such as 01/02/2024",
   },
   {
     kind: "text",
     name: "uneven",
     value: "WHAT",
     choices: ["fit", "skip"],
-    help: "rows with too few or too many cells: fill or cut them, or leave them out",
+    help: "whether to pad or truncate (fit) or to skip rows with the wrong number of cells",
   },
   {
     kind: "text",
     name: "blank",
     value: "WHAT",
     choices: ["keep", "skip"],
-    defaultText: "keep in a single column or an export of the table, else skip",
-    help: "whether CSV rows without any value are loaded as NULLs",
+    defaultText: "keep for a single column or an export of the table, otherwise skip",
+    help: "whether to load blank CSV rows as NULLs",
   },
-  { kind: "text", name: "null", value: "TEXT", help: "a text that means NULL, such as NA" },
+  { kind: "text", name: "null", value: "TEXT", help: "text that represents NULL, such as NA" },
   {
     kind: "text",
     name: "empty",
     value: "WHAT",
     choices: ["null", "text"],
     default: "null",
-    help: 'what an empty cell is; "" in quotes is always a text',
+    help: 'how to load an empty cell; a quoted "" is always text',
   },
   {
     kind: "text",
     name: "quote",
     value: "CHARACTER",
     default: '"',
-    help: "what stands around texts; none: quotes are ordinary characters",
+    help: "quote character; none disables quoting",
   },
-  { kind: "text", name: "escape", value: "CHARACTER", help: '\\ where quotes within texts are written \\"' },
+  {
+    kind: "text",
+    name: "escape",
+    value: "CHARACTER",
+    help: 'escape character; use \\ if quotes inside text are written \\"',
+  },
   {
     kind: "text",
     name: "key",
     value: "NAME",
-    help: "of a JSON file with several tables: the one that is meant",
+    help: "key of the table to load from a JSON file that has several",
   },
   {
     kind: "texts",
     name: "type",
     value: "COLUMN=TYPE",
-    help: `type of a column, instead of what its values look like: ${TYPES.join(", ")}; repeatable`,
+    help: `override a column's inferred type with one of ${TYPES.join(", ")}; repeatable`,
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -145,7 +150,7 @@ function mustBeEncoding(name: string | undefined): void {
     new TextDecoder(name);
   } catch (cause) {
     throw new UsageError(
-      `Cannot use "${name}" for --encoding: name one such as utf-8, windows-1252 or utf-16le`,
+      `Cannot use "${name}" for --encoding: specify an encoding such as utf-8, windows-1252 or utf-16le`,
       {
         cause,
       },
@@ -157,7 +162,9 @@ function readType(text: string): [string, ColumnType] {
   const at = text.lastIndexOf("=");
   const type = TYPES.find((each) => each === text.slice(at + 1).toLowerCase());
   if (at > 0 && type !== undefined) return [text.slice(0, at), type];
-  throw new UsageError(`Cannot use "${text}" for --type: write COLUMN=TYPE with one of ${TYPES.join(", ")}`);
+  throw new UsageError(
+    `Cannot use "${text}" for --type: specify COLUMN=TYPE, where TYPE is one of ${TYPES.join(", ")}`,
+  );
 }
 
 /** Formats a question's choices as flags, for when there is no terminal to prompt on. */

@@ -7,8 +7,8 @@ export function messageOf(error: unknown): string {
 
 /** CLI-specific advice for common errors. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
-  [/UnknownIssuer/, "name the authority of the nodes with --tls-ca ca.pem"],
-  [/Connection refused/, "start a node there, or name one that runs as the URL or in WALRAFT_URL"],
+  [/UnknownIssuer/, "pass the nodes' CA certificate with --tls-ca ca.pem"],
+  [/Connection refused/, "start a node there, or point --url or WALRAFT_URL at a running node"],
 ];
 
 /**

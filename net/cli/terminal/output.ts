@@ -17,7 +17,7 @@ export interface Output {
 /** Thrown when the reader has closed standard output, as `head` does. */
 export class ReaderGone extends Error {
   constructor() {
-    super("Broken pipe: nobody reads standard output any more");
+    super("Broken pipe: standard output was closed");
   }
 }
 

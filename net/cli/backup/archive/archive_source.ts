@@ -96,15 +96,15 @@ export class ArchiveSource implements Disposable {
     const place = `${this.store.name}/${directory}`;
     const inner = await Array.fromAsync(this.store.listDirectories(`${directory}/`));
     if (inner.includes("generations")) {
-      return "it has the format of Litestream 0.3; restore it with that program, and load the file";
+      return "it is in Litestream 0.3 format; restore it with Litestream, then load the file";
     }
     if (await firstFileBelow(this.store, directory) === undefined) return undefined;
     if (!inner.some((name) => LEVEL_DIRECTORY.test(name))) {
-      return `it has databases further down; restore them with --all ${place}`;
+      return `its databases are in subdirectories; restore them with --all ${place}`;
     }
     return DATABASE_NAME_PATTERN.test(directory)
-      ? "the archive has no whole state of it"
-      : `no database can have this name; give it another one: walraft restore NAME "${place}"`;
+      ? "the archive has no complete copy of it"
+      : `this is not a valid database name; restore it under another name: walraft restore NAME "${place}"`;
   }
 
   [Symbol.dispose](): void {
@@ -147,7 +147,7 @@ function splitUrl(url: string): readonly [string, string] {
   const [, above, directory] = /^(s3:\/\/.+)\/([^/]+)\/*$/i.exec(url) ?? [];
   if (above !== undefined && directory !== undefined) return [above, directory];
   throw new Error(
-    `Cannot restore from ${url}: its files lie at the top of the bucket; move them below a prefix`,
+    `Cannot restore from ${url}: its files are at the root of the bucket; move them under a prefix`,
   );
 }
 

@@ -49,14 +49,14 @@ export async function runRestoreAll(
   if (fingerprint === undefined) throw await nothingIn(source);
   const unknown = skip.filter((name) => !source.directories.includes(name));
   if (unknown.length > 0) {
-    throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has nothing of that name`);
+    throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has no such database`);
   }
   const isOwn = (await readOwner(store))?.clusterId === (await client.cluster({ signal })).clusterId;
   // A cluster's live settings are newer than the settings in its own archive.
   using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
   const time = asOf === undefined ? "" : timeText(asOf.wallMs);
   const sinceIndex = await beginRestore(store.name, time, context);
-  if (time !== "") output.stdout(`If this is stopped, run it again with --as-of ${time}\n`);
+  if (time !== "") output.stdout(`If the restore is interrupted, run it again with --as-of ${time}\n`);
   if (settings !== undefined) await copySettings(settings.path, "module_code", {}, context);
 
   const keepsPresent = isOwn && asOf === undefined && !replace;
@@ -75,7 +75,9 @@ export async function runRestoreAll(
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
   await endRestore(context);
   if (run.older.length === 0) return EXIT.ok;
-  throw new Error(`The restore is complete, but damage has cost the last changes of ${listed(run.older)}`);
+  throw new Error(
+    `The restore finished, but the latest changes to ${listed(run.older)} were lost to corruption`,
+  );
 }
 
 /** Fetches the latest settings regardless of `--as-of`, so that a revoked token is never restored. */
@@ -85,7 +87,8 @@ async function fetchSettings(source: ArchiveSource): Promise<FetchedDatabase | u
   } catch (cause) {
     if (!(cause instanceof NoState)) throw cause;
     if (cause.reason !== "lost") return undefined;
-    const advice = `--skip ${SETTINGS_DATABASE} goes on without tokens, quotas and the long code of modules`;
+    const advice =
+      `use --skip ${SETTINGS_DATABASE} to continue without tokens, quotas and the code of large modules`;
     throw new Error(`${cause.message}; ${advice}`, { cause });
   }
 }
@@ -94,7 +97,9 @@ async function nothingIn(source: ArchiveSource): Promise<Error> {
   const [directory] = source.directories;
   const reason = directory === undefined ? undefined : await source.explainDirectory(directory);
   const found = reason === undefined ? "" : `. ${visible(directory ?? "")}: ${reason}`;
-  return new Error(`Nothing to restore: ${source.store.name} has no file NAME.db, and no archive${found}`);
+  return new Error(
+    `Nothing to restore: ${source.store.name} has no NAME.db files and is not an archive${found}`,
+  );
 }
 
 /** @returns a message that describes what happened to the archive */
@@ -108,12 +113,13 @@ async function takeOver(
     if (isWalraftError(error, "not_found")) return { archive: undefined, continued: false };
     throw error;
   });
-  if (continued) return `The cluster continues the archive in ${archive}`;
-  if (archive === undefined) return `${name} is left as it is; this cluster has no archive (serve --archive)`;
+  if (continued) return `The cluster now archives to ${archive}`;
+  if (archive === undefined) return `${name} is unchanged; this cluster has no archive (see serve --archive)`;
   if (archive === name) {
-    return `${name} is not taken over: another cluster or a copy of this one has written to it, or this cluster has another store with that name; see walraft status`;
+    return `${name} was not taken over: another cluster or a copy of this one wrote to it, or this cluster uses a different ` +
+      "store with the same name; see walraft status";
   }
-  return `${name} is left as it is; the archive of this cluster is another one, ${archive}`;
+  return `${name} is unchanged; this cluster archives to ${archive}`;
 }
 
 /** Restores the databases for one run of the command and counts the outcomes. */
@@ -121,7 +127,7 @@ class DatabasesRun {
   /** The databases that were restored without their latest changes. */
   readonly older: string[] = [];
   readonly #failed: string[] = [];
-  readonly #counts = { restored: 0, "there already": 0, dropped: 0, "made later": 0, skipped: 0 };
+  readonly #counts = { restored: 0, "already present": 0, dropped: 0, "created later": 0, skipped: 0 };
   readonly #source: ArchiveSource;
   readonly #options: RestoreAllOptions;
   readonly #context: ClientContext;
@@ -133,7 +139,7 @@ class DatabasesRun {
     this.#source = source;
     this.#options = options;
     this.#context = context;
-    this.#bar = new ProgressBar(context.output, "fetched and sent", undefined);
+    this.#bar = new ProgressBar(context.output, "transferred", undefined);
   }
 
   /** Resolves once every database has been restored or deliberately skipped. */
@@ -142,7 +148,7 @@ class DatabasesRun {
     const { skip, concurrency } = this.#options;
     const names = this.#source.directories.filter((name) => {
       if (name === SETTINGS_DATABASE) return false;
-      const reason = done.has(name) ? "there already" : skip.includes(name) ? "skipped" : undefined;
+      const reason = done.has(name) ? "already present" : skip.includes(name) ? "skipped" : undefined;
       if (reason !== undefined) this.#counts[reason]++;
       return reason === undefined;
     });
@@ -158,17 +164,17 @@ class DatabasesRun {
     signal.throwIfAborted();
     const counts = Object.entries(this.#counts).filter(([what, count]) => count > 0 || what === "restored");
     output.stdout(`Databases: ${counts.map(([what, count]) => `${count} ${what}`).join(", ")}\n`);
-    const { restored, "there already": there, "made later": later } = this.#counts;
+    const { restored, "already present": there, "created later": later } = this.#counts;
     if (this.#failed.length + restored + there === 0 && later > 0) {
-      throw new Error(`Nothing to restore: ${this.#source.store.name} begins after the time of --as-of`);
+      throw new Error(`Nothing to restore: ${this.#source.store.name} starts after the --as-of time`);
     }
     if (this.#failed.length === 0) return;
     throw new Error(
       `Not restored: ${listed(this.#failed)}${
         begun < names.length ? `; ${names.length - begun} were not tried` : ""
       }. ` +
-        "Tokens and quotas are not restored either, and the archive is not taken over. Run the command again to go on; " +
-        "--skip NAME leaves a database out",
+        "Tokens and quotas were not restored either, and the archive was not taken over. Run the command again to resume, " +
+        "or use --skip NAME to leave a database out",
     );
   }
 
@@ -202,15 +208,15 @@ class DatabasesRun {
     } catch (error) {
       if (!(error instanceof NoState) || error.reason === "lost") throw error;
       if (error.reason === "never") return await this.#mustBeNoDatabase(name);
-      const reason = error.reason === "dropped" ? "dropped" : "made later";
+      const reason = error.reason === "dropped" ? "dropped" : "created later";
       this.#counts[reason]++;
-      return `${reason}, left out`;
+      return `${reason}, skipped`;
     }
   }
 
   async #mustBeNoDatabase(directory: string): Promise<string> {
     const reason = directory === "lost+found" ? undefined : await this.#source.explainDirectory(directory);
-    if (reason === undefined) return "no database, left out";
+    if (reason === undefined) return "not a database, skipped";
     throw new Error(`Cannot restore it: ${reason}`);
   }
 }

@@ -16,5 +16,7 @@ export async function runRestoreArchive(
   const directory = (source.isOfOne ? source.directories[0] : database) as string;
   const name = database ?? directory;
   if (DATABASE_NAME_PATTERN.test(name)) return await runRestoreOne(source, directory, name, options, context);
-  throw new Error(`Cannot call a database "${name}"; give it another name: walraft restore NAME "${path}"`);
+  throw new Error(
+    `"${name}" is not a valid database name; restore it under another name: walraft restore NAME "${path}"`,
+  );
 }

@@ -54,7 +54,7 @@ export async function restoreOne(
     // If the archive records the database as dropped, report that instead of a name conflict.
     await source.mustHave(folder, asOf);
     throw new DatabaseExists(
-      `Cannot restore ${name}: it exists, with ${formatBytes(old)}; --replace replaces it`,
+      `Cannot restore ${name}: it already exists (${formatBytes(old)}); use --replace to overwrite it`,
     );
   }
   using file = await source.fetch(folder, asOf, onBytes);
@@ -85,7 +85,7 @@ export async function restoreOne(
 export function describeLoss({ isOlder, damaged }: FetchedDatabase): string | undefined {
   if (!isOlder) return undefined;
   const files = [...damaged].map(([name, reason]) => `${name} (${reason})`);
-  return `later changes are missing, because files of the archive cannot be used: ${files.join(", ")}`;
+  return `later changes are missing because these archive files are unusable: ${files.join(", ")}`;
 }
 
 /**
@@ -100,7 +100,7 @@ export async function runRestoreOne(
   context: ClientContext,
 ): Promise<number> {
   const { output } = context;
-  using bar = new ProgressBar(output, "fetched and sent", undefined);
+  using bar = new ProgressBar(output, "transferred", undefined);
   let bytes = 0;
   const onBytes = (count: number) => bar.update(bytes += count);
   const prepare = ({ path }: FetchedDatabase) => copyCodeOf(source, sharedCodeOf(path), context);
@@ -108,7 +108,7 @@ export async function runRestoreOne(
   bar.end();
   output.stdout(`${name}: ${summary}\n`);
   if (loss === undefined) return EXIT.ok;
-  throw new Error(`${name} is restored, but ${loss}`);
+  throw new Error(`${name} was restored, but ${loss}`);
 }
 
 async function copyCodeOf(
@@ -123,7 +123,7 @@ async function copyCodeOf(
   } catch (error) {
     if (!(error instanceof NoState)) throw error;
     context.output.stderr(
-      `Note: the code of its modules is not in ${source.store.name}; deploy them again\n`,
+      `Note: ${source.store.name} does not contain the code of this database's modules; deploy them again\n`,
     );
   }
 }

@@ -123,10 +123,7 @@ export class Database {
     return this.#runner.seenIndex;
   }
 
-  /**
-   * The database's job queue. Add jobs with `db.jobs.add("mail.receipt", data)`, and process them with `for
-   * await (const job of db.jobs("mail.*"))`.
-   */
+  /** The job queue: `db.jobs.add("mail.receipt", data)` and `for await (const job of db.jobs("mail.*"))`. */
   get jobs(): Jobs {
     return this.#jobs ??= jobsOf(this, this.#runner, this.#path);
   }
@@ -258,9 +255,8 @@ export class Database {
   }
 
   /**
-   * Returns the procedures of a module deployed with `walraft deploy` as methods: `db.module<typeof
-   * orders>("orders").buy({ item: 7 })`. Each call runs on the server as one transaction and is retried like
-   * a write.
+   * Returns a deployed module's procedures as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`.
+   * Each call runs on the server as one transaction and is retried like a write.
    */
   module<Deployed = UnknownModule>(name: string, options: ModuleCallOptions = {}): ModuleCalls<Deployed> {
     return databaseCalls({ runner: this.#runner, defaults: this.#defaults, path: this.#path }, name, options);
@@ -315,10 +311,7 @@ export class Database {
     return idempotencyKey;
   }
 
-  /**
-   * Returns the outcome of any write, queued or not, given its idempotency key. This works even after a
-   * leader change.
-   */
+  /** Looks up the outcome of any write by its idempotency key, even after a leader change. */
   async outcome<Row extends object = SqlRow>(
     idempotencyKey: string,
     options: CallOptions & RowOptions = {},
@@ -449,10 +442,7 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
-  /**
-   * Lists the statements and transactions that are running or waiting on any node, oldest first, and shows
-   * what blocks them.
-   */
+  /** Lists running and waiting statements and transactions on all nodes, oldest first, with their blockers. */
   async activity(options: CallOptions = {}): Promise<Activity> {
     return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
   }
@@ -513,9 +503,8 @@ export class Database {
   }
 
   /**
-   * Atomically restores the database to a point in time: `db.restoreAsOf("2026-12-20T10:00:00Z", { replace:
-   * true })`. Use `from` to restore from another database's history. Recent history comes from the Raft log,
-   * and older history from the archive.
+   * Atomically restores this database to a point in time (optionally `from` another database), using the Raft log
+   * and the archive: `db.restoreAsOf("2026-12-20T10:00:00Z", { replace: true })`.
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
     checkOptions("restoreAsOf", options);
@@ -540,9 +529,9 @@ export class Database {
   }
 
   /**
-   * Rolls the database back to a point in time: `const { keptAs } = await db.rollback({ asOf:
-   * "2026-12-20T10:00:00Z" })`. The current state is atomically kept under the name `keptAs`, so no write is
-   * lost. Undo the rollback with `db.rollback({ to: keptAs })`.
+   * Rolls the database back to a point in time: `db.rollback({ asOf: "2026-12-20T10:00:00Z" })`.
+   * The current state is atomically kept under the name that the result gives as `keptAs`, so no write is lost.
+   * Undo the rollback with `db.rollback({ to: keptAs })`.
    */
   async rollback(options: RollbackOptions): Promise<RollbackResult> {
     checkOptions("rollback", options);
@@ -568,19 +557,13 @@ export class Database {
     });
   }
 
-  /**
-   * Compares this database with another database or an earlier point in time: `test.diff({ from: "shop" })`
-   * or `db.diff({ fromAsOf: yesterday })`.
-   */
+  /** Compares with another database or an earlier time: `test.diff({ from: "shop" })`, `db.diff({ fromAsOf })`. */
   async diff(options: DiffOptions): Promise<Diff> {
     checkOptions("diff", options);
     return await diff(this.#runner, this.#path, options);
   }
 
-  /**
-   * Like `diff`, but streams every changed row: `for await (const { table, row } of (await
-   * db.diffAll(options)).rows) …`.
-   */
+  /** Like `diff`, but the result's `rows` is an async iterable of every changed row. */
   async diffAll(options: DiffAllOptions): Promise<WholeDiff> {
     checkOptions("diff", options);
     return await diffAll(this.#runner, this.#path, options);

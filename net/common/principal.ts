@@ -82,11 +82,11 @@ function callsOf({ grants }: Principal, database: string): readonly Grant[] {
 /** @throws NodeError forbidden, which does not reveal whether the database exists */
 export function requirePermission(principal: Principal, right: Right, database: string): void {
   if (may(principal, right, database)) return;
-  throw forbidden(`${WORDS[right]} database ${database}`, `the right to ${right}`);
+  throw forbidden(`${WORDS[right]} database ${database}`, `${right} permission`);
 }
 
 export function forbidden(action: string, missing: string): NodeError {
-  return new NodeError("forbidden", `Cannot ${action}: the token does not give ${missing}`);
+  return new NodeError("forbidden", `Cannot ${action}: the token does not grant ${missing}`);
 }
 
 const WORDS: Readonly<Record<Right, string>> = {

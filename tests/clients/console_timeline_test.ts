@@ -139,7 +139,7 @@ Deno.test({
       // A file is in the place of the folder of a new database.
       await Deno.writeTextFile(`${archive}/blocked`, "");
       await client.database("blocked").execute("CREATE TABLE t (a)");
-      await page.see(/Changes are not archived: [^]*Changes\s+cannot be archived/);
+      await page.see(/Changes are not being archived: [^]*Changes\s+cannot be archived/);
     });
     deepEqual(page.faults, []);
   },

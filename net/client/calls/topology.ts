@@ -17,7 +17,7 @@ interface Node {
 
 /**
  * Normalizes `HOST:PORT` or a URL to an absolute URL without a trailing slash. An address without a scheme
- * inherits that of `schemeOf`.
+ * inherits the scheme of `schemeOf`.
  */
 export function toNodeUrl(address: string, schemeOf = "http://"): string {
   const scheme = schemeOf.startsWith("https:") ? "https://" : "http://";

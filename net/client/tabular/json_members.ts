@@ -23,7 +23,7 @@ const NON_FINITE: ReadonlyMap<string, string> = new Map([
   ["-Infinity", "-1e999"],
 ]);
 
-/** Splits JSON into tokens without validating it. String escapes are normalized to those of `JSON.stringify`. */
+/** Splits JSON into tokens without validating it. String escapes are normalized with `JSON.stringify`. */
 function tokenize(text: string): string[] {
   const tokens: string[] = [];
   TOKEN.lastIndex = 0;

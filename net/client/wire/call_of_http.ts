@@ -41,7 +41,7 @@ export function toCallRequest(url: URL, { body, headers }: RequestInit): CallReq
     throw new WalraftError({ code: "not_found", message, retry: "never", mayHaveCommitted: false });
   }
   const fields: Body = JSON.parse(body);
-  mustFit(fields, call === "query");
+  rejectUnsupportedFields(fields, call === "query");
   const shared = { database: decodeURIComponent(name), timeoutMs: fields.timeout_ms };
   if (call === "query") {
     return { kind: "read", ...shared, ...levelOf(fields), statement: toStatement(fields) };
@@ -86,7 +86,7 @@ const FIELDS = {
  * Throws a WalraftError for options that this protocol lacks. Dropping one is unsafe: a dry run, for example,
  * would write.
  */
-function mustFit(fields: Body, isQuery: boolean): void {
+function rejectUnsupportedFields(fields: Body, isQuery: boolean): void {
   const known = FIELDS[isQuery ? "read" : "write"];
   const unknown = Object.keys(fields).find((name) => !known.includes(name));
   if (unknown === undefined) return;

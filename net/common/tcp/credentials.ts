@@ -25,7 +25,7 @@ export interface TlsOptions {
 }
 
 /** The minimum interval between checks for changed files. */
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 const DAY_MS = 86_400_000;
 /** How long before a certificate expires the warnings start. */
 const WARN_MS = 30 * DAY_MS;
@@ -61,7 +61,7 @@ export class CredentialFiles {
   #look(): void {
     const { clock, files, events } = this.#options;
     const nowMs = clock.nowMs();
-    if (nowMs - this.#lookedMs < LOOK_MS) return;
+    if (nowMs - this.#lookedMs < CHECK_INTERVAL_MS) return;
     this.#lookedMs = nowMs;
     const texts = readTexts(files);
     if (!isDeepStrictEqual(texts, this.#texts)) {

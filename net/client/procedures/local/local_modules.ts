@@ -22,7 +22,7 @@ interface Thrown extends NonNullable<ErrorDetails["thrown"]> {
 }
 
 /**
- * Runs a local database's procedures, both built-in ones and those of modules, directly in the host
+ * Runs a local database's procedures, both built-in and user-defined, directly in the host
  * JavaScript engine.
  */
 export class LocalModules {

@@ -27,7 +27,7 @@ function insert(name: string): string {
   return `INSERT INTO t (name) VALUES ('${name}')`;
 }
 
-/** Partitions the leader until another is elected, then heals the partition. Returns the new leader's id. */
+/** Partitions the leader until another is elected, then heals the partition. */
 async function depose(cluster: NodeCluster, id: number, others: readonly number[]): Promise<number> {
   cluster.network.partition([id], others);
   await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== id);
@@ -50,8 +50,7 @@ Deno.test("followers in an idle cluster learn of a commit well before the next h
     await cluster.finish(cluster.write(1, TABLE));
     const heartbeatMs = 100;
     for (let round = 0; round < 5; round++) {
-      // Vary the timing relative to the next heartbeat.
-      await cluster.advance(35);
+      await cluster.advance(35); // Varies the timing relative to the next heartbeat.
       await cluster.finish(cluster.write(1, insert("a")));
       const beganMs = cluster.network.clock.nowMs();
       const committed = metric(cluster.node(1), "commit_index");
@@ -443,7 +442,6 @@ async function* chunksOf(file: Uint8Array): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Queries the file with native SQLite. */
 function openFile(bytes: Uint8Array): unknown[][] {
   const database = new DatabaseSync(":memory:");
   const path = Deno.makeTempFileSync();

@@ -101,7 +101,7 @@ Deno.test("a node that fails to start, or that the leader does not reach where i
     lost.start();
     mistaken.start();
     for (
-      const [node, reason] of [[lost, /does not reach it there \(Cannot connect/], [
+      const [node, reason] of [[lost, /cannot reach it there \(Cannot connect/], [
         mistaken,
         /another node/,
       ]] as const

@@ -124,9 +124,9 @@ export const ERROR_CODES = {
   no_quorum: safe("A majority of voters did not respond in time; the request had no effect."),
   /** The write may or may not have committed. Retry with the same idempotency key, or check whether the write took effect. */
   commit_unknown: {
-    retry: "The write may or may not have committed.",
+    retry: "with_key",
     mayHaveCommitted: true,
-    meaning: "The write was logged, but whether it was committed is not known.",
+    meaning: "The write may or may not have committed.",
   },
   /** The request timed out and had no effect. Retry, with a longer timeout if necessary. */
   timeout: safe("The request timed out and had no effect."),

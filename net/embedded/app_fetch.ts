@@ -8,7 +8,7 @@ import {
 
 const UTF8 = new TextEncoder();
 
-/** A `fetch` that asks an application of this process, whatever the host of the URL. */
+/** Returns a `fetch` that calls an in-process HTTP handler and ignores the host in the URL. */
 export function fetchFrom(app: HttpHandler): Fetch {
   return async (url, init) => {
     const { pathname: path, search } = new URL(url);
@@ -34,7 +34,7 @@ export function fetchFrom(app: HttpHandler): Fetch {
   };
 }
 
-/** Of what the client sends. */
+/** Converts the body types that the client uses: bytes, strings and streams. */
 function toBody(body: RequestInit["body"]): Uint8Array | BodyReader {
   if (body instanceof Uint8Array) return body;
   if (!(body instanceof ReadableStream)) return UTF8.encode((body ?? "") as string);

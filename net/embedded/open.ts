@@ -9,7 +9,7 @@ import type { EmbeddedNode, OpenOptions } from "./types.ts";
 
 const DEFAULTS = { http: "127.0.0.1:0", "log-level": "warn" };
 
-/** @param entry URL of main.ts, or of the bundle: what executors are started with */
+/** @param entry URL of main.ts or the bundle, used to start executor processes */
 export async function openEmbedded(entry: string, options: OpenOptions): Promise<EmbeddedNode> {
   const named = Object.entries(options).filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`), value]);
@@ -17,7 +17,7 @@ export async function openEmbedded(entry: string, options: OpenOptions): Promise
   return new NodeClient(await startNode(entry, serveOptionsOf(given)));
 }
 
-/** A client whose requests go to the node of this process, which passes on what the leader has to do. */
+/** A client that sends its requests to the in-process node, which forwards them to the leader when necessary. */
 class NodeClient extends Client implements EmbeddedNode {
   readonly #node: RunningNode;
   #closed: Promise<void> | undefined;

@@ -1,59 +1,69 @@
-/** What `walraft/embedded` gives: `main.ts` exports it, and the npm package publishes these types. */
+/** The public API of `walraft/embedded`. `main.ts` exports it, and the npm package publishes these types. */
 import type { Client } from "../client/client.ts";
 
-/** Options of `walraft serve`, with its defaults where nothing else is said. */
+/** The options of `walraft serve`. Defaults are the same unless noted. */
 export interface OpenOptions {
-  /** Folder of this node's data; no other process may use it. */
+  /** This node's data directory. No other process may use it. */
   readonly data: string;
-  /** `raft` addresses of all members, the same list for each. Without it the first start founds a cluster of one. */
+  /**
+   * The `raft` addresses of all nodes; use the same list on each. If omitted, the first start bootstraps a
+   * single-node cluster.
+   */
   readonly join?: readonly string[];
-  /** HOST:PORT where other members connect. Default 127.0.0.1:7001. */
+  /** The HOST:PORT that other nodes connect to. Default: 127.0.0.1:7001. */
   readonly raft?: string;
-  /** HOST:PORT of the HTTP API, for `walraft status` and other programs. Default: a free port of 127.0.0.1. */
+  /** The HOST:PORT of the HTTP API, for `walraft status` and other programs. Default: a free port on 127.0.0.1. */
   readonly http?: string;
-  /** Where others reach `raft` and `http`, when that differs. */
+  /** The externally reachable addresses, if they differ from `raft` and `http`. */
   readonly advertiseRaft?: string;
   readonly advertiseHttp?: string;
-  /** Encrypts what members say; needed when `raft` is not on loopback. At least 32 characters. */
+  /**
+   * The shared secret, at least 32 characters, that encrypts traffic between nodes. Required if `raft` is not
+   * on loopback.
+   */
   readonly clusterSecret?: string | undefined;
-  /** In place of a secret: folder with a certificate of this member, made by `walraft certs`. */
+  /** A directory with this node's certificate from `walraft certs`, as an alternative to `clusterSecret`. */
   readonly raftTls?: string | undefined;
-  /** For the HTTP API. This program itself needs none. */
+  /** The access token for the HTTP API. In-process calls do not need it. */
   readonly token?: string | undefined;
-  /** Files with the certificate of this node and its key: `http` speaks TLS, as it must when it is not on loopback. */
+  /** The certificate and key files that enable TLS on `http`. Required if `http` is not on loopback. */
   readonly tlsCert?: string;
   readonly tlsKey?: string;
-  /** `["http"]`: it may speak in clear all the same. */
+  /** Pass `["http"]` to allow unencrypted HTTP on an address other than loopback. */
   readonly insecure?: readonly string[];
   readonly role?: "voter" | "stand_by" | "spare";
   readonly weight?: number;
   readonly failureDomain?: number;
-  /** How far back queries can read the past, such as `24h`. */
+  /** The retention window for historical queries, such as `24h`. */
   readonly retain?: string;
-  /** `s3://BUCKET/PREFIX`, or a folder: where the past of the databases is kept. The same for all members. */
+  /** The archive location: `s3://BUCKET/PREFIX` or a directory. It must be the same on all nodes. */
   readonly archive?: string | undefined;
-  /** Pause between two files of a database that changes, such as `10s`. */
+  /** The interval between archive uploads of a changing database, such as `10s`. */
   readonly archiveEvery?: string;
-  /** How far back any moment can be restored, such as `30d`. */
+  /** How far back point-in-time recovery can go, such as `30d`. */
   readonly archiveKeep?: string;
-  /** Requests a second to the store, for all databases together. */
+  /** The maximum number of requests per second to the archive store, across all databases. */
   readonly archiveRequests?: number;
-  /** Largest size of the log, such as `1GiB`. */
+  /** The maximum size of the Raft log, such as `1GiB`. */
   readonly logBytes?: string;
-  /** What is written on standard error. Default `warn`. */
+  /** The minimum level of server log lines written to standard error. Default: `warn`. */
   readonly logLevel?: "debug" | "info" | "warn" | "error";
 }
 
-/** A member of the cluster in this process, with the calls of a client: they need no socket. */
+/** An in-process cluster node. It has the methods of a client, but calls do not go through a socket. */
 export interface EmbeddedNode extends Client {
-  /** Stops the node; the cluster goes on without it. Wait for your own calls first: those under way may fail. */
+  /**
+   * Stops this node; the rest of the cluster keeps running. Await your own calls first, because calls in
+   * flight may fail.
+   */
   close(): Promise<void>;
 }
 
 /**
- * Makes this program a member of a cluster. Resolves when it belongs to one: with `join`, when a majority has started.
+ * Starts a cluster node inside this program. Resolves once the node belongs to a cluster, which with `join`
+ * requires a majority of the nodes to have started.
  *
- * When it fails, end the process: the data folder stays locked until then.
- * A node that can no longer write to its disk ends the process, since nothing may be acknowledged from then on.
+ * If it rejects, exit the process, because the data directory stays locked until then. A node that can no
+ * longer write to its disk terminates the process, because it must not acknowledge any more writes.
  */
 export declare function open(options: OpenOptions): Promise<EmbeddedNode>;

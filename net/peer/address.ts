@@ -8,7 +8,7 @@ export interface SocketAddress {
 const PORT_MAX = 65_535;
 
 /**
- * `HOST:PORT`, an IPv6 address in brackets: `[::1]:4001`.
+ * Parses `HOST:PORT`. An IPv6 address must be in brackets, as in `[::1]:4001`.
  *
  * @throws NodeError bad_request
  */

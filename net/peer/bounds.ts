@@ -2,21 +2,27 @@ import { LIMITS } from "../../core/base/limits.ts";
 
 const MIB = 1024 * 1024;
 
-/** What others can make a node hold. Tests lower these; the defaults follow from LIMITS. */
+/** Limits on the resources that remote peers can consume. The defaults derive from LIMITS; tests lower them. */
 export interface PeerBounds {
-  /** Incoming connections whose opening is not finished: a few KiB each, for `openMs` at most. */
+  /**
+   * The maximum number of incoming connections still in the handshake. Each uses a few KiB for at most
+   * `openMs`.
+   */
   readonly unopenedConnectionsMax: number;
-  /** Opened incoming connections. Two per member, and a cluster has tens of members at most. Each may cost two of our own. */
+  /**
+   * The maximum number of established incoming connections. Each node opens two, and a cluster has at most
+   * tens of nodes. Each may also cause two outgoing connections.
+   */
   readonly connectionsMax: number;
-  /** Incoming connections on channel `join`: one short call each. */
+  /** The maximum number of incoming connections on the `join` channel, each of which makes one short call. */
   readonly joinConnectionsMax: number;
-  /** Bytes that wait to be sent on one connection, those being written included. */
+  /** The maximum size of a connection's send queue, including bytes being written. */
   readonly queueBytesMax: number;
-  /** Part of them that appends and snapshots leave to small messages. */
+  /** The part of the send queue that is reserved for small messages. Appends and snapshots cannot use it. */
   readonly queueReserveBytes: number;
-  /** Calls under way, per peer on the calling side and per connection on the serving side. */
+  /** The maximum number of calls in flight, per peer on the client side and per connection on the server side. */
   readonly callsMax: number;
-  /** Bodies of the calls served at the same time, per connection. */
+  /** The maximum total body size of the calls being served on one connection. */
   readonly servedBytesMax: number;
 }
 

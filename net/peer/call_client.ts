@@ -9,7 +9,7 @@ import type { SendQueue } from "./send_queue.ts";
 
 interface PendingCall {
   readonly method: string;
-  /** Handed to the socket, wholly or in part: the peer may have it. */
+  /** Whether any of the request was passed to the socket, in which case the peer may have received it. */
   isWritten: boolean;
   readonly cancelTimeout: () => void;
   readonly resolve: (body: Uint8Array) => void;
@@ -17,16 +17,19 @@ interface PendingCall {
 }
 
 export interface CallClientOptions {
-  /** 0 when the other side's id is not known: channel `join`. */
+  /** The peer's ID, or 0 on the `join` channel, where it is unknown. */
   readonly peer: NodeId;
   readonly queue: SendQueue;
   readonly clock: Clock;
   readonly callsMax: number;
-  /** A request was pushed to the queue. */
+  /** Called after a request is queued. */
   readonly onQueued: () => void;
 }
 
-/** The calling side of a call channel: who waits for which answer, and what each waiter hears when none comes. */
+/**
+ * The client side of a call channel. Matches responses to pending calls and fails the calls that get no
+ * response.
+ */
 export class CallClient {
   readonly #options: CallClientOptions;
   readonly #pending = new Map<number, PendingCall>();
@@ -40,7 +43,10 @@ export class CallClient {
     return this.#pending.size;
   }
 
-  /** Rejects with NodeError; the codes are listed in README.md. */
+  /**
+   * Rejects with a NodeError, whose code is `commit_unknown` if the request may have reached the peer but got
+   * no response.
+   */
   call(method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array> {
     const { peer, queue, callsMax, clock, onQueued } = this.#options;
     const what = `Cannot call ${method} of member ${peer}`;
@@ -70,7 +76,7 @@ export class CallClient {
   }
 
   /**
-   * An answer arrived; one nobody waits for any more is dropped.
+   * Handles a response. It is dropped if its call is no longer pending.
    *
    * @throws WireError
    */
@@ -82,9 +88,10 @@ export class CallClient {
   }
 
   /**
-   * The connection is gone: everybody hears whether their request may have arrived.
+   * Fails all pending calls after the connection is lost. Each error code indicates whether the request may
+   * have arrived.
    *
-   * @param unwrittenCode for requests that never left
+   * @param unwrittenCode the error code for requests that were never sent
    */
   failAll(unwrittenCode: ErrorCode, reason: string): void {
     for (const [id, { isWritten, method }] of [...this.#pending]) {

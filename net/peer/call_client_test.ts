@@ -72,7 +72,7 @@ Deno.test("CallClient refuses more calls, and larger bodies, than its bounds", a
     onQueued: () => {},
   });
   await rejects(small.call("write", new Uint8Array(51), 100), { code: "queue_full" });
-  // The body alone fits, the frame does not.
+  // The body fits in the queue, but the whole frame does not.
   await rejects(small.call("write", new Uint8Array(45), 100), { code: "queue_full" });
   equal(small.pendingCount, 0);
 });

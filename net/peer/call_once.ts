@@ -13,23 +13,23 @@ import { PEER_TIMING } from "./timing.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface CallOnceOptions {
-  /** This and the next two as of `TcpTransport`. */
+  /** `secrets`, `tls` and `allowOldMembers` have the same meaning as in `TcpTransportOptions`. */
   readonly secrets?: readonly string[];
   readonly tls?: MemberTls | undefined;
   readonly allowOldMembers?: boolean;
-  /** For connecting, opening and the call together. */
+  /** The total time allowed for connecting, the handshake and the call. */
   readonly timeoutMs: Milliseconds;
-  /** That of the machine when left out. */
+  /** Defaults to the system clock. */
   readonly clock?: Clock;
 }
 
 /**
- * One call to a member by a process that is none itself: it joins, or administers. The member sees it as coming from
- * node 0.
+ * Makes a single call from a process that is not a cluster member, such as a joining node or an admin
+ * command. The receiver sees the caller as node 0.
  *
- * Rejects with NodeError: `bad_request` or `unauthorized` when the member refused the connection, `no_leader` when
- * there was none, `timeout` when the request could not be sent in time, `commit_unknown` when its answer is missing,
- * or the code of the member's own answer.
+ * Rejects with a NodeError: `bad_request` or `unauthorized` if the node rejected the connection, `no_leader`
+ * if no connection could be made, `timeout` if the request could not be sent in time, `commit_unknown` if no
+ * response arrived, or the code that the node returned.
  */
 export async function callOnce(
   address: string,

@@ -10,15 +10,21 @@ import type { EncodedFrame, Frame } from "./wire/frame.ts";
 
 export interface CallServerOptions {
   readonly serve: (method: string, body: Uint8Array) => Promise<Uint8Array>;
-  /** @returns false when the answer cannot be queued */
+  /** @returns false if the response cannot be queued */
   readonly send: (frame: EncodedFrame) => boolean;
-  /** Too many answers wait: the caller does not read. Its calls end as lost, which is what they are. */
+  /**
+   * Called when the response queue is full because the caller is not reading. The caller then sees its calls
+   * as lost.
+   */
   readonly onOverflow: () => void;
   readonly callsMax: number;
   readonly servedBytesMax: number;
 }
 
-/** The serving side of one call connection: bounded in calls and in bytes, each answered when it is ready. */
+/**
+ * The server side of one call connection. Limits the number and size of concurrent calls and responds in
+ * completion order.
+ */
 export class CallServer {
   readonly #options: CallServerOptions;
   #calls = 0;
@@ -66,7 +72,7 @@ export class CallServer {
   }
 }
 
-/** The call was served, and what it did stands: no code that promises that nothing happened will do. */
+/** The call has already taken effect, so the error must not use a code that implies that nothing happened. */
 function handleTooLarge(method: string, bytes: number): ErrorRecord {
   return {
     code: "commit_unknown",

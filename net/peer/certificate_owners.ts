@@ -1,7 +1,7 @@
 import type { NodeId } from "../../core/base/ids.ts";
 import type { MemberCertificates } from "../../core/base/ports.ts";
 
-/** Which member has which certificate, as far as this node knows. */
+/** This node's view of which certificate belongs to which member. */
 export class CertificateOwners {
   #members: MemberCertificates["members"] = [];
   #removed: ReadonlySet<string> = new Set();
@@ -12,10 +12,10 @@ export class CertificateOwners {
   }
 
   /**
-   * Why a certificate of this name does not let a node in as this member. A member that this node does not know yet is let in: it may
-   * be the leader, from which this node will learn of it.
+   * Returns why the certificate `name` cannot authenticate `peer`, or undefined if it can. An unknown member
+   * is admitted because it may be the leader, which this node needs in order to learn the new membership.
    *
-   * @param peer 0: a new member, or a machine that has lost its disk and will replace its earlier life
+   * @param peer 0 for a new node, or for a machine that lost its disk and will replace its former member
    */
   problem(name: string, peer: NodeId): string | undefined {
     const owner = this.#members.find(({ certificateName }) => certificateName === name);

@@ -10,7 +10,7 @@ Deno.test("CertificateOwners tells whose certificate lets whom in", () => {
       { id: 2, certificateName: "two" },
       { id: 3 },
     ],
-    // Two is leaving, and takes part until the others have agreed.
+    // Member 2 is leaving, but participates until its removal commits.
     removedCertificates: ["gone", "two"],
   });
   const cases: readonly [string, number, RegExp | undefined][] = [

@@ -13,37 +13,40 @@ import type { PeerTiming } from "./timing.ts";
 import type { Traffic } from "./traffic.ts";
 import type { EncodedFrame } from "./wire/frame.ts";
 
-/** Frames joined into one write, and so the longest an urgent frame waits for others; a larger frame goes alone. */
+/**
+ * The maximum size of a batched write, which limits how long an urgent frame waits. A larger frame is written
+ * alone.
+ */
 const WRITE_BYTES_MAX = 256 * 1024;
 
 /** Why a connection ended. */
 export type CloseReason =
-  /** By us, on purpose. */
+  /** This side closed it deliberately. */
   | { readonly kind: "closed" }
-  /** The other side closed or reset it: often its process died. */
+  /** The peer closed or reset it, often because its process died. */
   | { readonly kind: "ended"; readonly text: string }
-  /** Nothing came for too long: the host or the network died without a word. */
+  /** Nothing was received for too long, so the host or the network has probably failed. */
   | { readonly kind: "silent"; readonly text: string }
-  /** The other side sent what is not of the protocol. */
+  /** The peer violated the protocol. */
   | { readonly kind: "violation"; readonly text: string };
 
 export interface ConnectionOptions {
   readonly socket: ByteStream;
-  /** Who opened it sends the pings. */
+  /** Whether this side opened the connection. Only that side sends pings. */
   readonly isDialler: boolean;
-  /** From the opening; without them frames go as they are. */
+  /** The session keys from the handshake. Without them, frames are sent unencrypted. */
   readonly keys: SessionKeys | undefined;
   readonly queue: SendQueue;
   readonly clock: Clock;
   readonly timing: PeerTiming;
   readonly traffic: Traffic;
-  /** Frames other than ping and pong. A WireError thrown here closes the connection. */
+  /** Receives every frame except ping and pong. Throwing a WireError closes the connection. */
   readonly onFrame: (frame: Frame) => void;
-  /** Called once, also for `close()`. */
+  /** Called exactly once, including after `close()`. */
   readonly onClosed: (reason: CloseReason) => void;
 }
 
-/** An opened connection: reads frames, writes what its queue holds, notices when the other side is gone. */
+/** An established connection. It reads frames, writes queued frames and detects a dead peer. */
 export class Connection {
   readonly #options: ConnectionOptions;
   readonly #reader: FrameReader | SealedReader;
@@ -52,9 +55,9 @@ export class Connection {
   #isClosed = false;
   #isWriting = false;
   #cancelLook: (() => void) | undefined;
-  /** Until a byte is received looks are more frequent. */
+  /** Whether the peer is suspected dead. Liveness checks run more often until a byte arrives. */
   #isDoubted = false;
-  /** Looks since a byte was received, and since the unfinished frame is the same. */
+  /** The number of liveness checks since the last received byte, and since the current incomplete frame began. */
   #unresponsiveLooks = 0;
   #unfinishedLooks = 0;
 
@@ -77,9 +80,9 @@ export class Connection {
   }
 
   /**
-   * Queues a frame and sees to its writing.
+   * Queues a frame and schedules a write.
    *
-   * @returns false when the queue is full or the connection closed
+   * @returns false if the queue is full or the connection is closed
    */
   send(frame: EncodedFrame, lane: Lane, slot?: string): boolean {
     if (this.#isClosed) return false;
@@ -88,14 +91,17 @@ export class Connection {
     return isQueued;
   }
 
-  /** Starts writing what is queued, at the end of the running task: what is sent in one go leaves in one write. */
+  /** Schedules a write for the end of the current task, so that frames queued together share one write. */
   flush(): void {
     if (this.#isWriting || this.#isClosed || this.#options.queue.isEmpty) return;
     this.#isWriting = true;
     queueMicrotask(() => void this.#writeLoop());
   }
 
-  /** The other side may be dead: looks now, and soon again, until something is received or it counts as silent. */
+  /**
+   * Marks the peer as suspected dead. Checks liveness now and at short intervals until data arrives or the
+   * connection times out.
+   */
   doubt(): void {
     if (this.#isClosed || this.#isDoubted) return;
     this.#isDoubted = true;
@@ -122,7 +128,7 @@ export class Connection {
             traffic.sentBytes += chunk.byteLength;
           }
         }
-        // A closed connection has cleared its queue, which may serve the next connection by now.
+        // Closing cleared the queue, and the next connection may already be using it.
         if (!this.#isClosed) queue.release();
       }
     } catch (error) {
@@ -158,7 +164,7 @@ export class Connection {
         if (this.#isClosed) return;
       }
     } catch (error) {
-      // Anything else is a defect of this process and must not be taken for one of the peer.
+      // Any other error is a local bug and must not be blamed on the peer.
       if (!(error instanceof WireError)) throw error;
       this.close({ kind: "violation", text: error.message });
     }

@@ -5,19 +5,22 @@ import type { PeerBounds } from "./bounds.ts";
 import type { PeerTiming } from "./timing.ts";
 import type { Traffic } from "./traffic.ts";
 
-/** What every part of one transport needs. */
+/** The state shared by all parts of a transport. */
 export interface TransportContext {
-  /** Changes once, when this node becomes a member. */
+  /** The identity changes once, when this node becomes a member. */
   identity: Identity;
-  /** Present from then on. Only members have peers, and so there is nothing to hear before. */
+  /**
+   * The handler, set when this node becomes a member. Before that, the node has no peers and no events to
+   * handle.
+   */
   member: TransportHandler | undefined;
-  /** Answers calls until then. */
+  /** Serves calls until this node becomes a member. */
   readonly serveBefore: ServeCall;
-  /** As in `TcpTransportOptions`. They are never sent and must never be part of an event. */
+  /** See `TcpTransportOptions`. Secrets are never sent and must never appear in an event. */
   readonly secrets: readonly string[];
-  /** As in `TcpTransportOptions`. */
+  /** See `TcpTransportOptions`. */
   readonly tls: MemberTls | undefined;
-  /** Accept members that do not seal what they say, although there is a secret. */
+  /** Whether to accept older nodes that cannot encrypt traffic, even though a secret is set. */
   readonly allowOldMembers: boolean;
   readonly clock: Clock;
   readonly random: Random;

@@ -8,9 +8,10 @@ import { inTime } from "./socket.ts";
 import type { PeerTiming } from "./timing.ts";
 
 /**
- * A TCP connection to `address` within `openMs`, without Nagle's delay: small frames are answers somebody waits for.
+ * Opens a TCP connection to `address` within `openMs`. Nagle's algorithm is disabled because small frames are
+ * latency-sensitive.
  *
- * @param signal ends the attempt
+ * @param signal aborts the attempt
  */
 export async function dial(
   address: string,
@@ -42,7 +43,7 @@ export interface DialOptions
     Omit<DiallerOptions, "secret" | "certificate">,
     Pick<TransportContext, "secrets" | "tls" | "clock" | "timing"> {
   readonly address: string;
-  /** Ends the attempt. */
+  /** Aborts the attempt. */
   readonly signal: AbortSignal;
 }
 
@@ -52,8 +53,9 @@ export interface Opened {
 }
 
 /**
- * Connects with the certificate of this node, then with each of its secrets, until one is accepted. While a cluster replaces them,
- * some members accept only the old one and some only the new one. Rejects as `dial` and `openConnection` do.
+ * Tries this node's certificate and then each of its secrets until the peer accepts one. During a rotation,
+ * some nodes accept only the old credential and others only the new one. Rejects with the errors of `dial`
+ * and `openConnection`.
  */
 export async function dialOpened(
   { address, secrets, tls, clock, timing, signal, ...wanted }: DialOptions,

@@ -12,12 +12,18 @@ import { closeSocket } from "../common/tcp/byte_stream.ts";
 export interface DialledChannelOptions extends Omit<TransportContext, "member" | "serveBefore" | "bounds"> {
   readonly peer: PeerAddress;
   readonly channel: Channel;
-  /** Outlives the connections: what waits in it while a dial is under way is sent when it succeeds. */
+  /**
+   * The queue outlives individual connections. Frames queued while dialing are sent once the connection is
+   * established.
+   */
   readonly queue: SendQueue;
   readonly onFrame: (frame: Frame) => void;
-  /** A connection stands. */
+  /** Called when a connection is established. */
   readonly onUp: (version: number) => void;
-  /** A connection was lost, or an attempt failed: what was queued will not be sent. Not called by `close()`. */
+  /**
+   * Called when a connection is lost or an attempt fails, after queued frames are discarded. `close()` does
+   * not call it.
+   */
   readonly onDown: () => void;
 }
 
@@ -32,48 +38,48 @@ type State =
   | { readonly kind: "waiting"; readonly cancel: () => void }
   | { readonly kind: "closed" };
 
-/** Keeps one connection to one peer: dials, opens, and dials again when it is lost. */
+/** Maintains one outgoing connection to a peer, and reconnects when it is lost. */
 export class DialledChannel {
   readonly #options: DialledChannelOptions;
   #state: State = { kind: "closed" };
-  /** Attempts that failed in a row; short-lived connections count as failed. */
+  /** The number of consecutive failed attempts. A short-lived connection counts as a failure. */
   #failures = 0;
-  /** The last trouble told: the same one is not told again until a connection stood. */
+  /** The last error logged. It is not logged again until a connection has succeeded. */
   #reportedTrouble = "";
   #hasOtherSecret = false;
 
-  /** Dials at once. */
+  /** Starts dialing immediately. */
   constructor(options: DialledChannelOptions) {
     this.#options = options;
     this.#dial();
   }
 
-  /** Of the protocol, on the open connection; undefined while there is none. */
+  /** The negotiated protocol version, or undefined while disconnected. */
   get version(): number | undefined {
     return this.#state.kind === "open" ? this.#state.version : undefined;
   }
 
-  /** As in `Transport`. */
+  /** See `Transport.hasOtherSecret`. */
   get hasOtherSecret(): boolean {
     return this.#hasOtherSecret;
   }
 
-  /** Whether queued frames have a chance to leave soon: not while waiting for the next attempt. */
+  /** Whether queued frames may be sent soon. This is false during the backoff between attempts. */
   get isDiallingOrOpen(): boolean {
     return this.#state.kind === "dialling" || this.#state.kind === "open";
   }
 
-  /** Sees to the writing of what was pushed to the queue. */
+  /** Schedules a write of the queued frames. */
   flush(): void {
     if (this.#state.kind === "open") this.#state.connection.flush();
   }
 
-  /** The peer may be dead: see `Connection.doubt`. */
+  /** See `Connection.doubt`. */
   doubt(): void {
     if (this.#state.kind === "open") this.#state.connection.doubt();
   }
 
-  /** There is a sign of life of the peer: a wait between attempts is cut short. */
+  /** Skips the rest of the backoff delay. Call it when the peer is known to be alive. */
   hurry(): void {
     if (this.#state.kind !== "waiting") return;
     this.#state.cancel();

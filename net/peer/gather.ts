@@ -1,16 +1,15 @@
 import type { EncodedFrame } from "./wire/frame.ts";
 
 /**
- * Pieces below this are copied together, larger ones are written from where they lie. Measured on loopback: copying
- * 32 KiB costs about 1 µs, a write of its own 2 µs.
+ * Chunks up to this size are copied into one buffer; larger ones are written in place. On loopback, copying
+ * 32 KiB takes about 1 µs and a separate write takes 2 µs.
  */
 const COPY_BYTES_MAX = 32 * 1024;
 const BUFFER_BYTES = 256 * 1024;
 
 /**
- * Turns frames into few writes. The buffer is used again by the next call, so all pieces must be written before.
- *
- * @returns the pieces to write, in order
+ * Coalesces frames into a few chunks, to be written in order. Each call to `gather()` reuses the buffer, so
+ * the previous chunks must be written first.
  */
 export class Gatherer {
   #buffer: Uint8Array<ArrayBuffer> | undefined;

@@ -11,17 +11,17 @@ import type { TransportContext } from "./context.ts";
 import { SendQueue } from "./send_queue.ts";
 import { type ByteStream, closeSocket } from "../common/tcp/byte_stream.ts";
 
-/** The opened connections that others dialled: at most one per member and channel, and a few of joining processes. */
+/** The established incoming connections: at most one per member and channel, plus a few from joining nodes. */
 export class Inbound {
   readonly #context: TransportContext;
-  /** Where the members that have a Raft connection here say that they are reached. */
+  /** The addresses advertised by members that have an incoming Raft connection. */
   readonly addresses = new Map<NodeId, string>();
-  /** By channel and node id. */
+  /** Member connections, keyed by channel and node ID. */
   readonly #members = new Map<string, Connection>();
   readonly #joining = new Set<Connection>();
   readonly #onChange: () => void;
 
-  /** @param onChange `addresses` may have changed */
+  /** @param onChange called when `addresses` may have changed */
   constructor(context: TransportContext, onChange: () => void) {
     this.#context = context;
     this.#onChange = onChange;
@@ -31,7 +31,10 @@ export class Inbound {
     return this.#members.size + this.#joining.size;
   }
 
-  /** Takes over an opened socket. A second connection of the same member and channel replaces the first, which is dead. */
+  /**
+   * Takes ownership of a socket after its handshake. An earlier connection for the same member and channel is
+   * presumed dead and replaced.
+   */
   add(socket: ByteStream, opening: Opening): void {
     const { version, channel, peer } = opening;
     const { events } = this.#context;
@@ -61,14 +64,20 @@ export class Inbound {
     }
   }
 
-  /** What members of versions before 4 say by a call. It counts as long as their connection. */
+  /**
+   * Records an address that a peer older than protocol version 4 sent in a call. It is valid while the peer
+   * stays connected.
+   */
   introduced({ id, raftAddress }: PeerAddress): void {
     if (!this.#members.has(keyOf("raft", id))) return;
     this.addresses.set(id, raftAddress);
     this.#onChange();
   }
 
-  /** Ends the messages of a member that was removed. Its calls go on: the removal itself may be one, and is to be answered. */
+  /**
+   * Closes a removed member's Raft connection. Its call connection stays open because the removal request may
+   * be awaiting a response on it.
+   */
   remove(peer: NodeId): void {
     this.#members.get(keyOf("raft", peer))?.close();
   }
@@ -153,9 +162,9 @@ export class Inbound {
   }
 }
 
-/** With each call: the connection may be older than the removal of who has opened it. */
+/** Checks the certificate on every call, because the caller may have been removed since it connected. */
 function mustBeLetIn({ peer, certificate }: Opening, method: string): void {
-  // A member that was removed may ask whether it was.
+  // A removed member may still ask whether it was removed.
   const problem = method === "standing" ? undefined : certificate?.problem(peer.nodeId);
   if (problem !== undefined) throw new NodeError("unauthorized", `Cannot serve ${method}: ${problem}`);
 }

@@ -9,28 +9,34 @@ import type { TransportContext } from "./context.ts";
 import { openConnection } from "./open_connection.ts";
 import { inTime } from "./socket.ts";
 
-/** Pause after a failed accept: the process is out of file handles, and trying at once would only burn the CPU. */
+/**
+ * The delay after a failed accept. The process is out of file descriptors, so an immediate retry would only
+ * waste CPU.
+ */
 const ACCEPT_PAUSE_MS = 100;
-/** Pause after one socket was closed for another: those that wait are heard before more of them have to go. */
+/** The delay after evicting a socket, which lets pending handshakes progress before more are evicted. */
 const CROWDED_PAUSE_MS = 1;
-/** The same trouble with strangers is told at most this often: they must not fill the log. */
+/**
+ * The minimum interval between log events about unauthenticated connections, so that they cannot flood the
+ * server log.
+ */
 const REPORT_MS = 1_000;
 const REPORT_REJECTION_MS = 60_000;
 
 export interface ListenerOptions {
   readonly context: TransportContext;
-  /** Opened connections there are already. */
+  /** Returns the number of established connections. */
   readonly openedCount: () => number;
   readonly onOpened: (socket: ByteStream, opening: Opening) => void;
 }
 
-/** An accepted socket that is not opened yet. */
+/** An accepted socket whose handshake has not finished. */
 interface Unopened extends Placed {
   readonly tcp: Deno.TcpConn;
   handshake?: ListenerHandshake;
 }
 
-/** Accepts sockets and opens them. What is not opened yet is bounded in count, bytes and time. */
+/** Accepts sockets and runs their handshakes. Pending handshakes are limited in number, size and duration. */
 export class Listener {
   readonly #options: ListenerOptions;
   readonly #unopened: Places;
@@ -48,8 +54,8 @@ export class Listener {
   }
 
   /**
-   * @returns the port, which the system chose when that of `address` is 0
-   * @throws NodeError bad_request for a malformed address, or one that cannot be had
+   * @returns the bound port, which the system chooses if `address` has port 0
+   * @throws NodeError bad_request if the address is malformed or cannot be bound
    */
   listen(address: string): number {
     assert(this.#listener === undefined, "Cannot listen twice");
@@ -87,7 +93,10 @@ export class Listener {
     }
   }
 
-  /** Strangers that come again and again keep no member out: the oldest socket that has said no hello gives way. */
+  /**
+   * Evicts the oldest socket that has not sent hello when full, so that unauthenticated clients cannot lock
+   * out members.
+   */
   #admit(socket: Deno.TcpConn): void {
     const { context: { bounds }, openedCount } = this.#options;
     const { hostname } = socket.remoteAddr;
@@ -146,9 +155,9 @@ export class Listener {
     const { clock, events, tls, secrets } = this.#options.context;
     const text = error instanceof Error ? error.message : String(error);
     const code = error instanceof HandshakeRejected ? error.code : undefined;
-    // A dialler may have another secret to show, where members have secrets.
+    // If this node uses secrets, the dialer may retry with another one, so the rejection is not final.
     const isFinal = code === "secret" && (tls !== undefined || secrets.length === 0);
-    // News for operators, but whoever is refused may try again and again.
+    // Operators need to see this, but it is rate-limited because a rejected peer may retry indefinitely.
     if (isFinal && clock.nowMs() - this.#reportedRejectionMs >= REPORT_REJECTION_MS) {
       this.#reportedRejectionMs = clock.nowMs();
       events.event("access_refused", { from, text });

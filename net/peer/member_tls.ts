@@ -12,15 +12,16 @@ import { isOfServer } from "./server_usage.ts";
 import { BEGIN_BYTES, beginsTls } from "./socket.ts";
 
 const DAY_MS = 86_400_000;
-/** Up to the longest common name of X.509 (RFC 5280, A.1). Clusters remember these names, and logs show them. */
+/** A valid name is printable, because it is stored and logged, and fits an X.509 common name (RFC 5280, A.1). */
 const NAME = /^[\x20-\x7e]{1,64}$/;
 const NO_CERTIFICATE = "one side shows none; start all members with --raft-tls";
 const OPTIONS = {
   minVersion: "TLSv1.3",
   requestCert: true,
-  // The opening looks at what was shown, so that both sides learn why one of them is refused.
+  // The walraft handshake checks the certificate instead, so that both sides learn the reason for a
+  // rejection.
   rejectUnauthorized: false,
-  // A member is known by its name, wherever it is.
+  // A node is identified by its certificate name, regardless of its address.
   checkServerIdentity: () => undefined,
 } as const;
 
@@ -29,26 +30,29 @@ export interface SecuredSocket {
   readonly certificate: ShownCertificate;
 }
 
-/** What the opening of an accepted connection asks for. */
+/** An accepted socket, with the credentials that its handshake must check. */
 export interface AcceptedSocket extends Pick<ListenerOptions, "secrets" | "certificate"> {
   readonly socket: ByteStream;
 }
 
-/** Mutual TLS between members, in place of the cluster secret: shows the certificate of this node and checks those of others. */
+/**
+ * Mutual TLS between nodes, as an alternative to the cluster secret. Presents this node's certificate and
+ * verifies the peer's.
+ */
 export class MemberTls {
-  /** Common name (CN) on the certificate of this node. The cluster identifies the member by it. */
+  /** The common name (CN) of this node's certificate, which identifies the node to the cluster. */
   readonly name: string;
   readonly owners = new CertificateOwners();
   readonly #credentials: CredentialFiles;
   #endWatch = () => {};
 
-  /** @throws NodeError bad_request when the files cannot be used */
+  /** @throws NodeError bad_request if the files are unusable */
   constructor(options: TlsOptions) {
     let known: string | undefined;
     const problem = (certificate: X509Certificate): string | undefined => {
       const { subject, raw } = certificate.toLegacyObject();
       const name = nameOf(subject);
-      // Others would refuse this node as soon as a connection is lost.
+      // If the name changed, peers would reject this node on its next reconnect.
       if (known !== undefined && name !== known) return `it is that of ${name}, and this node is ${known}`;
       return problemWith(name, raw);
     };
@@ -57,7 +61,7 @@ export class MemberTls {
     this.#watch(options.clock);
   }
 
-  /** Looks at the certificate once a day. Connections between members last for months, and it may expire meanwhile. */
+  /** Checks the certificate daily, because it may expire during a connection that lasts for months. */
   #watch(clock: Clock): void {
     this.#endWatch = clock.after(DAY_MS, () => {
       void this.#credentials.current;
@@ -69,12 +73,12 @@ export class MemberTls {
     this.#endWatch();
   }
 
-  /** Time until the certificate for new connections expires. */
+  /** Returns the time until the certificate used for new connections expires. */
   leftMs(): Milliseconds {
     return this.#credentials.leftMs();
   }
 
-  /** TLS over a socket that was dialled. Rejects with HandshakeRefused when the other side does not speak it. */
+  /** Starts TLS on an outgoing socket. Rejects with HandshakeRejected if the peer does not use TLS. */
   async connect(tcp: ByteStream): Promise<SecuredSocket> {
     const { pem, authority } = this.#credentials.current;
     const encrypted = new EncryptedSocket(tcp);
@@ -89,7 +93,7 @@ export class MemberTls {
     return this.#secured(encrypted, stream, stream.authorized, authority);
   }
 
-  /** TLS with a node that has connected here. A node that does not begin with TLS must know one of the secrets. */
+  /** Starts TLS on an incoming socket. A peer that does not start with TLS must know one of the secrets. */
   async accept(tcp: ByteStream, secrets: readonly string[]): Promise<AcceptedSocket> {
     const begun = await readBegin(tcp);
     const begunStream = new BegunStream(begun, tcp);
@@ -119,7 +123,10 @@ export class MemberTls {
     return { socket: new TlsStream(encrypted, stream), certificate: { problem } };
   }
 
-  /** `node:tls` has one code for all of this. The other side reads it, too. */
+  /**
+   * Explains why a certificate is untrusted, since `node:tls` uses one code for every cause. The peer
+   * receives this text too.
+   */
   #distrust(name: string, shown: PeerCertificate, authority: X509Certificate | undefined): string {
     if (shown.raw === undefined) return NO_CERTIFICATE;
     const [theirs, ours] = [nameOf(shown.issuer), nameOf(authority?.toLegacyObject().subject)];
@@ -130,7 +137,7 @@ export class MemberTls {
   }
 }
 
-/** The first bytes of the other side; fewer when it closes before. */
+/** Reads the first BEGIN_BYTES from the peer, or fewer if it closes the connection early. */
 async function readBegin(tcp: ByteStream): Promise<Uint8Array> {
   const begun = new Uint8Array(BEGIN_BYTES);
   let count = 0;
@@ -142,7 +149,7 @@ async function readBegin(tcp: ByteStream): Promise<Uint8Array> {
   return begun.subarray(0, count);
 }
 
-/** Of one that is signed as it should be. */
+/** Returns why a correctly signed certificate is unsuitable for a node, or undefined if it is suitable. */
 function problemWith(name: string, der: Uint8Array): string | undefined {
   if (name === "") return "its common name must have 1 to 64 letters, as `walraft certs` makes it";
   return isOfServer(der) ? undefined : `${name} is the certificate of a client, not of a node`;

@@ -10,7 +10,7 @@ import type { TcpTransportOptions } from "./tcp_transport.ts";
 
 const SECRETS = ["a secret of the cluster"];
 
-/** What a member tells its log when it is to connect to another one: that it is connected, or why not. */
+/** Connects node 1 to node 2 and returns "connected" or the logged reason for the failure. */
 async function connect(
   one: Partial<TcpTransportOptions>,
   two: Partial<TcpTransportOptions>,
@@ -36,7 +36,7 @@ Deno.test("TcpTransport connects members whose certificates have one authority, 
   equal(await connect({ tls: one }, { tls: two }), "connected");
   match(await connect({ tls: one }, { tls: stranger }), /stranger is signed by .* and one trusts/);
 
-  // While a cluster goes over from its secret to certificates, members have both.
+  // Nodes have both credentials while a cluster migrates from a secret to certificates.
   const both = { tls: one, secrets: SECRETS };
   equal(await connect(both, { tls: two }), "connected");
   equal(await connect({ tls: two }, both), "connected");
@@ -47,7 +47,7 @@ Deno.test("TcpTransport connects members whose certificates have one authority, 
   match(await connect({ secrets: SECRETS }, { tls: two }), /one side shows none/);
   match(await connect({ tls: two }, { secrets: SECRETS }), /Cannot speak TLS with the other side/);
   match(await connect({}, both), /Cannot open without a cluster secret/);
-  // What the listener tells.
+  // The listener logs the reason too.
   match(await connect({ tls: two }, {}, ["access_refused"]), /this member was started without --raft-tls/);
 });
 
@@ -113,7 +113,7 @@ Deno.test("MemberTls gives up a handshake at once when the other side leaves, an
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = listener.addr;
   const leaver = await Deno.connect({ hostname: "127.0.0.1", port });
-  // The beginning of a handshake.
+  // These bytes start a TLS handshake.
   await leaver.write(Uint8Array.of(22, 3, 1));
   leaver.close();
   await rejects(tls.accept(await listener.accept(), []), /The client disconnected/);

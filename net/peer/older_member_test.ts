@@ -1,4 +1,4 @@
-/** Two members of different versions: each connection speaks the newest one both know. */
+/** Tests nodes of different versions. Each connection uses the newest protocol version that both support. */
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
 import { Recorder } from "../../tests/contracts/transport_contract.ts";

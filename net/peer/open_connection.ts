@@ -9,10 +9,10 @@ import { beginsTls, writeLast } from "./socket.ts";
 import type { PeerTiming } from "./timing.ts";
 
 /**
- * Drives an opening over a socket. Rejects with HandshakeRefused when one side said no, with another error when the
- * socket failed or the time was up; the socket is closed then.
+ * Runs a handshake over a socket. Rejects with HandshakeRejected if either side rejects it, or with another
+ * error if the socket fails or times out. The socket is closed on any failure.
  *
- * Whatever the other side sends, at most the frames of an opening are read, each under HELLO_FRAME_BYTES_MAX.
+ * Only handshake frames are read, each limited to HELLO_FRAME_BYTES_MAX, regardless of what the peer sends.
  */
 export async function openConnection(
   socket: ByteStream,
@@ -30,7 +30,7 @@ export async function openConnection(
   } catch (error) {
     cancel();
     const rejection = toRejection(error);
-    // Waited for, so that a refused socket counts as unopened until it is gone.
+    // Await the write, so that a rejected socket counts as a pending handshake until it is closed.
     if (rejection === undefined || rejection.byPeer || isLate) closeSocket(socket);
     else await writeLast(socket, frameBytes(rejection.frame()), clock, timing.lingerMs);
     if (isLate) throw new Error(`The opening took longer than ${timing.openMs} ms`, { cause: error });
@@ -55,7 +55,7 @@ async function exchange(socket: ByteStream, handshake: Handshake): Promise<Openi
     const frames = reader.received(count);
     const frame = frames[0];
     if (frame === undefined) continue;
-    // Both sides wait for the answer before they send on, so anything beyond one frame breaks the order.
+    // Each side waits for a reply before it sends again, so data beyond one frame violates the protocol.
     if (frames.length > 1 || reader.isMidFrame) {
       throw new WireError("Cannot open: more than one frame at once");
     }

@@ -11,7 +11,7 @@ import type { Frame } from "./wire/frame.ts";
 import type { Channel } from "./wire/hello.ts";
 import { type Lane, SendQueue } from "./send_queue.ts";
 
-/** Everything this node sends to one peer: a connection for Raft messages, and one for calls that may be large. */
+/** The two outgoing connections to a peer: one for Raft messages and one for calls, which may be large. */
 export class PeerLink {
   readonly address: PeerAddress;
   readonly #context: TransportContext;
@@ -21,10 +21,10 @@ export class PeerLink {
   readonly #calls: CallClient;
   readonly #call: DialledChannel;
   #isClosed = false;
-  /** When `onUnreachable` was last said. */
+  /** When `onUnreachable` was last called. */
   #reportedUnreachableMs = -Infinity;
 
-  /** Dials at once. */
+  /** Starts dialing immediately. */
   constructor(address: PeerAddress, context: TransportContext) {
     this.address = address;
     this.#context = context;
@@ -50,12 +50,12 @@ export class PeerLink {
     });
   }
 
-  /** Bytes that wait for the peer. */
+  /** The number of bytes queued for the peer. */
   get queuedBytes(): number {
     return this.#raftQueue.bytes + this.#callQueue.bytes;
   }
 
-  /** What is sent now can arrive. */
+  /** Whether the Raft connection is established. */
   get isConnected(): boolean {
     return this.#raft.version !== undefined;
   }
@@ -64,7 +64,10 @@ export class PeerLink {
     return this.#raft.hasOtherSecret;
   }
 
-  /** Fire and forget. Without a connection or room the message is dropped and the peer reported unreachable. */
+  /**
+   * Sends without acknowledgment. If disconnected or the queue is full, drops the message and reports the
+   * peer as unreachable.
+   */
   send(message: Message): void {
     const lane: Lane = message.kind === "append" || message.kind === "snapshot" ? "bulk" : "urgent";
     const { version } = this.#raft;
@@ -87,18 +90,18 @@ export class PeerLink {
     return this.#calls.call(method, body, timeoutMs);
   }
 
-  /** The peer gave a sign of life. */
+  /** Reconnects without waiting for the backoff, because the peer is known to be alive. */
   hurry(): void {
     this.#raft.hurry();
     this.#call.hurry();
   }
 
-  /** As in `Transport`. Raft has time limits of its own for what it sends. */
+  /** See `Transport.doubt`. Only the call connection is checked, because Raft has its own timeouts. */
   doubt(): void {
     this.#call.doubt();
   }
 
-  /** @param unwrittenCode for calls that never left */
+  /** @param unwrittenCode the error code for calls that were never sent */
   close(unwrittenCode: ErrorCode, reason: string): void {
     this.#isClosed = true;
     this.#raft.close();
@@ -114,7 +117,7 @@ export class PeerLink {
     return new DialledChannel({ ...this.#context, peer: this.address, channel, queue, ...heard });
   }
 
-  /** Said in a task of its own: the core that is sending right now must not be entered from below. */
+  /** Reports in a microtask, because the Raft core may be in the middle of sending and is not reentrant. */
   #reportUnreachable(): void {
     const { clock, timing, member } = this.#context;
     const nowMs = clock.nowMs();
@@ -126,7 +129,7 @@ export class PeerLink {
   }
 }
 
-/** Messages go one way on channel `raft`: from who dialled. */
+/** The `raft` channel is one-way: only the dialer sends messages. */
 function rejectFrame(frame: Frame): void {
   throw new WireError(`Cannot accept a frame of kind ${frame.kind} from the listening side of channel raft`);
 }

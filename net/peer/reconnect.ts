@@ -7,13 +7,13 @@ export interface BackoffRange {
 }
 
 /**
- * How long to wait before the next attempt to connect: doubled with each failure, and spread over the upper half of
- * the step, so that members that lost the same peer do not all come back in the same millisecond.
+ * Returns the delay before the next connection attempt. The delay doubles with each failure and is jittered
+ * between 50% and 100%, so that nodes that lost the same peer do not all reconnect simultaneously.
  *
- * @param failures attempts that failed in a row, from 1
+ * @param failures the number of consecutive failed attempts, starting at 1
  */
 export function backoffMs(failures: number, range: BackoffRange, random: Random): Milliseconds {
-  // The exponent is cut so that the power stays finite whatever the count.
+  // Cap the exponent so that the result stays finite.
   const doubled = range.backoffMsMin * 2 ** Math.min(Math.max(failures, 1) - 1, 30);
   const step = Math.min(doubled, range.backoffMsMax);
   return step * (0.5 + random.next() / 2);

@@ -1,4 +1,4 @@
-/** Somebody between two members passes their opening on and then speaks for them. */
+/** Tests a man in the middle that relays the handshake between two nodes and then injects its own frames. */
 import { deepEqual } from "node:assert/strict";
 import { Recorder, settle } from "../../tests/contracts/transport_contract.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
@@ -6,7 +6,7 @@ import { encodeRequest } from "./wire/call_codec.ts";
 import { frameBytes } from "./wire/frame.ts";
 import { closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 
-/** Passes on what it gets, both ways, and can say something of its own to the listening side. */
+/** A TCP proxy that forwards both directions and can inject bytes toward the listener. */
 class Relay {
   readonly port: number;
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });

@@ -7,15 +7,18 @@ export type Lane = "urgent" | "bulk";
 export interface QueuedFrame {
   readonly frame: EncodedFrame;
   readonly lane: Lane;
-  /** Of two waiting frames with the same slot only the newer is kept, at the place of the older. */
+  /** A new frame replaces a queued frame with the same slot and takes its position in the queue. */
   readonly slot?: string;
-  /** Asked when the frame is about to be written; `false` leaves it out, as when its caller gave up. */
+  /**
+   * Called just before the frame is written. Returning `false` skips the frame, for example because its call
+   * timed out.
+   */
   readonly onTake?: () => boolean;
 }
 
 /**
- * What waits to be written on one connection. Bounded in bytes, frames being written included, so a peer that does
- * not read costs a known amount of memory. Order is kept within a lane.
+ * The outgoing frames of one connection, in order within each lane. The size limit includes frames being
+ * written, so a peer that stops reading uses a bounded amount of memory.
  */
 export class SendQueue {
   readonly #bytesMax: number;
@@ -24,13 +27,13 @@ export class SendQueue {
   #waitingBytes = 0;
   #takenBytes = 0;
 
-  /** @param reserveBytes part of `bytesMax` that bulk frames leave free for urgent ones */
+  /** @param reserveBytes the part of `bytesMax` that only urgent frames may use */
   constructor(bytesMax: number, reserveBytes: number) {
     this.#bytesMax = bytesMax;
     this.#reserveBytes = reserveBytes;
   }
 
-  /** Waiting and being written. */
+  /** The number of bytes queued or being written. */
   get bytes(): number {
     return this.#waitingBytes + this.#takenBytes;
   }
@@ -39,13 +42,16 @@ export class SendQueue {
     return this.#lanes.urgent.length === 0 && this.#lanes.bulk.length === 0;
   }
 
-  /** Whether a frame of this size fits now; asked first where encoding costs something. */
+  /**
+   * Whether a frame of this size fits. Callers check this first to avoid encoding a frame that would be
+   * dropped.
+   */
   hasSpace(byteLength: number, lane: Lane): boolean {
     const max = lane === "bulk" ? this.#bytesMax - this.#reserveBytes : this.#bytesMax;
     return this.bytes + byteLength <= max;
   }
 
-  /** @returns false when there is no room: the newest frame is the one that is dropped */
+  /** @returns false if the queue is full, in which case the new frame is dropped */
   push(item: QueuedFrame): boolean {
     const lane = this.#lanes[item.lane];
     const replaced = item.slot === undefined ? undefined : lane.bySlot(item.slot);
@@ -57,8 +63,8 @@ export class SendQueue {
   }
 
   /**
-   * Takes the frames to be written next: urgent ones first, at least one, then as many as stay within `bytesMax`.
-   * They count against the bound until `release()`.
+   * Removes the next frames to write, urgent ones first. Takes at least one frame, and more while they fit in
+   * `bytesMax`. They count toward the size limit until `release()`.
    */
   take(bytesMax: number): EncodedFrame[] {
     const frames: EncodedFrame[] = [];
@@ -77,12 +83,12 @@ export class SendQueue {
     return frames;
   }
 
-  /** The frames taken are written. */
+  /** Marks the frames returned by `take()` as written. */
   release(): void {
     this.#takenBytes = 0;
   }
 
-  /** Forgets everything: the connection is gone. */
+  /** Discards all frames after the connection is lost. */
   clear(): void {
     this.#lanes.urgent = new Lines();
     this.#lanes.bulk = new Lines();
@@ -91,11 +97,14 @@ export class SendQueue {
   }
 }
 
-/** A queue in an array: taking moves a cursor, and the array is cut when half of it is behind the cursor. */
+/**
+ * An array-backed FIFO queue. `shift()` advances a cursor, and the array is compacted once half of it is
+ * consumed.
+ */
 class Lines {
   #items: (QueuedFrame | undefined)[] = [];
   #head = 0;
-  /** Absolute positions: they stay right when the array is cut. */
+  /** The position of each slot. Positions are absolute, so they survive compaction. */
   readonly #slots = new Map<string, number>();
   #cut = 0;
 

@@ -1,9 +1,12 @@
-/** What node:crypto does not tell of a certificate: whether its owner may serve. Only nodes may, clients may not. */
+/**
+ * Checks whether a certificate allows server authentication, which node:crypto does not expose. Only node
+ * certificates do.
+ */
 
-/** Extended key usage (RFC 5280, 4.2.1.12), and its value for servers. */
+/** The OIDs of the extended key usage extension (RFC 5280, 4.2.1.12) and of its serverAuth value. */
 const EXTENDED_KEY_USAGE = [0x55, 0x1d, 0x25];
 const SERVER_AUTH = [0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x01];
-/** The tag of the extensions among the fields of a certificate. */
+/** The DER tag of a certificate's extensions field. */
 const EXTENSIONS = 0xa3;
 
 interface Field {
@@ -11,7 +14,7 @@ interface Field {
   readonly content: Uint8Array;
 }
 
-/** @param der of a certificate that an authority has signed, so that its structure can be relied on */
+/** @param der a certificate with a verified CA signature, so that its structure can be trusted */
 export function isOfServer(der: Uint8Array): boolean {
   const [certificate] = fieldsOf(der);
   const [signed] = fieldsOf(certificate?.content);
@@ -25,7 +28,7 @@ export function isOfServer(der: Uint8Array): boolean {
   });
 }
 
-/** The fields that follow each other in DER: tag, length, content. */
+/** Parses consecutive DER fields, each of which has a tag, a length and content. */
 function fieldsOf(bytes: Uint8Array = new Uint8Array(0)): Field[] {
   const fields: Field[] = [];
   for (let at = 0; at + 1 < bytes.byteLength;) {

@@ -1,22 +1,22 @@
-/** The few things done with a TCP socket before and after it is a connection. */
+/** Socket helpers for setting up and tearing down a peer connection. */
 import type { Clock } from "../../core/base/ports.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { type ByteStream, closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 import type { PeerTiming } from "./timing.ts";
 
-/** Bytes thrown away while a refusal is on its way. */
+/** The maximum number of incoming bytes to discard while the peer reads a rejection. */
 const LINGER_BYTES_MAX = 64 * 1024;
 
 export const BEGIN_BYTES = 3;
 
-/** @param begun the first BEGIN_BYTES of the other side, or fewer when it said no more */
+/** @param begun the first BEGIN_BYTES from the peer, or fewer if it sent no more */
 export function beginsTls(begun: Uint8Array): boolean {
   const [type, major, minor = 0] = begun;
-  // The third byte of an opening is 0, since it begins with its length.
+  // A walraft handshake starts with a small frame length, so its third byte is 0.
   return type === 22 && major === 3 && minor > 0;
 }
 
-/** What comes before an opening may take as long as one. The socket is closed when it fails. */
+/** Applies the handshake timeout to a step that precedes the handshake. Closes the socket if the step fails. */
 export async function inTime<T>(
   socket: ByteStream,
   clock: Clock,
@@ -38,8 +38,8 @@ export async function inTime<T>(
 }
 
 /**
- * Writes the last bytes of a connection and closes it when the other side has had the time to read them. A socket
- * closed with unread bytes resets the connection, and the reset may overtake what was written last.
+ * Writes a connection's final bytes and closes it after the peer has had time to read them. Closing a socket
+ * with unread input resets the connection, and the reset could overtake the final bytes.
  */
 export async function writeLast(
   socket: ByteStream,
@@ -58,7 +58,7 @@ export async function writeLast(
       wasted += count;
     }
   } catch {
-    // The other side is gone, or the time is up: there is nobody left to tell.
+    // The peer disconnected or the timer expired, so nothing more can be sent.
   } finally {
     cancel();
     closeSocket(socket);

@@ -11,7 +11,7 @@ import { encodeMessage } from "./wire/message_codec.ts";
 import { encodeRequest } from "./wire/call_codec.ts";
 import { writeAll } from "../common/tcp/byte_stream.ts";
 
-/** The other end of a connection in the hands of the test: it can do what no member does. */
+/** A test-controlled peer that can misbehave in ways that a real node does not. */
 class Puppet {
   readonly #socket: Deno.TcpConn;
   readonly #reader = new FrameReader(30_000_000);
@@ -25,7 +25,7 @@ class Puppet {
     return new Puppet(await Deno.connect({ hostname: "127.0.0.1", port }));
   }
 
-  /** Dials as member `nodeId` of cluster blue, and opens. */
+  /** Connects as member `nodeId` of the cluster "blue" and completes the handshake. */
   static async open(port: number, nodeId: number, targetId: number, channel: Channel): Promise<Puppet> {
     const puppet = await Puppet.dial(port);
     const identity = { clusterId: "blue", nodeId };
@@ -50,7 +50,7 @@ class Puppet {
     return writeAll(this.#socket, bytes);
   }
 
-  /** The next frame; undefined when the other side closed. */
+  /** Returns the next frame, or undefined if the other side closed the connection. */
   async frame(): Promise<Frame | undefined> {
     while (this.#frames.length === 0) {
       const count = await this.#socket.read(this.#reader.space()).catch(() => null);
@@ -60,7 +60,7 @@ class Puppet {
     return this.#frames.shift();
   }
 
-  /** Reads to the end. */
+  /** Reads until the connection closes. */
   async ended(): Promise<void> {
     while (await this.frame() !== undefined);
   }
@@ -215,7 +215,7 @@ withMember(
       const puppet = await Puppet.dial(port);
       await puppet.writeBytes(bytes).catch(() => {});
       const response = await puppet.frame();
-      // Bytes still on their way to a closed socket may reset it before the refusal is read.
+      // Bytes in flight to a closed socket may reset the connection before the rejection is read.
       if (bytes.byteLength < 1_000) equal(response?.kind, FrameKind.refuse);
       puppet.close();
     }
@@ -295,7 +295,7 @@ withMember(
     }
     await harness.until("both channels are open", () => harness.eventsNamed("peer_connected").length === 2);
     const transport = harness.tcp(1);
-    // Far more than the queue and the buffers of the system: what is over the bound is dropped and reported.
+    // Send far more than the queue and the socket buffers hold. The excess is dropped and reported.
     for (let index = 0; index < 600; index++) {
       transport.send(append(1, 2, index, 100_000));
       transport.send({ ...heartbeat(1, 2, index), kind: "heartbeat_reply" });
@@ -308,11 +308,11 @@ withMember(
       code: "queue_full",
     });
     await settle(harness, call);
-    // A thousand heartbeats take the place of one.
+    // A thousand heartbeats use the space of one.
     const before = transport.queuedBytes;
     for (let round = 1; round <= 1_000; round++) transport.send(heartbeat(1, 2, round));
     ok(transport.queuedBytes - before < 100);
-    // The silence of the peer ends the connection, and with it the queue.
+    // The unresponsive connection times out, which clears the queue.
     await harness.until(
       "the peer is given up",
       () => harness.eventsNamed("peer_connection_lost").length > 0,
@@ -371,7 +371,7 @@ withMember(
       }
       return kinds;
     };
-    // Either connection may be the one for messages.
+    // Either connection may be the Raft channel.
     const kinds = await Promise.race(puppets.map(kindsOf));
     const heartbeats = kinds.flatMap((kind, position) => kind === FrameKind.heartbeat ? [position] : []);
     equal(heartbeats.length, 1, "only the newest heartbeat is sent");
@@ -387,13 +387,13 @@ withMember("TcpTransport tells the fate of a call when the connection breaks", a
   harness.setPort(2, listener.addr.port);
   harness.connect(1, [2]);
   const transport = mustHave(harness.transports.get(1), "transport");
-  // Sent while the opening is under way, which then fails: it never left.
+  // This call is queued during a handshake that then fails, so it is never sent.
   const early = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
   for (const puppet of [new Puppet(await listener.accept()), new Puppet(await listener.accept())]) {
     puppet.close();
   }
   await settle(harness, early);
-  // No attempt is under way: refused at once.
+  // No connection attempt is in progress, so this call fails immediately.
   await rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
   const puppets: Puppet[] = [];
   while (puppets.length < 2) puppets.push(new Puppet(await settle(harness, listener.accept())));

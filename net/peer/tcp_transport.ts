@@ -24,41 +24,44 @@ import { PEER_TIMING, type PeerTiming } from "./timing.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface TcpTransportOptions {
-  /** Missing: this node belongs to no cluster yet. */
+  /** Omitted if this node does not belong to a cluster yet. */
   readonly identity?: Identity;
-  /** The cluster secret, or none at any member. Two members connect when they have one in common: several are for a change. */
+  /**
+   * The cluster secrets. Either all nodes have one or none does. Two nodes connect if they share one, which
+   * allows rotation.
+   */
   readonly secrets?: readonly string[];
-  /** In place of a secret. With secrets as well, members may have either: one of the two is on its way out. */
+  /** Mutual TLS, as an alternative to a secret. If both are set, as during a migration, a peer may use either. */
   readonly tls?: MemberTls | undefined;
-  /** Accept members that do not seal what they say: an upgrade from their version is under way. */
+  /** Whether to accept older nodes that cannot encrypt traffic, for use during a rolling upgrade. */
   readonly allowOldMembers?: boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;
-  /** Answers calls as long as this node is no member. */
+  /** Serves calls until this node becomes a member. */
   readonly serveBefore: ServeCall;
   readonly timing?: Partial<PeerTiming>;
   readonly bounds?: Partial<PeerBounds>;
 }
 
-/** Whoever means to reach a member here is refused. */
+/** The identity of a node that is not a member yet. Connections meant for a member are rejected. */
 const NOBODY: Identity = { clusterId: "", nodeId: 0 };
 
 /**
- * Messages and calls between members over TCP. Each member dials every other one twice, for what it sends itself:
- * Raft messages on one connection, calls on the other. README.md has the picture and the codes of failed calls.
+ * Carries Raft messages and calls between nodes over TCP. Each node opens two outgoing connections to every
+ * peer, one for its Raft messages and one for its calls.
  */
 export class TcpTransport implements Transport {
   readonly traffic = new Traffic();
   readonly #context: TransportContext;
-  /** Addresses of those the node has named. */
+  /** The peer addresses passed to `setPeers()`. */
   #peers: ReadonlyMap<NodeId, string> = new Map();
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #inbound: Inbound;
   readonly #listener: Listener;
   #isClosed = false;
 
-  /** @throws NodeError bad_request for an empty secret, which would protect nothing */
+  /** @throws NodeError bad_request if a secret is empty */
   constructor(options: TcpTransportOptions) {
     const { identity = NOBODY, secrets = [], tls, allowOldMembers = false } = options;
     const { clock, random, events, serveBefore } = options;
@@ -90,11 +93,11 @@ export class TcpTransport implements Transport {
   }
 
   /**
-   * Begins to accept the connections of others; once.
+   * Starts accepting connections. It may be called only once.
    *
    * @param address `HOST:PORT`; port 0 lets the system choose
-   * @returns the port
-   * @throws NodeError bad_request for a malformed address, or one that cannot be had
+   * @returns the bound port
+   * @throws NodeError bad_request if the address is malformed or cannot be bound
    */
   listen(address: string): number {
     return this.#listener.listen(address);
@@ -106,14 +109,14 @@ export class TcpTransport implements Transport {
     this.#context.member = handler;
   }
 
-  /** Bytes that wait for all peers together: grows when one does not keep up. */
+  /** The total number of bytes queued for all peers. It grows when a peer falls behind. */
   get queuedBytes(): number {
     let bytes = 0;
     for (const link of this.#links.values()) bytes += link.queuedBytes;
     return bytes;
   }
 
-  /** To a member that is not among the peers the message is dropped without a word: only peers are reported. */
+  /** A message to an unknown peer is silently dropped. Only known peers are reported as unreachable. */
   send(message: Message): void {
     const { nodeId } = this.#context.identity;
     assert(message.from === nodeId, () => `Cannot send a message of ${message.from} from member ${nodeId}`);
@@ -158,7 +161,10 @@ export class TcpTransport implements Transport {
     this.#links.get(peer)?.doubt();
   }
 
-  /** What a connected member says of its address is newer than what others know. */
+  /**
+   * Updates the outgoing links. The address that a connected peer advertises is newer than the configured one
+   * and overrides it.
+   */
   #connect(): void {
     if (this.#isClosed) return;
     const wanted = new Map([...this.#peers, ...this.#inbound.addresses]);
@@ -184,7 +190,7 @@ export class TcpTransport implements Transport {
   }
 }
 
-/** An empty secret is a mistake in a configuration, and would be accepted by any other empty one. */
+/** Rejects an empty secret, which is a configuration mistake and would protect nothing. */
 export function checkSecrets(secrets: readonly string[] = []): void {
   if (secrets.includes("")) {
     throw new NodeError("bad_request", "Cannot use an empty cluster secret: leave it out or give it a value");

@@ -6,7 +6,7 @@ import { TcpHarness, TEST_RANDOM } from "../../tests/support/transport_harness.t
 import { callOnce } from "./call_once.ts";
 import { TcpTransport, type TcpTransportOptions } from "./tcp_transport.ts";
 
-/** Runs a test with members and closes them whatever happens. */
+/** Defines a test whose transports are always closed afterward. */
 function withHarness(title: string, body: (harness: TcpHarness) => Promise<void>): void {
   Deno.test(title, async () => {
     const harness = new TcpHarness();
@@ -99,7 +99,7 @@ withHarness("TcpTransport redials at once when the peer dials it", async (harnes
   const two = await harness.start(2, new Recorder());
   await two.close();
   harness.connect(1, [2]);
-  // Member 2 is down long enough for the longest pause between attempts.
+  // Keep member 2 down until the backoff reaches its maximum.
   await harness.until("the pauses are long", () => harness.clock.nowMs() > 20_000, 250);
   await harness.start(2, heardByTwo);
   harness.connect(2, [1]);
@@ -119,7 +119,7 @@ withHarness("TcpTransport tells of an unreachable peer at most once per interval
   harness.connect(1, [2]);
   await harness.until("the first attempt failed", () => harness.eventsNamed("peer_unreachable").length > 0);
   for (const interval of [1, 2]) {
-    // Attempts that the passing time starts fail later, within the same interval.
+    // Any attempts that advancing the clock triggers fail later, within the same interval.
     harness.clock.advance(100);
     heard.unreachable.length = 0;
     for (let count = 0; count < 50; count++) one.send(heartbeat(1, 2, count));
@@ -136,7 +136,7 @@ withHarness(
     await harness.start(2, heardByTwo);
     harness.connect(1, [2]);
     await harness.until("member 1 is connected", () => harness.eventsNamed("peer_accepted").length === 2);
-    // The same member, again: what is left of it at member 2 is dead.
+    // The same member connects again, so member 2 must treat the old connections as dead.
     const twin = await harness.start(9, new Recorder(), { identity: { clusterId: "blue", nodeId: 1 } });
     harness.connect(9, [2]);
     await harness.until(
@@ -168,7 +168,7 @@ withHarness("TcpTransport moves to a new address of a peer", async (harness) => 
 withHarness("TcpTransport answers a member where that says it is reached", async (harness) => {
   const heard = new Recorder();
   const one = await harness.start(1, new Recorder());
-  // Whoever was away may know an address at which nobody is any more.
+  // A node that was offline may have a stale address for its peer.
   harness.setPort(2, 1);
   harness.connect(1, [2]);
   harness.setPort(2, 0);

@@ -1,28 +1,31 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 
-/** Time limits of peer connections. Tests shorten them; operators have no reason to. */
+/** Timeouts for peer connections. Tests shorten them; operators cannot change them. */
 export interface PeerTiming {
-  /** From the first byte of an outgoing connection to its opening, and the same on the listening side. */
+  /** The timeout for connecting and for the handshake, on both sides. */
   readonly openMs: Milliseconds;
-  /** The dialler of a connection sends a ping this often; both sides look for silence this often. */
+  /** The interval at which the dialer sends a ping and both sides check liveness. */
   readonly pingMs: Milliseconds;
-  /** The same for a peer that somebody has reason to take for dead. */
+  /** The interval that replaces `pingMs` while the peer is suspected dead. */
   readonly doubtMs: Milliseconds;
   /**
-   * Looks in a row without a received byte after which a connection is dead. Looks, not milliseconds: a pause of this
-   * process counts as one, and is not held against the other side.
+   * The number of consecutive liveness checks without data after which a connection is dead. Counting checks
+   * instead of time means that a local process pause counts only once against the peer.
    */
   readonly unresponsiveLooksMax: number;
-  /** Looks in a row during which one frame stays unfinished: a length that was damaged, or a peer that stalls us. */
+  /**
+   * The number of consecutive checks for which a frame may stay incomplete. This catches corrupt lengths and
+   * stalling peers.
+   */
   readonly unfinishedLooksMax: number;
-  /** First and longest wait between attempts to connect. */
+  /** The initial and maximum delay between connection attempts. */
   readonly backoffMsMin: Milliseconds;
   readonly backoffMsMax: Milliseconds;
-  /** A connection that lasted this long was sound: the next wait starts over at the shortest. */
+  /** A connection that lasts this long resets the backoff to its minimum. */
   readonly stableMs: Milliseconds;
-  /** `onUnreachable` is said at most this often per peer. */
+  /** The minimum interval between `onUnreachable` calls for one peer. */
   readonly unreachableMs: Milliseconds;
-  /** How long a refused connection is kept open for its refusal to arrive. */
+  /** How long a rejected connection stays open so that the peer can read the rejection. */
   readonly lingerMs: Milliseconds;
 }
 

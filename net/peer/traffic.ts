@@ -1,6 +1,6 @@
 import type { PeerTraffic } from "../../core/base/ports.ts";
 
-/** Counts for all connections of a transport together: those that are lost keep what they had. */
+/** Cumulative byte counts for all of a transport's connections, including closed ones. */
 export class Traffic implements PeerTraffic {
   sentBytes = 0;
   receivedBytes = 0;

@@ -1,16 +1,16 @@
-/** Where others reach a node, as far as its options and its machine tell. */
+/** Determines a node's advertised addresses from its options and network interfaces. */
 import { NodeError } from "../../core/base/errors.ts";
 import { formatHostPort, type HostPort, isWildcard, parseHostPort } from "../common/host_port.ts";
 import { UsageError } from "../common/usage_error.ts";
 import type { ServeOptions } from "./serve_options.ts";
 
 /**
- * The addresses others are told. A node that listens everywhere is the one of `--join` that is on this machine and has its
- * port, so that the same command line does on every machine.
+ * Returns the addresses to advertise. A node that listens on a wildcard address uses the `--join` entry that
+ * is local and has its port, so that the same command line works on every machine.
  *
- * @param isOwnHost whether a name or address is that of this machine
- * @param lastRaftAddress what the node announced before: counts while the machine has none of the addresses, or several
- * @throws NodeError when the machine has none of them yet; UsageError for what does not change by itself
+ * @param isOwnHost whether a host name or address belongs to this machine
+ * @param lastRaftAddress the previously advertised address, used if zero or several entries are local
+ * @throws NodeError if no entry is local yet; UsageError if a retry would not help
  */
 export function announcedAddresses(
   { http, raft, advertiseHttp, advertiseRaft, join, bootstrap }: ServeOptions,
@@ -44,7 +44,7 @@ function ownAddress(
   if (own.length > 1) {
     throw new UsageError(`${text}: ${own.join(" and ")} are both here; say it with --advertise-raft`);
   }
-  // The network may not be up yet: whoever starts the node may try again.
+  // The network may not be up yet, so use an error that lets a supervisor restart the node.
   throw new NodeError(
     "no_leader",
     `${text}: none of ${
@@ -53,7 +53,10 @@ function ownAddress(
   );
 }
 
-/** Whether a machine with these interfaces is reached at the address. All of 127.0.0.0/8 is its own, though only one is listed. */
+/**
+ * Whether the address belongs to one of these interfaces. All of 127.0.0.0/8 is local, although only one
+ * address is listed.
+ */
 export function isOwnAddress(address: string, interfaces: readonly { readonly address: string }[]): boolean {
   return address.startsWith("127.") || interfaces.some((each) => each.address === address);
 }

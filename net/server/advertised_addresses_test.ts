@@ -12,10 +12,10 @@ Deno.test("announcedAddresses() finds a node that listens everywhere among those
   const announced = (rest: string, ...own: string[]) =>
     announcedAddresses(options(SERVE, `${line} ${rest}`), (host) => own.includes(host));
   assert.deepEqual(announced("a:7001 b:7001 c:7001", "b"), { raftAddress: "b:7001", httpAddress: "b:4001" });
-  // Another node on the same machine.
+  // Another node runs on the same machine.
   assert.equal(announced("b:7002 b:7001 [::2]:7001", "b").raftAddress, "b:7001");
   assert.equal(announced("a:7001 b:7001 --advertise-raft z:1 --advertise-http y:2", "b").httpAddress, "y:2");
-  // After a power failure the network may come later than the node: the exit code must let systemd try again.
+  // After a power failure, the node may start before the network is up. The exit code must let systemd retry.
   assert.throws(() => announced("a:7001 c:7001", "b"), (error) => {
     assert.ok(!(error instanceof UsageError) && error instanceof Error);
     return /none of a:7001, c:7001 is here. Start it again when the network is up/.test(error.message);
@@ -25,7 +25,7 @@ Deno.test("announcedAddresses() finds a node that listens everywhere among those
   const three = options(SERVE, `${line} a:7001 b:7001 c:7001`);
   const again = (own: string[], last: string) =>
     announcedAddresses(three, (host) => own.includes(host), last).raftAddress;
-  // What it announced before helps where the machine does not tell, and only there: machines may change places.
+  // The previous address is only a fallback, because machines may swap addresses.
   assert.deepEqual([again([], "b:7001"), again(["a", "b"], "b:7001"), again(["a"], "b:7001")], [
     "b:7001",
     "b:7001",

@@ -1,4 +1,4 @@
-/** Calls between members to frames and back: request, response, failure. */
+/** Encodes and decodes the frames of a call between nodes: request, response and failure. */
 import { assert } from "../../../core/base/assert.ts";
 import {
   ERROR_CODES,
@@ -12,17 +12,17 @@ import { type EncodedFrame, encodeFrame, type Frame, FRAME_REST_BYTES_MIN, Frame
 import { WireError } from "./wire_error.ts";
 
 export const METHOD_LENGTH_MAX = 64;
-/** Message of a failure; SQLite quotes statements in its own, so a longer one is cut. */
+/** Longer failure messages are truncated. They occur because SQLite errors can quote the statement. */
 const FAILURE_MESSAGE_LENGTH_MAX = 16 * 1024;
 const DETAIL_LENGTH_MAX = 1024;
-/** Control part of a request or response: an id and a method, with room to spare. */
+/** A generous upper bound on the control part of a request or response, which holds an ID and a method name. */
 const CALL_CONTROL_BYTES_MAX = 1024;
 
-/** Largest body of a request or a response. */
+/** The maximum size of a request or response body. */
 export const CALL_BODY_BYTES_MAX = LIMITS.peerFrameBytesMax - FRAME_REST_BYTES_MIN - CALL_CONTROL_BYTES_MAX;
 
 export interface CallRequest {
-  /** Chosen by the caller, unique on its connection. */
+  /** An ID that the caller chooses, unique within its connection. */
   readonly id: number;
   readonly method: string;
   readonly body: Uint8Array;
@@ -94,7 +94,7 @@ export function decodeResponse(frame: Frame): CallAnswer {
   reader.end();
   checkBody(frame, 0, "failure");
   if (isErrorCode(code)) return { id, kind: "failure", error: { code, message, details } };
-  // A code this version does not know says nothing about the fate of the request.
+  // An unknown error code does not reveal whether the request took effect.
   return { id, kind: "failure", error: { code: "commit_unknown", message: `${code}: ${message}`, details } };
 }
 
@@ -118,7 +118,7 @@ function decodeDetails(reader: ControlReader): ErrorDetails {
   };
 }
 
-/** A detail that does not fit is left out: the error itself matters more. */
+/** Drops a detail that cannot be encoded, so that the error itself can still be sent. */
 function unsignedOrNull(value: number | undefined): number | null {
   return value !== undefined && Number.isSafeInteger(value) && value >= 0 ? value : null;
 }

@@ -1,6 +1,6 @@
 /**
- * The control part of a frame: one msgpack array of scalars in a fixed order. Arrays and maps inside it are not part
- * of the format, so what a received one can make us allocate is bounded by its own length.
+ * The control part of a frame is one msgpack array of scalars in a fixed order. Nested arrays and maps are
+ * not allowed, so the memory needed to decode it is bounded by its length.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -21,13 +21,16 @@ export function encodeControl(fields: readonly ControlValue[]): Uint8Array {
   return encoder.encode(fields);
 }
 
-/** Reads the fields of a control part in order; every read names its field and throws WireError when it does not fit. */
+/**
+ * Reads the fields of a control part in order. Each read throws a WireError that names the field if its value
+ * is invalid.
+ */
 export class ControlReader {
   readonly #what: string;
   readonly #fields: readonly unknown[];
   #next = 0;
 
-  /** @param what name of the frame for messages of errors */
+  /** @param what the frame's name, for error messages */
   constructor(control: Uint8Array, what: string) {
     this.#what = what;
     this.#fields = decodeFields(control, what);
@@ -37,7 +40,7 @@ export class ControlReader {
     return this.#fields.length - this.#next;
   }
 
-  /** A whole number from 0 to `max`. */
+  /** Reads an integer from 0 to `max`. */
   unsigned(field: string, max: number = Number.MAX_SAFE_INTEGER): number {
     const value = this.#take(field);
     if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0 || value > max) {
@@ -52,7 +55,7 @@ export class ControlReader {
     return value;
   }
 
-  /** @param lengthMax in UTF-16 units */
+  /** @param lengthMax the maximum length in UTF-16 code units */
   text(field: string, lengthMax: number): string {
     const value = this.#take(field);
     if (typeof value !== "string" || value.length > lengthMax) {
@@ -61,7 +64,7 @@ export class ControlReader {
     return value;
   }
 
-  /** A view of the frame, not a copy. */
+  /** Returns a view of the frame, not a copy. */
   bytes(field: string, lengthMax: number): Uint8Array {
     const value = this.#take(field);
     if (!(value instanceof Uint8Array) || value.byteLength > lengthMax) {
@@ -70,14 +73,14 @@ export class ControlReader {
     return value;
   }
 
-  /** `read` unless the field is nil. */
+  /** Returns undefined if the next field is nil, and otherwise calls `read`. */
   optional<T>(read: () => T): T | undefined {
     if (this.#fields[this.#next] !== null) return read();
     this.#next += 1;
     return undefined;
   }
 
-  /** Throws when fields are left: a frame of the agreed version has exactly its fields. */
+  /** Throws if unread fields remain, because the negotiated version fixes the number of fields. */
   end(): void {
     if (this.remaining !== 0) {
       throw new WireError(`Cannot read ${this.#what}: ${this.remaining} fields after its last one`);

@@ -50,7 +50,8 @@ Deno.test("ControlReader compares the announced count with what is there", () =>
 
 Deno.test("ControlReader allocates nothing for announced lengths that are not there", () => {
   const huge = [0xff, 0xff, 0xff, 0xff];
-  // An outer array, and inside an array, a map, a text, bytes and an extension of four thousand million elements.
+  // Declare four billion elements for the outer array, and then for a nested array, map, string, binary and
+  // extension.
   throws(() => new ControlReader(new Uint8Array([0xdd, ...huge]), "sample"), WireError);
   for (const head of [0xdd, 0xdf, 0xdb, 0xc6, 0xc9]) {
     throws(() => new ControlReader(new Uint8Array([0x91, head, ...huge]), "sample"), WireError);

@@ -1,10 +1,10 @@
-/** One unit of the peer protocol: what is in it and how it becomes bytes. `frame_reader.ts` is the way back. */
+/** Defines and encodes frames, the unit of the peer protocol. `frame_reader.ts` decodes them. */
 import { crc32 } from "../../../core/codec/crc32.ts";
 import { ByteWriter } from "../../../core/codec/byte_writer.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
-/** Numbers are part of the format: never reuse one. */
+/** These numbers are part of the wire format. Never reuse one. */
 export const FrameKind = {
   hello: 0x01,
   challenge: 0x02,
@@ -30,32 +30,30 @@ export const FrameKind = {
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
-/** Length and checksum. */
+/** The size of the length and checksum fields. */
 export const FRAME_HEAD_BYTES = 8;
-/** Kind and length of the control part: the shortest rest. */
+/** The minimum size of a frame after its head: the kind and the control length. */
 export const FRAME_REST_BYTES_MIN = 5;
 
-/** A received frame. `control` and `body` are views of the one buffer it was received into. */
+/** A received frame. `control` and `body` are views of the same receive buffer. */
 export interface Frame {
-  /** Not checked against the known kinds. */
+  /** The frame kind, which is not validated and may be unknown. */
   readonly kind: number;
   readonly control: Uint8Array;
   readonly body: Uint8Array;
 }
 
-/**
- * A frame to be sent. The bodies are not copied: they must not change until the frame is written.
- */
+/** A frame to be sent. The bodies are not copied, so they must not change until the frame is written. */
 export interface EncodedFrame {
-  /** Head and control part. */
+  /** The frame head and the control part. */
   readonly head: Uint8Array;
   readonly bodies: readonly Uint8Array[];
   readonly byteLength: number;
 }
 
 /**
- * `u32 length of the rest | u32 crc32 of the rest | u8 kind | u32 control length | control | bodies`; the rest is
- * what follows the checksum.
+ * Encodes `u32 length of the rest | u32 crc32 of the rest | u8 kind | u32 control length | control | bodies`,
+ * where the rest is everything after the checksum.
  */
 export function encodeFrame(
   kind: FrameKind,
@@ -78,9 +76,9 @@ export function encodeFrame(
 }
 
 /**
- * The frame as one piece.
+ * Copies the frame into contiguous bytes.
  *
- * @param buffer where it is put; it must be long enough
+ * @param buffer the destination, which must be large enough
  */
 export function frameBytes(
   { head, bodies, byteLength }: EncodedFrame,

@@ -3,44 +3,44 @@ import { assert } from "../../../core/base/assert.ts";
 import { type Frame, FRAME_HEAD_BYTES, FRAME_REST_BYTES_MIN } from "./frame.ts";
 import { WireError } from "./wire_error.ts";
 
-/** Receives many small frames with one read; its cost is held by every connection. */
+/** The size of each connection's read buffer, which lets one read receive many small frames. */
 const CHUNK_BYTES = 64 * 1024;
-/** A frame that misses at least this much is received in place, without passing through the chunk. */
+/** If at least this much of a frame is outstanding, it is read directly into the frame's buffer. */
 const DIRECT_BYTES_MIN = 16 * 1024;
 
 /**
- * A stream of bytes, in any chunking, to frames. The caller reads from its socket into `space()` and reports with
- * `received()`. Each byte is copied at most once: from the chunk into the buffer of its frame; the bulk of a large
- * frame arrives in that buffer directly.
+ * Splits an arbitrarily chunked byte stream into frames. The caller reads from its socket into `space()` and
+ * then calls `received()`. Each byte is copied at most once, from the read buffer to its frame's buffer. Most
+ * of a large frame is read into its buffer directly.
  *
- * After a WireError the reader is of no use: the border of the next frame is lost.
+ * The reader is unusable after a WireError, because the next frame boundary is unknown.
  */
 export class FrameReader {
   readonly #frameBytesMax: number;
   readonly #chunk: Uint8Array<ArrayBuffer>;
   readonly #chunkView: DataView;
-  /** Bytes `start ..< end` of the chunk are received and not yet taken. */
+  /** Bytes `start ..< end` of the chunk have been received but not yet consumed. */
   #start = 0;
   #end = 0;
-  /** The rest of the frame being received; allocated when its length is known and allowed. */
+  /** The current frame after its head. It is allocated once the length has been validated. */
   #rest: Uint8Array<ArrayBuffer> | undefined;
   #restFilled = 0;
   #restChecksum = 0;
   #direct = false;
 
-  /** @param frameBytesMax largest length field that is accepted; checked before anything is allocated */
+  /** @param frameBytesMax the maximum value of the length field, checked before allocating */
   constructor(frameBytesMax: number) {
     this.#frameBytesMax = frameBytesMax;
     this.#chunk = new Uint8Array(Math.min(CHUNK_BYTES, frameBytesMax + FRAME_HEAD_BYTES));
     this.#chunkView = new DataView(this.#chunk.buffer);
   }
 
-  /** Bytes of an unfinished frame are held. */
+  /** Whether part of a frame has been received. */
   get isMidFrame(): boolean {
     return this.#rest !== undefined || this.#end > this.#start;
   }
 
-  /** Where the next bytes of the stream go; never empty. */
+  /** Returns the buffer for the next read. It is never empty. */
   space(): Uint8Array<ArrayBuffer> {
     if (this.#rest !== undefined && this.#rest.byteLength - this.#restFilled >= DIRECT_BYTES_MIN) {
       this.#direct = true;
@@ -56,7 +56,7 @@ export class FrameReader {
   }
 
   /**
-   * `count` bytes were put at the beginning of the last `space()`.
+   * Consumes `count` bytes that were read into the start of the last `space()`.
    *
    * @returns the frames that are now complete
    * @throws WireError
@@ -88,7 +88,7 @@ export class FrameReader {
     return this.#finish(rest);
   }
 
-  /** Takes the head of a frame from the chunk when it is there. */
+  /** Consumes the next frame head. Returns false if it has not fully arrived. */
   #begin(): boolean {
     if (this.#end - this.#start < FRAME_HEAD_BYTES) return false;
     const length = this.#chunkView.getUint32(this.#start, true);
@@ -130,13 +130,16 @@ export class FrameReader {
   }
 }
 
-/** All frames of `bytes`, which may end inside a frame. For tests and for captured streams. */
+/**
+ * Returns the complete frames in `bytes`, ignoring a partial one at the end. Used for tests and captured
+ * streams.
+ */
 export function readFrames(bytes: Uint8Array, frameBytesMax: number, chunkBytes?: number): Frame[] {
   return feed(new FrameReader(frameBytesMax), bytes, chunkBytes);
 }
 
 /**
- * Gives a reader bytes that are in memory already, as if they came in chunks from a socket.
+ * Feeds in-memory bytes to a reader as if they arrived in chunks from a socket.
  *
  * @returns the frames that are now complete
  * @throws WireError

@@ -17,7 +17,7 @@ function join(frames: readonly EncodedFrame[]): Uint8Array {
   return new Uint8Array(frames.flatMap((frame) => [...frameBytes(frame)]));
 }
 
-/** Frames as plain data: views have different buffers. */
+/** Converts frames to plain arrays, so that comparisons ignore the underlying buffers. */
 const plain = (frames: readonly Frame[]) =>
   frames.map(({ kind, control, body }) => ({ kind, control: [...control], body: [...body] }));
 
@@ -88,7 +88,8 @@ Deno.test("FrameReader catches any flipped bit before a wrong frame comes out", 
     for (let copy = 0; copy < 3; copy++) bytes.set(filler, good.byteLength + copy * filler.byteLength);
     const view = new DataView(bytes.buffer);
     view.setUint8(bit >> 3, view.getUint8(bit >> 3) ^ (1 << (bit & 7)));
-    // A length that grew waits for more; with a small limit it is refused or filled with what follows.
+    // A larger length makes the reader wait for more bytes. The small limit ensures that it fails or consumes
+    // the filler.
     throws(() => readFrames(bytes, 600), WireError, `bit ${bit} of ${JSON.stringify(expected)}`);
   }
 });

@@ -38,41 +38,44 @@ import { WireError } from "./wire_error.ts";
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** Where other members reach it. Only diallers say so, from version 4 on. */
+  /** The node's advertised address. Only dialers send it, starting with protocol version 4. */
   readonly raftAddress?: string;
 }
 
-/** What both sides agreed on. */
+/** The result of a successful handshake. */
 export interface Opening {
   readonly version: number;
   readonly channel: Channel;
-  /** The other side; its node id is 0 when it is no member yet. */
+  /** The peer's identity. Its node ID is 0 if it is not a member yet. */
   readonly peer: Identity;
   readonly certificate?: ShownCertificate;
-  /** What follows is sealed with these; undefined without a secret, and with a member of an old version. */
+  /** The keys that encrypt all later frames. Undefined if there is no secret or the peer is too old to encrypt. */
   readonly keys: SessionKeys | undefined;
 }
 
-/** What the other side has shown before the opening, where members have certificates instead of a secret. */
+/** The TLS certificate that the peer presented before the handshake. */
 export interface ShownCertificate {
-  /** Why it does not let the other side in as this peer, which is 0 for a new member; left out: as anybody. */
+  /**
+   * Returns why the certificate cannot authenticate `peer`, which is 0 for a new node. Without `peer`, checks
+   * only its validity.
+   */
   problem(peer?: NodeId): string | undefined;
 }
 
-/** The opening failed for a reason worth telling. */
+/** A handshake failure whose reason is shared with the peer. */
 export class HandshakeRejected extends Error {
   override name = "HandshakeRefused";
 
   constructor(
     readonly code: RejectionCode,
     message: string,
-    /** The other side refused and has said why; otherwise it must be told. */
+    /** Whether the peer sent the rejection. If not, this side must send it. */
     readonly byPeer: boolean,
   ) {
     super(message);
   }
 
-  /** What to send before closing. */
+  /** Returns the rejection frame to send before closing. */
   frame(): EncodedFrame {
     return encodeRejection({ code: this.code, text: this.message });
   }
@@ -80,11 +83,11 @@ export class HandshakeRejected extends Error {
 
 export interface HandshakeStep {
   readonly send?: EncodedFrame;
-  /** Present when this side is done, after `send` is on its way. */
+  /** The result, present if the handshake is complete on this side once `send` is written. */
   readonly opening?: Opening;
 }
 
-/** One side of an opening. `onFrame` throws HandshakeRefused; after that the connection is closed. */
+/** One side of a handshake. If `onFrame` throws HandshakeRejected, the connection must be closed. */
 export interface Handshake {
   start(): HandshakeStep;
   onFrame(frame: Frame): HandshakeStep;
@@ -92,26 +95,26 @@ export interface Handshake {
 
 interface HandshakeOptions {
   readonly identity: Identity;
-  /** Open also to members whose version does not seal what follows, although there is a secret. */
+  /** Whether to accept older peers that cannot encrypt, even though a secret is set. */
   readonly allowOldMembers?: boolean;
   readonly versions?: VersionRange;
   readonly certificate?: ShownCertificate;
 }
 
 export interface ListenerOptions extends HandshakeOptions {
-  /** The dialler must know one of them. Empty: it must have none. */
+  /** The dialer must know one of these secrets. If the list is empty, the dialer must not have a secret. */
   readonly secrets: readonly string[];
 }
 
-/** Its identity is empty (`""`, 0) on channel `join`. */
+/** On the `join` channel, the dialer's identity is empty (`""`, 0). */
 export interface DiallerOptions extends HandshakeOptions {
   readonly secret: string | undefined;
-  /** 0 on channel `join`. */
+  /** The node to reach, or 0 on the `join` channel. */
   readonly targetId: NodeId;
   readonly channel: Channel;
 }
 
-/** What the listener has asked, and the answer. */
+/** The listener's challenge and the dialer's response to it. */
 interface Challenged {
   readonly challenge: Challenge;
   readonly proof: Uint8Array;
@@ -153,7 +156,7 @@ export class DiallerHandshake implements Handshake {
     });
   }
 
-  /** An older member cannot know why this one does not speak its version. */
+  /** Adds advice to a version rejection, because an older peer cannot know why this node excludes its version. */
   #rejected({ code, text }: Rejection): HandshakeRejected {
     const isStrict = code === "version" && this.#versions.min > SPOKEN_VERSIONS.min;
     const advice = isStrict
@@ -204,7 +207,7 @@ export class ListenerHandshake implements Handshake {
     this.#options = options;
   }
 
-  /** The other side speaks the protocol; who it is is not proved yet. */
+  /** Whether the peer has sent a valid hello. It may not be authenticated yet. */
   get hasHello(): boolean {
     return this.#hello !== undefined;
   }
@@ -236,7 +239,7 @@ export class ListenerHandshake implements Handshake {
         `Cannot speak versions ${min} to ${max}: this member speaks ${spoken.min} to ${spoken.max}; ${advice}`,
       );
     }
-    // Calls are looked at one by one: a member that was removed may ask whether it was.
+    // Calls are authorized individually, because a removed member may still ask whether it was removed.
     checkCertificate(this.#options.certificate, hello.channel === "raft" ? hello.nodeId : undefined);
     checkSecretPresence(hasSecret, hello.hasSecret);
     this.#hello = hello;
@@ -260,7 +263,8 @@ export class ListenerHandshake implements Handshake {
         );
       }
     } else {
-      // Closes the connection without a word: the dialler comes back, and finds a member.
+      // A plain Error closes the connection without a rejection. The dialer retries until this node is a
+      // member.
       if (identity.nodeId === 0) throw new Error("Cannot open to a member: this node is none yet");
       checkIdentity(identity, { clusterId, nodeId: targetId });
       if (nodeId === 0 || nodeId === identity.nodeId) {
@@ -282,7 +286,7 @@ export class ListenerHandshake implements Handshake {
     };
   }
 
-  /** The secret that the dialler has proved to know. */
+  /** Returns the secret that matches the dialer's proof. */
   #secretOf(proof: Uint8Array): string | undefined {
     const { secrets } = this.#options;
     const candidates = secrets.length === 0 ? [undefined] : secrets;
@@ -292,7 +296,7 @@ export class ListenerHandshake implements Handshake {
   }
 }
 
-/** Who has a secret speaks only versions that seal with it, unless told otherwise. */
+/** A node with a secret offers only protocol versions that encrypt, unless `allowOldMembers` is set. */
 function versionsOf(
   { allowOldMembers, versions = SPOKEN_VERSIONS }: HandshakeOptions,
   hasSecret: boolean,
@@ -312,7 +316,7 @@ function agreeOnKeys(
   return deriveKeys(exchange.sharedWith(peerKey), secret, proof);
 }
 
-/** Bytes that are not of the protocol refuse the opening, too. */
+/** Runs a handshake step and converts a WireError into a `protocol` rejection. */
 function guarded(step: () => HandshakeStep): HandshakeStep {
   try {
     return step();
@@ -352,7 +356,7 @@ function otherSecret(): HandshakeRejected {
   return rejection("secret", "Cannot verify the proof of the other side: the cluster secrets differ");
 }
 
-/** @param meant whom the dialler wanted to reach */
+/** @param meant the identity that the dialer intended to reach */
 function checkIdentity(listener: Identity, meant: Identity): void {
   if (listener.clusterId !== meant.clusterId) {
     throw rejection(
@@ -366,7 +370,10 @@ function checkIdentity(listener: Identity, meant: Identity): void {
   }
 }
 
-/** The identity of the listener as it enters its proof: the control part of an accept without a proof. */
+/**
+ * Encodes the listener's identity for use in its proof, as the control part of an accept frame with an empty
+ * proof.
+ */
 function identityBytes(identity: Identity): Uint8Array {
   return controlOf(encodeAccept({ ...identity, proof: new Uint8Array(0) }));
 }

@@ -36,7 +36,7 @@ interface Outcome {
   listener?: Opening | HandshakeRejected;
 }
 
-/** Lets the two talk until both are done or one refuses, and tells the other one of the refusal. */
+/** Exchanges frames until both sides finish or one rejects. A rejection is delivered to the other side. */
 function talk(one: Handshake, two: Handshake): Outcome {
   const outcome: Outcome = {};
   let [speaker, hearer]: ("dialler" | "listener")[] = ["dialler", "listener"];
@@ -62,15 +62,15 @@ interface Case {
   readonly title: string;
   readonly dialler?: Partial<DiallerOptions>;
   readonly listener?: Partial<ListenerOptions>;
-  /** Undefined: accepted. */
+  /** The expected rejection code, or undefined if the handshake succeeds. */
   readonly refusal?: string;
-  /** Undefined: the newest one. */
+  /** The expected version. Defaults to the newest. */
   readonly version?: number;
 }
 
 const SECRET = { dialler: { secret: "s" }, listener: { secrets: ["s"] } } as const;
 
-/** One side is of the version before connections were sealed; the other may allow that. */
+/** Returns options in which one side predates encryption and the other may allow that. */
 function withOlder(
   side: "dialler" | "listener",
   allowOldMembers = false,
@@ -166,7 +166,7 @@ for (const { title, refusal, version = SPOKEN_VERSIONS.max, ...options } of MATR
     }
     ok(outcome.dialler instanceof HandshakeRejected && outcome.listener instanceof HandshakeRejected);
     deepEqual([outcome.dialler.code, outcome.listener.code], [refusal, refusal]);
-    // The dialler may know more than what it is told.
+    // The dialer may append advice to the reason that it received.
     ok(outcome.dialler.message.startsWith(outcome.listener.message), "both sides know the same reason");
     for (const secret of [diallerOptions.secret, ...listenerOptions.secrets]) {
       if (secret !== undefined) ok(!outcome.dialler.message.includes(`"${secret}"`));
@@ -202,7 +202,7 @@ Deno.test("DiallerHandshake does not take a listener that skips the proof", () =
   const honest = new ListenerHandshake(listener);
   const talker = new DiallerHandshake(dialler);
   honest.onFrame(receive(mustSend(talker.start().send)));
-  // An accept, right after the hello.
+  // Send an accept immediately after the hello.
   const accept = mustSend(
     honest.onFrame(receive(encodeFrame(FrameKind.proof, new Uint8Array([0x91, 0xc4, 0])))).send,
   );
@@ -214,7 +214,7 @@ Deno.test("DiallerHandshake does not take a proof of its own thrown back at it",
   const two = new ListenerHandshake(withSecret);
   const challenge = mustSend(two.onFrame(receive(mustSend(one.start().send))).send);
   const proof = receive(mustSend(one.onFrame(receive(challenge)).send));
-  // An accept with the right ids and the proof the dialler has just made itself: bytes 3 on are the proof.
+  // Forge an accept with the correct IDs and the proof that the dialer just sent.
   const head = [0x93, 0xa4, ...new TextEncoder().encode("blue"), 2];
   const forged = encodeFrame(FrameKind.accept, new Uint8Array([...head, ...proof.control.subarray(1)]));
   throws(() => one.onFrame(receive(forged)), /Cannot verify the proof/);

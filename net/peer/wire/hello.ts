@@ -1,35 +1,41 @@
-/** The frames that open a connection: hello, challenge, proof, accept, or a refusal. `handshake.ts` says who sends what when. */
+/** The handshake frames: hello, challenge, proof, accept and refuse. `handshake.ts` defines their order. */
 import { ControlReader, encodeControl } from "./control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, FrameKind } from "./frame.ts";
 import { PROTOCOL_MAGIC, type VersionRange } from "./version.ts";
 import { WireError } from "./wire_error.ts";
 
-/** `raft`: one-way messages. `call`: requests and answers. `join`: calls of a process that is no member yet. */
+/**
+ * `raft` carries one-way messages, `call` carries requests and responses, and `join` carries calls from
+ * non-members.
+ */
 export const CHANNELS = ["raft", "call", "join"] as const;
 export type Channel = (typeof CHANNELS)[number];
 
 export const NONCE_BYTES = 32;
-/** HMAC-SHA256. */
+/** The size of an HMAC-SHA256. */
 export const PROOF_BYTES = 32;
 const CLUSTER_ID_LENGTH_MAX = 64;
 /** A host name has at most 253 characters. */
 const RAFT_ADDRESS_LENGTH_MAX = 300;
 const REJECTION_TEXT_LENGTH_MAX = 512;
-/** The longest frame of an opening: a refusal of 512 characters of up to four bytes. All a stranger can make us hold. */
+/**
+ * The maximum handshake frame size, which limits the memory that an unauthenticated peer can use. It fits a
+ * rejection of 512 four-byte characters.
+ */
 export const HELLO_FRAME_BYTES_MAX = 4 * 1024;
 
 export interface Hello {
   readonly versions: VersionRange;
-  /** Empty on channel `join`. */
+  /** Empty on the `join` channel. */
   readonly clusterId: string;
-  /** 0 on channel `join`. */
+  /** 0 on the `join` channel. */
   readonly nodeId: number;
-  /** The member the caller means to reach; 0 on channel `join`. */
+  /** The node that the dialer intends to reach, or 0 on the `join` channel. */
   readonly targetId: number;
   readonly channel: Channel;
   readonly hasSecret: boolean;
   readonly nonce: Uint8Array;
-  /** Where the caller is reached; missing on channel `join` and before version 4. */
+  /** The dialer's advertised address. Absent on the `join` channel and before protocol version 4. */
   readonly raftAddress?: string;
 }
 
@@ -39,7 +45,7 @@ export interface Challenge {
   readonly nonce: Uint8Array;
 }
 
-/** Sent by the caller; empty when there is no secret. */
+/** The dialer's proof, which is empty if there is no secret. */
 export interface Proof {
   readonly proof: Uint8Array;
 }
@@ -84,7 +90,7 @@ export function encodeHello(hello: Hello): EncodedFrame {
 }
 
 /**
- * Fields after those known here are ignored: a newer caller may add some and still be told the common version.
+ * Ignores unknown trailing fields, so that a newer dialer can add fields and still negotiate a version.
  *
  * @throws WireError
  */

@@ -1,4 +1,4 @@
-/** Raft messages (`core/raft/message.ts`) to frames and back. The byte tables are in README.md. */
+/** Encodes Raft messages (`core/raft/message.ts`) as frames and decodes them. */
 import { assert } from "../../../core/base/assert.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type {
@@ -22,13 +22,13 @@ import { SPOKEN_VERSIONS } from "./version.ts";
 import { WireError } from "./wire_error.ts";
 
 const U32_MAX = 0xffff_ffff;
-/** From here on heartbeats and their replies say `leaseMs`. */
+/** The first protocol version in which heartbeats and their replies carry `leaseMs`. */
 const LEASE_VERSION = 2;
 const ENTRY_TYPE_MAX = 2;
-/** Term, type, hash, length of the data. */
+/** Each entry has a term, a type, a hash and a data length. */
 const FIELDS_PER_ENTRY = 4;
 
-/** What a message costs in a queue, without encoding it: its data, and a guess for the rest. */
+/** Estimates a message's encoded size from its data length plus a fixed overhead. */
 export function messageBytes(message: Message): number {
   const FRAME_GUESS = 96;
   const ENTRY_GUESS = 32;
@@ -39,7 +39,7 @@ export function messageBytes(message: Message): number {
   return bytes;
 }
 
-/** @param version spoken on the connection: what an older one has no field for is left out */
+/** @param version the negotiated protocol version; fields that it lacks are omitted */
 export function encodeMessage(message: Message, version = SPOKEN_VERSIONS.max): EncodedFrame {
   const { fields, bodies } = encodeFields(message, version);
   const control = encodeControl([message.from, message.to, message.term, ...fields]);
@@ -78,7 +78,7 @@ function encodeFields(message: Message, version: number): EncodedFields {
   }
 }
 
-/** Without the field nothing is asked, and nothing promised. */
+/** If the version lacks the field, no lease is requested or granted. */
 function leaseFields({ leaseMs }: HeartbeatMessage | HeartbeatReply, version: number): number[] {
   return version < LEASE_VERSION ? [] : [leaseMs];
 }
@@ -103,9 +103,9 @@ function encodeAppend(message: AppendMessage): EncodedFields {
 }
 
 /**
- * @param version spoken on the connection
- * @returns the message, its entry data as views of the frame
- * @throws WireError when the frame is of another kind or malformed
+ * @param version the negotiated protocol version
+ * @returns the message, whose entry data are views of the frame
+ * @throws WireError if the frame is malformed or is not a Raft message
  */
 export function decodeMessage(frame: Frame, version = SPOKEN_VERSIONS.max): Message {
   switch (frame.kind) {
@@ -144,7 +144,7 @@ function decodeBase(reader: ControlReader): Base {
   return { from: reader.unsigned("from"), to: reader.unsigned("to"), term: reader.unsigned("term") };
 }
 
-/** A message without a body. */
+/** Decodes a message that has no body. */
 function decodePlain(
   frame: Frame,
   what: string,
@@ -157,7 +157,7 @@ function decodePlain(
   return message;
 }
 
-/** Body lengths in the control part must add up to what followed it. */
+/** The body lengths declared in the control part must add up to the actual body size. */
 function checkBody(frame: Frame, bytes: number, what: string): void {
   if (frame.body.byteLength !== bytes) {
     throw new WireError(`Cannot read ${what}: its body has ${frame.body.byteLength} bytes, not ${bytes}`);

@@ -67,7 +67,7 @@ function receive(message: Message): Frame {
 Deno.test("decodeMessage() gives back any message", () => {
   fc.assert(fc.property(anyMessage, (message) => {
     const decoded = decodeMessage(receive(message));
-    // Views of a frame compare equal to arrays of their own only as copies.
+    // Clone both sides, so that views of a frame compare equal to standalone arrays.
     deepEqual(structuredClone(decoded), structuredClone(message));
   }));
 });

@@ -1,4 +1,4 @@
-/** Proof that both ends of a connection know the cluster secret, which itself never travels. */
+/** Proves that both ends of a connection know the cluster secret, without sending it. */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { ByteWriter } from "../../../core/codec/byte_writer.ts";
 import { PROOF_BYTES } from "./hello.ts";
@@ -9,9 +9,10 @@ const PURPOSE = "walraft peer proof 1";
 const NO_PROOF = new Uint8Array(0);
 
 /**
- * HMAC-SHA256 (RFC 2104) with the secret as its key over purpose, role and everything said so far. `said` holds the
- * control parts of the frames in order: they contain the fresh nonces of both sides, the ids, the channel and the
- * versions, so a proof fits one opening, one direction and one pair. Empty without a secret.
+ * Computes an HMAC-SHA256 (RFC 2104), keyed with the secret, over the purpose, the role and the transcript.
+ * `said` holds the control parts of the frames so far. They include both nonces, the IDs, the channel and the
+ * versions, so a proof is valid for only one handshake, direction and pair of nodes. Returns an empty proof
+ * if there is no secret.
  */
 export function makeProof(
   secret: string | undefined,
@@ -24,7 +25,7 @@ export function makeProof(
   return new Uint8Array(createHmac("sha256", secret).update(writer.finish()).digest());
 }
 
-/** Compares in constant time: how long it takes says nothing about where they differ. */
+/** Compares in constant time, so that timing does not reveal where the proofs differ. */
 export function proofsEqual(left: Uint8Array, right: Uint8Array): boolean {
   if (left.byteLength !== right.byteLength) return false;
   if (left.byteLength === 0) return true;

@@ -11,7 +11,7 @@ Deno.test("makeProof() depends on secret, role, and every byte said", () => {
     makeProof("Secret", "dialler", said),
     makeProof("secret", "listener", said),
     makeProof("secret", "dialler", [new Uint8Array([1, 2]), new Uint8Array([4])]),
-    // The same bytes cut elsewhere.
+    // The same bytes, split differently.
     makeProof("secret", "dialler", [new Uint8Array([1]), new Uint8Array([2, 3])]),
     makeProof("secret", "dialler", [new Uint8Array([1, 2])]),
   ];

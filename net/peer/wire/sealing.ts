@@ -1,6 +1,6 @@
 /**
- * What goes over an opened connection between members with a cluster secret: their frames, cut into pieces that nobody
- * else can read, change, leave out, repeat or put in another order.
+ * Authenticated encryption for connections that use a cluster secret. The frame stream is split into sealed
+ * chunks that an attacker cannot read, or modify, drop, replay or reorder without detection.
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { encodeControl } from "./control.ts";
@@ -8,17 +8,17 @@ import { encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { feed, FrameReader } from "./frame_reader.ts";
 import { WireError } from "./wire_error.ts";
 
-/** Deno computes AES without the processor's instructions for it: this cipher is six times faster there. */
+/** This cipher is six times faster than AES in Deno, which does not use the CPU's AES instructions. */
 const CIPHER = "chacha20-poly1305";
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
-/** Sealing one piece takes 0.1 ms, and that is how long the main thread is held at once. */
+/** Sealing a chunk of this size blocks the main thread for 0.1 ms. */
 export const SEALED_CHUNK_BYTES_MAX = 64 * 1024;
 const NO_FIELDS = encodeControl([]);
-/** All that is allocated before anything is known to come from a member. */
+/** The maximum allocation for data that has not been authenticated yet. */
 const SEALED_FRAME_BYTES_MAX = SEALED_CHUNK_BYTES_MAX + 64;
 
-/** Both sides count the pieces: one that is not the next does not open. */
+/** Both sides use the chunk count as the nonce, so an out-of-order chunk fails to decrypt. */
 class ChunkNonce {
   readonly #bytes = new Uint8Array(NONCE_BYTES);
   readonly #view = new DataView(this.#bytes.buffer);
@@ -31,19 +31,22 @@ class ChunkNonce {
   }
 }
 
-/** Seals what is written in one direction. */
+/** Encrypts one direction of a connection. */
 export class Sealer {
   readonly #key: Uint8Array;
   readonly #nonce = new ChunkNonce();
-  /** As long as the longest piece so far: a new one for each would double the cost of sealing. */
+  /**
+   * A reused buffer that grows to fit the largest chunk. Allocating one per chunk would double the cost of
+   * sealing.
+   */
   #buffer = new Uint8Array(0);
 
-  /** @param key used by nobody else, or the same nonce would come twice */
+  /** @param key must be unique to this sealer, or nonces would be reused */
   constructor(key: Uint8Array) {
     this.#key = key;
   }
 
-  /** Sealed pieces in the order they must be written. Each lasts until the next one is asked for. */
+  /** Yields sealed chunks in write order. Each is valid only until the next one is requested. */
   *seal(bytes: Uint8Array): Generator<Uint8Array> {
     for (let start = 0; start < bytes.byteLength; start += SEALED_CHUNK_BYTES_MAX) {
       const cipher = createCipheriv(CIPHER, this.#key, this.#nonce.next(), { authTagLength: TAG_BYTES });
@@ -56,7 +59,7 @@ export class Sealer {
   }
 }
 
-/** Reads like a `FrameReader` what a `Sealer` has written. */
+/** Decrypts the output of a `Sealer`, with the same interface as `FrameReader`. */
 export class SealedReader {
   readonly #key: Uint8Array;
   readonly #nonce = new ChunkNonce();
@@ -76,7 +79,7 @@ export class SealedReader {
     return this.#chunks.space();
   }
 
-  /** @throws WireError also for a piece that is not the next one of this connection */
+  /** @throws WireError if a chunk is malformed, forged or out of order */
   received(count: number): Frame[] {
     return this.#chunks.received(count).flatMap((chunk) => feed(this.#frames, this.#open(chunk)));
   }

@@ -12,15 +12,15 @@ const key = new Uint8Array(32).fill(7);
 const frameOf = (bodyBytes: number, fill: number) =>
   frameBytes(encodeFrame(FrameKind.append, new Uint8Array([fill]), [new Uint8Array(bodyBytes).fill(fill)]));
 
-/** Frames as plain data: views have different buffers. */
+/** Converts frames to plain arrays, so that comparisons ignore the underlying buffers. */
 const plain = (frames: readonly Frame[]) =>
   frames.map(({ kind, control, body }) => ({ kind, control: [...control], body: [...body] }));
 
-/** All pieces at once: the sealer uses the bytes of each again for the next. */
+/** Returns a copy of every chunk, because the sealer reuses its buffer. */
 const sealed = (sealer: Sealer, bytes: Uint8Array) =>
   Array.from(sealer.seal(bytes), (chunk) => chunk.slice());
 
-/** With the right checksum: anybody can compute it. */
+/** Builds a sealed frame with a valid checksum, which an attacker can compute too. */
 const sealedFrame = (body: Uint8Array) =>
   frameBytes(encodeFrame(FrameKind.sealed, new Uint8Array([0x90]), [body]));
 
@@ -37,7 +37,7 @@ Deno.test("SealedReader gives the frames that were sealed, however the bytes arr
   }
 });
 
-/** What somebody between two members can do to the sealed pieces from `at` on. */
+/** The ways in which a man in the middle can tamper with the chunk at index `at`. */
 const HARMS: Readonly<Record<string, (chunks: Uint8Array[], at: number, offset: number) => void>> = {
   "leave out": (chunks, at) => void chunks.splice(at, 1),
   repeat: (chunks, at) => void chunks.splice(at, 0, chunks[at] as Uint8Array),
@@ -73,7 +73,7 @@ Deno.test("SealedReader takes nothing from the first piece on that somebody has 
         ok(error instanceof WireError, String(error));
         rejected = true;
       }
-      // The missing rest of a piece that was cut may still come.
+      // A truncated chunk may leave the reader waiting for the rest.
       ok(rejected || harm === "cut");
       const untouched = frames.slice(0, harm === "repeat" ? at + 1 : at);
       deepEqual(plain(taken), plain(readFrames(join(untouched), MAX)));

@@ -1,24 +1,24 @@
-/** Keys of one connection between members with a cluster secret. */
+/** Derives the session keys for a connection between nodes that share a cluster secret. */
 import { createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync } from "node:crypto";
 import { Buffer } from "node:buffer";
 
-/** Of ChaCha20-Poly1305. */
+/** The key size of ChaCha20-Poly1305. */
 const KEY_BYTES = 32;
 const PURPOSE = "walraft peer keys 1";
 
-/** Each direction has its own key, so that nothing can be thrown back at who said it. */
+/** Each direction has its own key, which prevents reflection attacks. */
 export interface SessionKeys {
   readonly dialler: Uint8Array;
   readonly listener: Uint8Array;
 }
 
 /**
- * One side's part in an exchange of keys by X25519, made for one connection and forgotten with it: who learns the
- * secret later can open no recording.
+ * One side of an ephemeral X25519 key exchange. It provides forward secrecy: an attacker who later learns the
+ * cluster secret cannot decrypt recorded traffic.
  */
 export class KeyExchange {
   readonly #pair = generateKeyPairSync("x25519");
-  /** 32 bytes that nobody else has: also the nonce of the opening. */
+  /** The 32-byte public key. It is unique, so it also serves as the handshake nonce. */
   readonly publicKey: Uint8Array;
 
   constructor() {
@@ -26,7 +26,7 @@ export class KeyExchange {
     this.publicKey = new Uint8Array(Buffer.from(String(x), "base64url"));
   }
 
-  /** What both sides know and nobody between them. */
+  /** Computes the Diffie-Hellman shared secret. */
   sharedWith(publicKey: Uint8Array): Uint8Array {
     const x = Buffer.from(publicKey).toString("base64url");
     const other = createPublicKey({ key: { kty: "OKP", crv: "X25519", x }, format: "jwk" });
@@ -34,7 +34,7 @@ export class KeyExchange {
   }
 }
 
-/** @param proof of the dialler: ties the keys to everything that was said in the opening */
+/** @param proof the dialer's proof, which binds the keys to the handshake transcript */
 export function deriveKeys(shared: Uint8Array, secret: string, proof: Uint8Array): SessionKeys {
   const info = Buffer.concat([Buffer.from(PURPOSE), proof]);
   const keys = new Uint8Array(hkdfSync("sha256", shared, secret, info, 2 * KEY_BYTES));

@@ -10,21 +10,24 @@
  * - 6: such a member reads the entries of rollbacks and branches (core/group/members/README.md).
  */
 export interface VersionRange {
-  /** Oldest version still spoken. */
+  /** The oldest supported version. */
   readonly min: number;
-  /** Newest version spoken. */
+  /** The newest supported version. */
   readonly max: number;
 }
 
 export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 6 };
 
-/** Connections with a cluster secret are sealed from this version on. */
+/** The first version that encrypts connections with the cluster secret. */
 export const SEALED_SINCE = 3;
 
-/** First field of the first frame: tells a member from anything else that found the port. */
+/**
+ * The first field of the first frame. It distinguishes a walraft node from any other program that connects to
+ * the port.
+ */
 export const PROTOCOL_MAGIC = "WRFT";
 
-/** The newest version both sides speak; undefined when there is none. */
+/** Returns the newest version that both sides support, or undefined if there is none. */
 export function commonVersion(left: VersionRange, right: VersionRange): number | undefined {
   const newest = Math.min(left.max, right.max);
   return newest >= Math.max(left.min, right.min) ? newest : undefined;

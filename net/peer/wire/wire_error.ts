@@ -1,4 +1,4 @@
-/** Bytes of a peer that are not of the protocol. The connection they came on must be closed: nothing after them can be trusted. */
+/** A protocol violation by a peer. The connection must be closed, because no later bytes can be trusted. */
 export class WireError extends Error {
   override name = "WireError";
 }

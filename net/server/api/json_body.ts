@@ -2,8 +2,8 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
 /**
- * A number of a body that was written as a REAL although its value is integral (`3.0`, `1e3`, a msgpack float64).
- * Only parameters care; elsewhere `plainNumbers` turns it back.
+ * An integral number that the request wrote as a REAL (`3.0`, `1e3` or a msgpack float64). The distinction
+ * matters only for SQL parameters; `plainNumbers` unwraps it everywhere else.
  */
 export class RealLiteral {
   constructor(readonly value: number) {}
@@ -16,9 +16,9 @@ export class RealLiteral {
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Parses a JSON body. Integer literals beyond 2^53 come as bigint, REAL literals with integral value as RealLiteral.
- * Throws NodeError bad_request for broken UTF-8, broken JSON and nesting deeper than `requestDepthMax`, body_too_large
- * for more than `requestValuesMax` values.
+ * Parses a JSON body. Integers beyond 2^53 become bigints, and integral REAL literals become RealLiteral.
+ * Throws NodeError bad_request for invalid UTF-8, invalid JSON or nesting deeper than `requestDepthMax`, and
+ * body_too_large for more than `requestValuesMax` values.
  */
 export function decodeJsonBody(bytes: Uint8Array): unknown {
   const reader = new JsonReader(decodeUtf8(bytes), new ValueBudget());
@@ -27,7 +27,7 @@ export function decodeJsonBody(bytes: Uint8Array): unknown {
   return value;
 }
 
-/** Throws NodeError bad_request, for an empty body too. */
+/** Throws NodeError bad_request if the body is empty or is not valid UTF-8. */
 export function decodeUtf8(bytes: Uint8Array): string {
   if (bytes.length === 0) {
     throw new NodeError("bad_request", "Cannot read the body: it is empty; send a JSON object");
@@ -39,10 +39,13 @@ export function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
-/** Characters up to which `slice` copies; a longer slice keeps the whole body in memory for as long as it lives. */
+/**
+ * The maximum length that V8 copies in `slice`. A longer slice keeps the whole body in memory for as long as
+ * it lives.
+ */
 const SLICE_COPIED_MAX = 12;
 const NUMBER = /^-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?$/;
-/** More digits than any double has: beyond them a number is infinite as REAL and out of range as INTEGER. */
+/** More digits than any double has. A longer number is infinite as a REAL and out of range as an INTEGER. */
 const DIGITS_MAX = 400;
 const BEYOND_ANY_NUMBER = 10n ** BigInt(DIGITS_MAX);
 
@@ -83,7 +86,10 @@ export class JsonReader {
     return this.#number();
   }
 
-  /** The whole text. The items of the object's list `name` go to `take` instead of into it, each when the one before is done. */
+  /**
+   * Parses the whole input, but passes each item of the top-level array field `name` to `take`, one at a
+   * time, instead of storing it.
+   */
   async readWithList(name: string, take: (item: unknown) => Promise<void>): Promise<unknown> {
     if (this.#next() !== OBJECT) return this.#whole(this.read(0));
     const map: Record<string, unknown> = {};
@@ -92,7 +98,7 @@ export class JsonReader {
     else {
       do {
         const key = this.#key();
-        // The items of the first list are taken already.
+        // A duplicate field cannot override the first one, whose items were already consumed.
         if (key === name && Object.hasOwn(map, name)) {
           throw new NodeError("bad_request", `Cannot read the body: it has the field "${name}" twice`);
         }
@@ -117,7 +123,7 @@ export class JsonReader {
     return value;
   }
 
-  /** Passes white space. NaN at the end of the text. */
+  /** Skips whitespace and returns the next character code, or NaN at the end of the input. */
   #next(): number {
     for (;;) {
       const code = this.#text.charCodeAt(this.#at);
@@ -135,7 +141,7 @@ export class JsonReader {
     return items;
   }
 
-  /** A key that repeats: the last one counts. */
+  /** If a key is duplicated, the last value wins. */
   #object(depth: number): Record<string, unknown> {
     checkDepth(depth);
     const map: Record<string, unknown> = {};
@@ -158,7 +164,7 @@ export class JsonReader {
     return key;
   }
 
-  /** Whether a comma promises another item. */
+  /** Consumes a comma or the closing bracket, and returns whether another item follows. */
   #continues(end: number): boolean {
     const code = this.#next();
     if (code !== COMMA && code !== end) throw this.#broken();
@@ -192,7 +198,7 @@ export class JsonReader {
     }
   }
 
-  /** Position behind the quote that closes the string opened at `start`. */
+  /** Returns the position after the closing quote of the string that opens at `start`. */
   #stringEnd(start: number): number {
     const text = this.#text;
     for (let end = start;;) {
@@ -228,25 +234,28 @@ export class JsonReader {
   }
 }
 
-/** Digits, both signs, the point, e and E. */
+/** Matches digits, signs, the decimal point, e and E. */
 function isNumberCharacter(code: number): boolean {
   return code >= 0x30 && code <= 0x39 || code === 0x2d || code === 0x2e || code === 0x2b ||
     (code | 0x20) === 0x65;
 }
 
-/** Turns digits into a bigint. The cost grows with their square, so an absurd number of them is not converted. */
+/** Converts digits to a bigint. Conversion takes quadratic time, so a very long number is clamped instead. */
 function exactInteger(source: string): bigint {
   if (source.length <= DIGITS_MAX) return BigInt(source);
   return source.startsWith("-") ? -BEYOND_ANY_NUMBER : BEYOND_ANY_NUMBER;
 }
 
-/** A plain assignment to the name `__proto__` would change the prototype. */
+/** Sets an own property. A plain assignment to `__proto__` would change the prototype. */
 export function setField(map: Record<string, unknown>, key: string, value: unknown): void {
   if (key !== "__proto__") map[key] = value;
   else Object.defineProperty(map, key, { value, enumerable: true, configurable: true, writable: true });
 }
 
-/** The values one body may still have: each costs far more than its bytes, on the thread that sends heartbeats. */
+/**
+ * Limits the number of values in a body. Each costs far more than its bytes, and parsing blocks the thread
+ * that sends heartbeats.
+ */
 export class ValueBudget {
   readonly #valuesMax: number;
   #left: number;

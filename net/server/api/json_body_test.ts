@@ -52,7 +52,7 @@ Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
   };
   fc.assert(
     fc.property(fc.oneof(corrupt, fc.array(chunk, { maxLength: 6 }).map((each) => each.join(""))), (text) => {
-      // As it arrives: half of a surrogate pair does not survive UTF-8.
+      // Round-trip the text first, because a lone surrogate does not survive UTF-8.
       const sent = new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8.encode(text));
       assert.equal(
         accepts(() => decode(sent)),
@@ -67,7 +67,7 @@ Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
 Deno.test("more values than the limit are refused before the rest is read", () => {
   const { requestValuesMax } = LIMITS;
   decode(`[${"1,".repeat(requestValuesMax - 2)}1]`);
-  // What follows is not JSON: it is not looked at any more.
+  // The trailing text is invalid JSON, but the parser never reaches it.
   assert.throws(() => decode(`[${"1,".repeat(requestValuesMax)}nonsense`), (error) => {
     assert(error instanceof NodeError && error.code === "body_too_large");
     assert.deepEqual(error.details.limit, { name: "request_values", value: requestValuesMax });
@@ -109,7 +109,7 @@ Deno.test("nesting is refused beyond the limit, before anything is parsed", () =
     name: "request_depth",
     value: requestDepthMax,
   });
-  // The text is not JSON at all: only a check that runs before parsing can complain about depth.
+  // The input is invalid JSON, so the depth error proves that the check comes first.
   for (const text of ["[".repeat(1_000_000), '{"a":'.repeat(200_000)]) {
     assert.equal(rejection(utf8.encode(text)).details.limit?.name, "request_depth");
   }

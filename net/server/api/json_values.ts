@@ -15,12 +15,12 @@ export const INT64_MAX = 2n ** 63n - 1n;
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** The shortest exact JavaScript form: a number where it is safe, else a bigint. */
+/** Returns a number if the value is a safe integer, and otherwise the bigint. */
 export function narrowInteger(value: bigint): number | bigint {
   return value >= -SAFE_MAX && value <= SAFE_MAX ? Number(value) : value;
 }
 
-/** Strict base64: the standard alphabet, padding, no white space. Throws SyntaxError. */
+/** Decodes strict base64: the standard alphabet, with padding and without whitespace. Throws SyntaxError. */
 export function decodeBase64(text: string): Uint8Array {
   if (/\s/.test(text)) throw new SyntaxError("base64 contains white space");
   return Uint8Array.fromBase64(text, { lastChunkHandling: "strict" });

@@ -1,25 +1,26 @@
-/** Bodies of batches that take long to read: the thread that reads them also sends heartbeats. */
+/** Parses large batch bodies incrementally, because the parsing thread also sends heartbeats. */
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { decodeUtf8, JsonReader, ValueBudget } from "./json_body.ts";
 import { BatchRequestBody, StatementOrText } from "./schemas.ts";
 import { type Output, validate } from "./validate.ts";
 
-/** A body that is smaller takes a few milliseconds. */
+/** A smaller body takes only a few milliseconds to parse. */
 export const LARGE_BATCH_BYTES = 256 * 1024;
-/** Between two looks at the clock. */
+/** The number of statements between clock checks. */
 const STATEMENTS_EACH = 64;
 
 export interface Turns {
   nowMs(): number;
-  /** Lets other work go on. */
+  /** Yields to the event loop. */
   pause(): Promise<void>;
-  /** How long one turn may be. */
+  /** The maximum time between yields. */
   readonly turnMsMax: number;
 }
 
 /**
- * Decodes and checks the JSON body of a batch as `decodeJsonBody` and `validate` do, one statement after the other, with pauses.
+ * Decodes and validates a JSON batch like `decodeJsonBody` and `validate`, but one statement at a time,
+ * yielding periodically.
  *
  * @throws NodeError bad_request, body_too_large
  */
@@ -41,7 +42,7 @@ export async function readLargeBatch(
   };
   const reader = new JsonReader(decodeUtf8(bytes), new ValueBudget(LIMITS.batchValuesMax));
   const others = await reader.readWithList("statements", take);
-  // What stands for the statements is checked as the rest is: there must be one.
+  // The schema requires a statement, so use a placeholder while validating the other fields.
   const body = statements.length === 0 ? others : { ...others as object, statements: [{ sql: "SELECT 1" }] };
   return { ...validate(BatchRequestBody, body), statements };
 }

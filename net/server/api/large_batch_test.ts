@@ -9,7 +9,7 @@ import { validate } from "./validate.ts";
 const bytesOf = (body: unknown) =>
   new TextEncoder().encode(typeof body === "string" ? body : JSON.stringify(body));
 
-/** A clock that goes on by a millisecond with each look at it. */
+/** Returns a clock that advances by one millisecond on each read. */
 function turns() {
   let nowMs = 0;
   return {

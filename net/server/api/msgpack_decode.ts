@@ -5,10 +5,12 @@ import { narrowInteger } from "./json_values.ts";
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Parses a msgpack body (github.com/msgpack/msgpack, spec.md). Integers come as number where safe, else as bigint;
- * floats with integral value as RealLiteral, because msgpack tells 3 from 3.0 and SQLite does too. Byte strings are
- * copied out of `bytes`. Throws NodeError bad_request for anything else than one complete value, for extension
- * types, map keys that are no strings or repeat, and nesting deeper than `requestDepthMax`; body_too_large for more
+ * Parses a msgpack body (github.com/msgpack/msgpack, spec.md). Safe integers become numbers and others become
+ * bigints. Integral floats become RealLiteral, because both msgpack and SQLite distinguish 3 from 3.0. Byte
+ * strings are copied out of `bytes`.
+ *
+ * Throws NodeError bad_request unless the body is exactly one complete value, and for extension types,
+ * non-string or duplicate map keys, and nesting deeper than `requestDepthMax`. Throws body_too_large for more
  * than `requestValuesMax` values.
  */
 export function decodeMsgpackBody(bytes: Uint8Array): unknown {
@@ -90,7 +92,7 @@ class MsgpackReader {
     }
   }
 
-  /** Unsigned integer of 1, 2 or 4 bytes for `width` 0, 1, 2. */
+  /** Reads an unsigned integer of 1, 2 or 4 bytes for a `width` of 0, 1 or 2. */
   #unsigned(width: number): number {
     if (width === 0) return this.#view.getUint8(this.#take(1));
     if (width === 1) return this.#view.getUint16(this.#take(2));
@@ -131,14 +133,14 @@ class MsgpackReader {
     return map;
   }
 
-  /** A declared count is believed only as far as bytes are left: each item has at least one. */
+  /** Checks a declared item count against the remaining input, since each item takes at least one byte. */
   #enter(values: number, bytesMin: number, depth: number): void {
     checkDepth(depth);
     if (bytesMin > this.#bytes.length - this.#at) throw broken("it ends too early");
     this.#budget.take(values);
   }
 
-  /** Position of the next `count` bytes, which are consumed. */
+  /** Consumes `count` bytes and returns their position. */
   #take(count: number): number {
     const start = this.#at;
     if (count > this.#bytes.length - start) throw broken("it ends too early");

@@ -1,11 +1,11 @@
 const utf8 = new TextEncoder();
 
-/** Header of a map with `count` keys, fewer than 65,536. */
+/** Returns the header for a map with `count` keys, which must be fewer than 65,536. */
 export function msgpackMapHeader(count: number): Uint8Array {
   return count < 16 ? Uint8Array.of(0x80 | count) : Uint8Array.of(0xde, count >> 8, count & 0xff);
 }
 
-/** Keys and values of an object without the map header; keys whose value is undefined are left out. */
+/** Encodes an object's keys and values without the map header, omitting undefined values. */
 export function msgpackFields(fields: object): Uint8Array {
   const writer = new MsgpackWriter();
   for (const [key, value] of Object.entries(fields)) {
@@ -16,7 +16,7 @@ export function msgpackFields(fields: object): Uint8Array {
   return writer.finish();
 }
 
-/** Keys of an object that `msgpackFields` writes. */
+/** Counts the keys that `msgpackFields` writes. */
 export function countFields(fields: object): number {
   let count = 0;
   for (const value of Object.values(fields)) if (value !== undefined) count++;
@@ -24,9 +24,9 @@ export function countFields(fields: object): number {
 }
 
 /**
- * One value as msgpack: null, booleans, numbers (safe integers as integers in their shortest form, others as float64),
- * bigints, strings, bytes, arrays and plain objects of these; fields that are undefined are left out. Throws TypeError
- * for anything else. A bigint that does not fit in 64 bits is written as in tagged JSON: `{ int64: "…" }`.
+ * Encodes null, booleans, numbers, bigints, strings, bytes, and arrays and plain objects of these. Safe
+ * integers use their shortest form and other numbers use float64. Undefined fields are omitted. A bigint
+ * beyond 64 bits is written as `{ int64: "…" }`, as in tagged JSON. Throws TypeError for any other type.
  */
 export function encodeMsgpack(value: unknown): Uint8Array {
   const writer = new MsgpackWriter();
@@ -101,7 +101,7 @@ class MsgpackWriter {
     this.#append(value);
   }
 
-  /** Length in 1, 2 or 4 bytes after the type `base`, `base + 1` or `base + 2`. */
+  /** Writes the type `base`, `base + 1` or `base + 2`, followed by the length in 1, 2 or 4 bytes. */
   #length8(length: number, base: number): void {
     if (length < 0x100) this.#typed(base, 1, (at) => this.#view.setUint8(at, length));
     else if (length < 0x10000) this.#typed(base + 1, 2, (at) => this.#view.setUint16(at, length));
@@ -129,7 +129,10 @@ class MsgpackWriter {
     this.#bytes[at] = value;
   }
 
-  /** Position of `count` fresh bytes. May replace buffer and view: callers take them afterwards. */
+  /**
+   * Reserves `count` bytes and returns their position. This may replace the buffer and view, so read those
+   * fields afterward.
+   */
   #reserve(count: number): number {
     const at = this.#length;
     if (at + count > this.#bytes.length) {

@@ -19,7 +19,7 @@ function rejection(bytes: readonly number[] | Uint8Array): NodeError {
   throw new Error(`Accepted ${bytes}`);
 }
 
-/** Integral floats come as RealLiteral; the reference implementation has only numbers. */
+/** Unwraps RealLiteral values, because the reference implementation has only numbers. */
 function plain(value: unknown): unknown {
   if (value instanceof RealLiteral) return value.value;
   if (value instanceof Uint8Array || typeof value !== "object" || value === null) return value;
@@ -109,7 +109,7 @@ Deno.test("what is not one complete value is refused", () => {
 });
 
 Deno.test("more values than the limit are refused before they are read", () => {
-  // An array of 1,000,000 announced items, of which the first is of a type that does not exist.
+  // The array declares too many items, and its first item has an invalid type.
   const bytes = new Uint8Array(5 + LIMITS.requestValuesMax + 1).fill(0xc1);
   bytes[0] = 0xdd;
   new DataView(bytes.buffer).setUint32(1, LIMITS.requestValuesMax + 1);

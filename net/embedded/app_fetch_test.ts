@@ -18,7 +18,7 @@ Deno.test("fetchFrom() lets a client upload and download files", async () => {
   await cluster.close();
 });
 
-Deno.test("fetchFrom() rejects at once when its signal aborts, and tells the application", async () => {
+Deno.test("fetchFrom() rejects immediately on abort and passes the abort to the handler", async () => {
   const controller = new AbortController();
   let heard = false;
   const fetch = fetchFrom(({ signal }) => {

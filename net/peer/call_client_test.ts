@@ -20,7 +20,7 @@ function newClient(callsMax = 10) {
 
 const EMPTY = new Uint8Array(0);
 
-Deno.test("CallClient times out: safe while the request waits, of unknown fate once it was written", async () => {
+Deno.test("CallClient times out with timeout if the request is still queued and commit_unknown if it was sent", async () => {
   const { clock, queue, client } = newClient();
   const waiting = rejects(client.call("write", EMPTY, 100), { code: "timeout" });
   clock.advance(100);
@@ -33,7 +33,7 @@ Deno.test("CallClient times out: safe while the request waits, of unknown fate o
   equal(client.pendingCount, 0);
 });
 
-Deno.test("CallClient tells on loss who may have been served", async () => {
+Deno.test("CallClient reports which calls may have been served when the connection is lost", async () => {
   const { clock, queue, client } = newClient();
   const written = rejects(client.call("write", EMPTY, 100), { code: "commit_unknown" });
   queue.take(1_000);
@@ -43,7 +43,7 @@ Deno.test("CallClient tells on loss who may have been served", async () => {
   equal(clock.timerCount, 0);
 });
 
-Deno.test("CallClient drops an answer that comes too late", async () => {
+Deno.test("CallClient drops a late response", async () => {
   const { clock, queue, client, answer } = newClient();
   const late = rejects(client.call("write", EMPTY, 100), { code: "commit_unknown" });
   const second = client.call("write", EMPTY, 1_000);
@@ -55,7 +55,7 @@ Deno.test("CallClient drops an answer that comes too late", async () => {
   deepEqual([...await second], [2]);
 });
 
-Deno.test("CallClient refuses more calls, and larger bodies, than its bounds", async () => {
+Deno.test("CallClient enforces its limits on call count and body size", async () => {
   const { client, answer } = newClient(1);
   const first = client.call("write", EMPTY, 100);
   await rejects(client.call("write", EMPTY, 100), { code: "queue_full" });

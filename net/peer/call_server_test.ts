@@ -33,7 +33,7 @@ function newServer(serve: (method: string, body: Uint8Array) => Promise<Uint8Arr
 
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
 
-Deno.test("CallServer refuses calls above its bounds and goes on when others end", async () => {
+Deno.test("CallServer rejects calls over its limits and accepts them again when others finish", async () => {
   const ends: (() => void)[] = [];
   const { request, codes } = newServer(() =>
     new Promise((resolve) => ends.push(() => resolve(new Uint8Array(0))))
@@ -52,14 +52,14 @@ Deno.test("CallServer refuses calls above its bounds and goes on when others end
   deepEqual(codes().at(-1), [4, "ok"]);
 });
 
-Deno.test("CallServer does not promise that nothing happened when the answer is too large", async () => {
+Deno.test("CallServer returns commit_unknown when the response is too large", async () => {
   const { request, codes } = newServer(() => Promise.resolve(new Uint8Array(CALL_BODY_BYTES_MAX + 1)));
   request(1);
   await turn();
   deepEqual(codes(), [[1, "commit_unknown"]]);
 });
 
-Deno.test("CallServer reports answers that find no room", async () => {
+Deno.test("CallServer reports an overflow when a response cannot be queued", async () => {
   const { request, state } = newServer((_, body) => Promise.resolve(body));
   state.accepts = false;
   request(1);
@@ -67,7 +67,7 @@ Deno.test("CallServer reports answers that find no room", async () => {
   equal(state.overflows, 1);
 });
 
-Deno.test("CallServer answers when serving throws at once", async () => {
+Deno.test("CallServer responds when the handler throws synchronously", async () => {
   const { request, codes } = newServer(() => {
     throw new RangeError("broken");
   });

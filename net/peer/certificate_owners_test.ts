@@ -1,7 +1,7 @@
 import { equal, match } from "node:assert/strict";
 import { CertificateOwners } from "./certificate_owners.ts";
 
-Deno.test("CertificateOwners tells whose certificate lets whom in", () => {
+Deno.test("CertificateOwners decides which certificate can authenticate which member", () => {
   const owners = new CertificateOwners();
   equal(owners.problem("one", 1), undefined, "a node that knows nobody yet");
   owners.update({

@@ -17,7 +17,7 @@ Deno.test("Gatherer turns small frames into one write", () => {
   deepEqual(join(chunks), frames.flatMap((frame) => [...frameBytes(frame)]));
 });
 
-Deno.test("Gatherer writes large bodies from where they lie", () => {
+Deno.test("Gatherer does not copy large bodies", () => {
   const frame = sample(100, 50_000, 10, 60_000);
   const frames = [sample(10), frame, sample(10)];
   const chunks = new Gatherer().gather(frames);
@@ -26,7 +26,7 @@ Deno.test("Gatherer writes large bodies from where they lie", () => {
   deepEqual(join(chunks), frames.flatMap((each) => [...frameBytes(each)]));
 });
 
-Deno.test("Gatherer goes on past a full buffer", () => {
+Deno.test("Gatherer handles more data than its buffer holds", () => {
   const frames = Array.from({ length: 20 }, (_, index) => sample(20_000 + index, 3));
   const gatherer = new Gatherer();
   for (let round = 0; round < 2; round++) {

@@ -27,7 +27,7 @@ async function connect(
   return event?.name === "peer_connected" ? "connected" : `${event?.facts.text}`;
 }
 
-Deno.test("TcpTransport connects members whose certificates have one authority, or that have a secret in common", async () => {
+Deno.test("TcpTransport connects nodes that share a CA or a secret", async () => {
   using authority = await TestAuthority.create();
   using other = await TestAuthority.create();
   const one = await memberTls(authority, "one");
@@ -51,7 +51,7 @@ Deno.test("TcpTransport connects members whose certificates have one authority, 
   match(await connect({ tls: two }, {}, ["access_refused"]), /this member was started without --raft-tls/);
 });
 
-Deno.test("TcpTransport connects members of two authorities while one takes the place of the other", async () => {
+Deno.test("TcpTransport connects nodes with different CAs during a CA rotation", async () => {
   using old = await TestAuthority.create();
   using next = await TestAuthority.create();
   for (const { file } of [old, next]) Deno.writeTextFileSync(file, next.text + old.text);
@@ -60,7 +60,7 @@ Deno.test("TcpTransport connects members of two authorities while one takes the 
   equal(await connect({ tls: two }, { tls: one }), "connected");
 });
 
-Deno.test("TcpTransport tells members by the names on their certificates", async () => {
+Deno.test("TcpTransport identifies members by their certificate names", async () => {
   using authority = await TestAuthority.create();
   const one = await memberTls(authority, "one");
   const two = await memberTls(authority, "two");
@@ -71,7 +71,7 @@ Deno.test("TcpTransport tells members by the names on their certificates", async
   match(await connect({ tls: one }, { tls: two }), /the member with the certificate one was removed/);
 });
 
-Deno.test("TcpTransport tells its node the name on the certificate of who calls", async () => {
+Deno.test("TcpTransport passes the caller's certificate name to the handler", async () => {
   using authority = await TestAuthority.create();
   const harness = new TcpHarness();
   const handler = new Recorder();
@@ -83,7 +83,7 @@ Deno.test("TcpTransport tells its node the name on the certificate of who calls"
   await harness.close();
 });
 
-Deno.test("MemberTls does not take a client of the same authority for a node", async () => {
+Deno.test("MemberTls rejects a client certificate from the same CA", async () => {
   using authority = await TestAuthority.create();
   const reason = /alice is the certificate of a client, not of a node/;
   await rejects(memberTls(authority, "alice", "client"), reason);
@@ -107,7 +107,7 @@ Deno.test("MemberTls does not take a client of the same authority for a node", a
   alice.close();
 });
 
-Deno.test("MemberTls gives up a handshake at once when the other side leaves, and speaks TLS 1.3 only", async () => {
+Deno.test("MemberTls aborts a handshake when the peer disconnects, and requires TLS 1.3", async () => {
   using authority = await TestAuthority.create();
   const tls = await memberTls(authority, "one");
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
@@ -126,7 +126,7 @@ Deno.test("MemberTls gives up a handshake at once when the other side leaves, an
   await closed;
 });
 
-Deno.test("MemberTls goes on with its certificate when the files are replaced by those of another member or a client", async () => {
+Deno.test("MemberTls keeps its certificate when the files are replaced with another node's or a client's", async () => {
   using authority = await TestAuthority.create();
   const files = { ...await authority.sign("one"), authority: authority.file };
   const [clock, events] = [new ManualClock(), [] as string[]];

@@ -14,7 +14,7 @@ import { PEER_TIMING } from "./timing.ts";
 const OLDER = { min: 1, max: 1 };
 const identity = { clusterId: "blue", nodeId: 2 };
 
-Deno.test("TcpTransport leaves the lease out for a member of version 1, and takes its heartbeats", async () => {
+Deno.test("TcpTransport omits the lease for a version 1 peer and accepts its heartbeat replies", async () => {
   const harness = new TcpHarness();
   const heard = new Recorder();
   const one = await harness.start(1, heard);
@@ -60,7 +60,7 @@ Deno.test("TcpTransport leaves the lease out for a member of version 1, and take
   }
 });
 
-Deno.test("TcpTransport answers a member of version 3 once a call has said where, while it is connected", async () => {
+Deno.test("TcpTransport uses the address that a version 3 peer introduced while that peer stays connected", async () => {
   const harness = new TcpHarness();
   const one = await harness.start(1, new Recorder());
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });

@@ -11,7 +11,7 @@ Deno.test("backoffMs() doubles up to its maximum", () => {
   deepEqual(waits, [25, 50, 100, 800, 1_000, 1_000]);
 });
 
-Deno.test("backoffMs() spreads over the upper half of a step", () => {
+Deno.test("backoffMs() jitters the delay between 50% and 100%", () => {
   fc.assert(
     fc.property(fc.nat(5_000), fc.double({ min: 0, max: 0.999, noNaN: true }), (failures, value) => {
       const least = backoffMs(failures, range, fixed(0));

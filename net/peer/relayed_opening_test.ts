@@ -44,7 +44,7 @@ async function pass(from: Deno.TcpConn, to: Deno.TcpConn): Promise<void> {
   await from.readable.pipeTo(to.writable).catch(() => {});
 }
 
-Deno.test("TcpTransport with a secret serves no call that a relay of the opening makes up", async () => {
+Deno.test("TcpTransport with a secret does not serve a call forged by a relay", async () => {
   const harness = new TcpHarness({ secrets: ["a secret of the cluster"] });
   const heard = new Recorder();
   const served: string[] = [];

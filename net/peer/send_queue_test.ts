@@ -18,7 +18,7 @@ Deno.test("SendQueue sends urgent frames first and keeps the order within a lane
   equal(queue.isEmpty, true);
 });
 
-Deno.test("SendQueue drops the newest frame when it is full, and counts what is being written", () => {
+Deno.test("SendQueue drops the newest frame when full, and counts frames being written", () => {
   const queue = new SendQueue(100, 0);
   equal(queue.push({ frame: frame(60), lane: "bulk" }), true);
   equal(queue.push({ frame: frame(41), lane: "bulk" }), false);
@@ -39,7 +39,7 @@ Deno.test("SendQueue keeps a reserve for urgent frames", () => {
   equal(queue.push({ frame: frame(1), lane: "urgent" }), false);
 });
 
-Deno.test("SendQueue keeps only the newest frame of a slot, at the place of the oldest", () => {
+Deno.test("SendQueue replaces a frame with the same slot in place", () => {
   const queue = new SendQueue(1_000, 0);
   const push = (tag: number, slot?: string) =>
     queue.push({ frame: frame(10, tag), lane: "urgent", ...(slot === undefined ? {} : { slot }) });
@@ -60,7 +60,7 @@ Deno.test("SendQueue takes at least one frame, and more only while they fit", ()
   deepEqual(queue.take(100).length, 0);
 });
 
-Deno.test("SendQueue leaves out frames nobody wants any more", () => {
+Deno.test("SendQueue skips canceled frames", () => {
   const queue = new SendQueue(1_000, 0);
   queue.push({ frame: frame(10, 1), lane: "bulk", onTake: () => false });
   queue.push({ frame: frame(10, 2), lane: "bulk", onTake: () => true });
@@ -68,7 +68,7 @@ Deno.test("SendQueue leaves out frames nobody wants any more", () => {
   equal(queue.bytes, 10);
 });
 
-Deno.test("SendQueue never holds more than its bound and loses nothing it took in", () => {
+Deno.test("SendQueue never exceeds its limit or loses an accepted frame", () => {
   const step = fc.oneof(
     fc.record({
       bytes: fc.integer({ min: 1, max: 60 }),

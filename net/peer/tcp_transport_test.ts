@@ -69,7 +69,7 @@ withHarness("TcpTransport connects members that have one of several secrets in c
   equal(harness.transports.get(1)?.hasOtherSecret(2), false);
 });
 
-Deno.test("TcpTransport refuses an empty secret", () => {
+Deno.test("TcpTransport rejects an empty secret", () => {
   const options = {
     identity: { clusterId: "blue", nodeId: 1 },
     clock: new ManualClock(),

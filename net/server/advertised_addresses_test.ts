@@ -6,7 +6,7 @@ import { SERVE } from "../cli/node/serve.ts";
 
 const SECRET = "s".repeat(32);
 
-Deno.test("announcedAddresses() finds a node that listens everywhere among those of --join", () => {
+Deno.test("announcedAddresses() picks the local --join entry for a wildcard listener", () => {
   const line =
     `serve --data d --http 0.0.0.0:4001 --insecure http --token t --cluster-secret ${SECRET} --raft 0.0.0.0:7001 --join`;
   const announced = (rest: string, ...own: string[]) =>
@@ -34,7 +34,7 @@ Deno.test("announcedAddresses() finds a node that listens everywhere among those
   assert.throws(() => again([], "gone:7001"), /none of/);
 });
 
-Deno.test("isOwnAddress() goes by the interfaces: a system may let a program listen on any address", () => {
+Deno.test("isOwnAddress() checks the network interfaces", () => {
   const interfaces = [{ address: "127.0.0.1" }, { address: "10.0.0.1" }, { address: "fd00::1" }];
   const own = ["127.0.0.1", "127.0.0.9", "10.0.0.1", "10.0.0.2", "fd00::1", "fd00::2"].filter((address) =>
     isOwnAddress(address, interfaces)

@@ -20,13 +20,13 @@ function receive(encoded: EncodedFrame): Frame {
   return frame;
 }
 
-Deno.test("decodeRequest() gives back a request", () => {
+Deno.test("decodeRequest() round-trips a request", () => {
   const request = { id: 7, method: "write", body: new Uint8Array([1, 2, 3]) };
   deepEqual(structuredClone(decodeRequest(receive(encodeRequest(request)))), request);
   throws(() => encodeRequest({ ...request, method: "m".repeat(65) }), AssertionError);
 });
 
-Deno.test("encodeRequest() has room for the largest body allowed", () => {
+Deno.test("encodeRequest() fits the largest allowed body in a frame", () => {
   const frame = encodeRequest({
     id: Number.MAX_SAFE_INTEGER,
     method: "é".repeat(64),
@@ -35,7 +35,7 @@ Deno.test("encodeRequest() has room for the largest body allowed", () => {
   ok(frame.byteLength <= LIMITS.peerFrameBytesMax);
 });
 
-Deno.test("decodeResponse() gives back responses and failures", () => {
+Deno.test("decodeResponse() round-trips responses and failures", () => {
   const body = new Uint8Array([4]);
   const response = decodeResponse(receive(encodeResponse(3, body)));
   deepEqual(structuredClone(response), { id: 3, kind: "response", body });
@@ -58,7 +58,7 @@ Deno.test("decodeResponse() gives back responses and failures", () => {
   }
 });
 
-Deno.test("encodeFailure() cuts texts and leaves out numbers that do not fit", () => {
+Deno.test("encodeFailure() truncates strings and omits invalid numbers", () => {
   const details = {
     limit: { name: "x".repeat(5_000), value: NaN },
     sqlite_code: -1,
@@ -72,14 +72,14 @@ Deno.test("encodeFailure() cuts texts and leaves out numbers that do not fit", (
   deepEqual(result.error.details, { leader: "y".repeat(1_024) });
 });
 
-Deno.test("decodeResponse() takes an unknown code for an unknown fate", () => {
+Deno.test("decodeResponse() maps an unknown error code to commit_unknown", () => {
   const control = encodeControl([1, "later_code", "text", null, null, null, null, null, null]);
   const result = decodeResponse({ kind: FrameKind.failure, control, body: new Uint8Array(0) });
   ok(result.kind === "failure");
   deepEqual([result.error.code, result.error.message], ["commit_unknown", "later_code: text"]);
 });
 
-Deno.test("decodeRequest() and decodeResponse() refuse what contradicts itself", () => {
+Deno.test("decodeRequest() and decodeResponse() reject inconsistent frames", () => {
   const body = new Uint8Array(2);
   const request = encodeControl([1, "m", 3]);
   throws(

@@ -6,7 +6,7 @@ import { WireError } from "./wire_error.ts";
 
 const read = (fields: unknown, what = "sample") => new ControlReader(new Encoder().encode(fields), what);
 
-Deno.test("ControlReader reads fields in order and names the one that does not fit", () => {
+Deno.test("ControlReader reads fields in order and names a missing field", () => {
   const reader = read([1, true, "name", new Uint8Array([5]), null]);
   equal(reader.unsigned("number"), 1);
   equal(reader.boolean("flag"), true);
@@ -17,7 +17,7 @@ Deno.test("ControlReader reads fields in order and names the one that does not f
   throws(() => reader.unsigned("more"), /^WireError: Cannot read sample: field more is missing$/);
 });
 
-Deno.test("ControlReader refuses values of the wrong shape", () => {
+Deno.test("ControlReader rejects values of the wrong type or size", () => {
   throws(() => read([-1]).unsigned("term"), /term must be a whole number from 0 to \d+, not -1/);
   throws(() => read([1.5]).unsigned("term"), WireError);
   throws(() => read([2 ** 53]).unsigned("term"), WireError);
@@ -29,7 +29,7 @@ Deno.test("ControlReader refuses values of the wrong shape", () => {
   throws(() => read([1, 2]).end(), /2 fields after its last one/);
 });
 
-Deno.test("ControlReader refuses anything but one flat array", () => {
+Deno.test("ControlReader rejects anything but one flat array", () => {
   for (const value of [1, null, "text", { a: 1 }]) throws(() => read(value), /not a msgpack array/);
   for (const value of [[[1]], [{ a: 1 }], [1, [2, [3]]], [new Date(0)]]) {
     throws(() => read(value).unsigned("x") + read(value).unsigned("y"), WireError);
@@ -37,7 +37,7 @@ Deno.test("ControlReader refuses anything but one flat array", () => {
   throws(() => new ControlReader(new Uint8Array(0), "sample"), /not a msgpack array/);
 });
 
-Deno.test("ControlReader compares the announced count with what is there", () => {
+Deno.test("ControlReader checks the declared field count", () => {
   throws(
     () => new ControlReader(new Uint8Array([0x92, 1]), "sample"),
     /1 fields where its array announces 2/,
@@ -48,7 +48,7 @@ Deno.test("ControlReader compares the announced count with what is there", () =>
   );
 });
 
-Deno.test("ControlReader allocates nothing for announced lengths that are not there", () => {
+Deno.test("ControlReader does not allocate for declared lengths that exceed the input", () => {
   const huge = [0xff, 0xff, 0xff, 0xff];
   // Declare four billion elements for the outer array, and then for a nested array, map, string, binary and
   // extension.

@@ -21,7 +21,7 @@ function join(frames: readonly EncodedFrame[]): Uint8Array {
 const plain = (frames: readonly Frame[]) =>
   frames.map(({ kind, control, body }) => ({ kind, control: [...control], body: [...body] }));
 
-Deno.test("FrameReader gives the same frames at every chunk size", () => {
+Deno.test("FrameReader returns the same frames for every chunk size", () => {
   const bytes = join([sample(0, 1), sample(100, 2), sample(0, 0), sample(37, 4)]);
   const expected = plain(readFrames(bytes, MAX));
   equal(expected.length, 4);
@@ -30,7 +30,7 @@ Deno.test("FrameReader gives the same frames at every chunk size", () => {
   }
 });
 
-Deno.test("FrameReader gives the same frames when large ones are cut anywhere", () => {
+Deno.test("FrameReader returns the same large frames wherever they are split", () => {
   const bytes = join([sample(10, 1), sample(200_000, 2), sample(10, 3), sample(70_000, 4)]);
   const expected = plain(readFrames(bytes, MAX));
   equal(expected.length, 4);
@@ -39,7 +39,7 @@ Deno.test("FrameReader gives the same frames when large ones are cut anywhere", 
   }
 });
 
-Deno.test("FrameReader receives the bulk of a large frame where it stays", () => {
+Deno.test("FrameReader receives most of a large frame without copying", () => {
   const bytes = frameBytes(sample(1_000_000, 5));
   const reader = new FrameReader(MAX);
   const first = reader.space();
@@ -60,7 +60,7 @@ Deno.test("FrameReader keeps no reference to its chunk in small frames", () => {
   ok(one.body.buffer.byteLength < 50 && one.body.buffer !== two.body.buffer);
 });
 
-Deno.test("FrameReader refuses a length above the limit before it allocates", () => {
+Deno.test("FrameReader rejects a length over the limit before allocating", () => {
   const head = new Uint8Array(8);
   new DataView(head.buffer).setUint32(0, MAX + 1, true);
   throws(() => readFrames(head, MAX), /Cannot receive a frame of \d+ bytes: the limit is \d+/);
@@ -70,7 +70,7 @@ Deno.test("FrameReader refuses a length above the limit before it allocates", ()
   throws(() => readFrames(head, 100), /the shortest has 5/);
 });
 
-Deno.test("FrameReader refuses a control part longer than its frame", () => {
+Deno.test("FrameReader rejects a control part longer than its frame", () => {
   const bytes = frameBytes(encodeFrame(FrameKind.ping, new Uint8Array(3)));
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   view.setUint32(9, 4, true);
@@ -78,7 +78,7 @@ Deno.test("FrameReader refuses a control part longer than its frame", () => {
   throws(() => readFrames(bytes, MAX), /its control part of 4 bytes is longer than the frame/);
 });
 
-Deno.test("FrameReader catches any flipped bit before a wrong frame comes out", () => {
+Deno.test("FrameReader detects any single bit flip", () => {
   const good = frameBytes(sample(20, 3));
   const filler = frameBytes(sample(300, 6));
   const expected = plain(readFrames(good, MAX))[0];
@@ -106,7 +106,7 @@ Deno.test("FrameReader turns any bytes into frames or a WireError, holding no mo
   );
 });
 
-Deno.test("FrameReader gives back any frames in any chunking", () => {
+Deno.test("FrameReader round-trips any frames with any chunking", () => {
   const frame = fc.record({
     kind: fc.constantFrom(...Object.values(FrameKind)),
     control: fc.uint8Array({ maxLength: 40 }),

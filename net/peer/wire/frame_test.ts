@@ -16,12 +16,12 @@ Deno.test("encodeFrame() puts length, checksum, kind and control part in front o
   equal(frame.bodies[0], body, "a body is not copied");
 });
 
-Deno.test("encodeFrame() refuses what no peer would receive", () => {
+Deno.test("encodeFrame() rejects a frame over the size limit", () => {
   const body = new Uint8Array(LIMITS.peerFrameBytesMax);
   throws(() => encodeFrame(FrameKind.request, new Uint8Array(0), [body]), AssertionError);
 });
 
-Deno.test("FrameKind gives each kind a number of its own", () => {
+Deno.test("FrameKind numbers are unique", () => {
   const numbers = Object.values(FrameKind);
   equal(new Set(numbers).size, numbers.length);
 });

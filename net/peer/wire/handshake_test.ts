@@ -186,7 +186,7 @@ Deno.test("Handshake speaks the newest common version", () => {
 
 const withSecret = { ...listener, secrets: ["s"] };
 
-Deno.test("a member that encrypts says what helps when an older one refuses it", () => {
+Deno.test("DiallerHandshake suggests a fix when an older listener rejects its version", () => {
   const { dialler: options = {}, listener: older = {} } = withOlder("listener");
   const { dialler: rejected } = talk(
     new DiallerHandshake({ ...dialler, ...options }),
@@ -196,7 +196,7 @@ Deno.test("a member that encrypts says what helps when an older one refuses it",
   ok(rejected.message.endsWith("start this one with --allow-old-members until then"), rejected.message);
 });
 
-Deno.test("DiallerHandshake does not take a listener that skips the proof", () => {
+Deno.test("DiallerHandshake rejects a listener that skips the proof", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   one.start();
   const honest = new ListenerHandshake(listener);
@@ -209,7 +209,7 @@ Deno.test("DiallerHandshake does not take a listener that skips the proof", () =
   throws(() => one.onFrame(receive(accept)), /Cannot read challenge/);
 });
 
-Deno.test("DiallerHandshake does not take a proof of its own thrown back at it", () => {
+Deno.test("DiallerHandshake rejects a reflection of its own proof", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   const two = new ListenerHandshake(withSecret);
   const challenge = mustSend(two.onFrame(receive(mustSend(one.start().send))).send);
@@ -220,7 +220,7 @@ Deno.test("DiallerHandshake does not take a proof of its own thrown back at it",
   throws(() => one.onFrame(receive(forged)), /Cannot verify the proof/);
 });
 
-Deno.test("ListenerHandshake does not take the recorded proof of an earlier opening", () => {
+Deno.test("ListenerHandshake rejects a replayed proof", () => {
   const recorded: EncodedFrame[] = [];
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   const two = new ListenerHandshake(withSecret);
@@ -232,7 +232,7 @@ Deno.test("ListenerHandshake does not take the recorded proof of an earlier open
   throws(() => again.onFrame(receive(mustSend(recorded[1]))), /Cannot verify the proof/);
 });
 
-Deno.test("Handshake makes no secret visible in any frame", () => {
+Deno.test("Handshake never sends the secret", () => {
   const secret = "a-very-visible-secret";
   const frames: EncodedFrame[] = [];
   const spy = (side: Handshake): Handshake => ({
@@ -251,7 +251,7 @@ Deno.test("Handshake makes no secret visible in any frame", () => {
   for (const frame of frames) ok(!new TextDecoder().decode(frameBytes(frame)).includes(secret));
 });
 
-Deno.test("Handshake tells a stranger neither cluster id nor node id before it has proved the secret", () => {
+Deno.test("Handshake reveals no IDs to an unauthenticated peer", () => {
   const two = new ListenerHandshake({ ...withSecret, identity: { clusterId: "hidden-name", nodeId: 2 } });
   const stranger = new DiallerHandshake({ ...dialler, secret: "guess" });
   const challenge = mustSend(two.onFrame(receive(mustSend(stranger.start().send))).send);
@@ -268,7 +268,7 @@ Deno.test("Handshake tells a stranger neither cluster id nor node id before it h
   }
 });
 
-Deno.test("Handshake answers any frame with a step or a refusal", () => {
+Deno.test("Handshake responds to any frame with a step or a rejection", () => {
   const frame = fc.record({
     kind: fc.integer({ min: 0, max: 8 }),
     control: fc.uint8Array({ maxLength: 60 }),

@@ -64,7 +64,7 @@ function receive(message: Message): Frame {
   return frame;
 }
 
-Deno.test("decodeMessage() gives back any message", () => {
+Deno.test("decodeMessage() round-trips any message", () => {
   fc.assert(fc.property(anyMessage, (message) => {
     const decoded = decodeMessage(receive(message));
     // Clone both sides, so that views of a frame compare equal to standalone arrays.
@@ -72,7 +72,7 @@ Deno.test("decodeMessage() gives back any message", () => {
   }));
 });
 
-Deno.test("Version 1 has no leases: heartbeats and their replies say 0 there", () => {
+Deno.test("version 1 decodes heartbeats and their replies with a lease of 0", () => {
   const base = { from: 1, to: 2, term: 3, readRound: 5, leaseMs: 200 };
   const messages: Message[] = [
     { ...base, kind: "heartbeat", commitIndex: 4 },
@@ -87,14 +87,14 @@ Deno.test("Version 1 has no leases: heartbeats and their replies say 0 there", (
   }
 });
 
-Deno.test("messageBytes() is close to what the frame takes, and never far below", () => {
+Deno.test("messageBytes() never underestimates the frame size", () => {
   fc.assert(fc.property(anyMessage, (message) => {
     const { byteLength } = encodeMessage(message);
     ok(messageBytes(message) >= byteLength, `${messageBytes(message)} for ${byteLength}`);
   }));
 });
 
-Deno.test("decodeMessage() gives entry data as views of the frame", () => {
+Deno.test("decodeMessage() returns entry data as views of the frame", () => {
   const data = new Uint8Array(5_000).fill(3);
   const entries = [1, 2].map((index) => ({ index, term: 1, type: 2 as const, hash: 0, data }));
   const previous = { previousIndex: 0, previousTerm: 0, previousHash: 0 };
@@ -104,7 +104,7 @@ Deno.test("decodeMessage() gives entry data as views of the frame", () => {
   for (const entry of message.entries) equal(entry.data.buffer, frame.body.buffer);
 });
 
-Deno.test("decodeMessage() refuses frames whose parts contradict each other", () => {
+Deno.test("decodeMessage() rejects inconsistent frames", () => {
   const body = new Uint8Array(3);
   const appendFrame = (fields: number[]): Frame => ({
     kind: FrameKind.append,

@@ -3,7 +3,7 @@ import { makeProof, proofsEqual } from "./proof.ts";
 
 const said = [new Uint8Array([1, 2]), new Uint8Array([3])];
 
-Deno.test("makeProof() depends on secret, role, and every byte said", () => {
+Deno.test("makeProof() depends on the secret, the role and every byte of the transcript", () => {
   const proof = makeProof("secret", "dialler", said);
   equal(proof.byteLength, 32);
   equal(proofsEqual(proof, makeProof("secret", "dialler", said)), true);
@@ -21,7 +21,7 @@ Deno.test("makeProof() depends on secret, role, and every byte said", () => {
   }
 });
 
-Deno.test("proofsEqual() takes an empty proof only where there is no secret", () => {
+Deno.test("proofsEqual() accepts an empty proof only if there is no secret", () => {
   const none = makeProof(undefined, "dialler", said);
   equal(none.byteLength, 0);
   equal(proofsEqual(none, makeProof(undefined, "listener", said)), true);

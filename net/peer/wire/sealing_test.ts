@@ -27,7 +27,7 @@ const sealedFrame = (body: Uint8Array) =>
 const open = (bytes: Uint8Array, chunkBytes?: number) => feed(new SealedReader(key, MAX), bytes, chunkBytes);
 const join = (chunks: readonly Uint8Array[]) => new Uint8Array(Buffer.concat(chunks));
 
-Deno.test("SealedReader gives the frames that were sealed, however the bytes arrive", () => {
+Deno.test("SealedReader returns the original frames for any chunking", () => {
   const written = join([frameOf(0, 1), frameOf(3 * SEALED_CHUNK_BYTES_MAX, 2), frameOf(500, 3)]);
   const chunks = sealed(new Sealer(key), written);
   equal(chunks.length, 4);
@@ -54,7 +54,7 @@ const HARMS: Readonly<Record<string, (chunks: Uint8Array[], at: number, offset: 
   },
 };
 
-Deno.test("SealedReader takes nothing from the first piece on that somebody has touched", () => {
+Deno.test("SealedReader accepts nothing at or after a tampered chunk", () => {
   const sizes = fc.array(fc.nat({ max: 300 }), { minLength: 2, maxLength: 6 });
   const harms = fc.constantFrom(...Object.keys(HARMS));
   fc.assert(
@@ -81,7 +81,7 @@ Deno.test("SealedReader takes nothing from the first piece on that somebody has 
   );
 });
 
-Deno.test("SealedReader refuses bytes that nobody has sealed", () => {
+Deno.test("SealedReader rejects bytes that were not sealed", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       throws(() => open(sealedFrame(bytes)), WireError);
@@ -89,7 +89,7 @@ Deno.test("SealedReader refuses bytes that nobody has sealed", () => {
   );
 });
 
-Deno.test("SealedReader allocates for one piece before it knows who has sent it", () => {
+Deno.test("SealedReader allocates at most one chunk for unauthenticated data", () => {
   const long = new DataView(new ArrayBuffer(8));
   long.setUint32(0, SEALED_CHUNK_BYTES_MAX + 1_000, true);
   throws(() => open(new Uint8Array(long.buffer)), /the limit is 65/);

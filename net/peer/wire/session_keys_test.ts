@@ -3,13 +3,13 @@ import { deriveKeys, KeyExchange } from "./session_keys.ts";
 
 const proof = new Uint8Array(32).fill(1);
 
-Deno.test("KeyExchange gives both sides the same, and another connection something else", () => {
+Deno.test("KeyExchange derives the same secret on both sides and a different one for each connection", () => {
   const [one, two, later] = [new KeyExchange(), new KeyExchange(), new KeyExchange()];
   deepEqual(one.sharedWith(two.publicKey), two.sharedWith(one.publicKey));
   notDeepEqual(one.sharedWith(two.publicKey), one.sharedWith(later.publicKey));
 });
 
-Deno.test("deriveKeys() needs the exchange, the secret and the opening", () => {
+Deno.test("deriveKeys() depends on the exchange, the secret and the proof", () => {
   const shared = new Uint8Array(32).fill(2);
   const keys = deriveKeys(shared, "secret", proof);
   notDeepEqual(keys.dialler, keys.listener);

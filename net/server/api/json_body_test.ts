@@ -17,7 +17,7 @@ function rejection(bytes: Uint8Array): NodeError {
   throw new Error("Accepted");
 }
 
-Deno.test("plain JSON is what JSON.parse makes of it", () => {
+Deno.test("plain JSON decodes to the same value as with JSON.parse", () => {
   fc.assert(fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
     const text = JSON.stringify(value);
     const decoded = JSON.stringify(
@@ -29,7 +29,7 @@ Deno.test("plain JSON is what JSON.parse makes of it", () => {
   }));
 });
 
-Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
+Deno.test("input is rejected exactly when JSON.parse rejects it", () => {
   const chunks = [
     ...'[]{}",:-+.eE0190\\u /\n\t\x07é\ufeff',
     ...["null", "true", "false", '"a"', '"abcdefghijklmnop"', "\\ud800", "1.5", "-0", '{"a":', "\u00a0"],
@@ -64,7 +64,7 @@ Deno.test("a text is refused exactly when JSON.parse refuses it", () => {
   );
 });
 
-Deno.test("more values than the limit are refused before the rest is read", () => {
+Deno.test("too many values are rejected before the rest is read", () => {
   const { requestValuesMax } = LIMITS;
   decode(`[${"1,".repeat(requestValuesMax - 2)}1]`);
   // The trailing text is invalid JSON, but the parser never reaches it.
@@ -75,7 +75,7 @@ Deno.test("more values than the limit are refused before the rest is read", () =
   });
 });
 
-Deno.test("integers beyond 2^53 are exact, REAL literals are told from integers", () => {
+Deno.test("integers beyond 2^53 are exact, and REAL literals differ from integers", () => {
   assert.deepEqual(
     decode(
       '[9007199254740991, 9007199254740993, -9223372036854775808, 3, 3.0, 1e2, 2.5, -0.0, 0.1e1, "1.0 1e5"]',
@@ -95,13 +95,13 @@ Deno.test("integers beyond 2^53 are exact, REAL literals are told from integers"
   );
 });
 
-Deno.test("an integer of a million digits costs nothing and stays out of range", () => {
+Deno.test("a million-digit integer parses quickly and stays out of range", () => {
   const [positive, negative] = decode(`[${"9".repeat(1_000_000)},-${"9".repeat(1_000_000)}]`) as bigint[];
   assert.equal(Number(positive), Infinity);
   assert.equal(Number(negative), -Infinity);
 });
 
-Deno.test("nesting is refused beyond the limit, before anything is parsed", () => {
+Deno.test("nesting beyond the limit is rejected early", () => {
   const { requestDepthMax } = LIMITS;
   const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
   decode(nested(requestDepthMax));
@@ -115,7 +115,7 @@ Deno.test("nesting is refused beyond the limit, before anything is parsed", () =
   }
 });
 
-Deno.test("brackets inside strings are not nesting", () => {
+Deno.test("brackets inside strings do not count as nesting", () => {
   const text = JSON.stringify({
     sql: "[{".repeat(50) + '\\"' + "[".repeat(50),
     "[[[": '\\\\"[[[[[[[[[[[[[[[[[[[[',
@@ -123,7 +123,7 @@ Deno.test("brackets inside strings are not nesting", () => {
   assert.deepEqual(decode(text), JSON.parse(text));
 });
 
-Deno.test("what is not JSON is refused", () => {
+Deno.test("invalid JSON is rejected", () => {
   for (
     const text of [
       "",

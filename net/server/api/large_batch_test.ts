@@ -23,7 +23,7 @@ function turns() {
   };
 }
 
-Deno.test("readLargeBatch() gives what decodeJsonBody() and validate() do, errors too", async () => {
+Deno.test("readLargeBatch() matches the results and errors of decodeJsonBody() and validate()", async () => {
   const statement = { sql: "INSERT INTO t VALUES (?, ?)", params: [1, { int64: "9223372036854775807" }] };
   const bodies = [
     { statements: [statement, { sql: "SELECT :a", params: { a: null } }], rows: "objects", timeout_ms: 5 },
@@ -58,7 +58,7 @@ Deno.test("readLargeBatch() gives what decodeJsonBody() and validate() do, error
   equal(rejected, 10);
 });
 
-Deno.test("readLargeBatch() pauses, and takes the largest batch with three parameters a statement", async () => {
+Deno.test("readLargeBatch() yields, and accepts the largest batch with three parameters per statement", async () => {
   const { statementsPerBatchMax: count, batchValuesMax } = LIMITS;
   const bytes = bytesOf({
     statements: Array(count).fill({ sql: "INSERT INTO t VALUES (?,?,?)", params: [1, 2, 3] }),
@@ -78,7 +78,7 @@ Deno.test("readLargeBatch() pauses, and takes the largest batch with three param
   await rejects(readLargeBatch(values, turns()), /more than 1000000 values/);
 });
 
-Deno.test("readLargeBatch() refuses a second list, where decodeJsonBody() forgets the first one", async () => {
+Deno.test("readLargeBatch() rejects a duplicate statements field", async () => {
   for (const second of ['["B"]', "[]", "5"]) {
     const bytes = bytesOf(`{"statements":["A"],"statements":${second}}`);
     await rejects(readLargeBatch(bytes, turns()), { code: "bad_request", message: /"statements" twice/ });

@@ -49,7 +49,7 @@ const { tree } = fc.letrec((tie) => ({
   ),
 }));
 
-Deno.test("reads what the reference implementation writes, and the other way round", () => {
+Deno.test("encoding and decoding interoperate with the reference implementation", () => {
   fc.assert(fc.property(tree, (value) => {
     assert.deepEqual(plain(read(encode(value, { useBigInt64: false }))), value);
     assert.deepEqual(plain(read(encodeMsgpack(value))), value);
@@ -67,7 +67,7 @@ Deno.test("64-bit integers are exact", () => {
   assert.equal(read(encodeMsgpack(2n ** 64n - 1n)), 2n ** 64n - 1n);
 });
 
-Deno.test("floats are told from integers", () => {
+Deno.test("floats are distinguished from integers", () => {
   assert.equal(read(Uint8Array.of(3)), 3);
   assert.deepEqual(read(Uint8Array.of(0xcb, 0x40, 8, 0, 0, 0, 0, 0, 0)), new RealLiteral(3));
   assert.deepEqual(read(Uint8Array.of(0xca, 0x40, 0x40, 0, 0)), new RealLiteral(3));
@@ -82,13 +82,13 @@ Deno.test("bytes are copied out of the body", () => {
   assert.deepEqual(bytes, Uint8Array.of(1, 2));
 });
 
-Deno.test("a key that names the prototype is a key like any other", () => {
+Deno.test("__proto__ is an ordinary key", () => {
   const value = read(encodeMsgpack({ ["__proto__"]: 1, a: 2 }));
   assert.deepEqual(Object.keys(value as object), ["__proto__", "a"]);
   assert.equal(Object.getPrototypeOf(value), Object.prototype);
 });
 
-Deno.test("what is not one complete value is refused", () => {
+Deno.test("input that is not exactly one valid value is rejected", () => {
   const cases: readonly (readonly number[])[] = [
     [],
     [0xc1],
@@ -108,7 +108,7 @@ Deno.test("what is not one complete value is refused", () => {
   for (const bytes of cases) rejection(bytes);
 });
 
-Deno.test("more values than the limit are refused before they are read", () => {
+Deno.test("too many values are rejected before they are read", () => {
   // The array declares too many items, and its first item has an invalid type.
   const bytes = new Uint8Array(5 + LIMITS.requestValuesMax + 1).fill(0xc1);
   bytes[0] = 0xdd;
@@ -119,7 +119,7 @@ Deno.test("more values than the limit are refused before they are read", () => {
   );
 });
 
-Deno.test("nesting is refused beyond the limit, whatever follows", () => {
+Deno.test("nesting beyond the limit is rejected regardless of what follows", () => {
   const { requestDepthMax } = LIMITS;
   const nested = (depth: number) => [...Array(depth).fill(0x91), 0xc0];
   read(Uint8Array.from(nested(requestDepthMax)));
@@ -128,7 +128,7 @@ Deno.test("nesting is refused beyond the limit, whatever follows", () => {
   assert.equal(rejection(new Uint8Array(1_000_000).fill(0x81)).code, "bad_request");
 });
 
-Deno.test("random bytes are read or refused, never anything else", () => {
+Deno.test("random bytes either decode or cause a NodeError", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
     try {
       read(bytes);
@@ -138,7 +138,7 @@ Deno.test("random bytes are read or refused, never anything else", () => {
   }));
 });
 
-Deno.test("fields without a header, undefined ones left out, match the count", () => {
+Deno.test("msgpackFields() and countFields() both omit undefined fields", () => {
   const fields = { a: 1, b: undefined, c: "x" };
   assert.equal(countFields(fields), 2);
   const header = msgpackMapHeader(2);

@@ -34,5 +34,5 @@ class NodeClient extends Client implements EmbeddedNode {
 }
 
 const CLOSED = Promise.resolve(
-  errorResponse(new NodeError("bad_request", "Cannot run the call: close() has stopped the node"), "json"),
+  errorResponse(new NodeError("bad_request", "Cannot run the call: the node was stopped by close()"), "json"),
 );

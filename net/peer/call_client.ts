@@ -49,7 +49,7 @@ export class CallClient {
    */
   call(method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array> {
     const { peer, queue, callsMax, clock, onQueued } = this.#options;
-    const what = `Cannot call ${method} of member ${peer}`;
+    const what = `Cannot call ${method} on node ${peer}`;
     if (body.byteLength > CALL_BODY_BYTES_MAX) {
       const limit = { name: "peer_call_bytes", value: CALL_BODY_BYTES_MAX };
       const text = `${what}: the body has ${body.byteLength} bytes, the limit is ${CALL_BODY_BYTES_MAX}`;
@@ -57,7 +57,7 @@ export class CallClient {
     }
     if (this.#pending.size >= callsMax || !queue.hasSpace(body.byteLength, "bulk")) {
       const text =
-        `${what}: ${this.#pending.size} calls and ${queue.bytes} bytes wait already; try again later`;
+        `${what}: ${this.#pending.size} calls and ${queue.bytes} bytes are already queued; try again later`;
       return Promise.reject(new NodeError("queue_full", text));
     }
     const id = ++this.#lastId;
@@ -71,7 +71,7 @@ export class CallClient {
         return this.#pending.has(id);
       };
       if (queue.push({ frame, lane: "bulk", onTake })) onQueued();
-      else this.#fail(id, "queue_full", `${what}: ${queue.bytes} bytes wait already; try again later`);
+      else this.#fail(id, "queue_full", `${what}: ${queue.bytes} bytes are already queued; try again later`);
     });
   }
 
@@ -95,8 +95,8 @@ export class CallClient {
    */
   failAll(unwrittenCode: ErrorCode, reason: string): void {
     for (const [id, { isWritten, method }] of [...this.#pending]) {
-      const call = `call ${method} of member ${this.#options.peer}`;
-      if (isWritten) this.#fail(id, "commit_unknown", `The answer to ${call} is lost: ${reason}`);
+      const call = `call ${method} on node ${this.#options.peer}`;
+      if (isWritten) this.#fail(id, "commit_unknown", `The response to ${call} was lost: ${reason}`);
       else this.#fail(id, unwrittenCode, `Cannot ${call}: ${reason}`);
     }
   }
@@ -104,9 +104,9 @@ export class CallClient {
   #onTimeout(id: number, timeoutMs: Milliseconds): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
-    const call = `call ${pending.method} of member ${this.#options.peer}`;
+    const call = `call ${pending.method} on node ${this.#options.peer}`;
     if (pending.isWritten) {
-      this.#fail(id, "commit_unknown", `No answer to ${call} within ${Math.round(timeoutMs)} ms`);
+      this.#fail(id, "commit_unknown", `No response to ${call} within ${Math.round(timeoutMs)} ms`);
     } else {
       this.#fail(
         id,

@@ -25,7 +25,7 @@ Deno.test("CallClient times out with timeout if the request is still queued and 
   const waiting = rejects(client.call("write", EMPTY, 100), { code: "timeout" });
   clock.advance(100);
   await waiting;
-  deepEqual(queue.take(1_000), [], "a request that was given up is not written");
+  deepEqual(queue.take(1_000), [], "a request that timed out is not sent");
   const written = rejects(client.call("write", EMPTY, 100), { code: "commit_unknown" });
   equal(queue.take(1_000).length, 1);
   clock.advance(100);

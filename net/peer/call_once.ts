@@ -102,7 +102,7 @@ function codeOf(error: unknown): ErrorCode {
 }
 
 function openError(code: ErrorCode, address: string, reason: string, cause: unknown): NodeError {
-  return new NodeError(code, `Cannot connect to the member at ${address}: ${reason}`, {}, { cause });
+  return new NodeError(code, `Cannot connect to the node at ${address}: ${reason}`, {}, { cause });
 }
 
 const MACHINE_CLOCK: Clock = {

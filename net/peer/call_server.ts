@@ -41,7 +41,7 @@ export class CallServer {
     const bytes = request.body.byteLength;
     if (this.#calls >= callsMax || (this.#calls > 0 && this.#bytes + bytes > servedBytesMax)) {
       const message =
-        `Cannot serve ${request.method}: ${this.#calls} calls with ${this.#bytes} bytes are being served; try again later`;
+        `Cannot serve ${request.method}: ${this.#calls} calls totaling ${this.#bytes} bytes are in progress; try again later`;
       this.#send(encodeFailure(request.id, { code: "queue_full", message, details: {} }));
       return;
     }
@@ -77,7 +77,7 @@ function handleTooLarge(method: string, bytes: number): ErrorRecord {
   return {
     code: "commit_unknown",
     message:
-      `The answer to ${method} has ${bytes} bytes, more than a peer frame holds; ask the leader directly`,
+      `The response to ${method} is ${bytes} bytes, too large to forward between nodes; send the request to the leader`,
     details: { limit: { name: "peer_call_bytes", value: CALL_BODY_BYTES_MAX } },
   };
 }

@@ -25,7 +25,7 @@ export class CertificateOwners {
         : `${name} is the certificate of member ${owner.id}, not ${peer}`;
     }
     if (this.#removed.has(name)) {
-      return `the member with the certificate ${name} was removed; to bring its machine back, give it one of another name`;
+      return `the member with the certificate ${name} was removed; to rejoin, give its machine a certificate with a different name`;
     }
     const known = this.#members.find(({ id }) => id === peer)?.certificateName;
     return known === undefined ? undefined : `member ${peer} has the certificate ${known}, not ${name}`;

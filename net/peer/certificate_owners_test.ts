@@ -3,7 +3,7 @@ import { CertificateOwners } from "./certificate_owners.ts";
 
 Deno.test("CertificateOwners decides which certificate can authenticate which member", () => {
   const owners = new CertificateOwners();
-  equal(owners.problem("one", 1), undefined, "a node that knows nobody yet");
+  equal(owners.problem("one", 1), undefined, "a node that knows no members yet");
   owners.update({
     members: [
       { id: 1, certificateName: "one" },

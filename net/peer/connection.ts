@@ -188,7 +188,7 @@ export class Connection {
     if (this.#unresponsiveLooks > timing.unresponsiveLooksMax) {
       this.close({
         kind: "silent",
-        text: `Nothing was received in ${this.#unresponsiveLooks} looks`,
+        text: `Nothing was received during ${this.#unresponsiveLooks} liveness checks`,
       });
     } else if (this.#unfinishedLooks > timing.unfinishedLooksMax) {
       const text = `A frame was not finished in ${timing.unfinishedLooksMax * timing.pingMs} ms`;

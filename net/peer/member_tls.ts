@@ -14,7 +14,7 @@ import { BEGIN_BYTES, beginsTls } from "./socket.ts";
 const DAY_MS = 86_400_000;
 /** A valid name is printable, because it is stored and logged, and fits an X.509 common name (RFC 5280, A.1). */
 const NAME = /^[\x20-\x7e]{1,64}$/;
-const NO_CERTIFICATE = "one side shows none; start all members with --raft-tls";
+const NO_CERTIFICATE = "one side presented no certificate; start all nodes with --raft-tls";
 const OPTIONS = {
   minVersion: "TLSv1.3",
   requestCert: true,
@@ -53,7 +53,7 @@ export class MemberTls {
       const { subject, raw } = certificate.toLegacyObject();
       const name = nameOf(subject);
       // If the name changed, peers would reject this node on its next reconnect.
-      if (known !== undefined && name !== known) return `it is that of ${name}, and this node is ${known}`;
+      if (known !== undefined && name !== known) return `it belongs to ${name}, but this node is ${known}`;
       return problemWith(name, raw);
     };
     this.#credentials = new CredentialFiles({ ...options, problem });
@@ -87,7 +87,7 @@ export class MemberTls {
       stream.on("error", reject);
     }).catch((error) => {
       if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") throw error;
-      const text = "Cannot speak TLS with the other side: it does not; start all members with --raft-tls";
+      const text = "Cannot connect with TLS: the peer does not use it; start all nodes with --raft-tls";
       throw new HandshakeRejected("secret", text, true);
     });
     return this.#secured(encrypted, stream, stream.authorized, authority);
@@ -131,9 +131,9 @@ export class MemberTls {
     if (shown.raw === undefined) return NO_CERTIFICATE;
     const [theirs, ours] = [nameOf(shown.issuer), nameOf(authority?.toLegacyObject().subject)];
     return theirs === ours
-      ? `${name} is that of a client, or not valid now (but from ${shown.valid_from} to ${shown.valid_to}); ` +
-        "`walraft certs` makes a new one"
-      : `${name} is signed by "${theirs}", and ${this.name} trusts "${ours}"; one authority must sign for all members`;
+      ? `${name} is a client certificate or is outside its validity period (${shown.valid_from} to ${shown.valid_to}); ` +
+        "create a new one with `walraft certs`"
+      : `${name} is signed by "${theirs}", but ${this.name} trusts "${ours}"; use the same CA for all nodes`;
   }
 }
 
@@ -151,8 +151,10 @@ async function readBegin(tcp: ByteStream): Promise<Uint8Array> {
 
 /** Returns why a correctly signed certificate is unsuitable for a node, or undefined if it is suitable. */
 function problemWith(name: string, der: Uint8Array): string | undefined {
-  if (name === "") return "its common name must have 1 to 64 letters, as `walraft certs` makes it";
-  return isOfServer(der) ? undefined : `${name} is the certificate of a client, not of a node`;
+  if (name === "") {
+    return "its common name must have 1 to 64 printable ASCII characters; create one with `walraft certs`";
+  }
+  return isOfServer(der) ? undefined : `${name} is a client certificate, not a node certificate`;
 }
 
 function nameOf(subject: PeerCertificate["subject"] | undefined): string {

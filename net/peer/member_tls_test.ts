@@ -102,7 +102,7 @@ Deno.test("MemberTls rejects a client certificate from the same CA", async () =>
     key: privateKey,
   });
   const [accepted] = await Promise.all([tls.accept(await listener.accept(), []), alice.handshake()]);
-  match(accepted.certificate?.problem() ?? "let in", reason);
+  match(accepted.certificate?.problem() ?? "accepted", reason);
   accepted.socket.close();
   alice.close();
 });

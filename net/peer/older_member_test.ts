@@ -51,7 +51,7 @@ Deno.test("TcpTransport omits the lease for a version 1 peer and accepts its hea
     await openConnection(dialled, dialler, harness.clock, PEER_TIMING);
     const reply = { kind: "heartbeat_reply", from: 2, to: 1, term: 3, readRound: 5, leaseMs: 0 } as const;
     await writeAll(dialled, frameBytes(encodeMessage(reply, 1)));
-    await harness.until("the reply is heard", () => heard.messages.length === 1);
+    await harness.until("the reply is received", () => heard.messages.length === 1);
     deepEqual(heard.messages, [reply]);
   } finally {
     listener.close();
@@ -71,12 +71,18 @@ Deno.test("TcpTransport uses the address that a version 3 peer introduced while 
     one.introduced(said);
     const dialler = new DiallerHandshake({ ...wanted, versions: { min: 1, max: 3 } });
     await openConnection(mustHave(sockets[0], "socket"), dialler, harness.clock, PEER_TIMING);
-    await harness.until("it is accepted", () => harness.eventsNamed("peer_accepted").length === 1);
+    await harness.until(
+      "the connection is accepted",
+      () => harness.eventsNamed("peer_accepted").length === 1,
+    );
     await rejects(one.call(2, "echo", new Uint8Array(0), 1_000), { message: /not among the peers/ });
     one.introduced(said);
     sockets.push(await listener.accept(), await listener.accept());
     closeSocket(mustHave(sockets[0], "socket"));
-    await harness.until("it is gone", () => harness.eventsNamed("peer_accepted_lost").length === 1);
+    await harness.until(
+      "the connection is lost",
+      () => harness.eventsNamed("peer_accepted_lost").length === 1,
+    );
     await rejects(one.call(2, "echo", new Uint8Array(0), 1_000), { message: /not among the peers/ });
   } finally {
     listener.close();
@@ -87,7 +93,7 @@ Deno.test("TcpTransport uses the address that a version 3 peer introduced while 
 
 for (const allowOldMembers of [false, true]) {
   const verb = allowOldMembers ? "accepts" : "refuses";
-  Deno.test(`TcpTransport with a secret ${verb} a member that does not seal: allowOldMembers ${allowOldMembers}`, async () => {
+  Deno.test(`TcpTransport with a secret ${verb} a peer that cannot encrypt if allowOldMembers is ${allowOldMembers}`, async () => {
     const secret = "a secret of the cluster";
     const harness = new TcpHarness({ secrets: [secret], allowOldMembers });
     await harness.start(1, new Recorder());

@@ -33,7 +33,7 @@ export async function openConnection(
     // Await the write, so that a rejected socket counts as a pending handshake until it is closed.
     if (rejection === undefined || rejection.byPeer || isLate) closeSocket(socket);
     else await writeLast(socket, frameBytes(rejection.frame()), clock, timing.lingerMs);
-    if (isLate) throw new Error(`The opening took longer than ${timing.openMs} ms`, { cause: error });
+    if (isLate) throw new Error(`The handshake timed out after ${timing.openMs} ms`, { cause: error });
     throw rejection ?? error;
   } finally {
     cancel();
@@ -47,9 +47,9 @@ async function exchange(socket: ByteStream, handshake: Handshake): Promise<Openi
   while (true) {
     const space = reader.space();
     const count = await socket.read(space);
-    if (count === null) throw new Error("The other side closed the connection during the opening");
+    if (count === null) throw new Error("The other side closed the connection during the handshake");
     if (!reader.isMidFrame && beginsTls(space.subarray(0, count))) {
-      const text = "Cannot accept TLS: this member was started without --raft-tls; start all members with it";
+      const text = "Cannot accept TLS: this node was started without --raft-tls; start all nodes with it";
       throw new HandshakeRejected("secret", text, false);
     }
     const frames = reader.received(count);
@@ -57,7 +57,7 @@ async function exchange(socket: ByteStream, handshake: Handshake): Promise<Openi
     if (frame === undefined) continue;
     // Each side waits for a reply before it sends again, so data beyond one frame violates the protocol.
     if (frames.length > 1 || reader.isMidFrame) {
-      throw new WireError("Cannot open: more than one frame at once");
+      throw new WireError("Cannot complete the handshake: the peer sent a frame out of turn");
     }
     const { send, opening } = handshake.onFrame(frame);
     if (send !== undefined) await writeAll(socket, frameBytes(send));

@@ -84,7 +84,7 @@ export class PeerLink {
   call(method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array> {
     if (!this.#call.isDiallingOrOpen) {
       const text =
-        `Cannot call ${method} of member ${this.address.id}: there is no connection to it; try another member`;
+        `Cannot call ${method} on node ${this.address.id}: there is no connection to it; try another node`;
       return Promise.reject(new NodeError("no_leader", text));
     }
     return this.#calls.call(method, body, timeoutMs);

@@ -63,7 +63,7 @@ Deno.test("TcpTransport with a secret does not serve a call forged by a relay", 
     deepEqual([...echoed], [7]);
     const lost = () => harness.eventsNamed("peer_accepted_lost").filter(({ facts }) => facts["peer"] === 2);
     await relay.say(frameBytes(encodeRequest({ id: 9, method: "forged", body: new Uint8Array(0) })));
-    await harness.until("both connections are given up", () => lost().length === 2);
+    await harness.until("both connections are closed", () => lost().length === 2);
     deepEqual(served, ["honest"]);
     const kinds = lost().map(({ facts }) => facts["kind"]);
     deepEqual(kinds, ["violation", "violation"]);

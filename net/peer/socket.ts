@@ -25,7 +25,7 @@ export async function inTime<T>(
 ): Promise<T> {
   let cancel = () => {};
   const late = new Promise<never>((_resolve, reject) => {
-    cancel = clock.after(openMs, () => reject(new Error(`The other side has said nothing for ${openMs} ms`)));
+    cancel = clock.after(openMs, () => reject(new Error(`The other side sent nothing for ${openMs} ms`)));
   });
   try {
     return await Promise.race([step, late]);

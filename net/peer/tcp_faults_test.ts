@@ -38,7 +38,7 @@ class Puppet {
     while (true) {
       if (send !== undefined) await this.write(send);
       if (opening !== undefined) return;
-      ({ send, opening } = handshake.onFrame(mustHave(await this.frame(), "frame of the opening")));
+      ({ send, opening } = handshake.onFrame(mustHave(await this.frame(), "handshake frame")));
     }
   }
 
@@ -87,7 +87,7 @@ function withMember(
   });
 }
 
-withMember("TcpTransport closes a connection on which a bit flipped", async (harness, heard, port) => {
+withMember("TcpTransport closes a connection after a bit flip", async (harness, heard, port) => {
   const good = frameBytes(encodeMessage(append(2, 1, 0, 50)));
   for (const offset of [5, 8, 9, 20, good.byteLength - 1]) {
     const puppet = await Puppet.open(port, 2, 1, "raft");
@@ -99,14 +99,14 @@ withMember("TcpTransport closes a connection on which a bit flipped", async (har
     await puppet.ended();
     puppet.close();
   }
-  equal(heard.messages.length, 5, "the good message of each connection, and no bad one");
+  equal(heard.messages.length, 5, "only the valid message of each connection is delivered");
   const kinds = harness.eventsNamed("peer_accepted_lost").map(({ facts }) => facts["kind"]);
   deepEqual(kinds, Array(5).fill("violation"));
-  deepEqual(heard.disconnected, [], "a violation is not the death of the peer");
+  deepEqual(heard.disconnected, [], "a protocol violation is not reported as a disconnect");
 });
 
 withMember(
-  "TcpTransport refuses a frame that is too long before it allocates",
+  "TcpTransport rejects an oversized frame before allocating it",
   async (harness, _heard, port) => {
     const puppet = await Puppet.open(port, 2, 1, "raft");
     await puppet.writeBytes(new Uint8Array([0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0]));
@@ -117,7 +117,7 @@ withMember(
 );
 
 withMember(
-  "TcpTransport refuses messages that are not of the member or its channel",
+  "TcpTransport rejects messages with the wrong sender, recipient or channel",
   async (harness, heard, port) => {
     const wrong: [Channel, EncodedFrame][] = [
       ["raft", encodeMessage(heartbeat(3, 1, 1))],
@@ -138,7 +138,7 @@ withMember(
 );
 
 withMember(
-  "TcpTransport reports the death of a member when its connection ends",
+  "TcpTransport reports a disconnect when a member's Raft connection ends",
   async (harness, heard, port) => {
     const call = await Puppet.open(port, 2, 1, "call");
     const raft = await Puppet.open(port, 2, 1, "raft");
@@ -152,24 +152,27 @@ withMember(
   },
 );
 
-withMember("TcpTransport answers pings and drops a silent connection", async (harness, heard, port) => {
-  const puppet = await Puppet.open(port, 2, 1, "raft");
-  await puppet.write(encodeFrame(FrameKind.ping, encodeControl([])));
-  equal((await puppet.frame())?.kind, FrameKind.pong);
-  await harness.until(
-    "the silence is noticed",
-    () => harness.eventsNamed("peer_accepted_lost").length > 0,
-    100,
-  );
-  equal(harness.eventsNamed("peer_accepted_lost")[0]?.facts["kind"], "silent");
-  ok(harness.clock.nowMs() >= 5_000);
-  deepEqual(heard.disconnected, []);
-  await puppet.ended();
-  puppet.close();
-});
+withMember(
+  "TcpTransport replies to pings and drops an unresponsive connection",
+  async (harness, heard, port) => {
+    const puppet = await Puppet.open(port, 2, 1, "raft");
+    await puppet.write(encodeFrame(FrameKind.ping, encodeControl([])));
+    equal((await puppet.frame())?.kind, FrameKind.pong);
+    await harness.until(
+      "the connection times out",
+      () => harness.eventsNamed("peer_accepted_lost").length > 0,
+      100,
+    );
+    equal(harness.eventsNamed("peer_accepted_lost")[0]?.facts["kind"], "silent");
+    ok(harness.clock.nowMs() >= 5_000);
+    deepEqual(heard.disconnected, []);
+    await puppet.ended();
+    puppet.close();
+  },
+);
 
 withMember(
-  "TcpTransport gives up a frame that is never finished, although bytes keep coming",
+  "TcpTransport times out an incomplete frame even if bytes keep arriving",
   async (harness, _heard, port) => {
     const puppet = await Puppet.open(port, 2, 1, "raft");
     await puppet.writeBytes(new Uint8Array([0, 0, 1, 0, 0, 0, 0, 0]));
@@ -182,7 +185,7 @@ withMember(
     };
     const trickling = trickle();
     const lost = () => harness.eventsNamed("peer_accepted_lost");
-    await harness.until("the frame is given up", () => lost().length > 0, 200);
+    await harness.until("the frame times out", () => lost().length > 0, 200);
     isOver = true;
     await trickling;
     deepEqual([lost()[0]?.facts["kind"], lost()[0]?.facts["text"]], [
@@ -194,14 +197,14 @@ withMember(
 );
 
 withMember(
-  "TcpTransport ends an opening that takes too long or is nonsense",
+  "TcpTransport ends a slow or malformed handshake",
   async (harness, _heard, port) => {
     const slow = await Puppet.dial(port);
     let isEnded = false;
     const ended = slow.ended().then(() => {
       isEnded = true;
     });
-    await harness.until("the opening is given up", () => isEnded, 100);
+    await harness.until("the handshake times out", () => isEnded, 100);
     await ended;
     ok(harness.clock.nowMs() >= 5_000);
     slow.close();
@@ -223,7 +226,7 @@ withMember(
 );
 
 withMember(
-  "TcpTransport closes the oldest connection that is not opened when there are too many",
+  "TcpTransport evicts the oldest pending handshake when there are too many",
   async (harness, _heard, port) => {
     const idle = [await Puppet.dial(port), await Puppet.dial(port), await Puppet.dial(port)];
     await mustHave(idle[0], "first").ended();
@@ -234,7 +237,7 @@ withMember(
 );
 
 withMember(
-  "TcpTransport is reached by a member while strangers open its port again and again",
+  "TcpTransport accepts a member during a flood of unauthenticated connections",
   async (harness, heard, port) => {
     const stranger = async () => {
       for (;;) {
@@ -249,7 +252,7 @@ withMember(
     for (let index = 1; index <= 5; index++) {
       const member = await settle(harness, Puppet.open(port, 2, 1, "raft"));
       await member.write(encodeMessage(heartbeat(2, 1, index)));
-      await harness.until("the member is heard", () => heard.messages.length === index);
+      await harness.until("the member's message arrives", () => heard.messages.length === index);
       member.close();
     }
     await harness.transports.get(1)?.close();
@@ -259,7 +262,7 @@ withMember(
 );
 
 withMember(
-  "TcpTransport bounds the connections of joining processes",
+  "TcpTransport limits connections from joining nodes",
   async (harness, _heard, port) => {
     const join = () => {
       const identity = { clusterId: "", nodeId: 0 };
@@ -282,7 +285,7 @@ withMember(
 const QUEUE_BYTES_MAX = 2_000_000;
 
 withMember(
-  "TcpTransport holds a bounded queue for a peer that never reads, and lets heartbeats pass",
+  "TcpTransport limits the queue for a peer that never reads, and still queues heartbeats",
   async (harness, heard) => {
     const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     harness.setPort(2, listener.addr.port);
@@ -314,7 +317,7 @@ withMember(
     ok(transport.queuedBytes - before < 100);
     // The unresponsive connection times out, which clears the queue.
     await harness.until(
-      "the peer is given up",
+      "the connection times out",
       () => harness.eventsNamed("peer_connection_lost").length > 0,
       100,
     );
@@ -326,7 +329,7 @@ withMember(
   { bounds: { queueBytesMax: QUEUE_BYTES_MAX, queueReserveBytes: 100_000 } },
 );
 
-withMember("TcpTransport ends calls to a silent peer within a second when it is doubted", async (harness) => {
+withMember("TcpTransport fails calls to an unresponsive peer within a second of doubt()", async (harness) => {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   harness.setPort(2, listener.addr.port);
   harness.connect(1, [2]);
@@ -340,7 +343,11 @@ withMember("TcpTransport ends calls to a silent peer within a second when it is 
   await harness.pass(1);
   const sinceMs = harness.clock.nowMs();
   transport.doubt(2);
-  await harness.until("it is given up", () => harness.eventsNamed("peer_connection_lost").length > 0, 50);
+  await harness.until(
+    "the connection times out",
+    () => harness.eventsNamed("peer_connection_lost").length > 0,
+    50,
+  );
   await call;
   ok(harness.clock.nowMs() - sinceMs < 1_000);
   for (const puppet of puppets) puppet.close();
@@ -348,7 +355,7 @@ withMember("TcpTransport ends calls to a silent peer within a second when it is 
 });
 
 withMember(
-  "TcpTransport sends a heartbeat ahead of waiting appends, and only the newest",
+  "TcpTransport sends only the newest heartbeat, ahead of queued appends",
   async (harness) => {
     const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     harness.setPort(2, listener.addr.port);
@@ -375,37 +382,40 @@ withMember(
     const kinds = await Promise.race(puppets.map(kindsOf));
     const heartbeats = kinds.flatMap((kind, position) => kind === FrameKind.heartbeat ? [position] : []);
     equal(heartbeats.length, 1, "only the newest heartbeat is sent");
-    ok(mustHave(heartbeats[0], "heartbeat") <= 3, `it is frame ${heartbeats[0]}`);
+    ok(mustHave(heartbeats[0], "heartbeat") <= 3, `the heartbeat is frame ${heartbeats[0]}`);
     for (const puppet of puppets) puppet.close();
     listener.close();
     await harness.pass(0);
   },
 );
 
-withMember("TcpTransport tells the fate of a call when the connection breaks", async (harness) => {
-  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  harness.setPort(2, listener.addr.port);
-  harness.connect(1, [2]);
-  const transport = mustHave(harness.transports.get(1), "transport");
-  // This call is queued during a handshake that then fails, so it is never sent.
-  const early = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
-  for (const puppet of [new Puppet(await listener.accept()), new Puppet(await listener.accept())]) {
-    puppet.close();
-  }
-  await settle(harness, early);
-  // No connection attempt is in progress, so this call fails immediately.
-  await rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
-  const puppets: Puppet[] = [];
-  while (puppets.length < 2) puppets.push(new Puppet(await settle(harness, listener.accept())));
-  const waited = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "commit_unknown" });
-  for (const puppet of puppets) {
-    await puppet.shake(
-      new ListenerHandshake({ identity: { clusterId: "blue", nodeId: 2 }, secrets: [] }),
-    );
-  }
-  const request = await Promise.race(puppets.map((puppet) => puppet.frame()));
-  equal(request?.kind, FrameKind.request, "the call that waited for the opening was sent");
-  for (const puppet of puppets) puppet.close();
-  await settle(harness, waited);
-  listener.close();
-});
+withMember(
+  "TcpTransport reports whether a call may have been sent when the connection breaks",
+  async (harness) => {
+    const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    harness.setPort(2, listener.addr.port);
+    harness.connect(1, [2]);
+    const transport = mustHave(harness.transports.get(1), "transport");
+    // This call is queued during a handshake that then fails, so it is never sent.
+    const early = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
+    for (const puppet of [new Puppet(await listener.accept()), new Puppet(await listener.accept())]) {
+      puppet.close();
+    }
+    await settle(harness, early);
+    // No connection attempt is in progress, so this call fails immediately.
+    await rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
+    const puppets: Puppet[] = [];
+    while (puppets.length < 2) puppets.push(new Puppet(await settle(harness, listener.accept())));
+    const waited = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "commit_unknown" });
+    for (const puppet of puppets) {
+      await puppet.shake(
+        new ListenerHandshake({ identity: { clusterId: "blue", nodeId: 2 }, secrets: [] }),
+      );
+    }
+    const request = await Promise.race(puppets.map((puppet) => puppet.frame()));
+    equal(request?.kind, FrameKind.request, "the call queued during the handshake was sent");
+    for (const puppet of puppets) puppet.close();
+    await settle(harness, waited);
+    listener.close();
+  },
+);

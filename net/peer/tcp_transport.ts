@@ -119,19 +119,22 @@ export class TcpTransport implements Transport {
   /** A message to an unknown peer is silently dropped. Only known peers are reported as unreachable. */
   send(message: Message): void {
     const { nodeId } = this.#context.identity;
-    assert(message.from === nodeId, () => `Cannot send a message of ${message.from} from member ${nodeId}`);
+    assert(
+      message.from === nodeId,
+      () => `Cannot send a message from node ${message.from} on the transport of node ${nodeId}`,
+    );
     this.#links.get(message.to)?.send(message);
   }
 
   call(to: NodeId, method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array> {
     if (this.#isClosed) {
       return Promise.reject(
-        new NodeError("stopping", `Cannot call ${method} of member ${to}: this node is stopping`),
+        new NodeError("stopping", `Cannot call ${method} on node ${to}: this node is stopping`),
       );
     }
     const link = this.#links.get(to);
     if (link === undefined) {
-      const text = `Cannot call ${method} of member ${to}: it is not among the peers of this node`;
+      const text = `Cannot call ${method} on node ${to}: it is not among the peers of this node`;
       return Promise.reject(new NodeError("no_leader", text));
     }
     return link.call(method, body, timeoutMs);
@@ -173,7 +176,7 @@ export class TcpTransport implements Transport {
       const raftAddress = wanted.get(id);
       if (raftAddress === link.address.raftAddress) continue;
       this.#links.delete(id);
-      link.close("no_leader", raftAddress === undefined ? "it is no peer any more" : "its address changed");
+      link.close("no_leader", raftAddress === undefined ? "it is no longer a peer" : "its address changed");
     }
     for (const [id, raftAddress] of wanted) {
       if (!this.#links.has(id)) this.#links.set(id, new PeerLink({ id, raftAddress }, this.#context));
@@ -193,6 +196,6 @@ export class TcpTransport implements Transport {
 /** Rejects an empty secret, which is a configuration mistake and would protect nothing. */
 export function checkSecrets(secrets: readonly string[] = []): void {
   if (secrets.includes("")) {
-    throw new NodeError("bad_request", "Cannot use an empty cluster secret: leave it out or give it a value");
+    throw new NodeError("bad_request", "Cannot use an empty cluster secret: omit it or give it a value");
   }
 }

@@ -33,13 +33,13 @@ const MISMATCHES: readonly Mismatch[] = [
 ];
 
 for (const { title, one, two, code } of MISMATCHES) {
-  withHarness(`TcpTransport refuses ${title}, says so once, and keeps trying slowly`, async (harness) => {
+  withHarness(`TcpTransport rejects ${title}, logs it once, and retries with backoff`, async (harness) => {
     const heard = new Recorder();
     const transport = await harness.start(1, new Recorder(), one);
     await harness.start(2, heard, two);
     harness.connect(1, [2]);
     const rejections = () => harness.eventsNamed("peer_refused");
-    await harness.until("both channels are refused", () => rejections().length === 2);
+    await harness.until("both channels are rejected", () => rejections().length === 2);
     await harness.until("time passes", () => harness.clock.nowMs() > 20_000, 250);
     deepEqual(rejections().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [[code, "call"], [
       code,
@@ -87,31 +87,31 @@ Deno.test("TcpTransport rejects an empty secret", () => {
   );
 });
 
-withHarness("TcpTransport answers on the port the system chose", async (harness) => {
+withHarness("TcpTransport listens on a system-assigned port", async (harness) => {
   const transport = await harness.start(1, new Recorder());
   ok(harness.portOf(1) > 0);
   throws(() => transport.listen("127.0.0.1:0"), /Cannot listen twice/);
 });
 
-withHarness("TcpTransport redials at once when the peer dials it", async (harness) => {
+withHarness("TcpTransport redials immediately when the peer dials it", async (harness) => {
   const heardByTwo = new Recorder();
   const one = await harness.start(1, new Recorder());
   const two = await harness.start(2, new Recorder());
   await two.close();
   harness.connect(1, [2]);
   // Keep member 2 down until the backoff reaches its maximum.
-  await harness.until("the pauses are long", () => harness.clock.nowMs() > 20_000, 250);
+  await harness.until("the backoff is at its maximum", () => harness.clock.nowMs() > 20_000, 250);
   await harness.start(2, heardByTwo);
   harness.connect(2, [1]);
   const startedMs = harness.clock.nowMs();
-  await harness.until("member 2 hears member 1", () => {
+  await harness.until("member 2 receives a message from member 1", () => {
     one.send(heartbeat(1, 2, 1));
     return heardByTwo.messages.length > 0;
   });
   ok(harness.clock.nowMs() - startedMs < 500, `${harness.clock.nowMs() - startedMs} ms`);
 });
 
-withHarness("TcpTransport tells of an unreachable peer at most once per interval", async (harness) => {
+withHarness("TcpTransport reports an unreachable peer at most once per interval", async (harness) => {
   const heard = new Recorder();
   const one = await harness.start(1, heard);
   const two = await harness.start(2, new Recorder());
@@ -129,7 +129,7 @@ withHarness("TcpTransport tells of an unreachable peer at most once per interval
 });
 
 withHarness(
-  "TcpTransport replaces an older connection of the same member without an alarm",
+  "TcpTransport replaces a member's older connection without reporting a disconnect",
   async (harness) => {
     const heardByTwo = new Recorder();
     await harness.start(1, new Recorder());
@@ -140,32 +140,35 @@ withHarness(
     const twin = await harness.start(9, new Recorder(), { identity: { clusterId: "blue", nodeId: 1 } });
     harness.connect(9, [2]);
     await harness.until(
-      "it is replaced",
+      "the connection is replaced",
       () => harness.eventsNamed("peer_accepted").some(({ facts }) => facts["replaced"] === true),
     );
     await twin.close();
-    await harness.until("the loss of the twin is told", () => heardByTwo.disconnected.length > 0);
+    await harness.until("the loss of the twin is reported", () => heardByTwo.disconnected.length > 0);
     ok(heardByTwo.disconnected.every((peer) => peer === 1));
   },
 );
 
-withHarness("TcpTransport moves to a new address of a peer", async (harness) => {
+withHarness("TcpTransport follows a peer to its new address", async (harness) => {
   const old = new Recorder();
   const moved = new Recorder();
   const one = await harness.start(1, new Recorder());
   await harness.start(2, old);
   harness.connect(1, [2]);
-  await harness.until("the old address hears", () => (one.send(heartbeat(1, 2, 1)), old.messages.length > 0));
+  await harness.until(
+    "the old address receives a message",
+    () => (one.send(heartbeat(1, 2, 1)), old.messages.length > 0),
+  );
   await harness.transports.get(2)?.close();
   await harness.start(3, moved, { identity: { clusterId: "blue", nodeId: 2 } });
   one.setPeers([{ id: 2, raftAddress: harness.addressOf(3) }]);
   await harness.until(
-    "the new address hears",
+    "the new address receives a message",
     () => (one.send(heartbeat(1, 2, 2)), moved.messages.length > 0),
   );
 });
 
-withHarness("TcpTransport answers a member where that says it is reached", async (harness) => {
+withHarness("TcpTransport prefers the address that a connected peer advertises", async (harness) => {
   const heard = new Recorder();
   const one = await harness.start(1, new Recorder());
   // A node that was offline may have a stale address for its peer.
@@ -174,15 +177,15 @@ withHarness("TcpTransport answers a member where that says it is reached", async
   harness.setPort(2, 0);
   const two = await harness.start(2, heard);
   harness.connect(2, [1]);
-  await harness.until("it is answered", () => (one.send(heartbeat(1, 2, 1)), heard.messages.length > 0));
+  await harness.until("the message arrives", () => (one.send(heartbeat(1, 2, 1)), heard.messages.length > 0));
   await two.close();
   const isAtOldAddress = () =>
     harness.eventsNamed("peer_unreachable").some(({ facts }) => facts["address"] === "127.0.0.1:1");
   harness.events.length = 0;
-  await harness.until("what the node was told counts again", isAtOldAddress);
+  await harness.until("the configured address is used again", isAtOldAddress);
 });
 
-withHarness("callOnce() serves a process that is no member", async (harness) => {
+withHarness("callOnce() lets a non-member make a call", async (harness) => {
   const heard = new Recorder();
   const seen: unknown[] = [];
   heard.serve = (from, method, body) => {
@@ -209,7 +212,7 @@ withHarness("callOnce() serves a process that is no member", async (harness) => 
 });
 
 withHarness(
-  "TcpTransport serves calls before it is that of a member, and messages afterwards",
+  "TcpTransport serves only calls before it becomes a member, and messages afterward",
   async (harness) => {
     const heard = new Recorder();
     const { clock } = harness;
@@ -219,7 +222,10 @@ withHarness(
     harness.setPort(2, two.listen("127.0.0.1:0"));
     const one = await harness.start(1, new Recorder());
     harness.connect(1, [2]);
-    await harness.until("no member gets in", () => harness.eventsNamed("peer_unreachable").length === 2);
+    await harness.until(
+      "member connections fail",
+      () => harness.eventsNamed("peer_unreachable").length === 2,
+    );
     const options = { clock, random: TEST_RANDOM, timeoutMs: 5_000 };
     const response = await settle(
       harness,
@@ -234,7 +240,7 @@ withHarness(
   },
 );
 
-withHarness("callOnce() ends in time", async (harness) => {
+withHarness("callOnce() times out", async (harness) => {
   const heard = new Recorder();
   heard.serve = () => new Promise(() => {});
   await harness.start(1, heard);
@@ -249,12 +255,12 @@ withHarness("callOnce() ends in time", async (harness) => {
   mute.close();
 });
 
-withHarness("TcpTransport keeps many large calls and messages apart", async (harness) => {
+withHarness("TcpTransport delivers concurrent large calls and messages intact", async (harness) => {
   const heardByTwo = new Recorder();
   const one = await harness.start(1, new Recorder());
   await harness.start(2, heardByTwo);
   harness.connect(1, [2]);
-  await harness.until("member 2 hears member 1", () => {
+  await harness.until("member 2 receives a message from member 1", () => {
     one.send(heartbeat(1, 2, 1));
     return heardByTwo.messages.length > 0;
   });

@@ -21,7 +21,7 @@ export function announcedAddresses(
     (isWildcard(raft.host) ? ownAddress(raft, join, isOwnHost, lastRaftAddress) : formatHostPort(raft));
   if (!bootstrap && join.length > 0 && join.every((address) => address === raftAddress)) {
     throw new UsageError(
-      `Cannot join through ${raftAddress}: that is this node; name the others too, or found a cluster of one with --bootstrap`,
+      `Cannot join through ${raftAddress}: that is this node; list the other nodes too, or start a single-node cluster with --bootstrap`,
     );
   }
   const host = isWildcard(http.host) ? parseHostPort(raftAddress, "--raft").host : http.host;
@@ -40,16 +40,16 @@ function ownAddress(
   });
   if (own.length === 1) return own[0] as string;
   if (lastRaftAddress !== undefined && join.includes(lastRaftAddress)) return lastRaftAddress;
-  const text = `Cannot tell where other nodes reach port ${port} of this machine`;
+  const text = `Cannot determine the address to advertise for port ${port}`;
   if (own.length > 1) {
-    throw new UsageError(`${text}: ${own.join(" and ")} are both here; say it with --advertise-raft`);
+    throw new UsageError(`${text}: ${own.join(" and ")} are both local; choose one with --advertise-raft`);
   }
   // The network may not be up yet, so use an error that lets a supervisor restart the node.
   throw new NodeError(
     "no_leader",
     `${text}: none of ${
       join.join(", ")
-    } is here. Start it again when the network is up, or say it with --advertise-raft`,
+    } is local; restart the node when the network is up, or pass --advertise-raft`,
   );
 }
 

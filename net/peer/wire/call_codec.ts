@@ -34,7 +34,7 @@ export type CallAnswer =
 
 export function encodeRequest(request: CallRequest): EncodedFrame {
   const { method } = request;
-  assert(method.length <= METHOD_LENGTH_MAX, () => `Cannot encode a call of ${method}: the name is too long`);
+  assert(method.length <= METHOD_LENGTH_MAX, () => `Cannot encode a call to ${method}: the name is too long`);
   const control = encodeControl([request.id, method, request.body.byteLength]);
   return encodeFrame(FrameKind.request, control, [request.body]);
 }
@@ -84,7 +84,7 @@ export function decodeResponse(frame: Frame): CallAnswer {
     return { id, kind: "response", body: frame.body };
   }
   if (frame.kind !== FrameKind.failure) {
-    throw new WireError(`Cannot read an answer: the frame kind is ${frame.kind}`);
+    throw new WireError(`Cannot read a response: the frame kind is ${frame.kind}`);
   }
   const reader = new ControlReader(frame.control, "failure");
   const id = reader.unsigned("id");

@@ -44,7 +44,7 @@ export class ControlReader {
   unsigned(field: string, max: number = Number.MAX_SAFE_INTEGER): number {
     const value = this.#take(field);
     if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0 || value > max) {
-      throw this.#error(field, `a whole number from 0 to ${max}`, value);
+      throw this.#error(field, `an integer from 0 to ${max}`, value);
     }
     return value;
   }
@@ -59,7 +59,7 @@ export class ControlReader {
   text(field: string, lengthMax: number): string {
     const value = this.#take(field);
     if (typeof value !== "string" || value.length > lengthMax) {
-      throw this.#error(field, `a text of at most ${lengthMax} characters`, value);
+      throw this.#error(field, `a string of at most ${lengthMax} characters`, value);
     }
     return value;
   }
@@ -83,7 +83,7 @@ export class ControlReader {
   /** Throws if unread fields remain, because the negotiated version fixes the number of fields. */
   end(): void {
     if (this.remaining !== 0) {
-      throw new WireError(`Cannot read ${this.#what}: ${this.remaining} fields after its last one`);
+      throw new WireError(`Cannot read ${this.#what}: it has ${this.remaining} extra fields`);
     }
   }
 
@@ -109,7 +109,9 @@ function decodeFields(control: Uint8Array, what: string): unknown[] {
     throw new WireError(`Cannot read ${what}: its control part is not flat msgpack: ${reason}`);
   }
   if (fields.length !== length) {
-    throw new WireError(`Cannot read ${what}: ${fields.length} fields where its array announces ${length}`);
+    throw new WireError(
+      `Cannot read ${what}: it has ${fields.length} fields, but its array header declares ${length}`,
+    );
   }
   return fields;
 }
@@ -125,7 +127,7 @@ function arrayHead(control: Uint8Array, what: string): { length: number; offset:
 }
 
 function describe(value: unknown): string {
-  if (typeof value === "string") return `a text of ${value.length} characters`;
+  if (typeof value === "string") return `a string of ${value.length} characters`;
   if (value instanceof Uint8Array) return `${value.byteLength} bytes`;
   return typeof value === "object" && value !== null ? "an object" : String(value);
 }

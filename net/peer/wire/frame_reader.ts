@@ -76,7 +76,7 @@ export class FrameReader {
   #next(): Frame | undefined {
     if (this.#rest === undefined && !this.#begin()) return undefined;
     const rest = this.#rest;
-    assert(rest !== undefined, "A frame has begun");
+    assert(rest !== undefined, "A frame must be in progress");
     const count = Math.min(rest.byteLength - this.#restFilled, this.#end - this.#start);
     if (count > 0) {
       rest.set(this.#chunk.subarray(this.#start, this.#start + count), this.#restFilled);
@@ -97,7 +97,7 @@ export class FrameReader {
     }
     if (length < FRAME_REST_BYTES_MIN) {
       throw new WireError(
-        `Cannot receive a frame of ${length} bytes: the shortest has ${FRAME_REST_BYTES_MIN}`,
+        `Cannot receive a frame of ${length} bytes: the minimum is ${FRAME_REST_BYTES_MIN}`,
       );
     }
     this.#restChecksum = this.#chunkView.getUint32(this.#start + 4, true);

@@ -160,7 +160,7 @@ export class DiallerHandshake implements Handshake {
   #rejected({ code, text }: Rejection): HandshakeRejected {
     const isStrict = code === "version" && this.#versions.min > SPOKEN_VERSIONS.min;
     const advice = isStrict
-      ? "; if that member does not encrypt yet, upgrade it, or start this one with --allow-old-members until then"
+      ? "; if that node does not support encryption, upgrade it, or start this one with --allow-old-members until then"
       : "";
     return rejectedByPeer({ code, text: text + advice });
   }
@@ -172,7 +172,7 @@ export class DiallerHandshake implements Handshake {
     if (challenge.version < min || challenge.version > max) {
       throw rejection(
         "version",
-        `Cannot speak version ${challenge.version}: this member speaks ${min} to ${max}`,
+        `Cannot use protocol version ${challenge.version}: this node supports ${min} to ${max}`,
       );
     }
     checkSecretPresence(secret !== undefined, challenge.hasSecret);
@@ -232,11 +232,11 @@ export class ListenerHandshake implements Handshake {
       const { min, max } = hello.versions;
       const isOldMember = commonVersion(SPOKEN_VERSIONS, hello.versions) !== undefined;
       const advice = isOldMember
-        ? "upgrade the other one, or start this one with --allow-old-members until then"
-        : "upgrade the older one";
+        ? "upgrade the other node, or start this one with --allow-old-members until then"
+        : "upgrade the older node";
       throw rejection(
         "version",
-        `Cannot speak versions ${min} to ${max}: this member speaks ${spoken.min} to ${spoken.max}; ${advice}`,
+        `Cannot use protocol versions ${min} to ${max}: this node supports ${spoken.min} to ${spoken.max}; ${advice}`,
       );
     }
     // Calls are authorized individually, because a removed member may still ask whether it was removed.
@@ -265,10 +265,12 @@ export class ListenerHandshake implements Handshake {
     } else {
       // A plain Error closes the connection without a rejection. The dialer retries until this node is a
       // member.
-      if (identity.nodeId === 0) throw new Error("Cannot open to a member: this node is none yet");
+      if (identity.nodeId === 0) {
+        throw new Error("Cannot accept a member connection: this node has not joined a cluster yet");
+      }
       checkIdentity(identity, { clusterId, nodeId: targetId });
       if (nodeId === 0 || nodeId === identity.nodeId) {
-        throw rejection("target", `Cannot accept node id ${nodeId}: it is not that of another member`);
+        throw rejection("target", `Cannot accept node id ${nodeId}: it does not identify another member`);
       }
     }
     const proof = makeProof(secret, "listener", [...this.#said, identityBytes(identity)]);
@@ -338,11 +340,14 @@ function checkSecretPresence(hasSecret: boolean, peerHasSecret: boolean): void {
   if (hasSecret && !peerHasSecret) {
     throw rejection(
       "secret",
-      "Cannot open without a cluster secret: this member has one; give the other the same",
+      "Cannot connect without a cluster secret: only one of the two nodes has one; give both the same secret",
     );
   }
   if (!hasSecret && peerHasSecret) {
-    throw rejection("secret", "Cannot open with a cluster secret: this member has none; give it the same");
+    throw rejection(
+      "secret",
+      "Cannot connect with a cluster secret: only one of the two nodes has one; give both the same secret",
+    );
   }
 }
 
@@ -362,7 +367,7 @@ function checkIdentity(listener: Identity, meant: Identity): void {
     throw rejection(
       "cluster",
       `Cannot connect cluster ${meant.clusterId} to a member of cluster ${listener.clusterId}: check the addresses; ` +
-        "if that cluster was made with walraft recover, start this node with an empty data folder and --join",
+        "if that cluster was created by walraft recover, start this node with an empty data directory and --join",
     );
   }
   if (listener.nodeId !== meant.nodeId) {
@@ -379,6 +384,6 @@ function identityBytes(identity: Identity): Uint8Array {
 }
 
 function controlOf(frame: EncodedFrame): Uint8Array {
-  assert(frame.bodies.length === 0, "A frame of the opening has no body");
+  assert(frame.bodies.length === 0, "A handshake frame must not have a body");
   return frame.head.subarray(FRAME_HEAD_BYTES + FRAME_REST_BYTES_MIN);
 }

@@ -103,10 +103,10 @@ const MATRIX: readonly Case[] = [
   { title: "certificate", listener: { certificate: { problem: () => undefined } } },
   {
     title: "certificate of another member",
-    listener: { certificate: { problem: (peer) => peer === 1 ? "it is that of member 3" : undefined } },
+    listener: { certificate: { problem: (peer) => peer === 1 ? "it belongs to member 3" : undefined } },
     refusal: "secret",
   },
-  { title: "secret only at the dialler", dialler: { secret: "s" }, refusal: "secret" },
+  { title: "secret only at the dialer", dialler: { secret: "s" }, refusal: "secret" },
   { title: "secret only at the listener", listener: { secrets: ["s"] }, refusal: "secret" },
   { title: "other cluster", dialler: { identity: { clusterId: "red", nodeId: 1 } }, refusal: "cluster" },
   {
@@ -118,15 +118,15 @@ const MATRIX: readonly Case[] = [
   { title: "itself", dialler: { identity: { clusterId: "blue", nodeId: 2 } }, refusal: "target" },
   { title: "no node id", dialler: { identity: { clusterId: "blue", nodeId: 0 } }, refusal: "target" },
   { title: "newer listener", listener: { versions: { min: 1, max: TOO_NEW } } },
-  { title: "newer dialler", dialler: { versions: { min: 1, max: TOO_NEW } } },
+  { title: "newer dialer", dialler: { versions: { min: 1, max: TOO_NEW } } },
   { title: "older listener", listener: { versions: { min: 1, max: 1 } }, version: 1 },
-  { title: "older dialler", dialler: { versions: { min: 1, max: 1 } }, version: 1 },
-  { title: "dialler too new", dialler: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
+  { title: "older dialer", dialler: { versions: { min: 1, max: 1 } }, version: 1 },
+  { title: "dialer too new", dialler: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
   { title: "listener too new", listener: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
-  { title: "dialler that cannot seal", ...withOlder("dialler"), refusal: "version" },
-  { title: "listener that cannot seal", ...withOlder("listener"), refusal: "version" },
-  { title: "dialler that cannot seal, when allowed", ...withOlder("dialler", true), version: 2 },
-  { title: "listener that cannot seal, when allowed", ...withOlder("listener", true), version: 2 },
+  { title: "dialer that cannot encrypt", ...withOlder("dialler"), refusal: "version" },
+  { title: "listener that cannot encrypt", ...withOlder("listener"), refusal: "version" },
+  { title: "dialer that cannot encrypt, when allowed", ...withOlder("dialler", true), version: 2 },
+  { title: "listener that cannot encrypt, when allowed", ...withOlder("listener", true), version: 2 },
   { title: "join", dialler: join },
   { title: "join with the secret", dialler: { ...join, secret: "s" }, listener: { secrets: ["s"] } },
   {
@@ -139,7 +139,7 @@ const MATRIX: readonly Case[] = [
 ];
 
 for (const { title, refusal, version = SPOKEN_VERSIONS.max, ...options } of MATRIX) {
-  Deno.test(`Handshake ${refusal === undefined ? "accepts" : `refuses (${refusal})`}: ${title}`, () => {
+  Deno.test(`Handshake ${refusal === undefined ? "accepts" : `rejects (${refusal})`}: ${title}`, () => {
     const diallerOptions = { ...dialler, ...options.dialler };
     const listenerOptions = { ...listener, ...options.listener };
     const outcome = talk(new DiallerHandshake(diallerOptions), new ListenerHandshake(listenerOptions));
@@ -150,7 +150,7 @@ for (const { title, refusal, version = SPOKEN_VERSIONS.max, ...options } of MATR
       equal(
         keys !== undefined,
         secret !== undefined && version >= 3,
-        "sealed with a secret, from version 3 on",
+        "a connection with a secret is encrypted from version 3 on",
       );
       deepEqual(outcome, {
         dialler: { version, channel, peer: listenerOptions.identity, keys },

@@ -57,11 +57,11 @@ export interface Accept {
 }
 
 export const REJECTION_CODES = {
-  version: "No version of the protocol is spoken by both.",
-  secret: "Only one side has a cluster secret, or they differ; or a certificate does not let its side in.",
-  cluster: "The two belong to different clusters.",
-  target: "The address is that of another member.",
-  protocol: "The opening is malformed or out of order.",
+  version: "The two nodes have no protocol version in common.",
+  secret: "Only one side has a cluster secret, the secrets differ, or a certificate was rejected.",
+  cluster: "The two nodes belong to different clusters.",
+  target: "The address belongs to a different member.",
+  protocol: "The handshake is malformed or out of order.",
 } as const;
 export type RejectionCode = keyof typeof REJECTION_CODES;
 

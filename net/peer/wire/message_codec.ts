@@ -95,7 +95,7 @@ function encodeAppend(message: AppendMessage): EncodedFields {
   let index = message.previousIndex;
   for (const entry of message.entries) {
     index += 1;
-    assert(entry.index === index, () => `Cannot encode entry ${entry.index} at the place of entry ${index}`);
+    assert(entry.index === index, () => `Cannot encode entry ${entry.index}: expected entry ${index}`);
     fields.push(entry.term, entry.type, entry.hash, entry.data.byteLength);
     if (entry.data.byteLength > 0) bodies.push(entry.data);
   }

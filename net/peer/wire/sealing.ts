@@ -86,11 +86,13 @@ export class SealedReader {
 
   #open({ kind, body }: Frame): Uint8Array {
     if (kind !== FrameKind.sealed) {
-      throw new WireError(`Cannot accept a frame of kind ${kind}: this connection is sealed`);
+      throw new WireError(`Cannot accept an unencrypted frame of kind ${kind}: this connection is encrypted`);
     }
     const tagStart = body.byteLength - TAG_BYTES;
     if (tagStart < 0) {
-      throw new WireError(`Cannot open ${body.byteLength} sealed bytes: the tag alone is longer`);
+      throw new WireError(
+        `Cannot decrypt ${body.byteLength} bytes: the chunk is shorter than its authentication tag`,
+      );
     }
     const decipher = createDecipheriv(CIPHER, this.#key, this.#nonce.next(), { authTagLength: TAG_BYTES });
     decipher.setAuthTag(body.subarray(tagStart));
@@ -99,7 +101,7 @@ export class SealedReader {
       decipher.final();
     } catch {
       throw new WireError(
-        `Cannot open ${tagStart} sealed bytes: they were changed, repeated or moved between the members`,
+        `Cannot decrypt ${tagStart} bytes: they were modified, replayed or reordered in transit`,
       );
     }
     return bytes;

@@ -228,8 +228,8 @@ export class JsonReader {
 
   #broken(): NodeError {
     const place = this.#at < this.#text.length
-      ? `character ${this.#at + 1} is not valid there`
-      : "it ends too early";
+      ? `unexpected character at position ${this.#at + 1}`
+      : "unexpected end of input";
     return new NodeError("bad_request", `Cannot parse the body as JSON: ${place}`);
   }
 }
@@ -271,7 +271,7 @@ export class ValueBudget {
     const value = this.#valuesMax;
     throw new NodeError(
       "body_too_large",
-      `Cannot read the body: it has more than ${value} values; send it in several requests`,
+      `Cannot read the body: it has more than ${value} values; split it into several requests`,
       { limit: { name: "request_values", value } },
     );
   }

@@ -127,7 +127,7 @@ class MsgpackReader {
       const at = this.#at;
       const key = this.read(depth + 1);
       if (typeof key !== "string") throw broken(`the map key at byte ${at} is not a string`);
-      if (Object.hasOwn(map, key)) throw broken(`the map key ${JSON.stringify(key)} repeats`);
+      if (Object.hasOwn(map, key)) throw broken(`duplicate map key ${JSON.stringify(key)}`);
       setField(map, key, this.read(depth + 1));
     }
     return map;
@@ -136,14 +136,14 @@ class MsgpackReader {
   /** Checks a declared item count against the remaining input, since each item takes at least one byte. */
   #enter(values: number, bytesMin: number, depth: number): void {
     checkDepth(depth);
-    if (bytesMin > this.#bytes.length - this.#at) throw broken("it ends too early");
+    if (bytesMin > this.#bytes.length - this.#at) throw broken("unexpected end of input");
     this.#budget.take(values);
   }
 
   /** Consumes `count` bytes and returns their position. */
   #take(count: number): number {
     const start = this.#at;
-    if (count > this.#bytes.length - start) throw broken("it ends too early");
+    if (count > this.#bytes.length - start) throw broken("unexpected end of input");
     this.#at = start + count;
     return start;
   }

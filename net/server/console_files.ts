@@ -6,15 +6,15 @@ export interface ConsoleFile {
   readonly contentType: string;
   readonly plain: Uint8Array;
   readonly gzipped: Uint8Array;
-  /** Of the content, in quotes as in headers. */
+  /** The ETag: a hash of the content, in quotes. */
   readonly tag: string;
 }
 
-/** Bundles have them beside the program: `net/cli/packaging/bundle_program.ts`. */
+/** `net/cli/packaging/bundle_program.ts` puts these files next to the bundled program. */
 const SCRIPT = "console.js";
 const STYLE = "console.css";
 
-/** The parts of the page that are the same for everybody, by the name at which they are asked for. */
+/** Loads the console's static assets, keyed by file name. */
 export async function loadConsoleFiles(): Promise<ReadonlyMap<string, ConsoleFile>> {
   const { script, style } = await readBundled() ?? await bundlePage();
   return new Map([
@@ -43,7 +43,7 @@ async function readBundled(): Promise<Page | undefined> {
   }
 }
 
-/** From source there is no bundle yet. Takes a third of a second. */
+/** Bundles the console on demand when running from source, which takes about a third of a second. */
 async function bundlePage(): Promise<Page> {
   const entry = fileURLToPath(new URL("../console/main.tsx", import.meta.url));
   const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });

@@ -1,13 +1,13 @@
 /**
- * The web console at `/console/`: one page, its script and its style. Whoever opens it learns the addresses of the members, and nothing
- * else: data comes from the API.
+ * Serves the web console at `/console/`: one page, a script and a stylesheet. They reveal only the node
+ * addresses; all data comes from the API.
  */
 import type { HttpExtension, HttpRequest, HttpResponse } from "./http/http_message.ts";
 import { type ConsoleFile, loadConsoleFiles } from "./console_files.ts";
 
 const PATH = "/console/";
 
-/** Unless it has weight zero. */
+/** Matches gzip in an accept-encoding header, unless it has q=0. */
 const TAKES_GZIP = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i;
 
 const TO_CONSOLE: HttpResponse = { status: 302, headers: [`location: ${PATH}`, "vary: accept"], body: [] };
@@ -16,7 +16,7 @@ type ConsoleRequest = Pick<HttpRequest, "method" | "path" | "headers">;
 
 export interface ConsoleOptions {
   readonly random: { bytes(length: number): Uint8Array };
-  /** Of the members: the page goes on at the next one when its node dies. */
+  /** Returns the origins of all nodes, so that the page can fail over when its node dies. */
   readonly origins: () => readonly string[];
 }
 
@@ -30,10 +30,10 @@ export class ConsolePages implements HttpExtension {
     this.#options = options;
   }
 
-  /** Undefined when the path is not one of the console's. */
+  /** Returns undefined if the path does not belong to the console. */
   serve({ method, path, headers }: ConsoleRequest): Promise<HttpResponse> | undefined {
     if (method !== "GET" && method !== "HEAD") return undefined;
-    // Browsers name HTML when they open an address; programs, which get where the API is, do not.
+    // Redirect browsers, which ask for HTML. Other clients get the API's root response.
     const isVisit = path === "/" && (headers.get("accept") ?? "").includes("text/html");
     if (isVisit || path === "/console") return Promise.resolve(TO_CONSOLE);
     if (!path.startsWith(PATH)) return undefined;
@@ -47,7 +47,7 @@ export class ConsolePages implements HttpExtension {
     if (file === undefined) {
       return { status: 404, headers: ["content-type: text/plain"], body: ["not found\n"] };
     }
-    // Asked for again with every visit, and sent again only when the program is another one.
+    // Browsers revalidate on every visit and download the file again only if it changed.
     const always = [`etag: W/${file.tag}`, "cache-control: no-cache", "vary: accept-encoding"];
     if (headers.get("if-none-match")?.includes(file.tag)) return { status: 304, headers: always, body: [] };
     const takesGzip = TAKES_GZIP.test(headers.get("accept-encoding") ?? "");
@@ -89,7 +89,7 @@ export class ConsolePages implements HttpExtension {
   }
 }
 
-/** Policies have no form for IPv6 addresses: browsers pass over them, and complain. */
+/** Content Security Policy has no syntax for IPv6 addresses. Browsers ignore them with a warning. */
 function canBeInPolicy(origin: string): boolean {
   return !origin.includes("[");
 }

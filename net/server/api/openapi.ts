@@ -12,7 +12,7 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 const JSON_TYPE = "application/json";
 const MSGPACK_TYPE = "application/msgpack";
 
-/** The OpenAPI 3.1 document of this API, made from the route table and the schemas that check requests. */
+/** Builds the OpenAPI 3.1 document from the route table and the request and response schemas. */
 export function openApiDocument(version: string): { readonly [key: string]: Json } {
   const paths: Record<string, Record<string, Json>> = {};
   for (const route of ROUTES) {
@@ -73,7 +73,7 @@ const NEEDS: Readonly<Record<Exclude<Need, "nothing">, string>> = {
   admin: "For tokens with the role `admin`.",
 };
 
-/** The largest id that is taken in a path. */
+/** The largest member ID that a path accepts. */
 const MEMBER_ID_MAX = 999_999_999_999_999;
 
 const INDEX_HEADER = {
@@ -154,7 +154,7 @@ function bothTypes(schemaName: string): Json {
   return { [JSON_TYPE]: content, [MSGPACK_TYPE]: content };
 }
 
-/** Errors of a call, one response per status with the codes it may carry. */
+/** Returns a route's error responses: one per HTTP status, listing its error codes. */
 function errorResponses(route: Route): Record<string, Json> {
   if (route.needs === "nothing") return {};
   const byStatus = new Map<number, ErrorCode[]>();
@@ -176,7 +176,7 @@ function reference(schemaName: string): { readonly $ref: string } {
   return { $ref: `#/components/schemas/${schemaName}` };
 }
 
-/** What `toSqlParameters` takes, which is no schema. */
+/** The JSON schemas for the input of `toSqlParameters`, which validates by hand and has no zod schema. */
 const PARAMETERS = [
   { type: "array" as const, maxItems: LIMITS.parametersPerStatementMax, items: reference("Parameter") },
   { type: "object" as const, additionalProperties: reference("Parameter") },
@@ -204,7 +204,10 @@ function componentSchemas(): Record<string, Json> {
   return clean;
 }
 
-/** Members of a union that only msgpack or the parser can produce have no JSON schema and appear as `{}`. */
+/**
+ * Removes `{}` union members. They stand for values that have no JSON schema because only msgpack or the
+ * parser produces them.
+ */
 function withoutEmptyBranches(json: Json): Json {
   if (isList(json)) return json.map(withoutEmptyBranches);
   if (typeof json !== "object" || json === null) return json;

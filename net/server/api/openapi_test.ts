@@ -59,7 +59,7 @@ Deno.test("every option of a query string is declared with its values and defaul
 });
 
 Deno.test("every error code is documented where it can occur, under its status", () => {
-  // Transactions over several requests speak libSQL's protocol, which is not described here.
+  // Interactive transactions use the libSQL protocol, which this document does not describe.
   const documented = new Set<string>([...COMMON_ERRORS, "transaction_conflict"]);
   for (const route of ROUTES) {
     if (route.needs === "nothing") continue;

@@ -1,22 +1,22 @@
 /**
- * Parameters of a statement, checked by hand up to the first that is wrong. A zod union words a complaint for each of
- * its members, 40 µs for a value that fits none, and goes on to the next: 27 s for one body.
+ * Validates statement parameters by hand and stops at the first invalid one. A zod union builds an error for
+ * each of its members (40 µs per invalid value) and then continues, which can take 27 s for one body.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
 import { RealLiteral } from "./json_body.ts";
 import { decodeBase64, INT64_MAX, INT64_MIN, narrowInteger } from "./json_values.ts";
 
-/** What is wrong, and where below `params`. */
+/** An invalid parameter, with its path relative to `params`. */
 export class ParameterRejected extends Error {
   constructor(readonly path: PropertyKey[], expectation: string) {
     super(expectation);
   }
 }
 
-/** Parameters of a decoded body as they are bound. Throws ParameterRejected. */
+/** Converts the parameters of a decoded body to bindable values. Throws ParameterRejected. */
 export function toSqlParameters(params: unknown): SqlParameters {
-  // An empty list of Go.
+  // Go encodes an empty slice as null.
   if (params === null) return [];
   if (Array.isArray(params)) {
     checkCount(params.length);
@@ -29,7 +29,7 @@ export function toSqlParameters(params: unknown): SqlParameters {
   checkCount(entries.length);
   const named: Record<string, SqlParameter> = {};
   for (const [name, value] of entries) {
-    // Members refuse the bare name between each other; with its prefix it does no harm.
+    // The codec between nodes rejects the key `__proto__`, but the prefixed name is harmless.
     named[name === "__proto__" ? ":__proto__" : name] = toParameter(value, name);
   }
   return named;
@@ -51,7 +51,7 @@ function toParameter(value: unknown, at: PropertyKey): SqlParameter {
       if (value.isWellFormed()) return value;
       throw new ParameterRejected([at], "must be well-formed Unicode: it has half of a surrogate pair");
     case "number":
-      // SQLite would store NULL.
+      // Reject NaN, which SQLite would store as NULL.
       if (!Number.isNaN(value)) return value;
       break;
     case "boolean":
@@ -67,7 +67,7 @@ function toParameter(value: unknown, at: PropertyKey): SqlParameter {
   throw unknownForm(at);
 }
 
-/** `{"int64"}`, `{"real"}` or `{"base64"}`. */
+/** Decodes an `{"int64"}`, `{"real"}` or `{"base64"}` object. */
 function fromTagged(tagged: Record<string, unknown>, at: PropertyKey): SqlParameter {
   const tags = Object.keys(tagged);
   const tag = tags[0];
@@ -92,12 +92,12 @@ function fromTagged(tagged: Record<string, unknown>, at: PropertyKey): SqlParame
   try {
     if (typeof value === "string") return decodeBase64(value);
   } catch {
-    // Said below.
+    // Fall through to the error below.
   }
   throw new ParameterRejected([at, tag], "must be base64 with padding");
 }
 
-/** A REAL; -0 and infinities stay plain numbers, because binding makes those REAL anyway. */
+/** Tags an integral value as a REAL. -0 and infinities need no tag, because they always bind as REAL. */
 function toReal(value: number): SqlParameter {
   return Number.isInteger(value) && !Object.is(value, -0) ? { real: value } : value;
 }

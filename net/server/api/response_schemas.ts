@@ -1,6 +1,7 @@
 /**
- * Every answer body of API version 1: the type that a handler has to fill (`ResponseBody`), the OpenAPI document, and tests that hold
- * real answers to it. Answers are not checked at run time: rows come encoded from the executors.
+ * The response bodies of API version 1. The schemas define the types that handlers return (`ResponseBody`),
+ * generate the OpenAPI document, and validate real responses in tests. Responses are not validated at run
+ * time, because executors return rows already encoded.
  */
 import { z } from "zod";
 import { ERROR_CODES, type ErrorCode, type ErrorDetails } from "../../../core/base/errors.ts";
@@ -22,18 +23,21 @@ const Types = z.array(z.string().nullable());
 
 export const QueryAnswer = z.strictObject({
   columns: Columns,
-  /** Declared type of each column, null for expressions. */
+  /** The declared type of each column, or null for an expression. */
   types: Types,
   rows: z.array(Row),
-  /** The log index the rows were read at; at level `as_of` the moment shown. */
+  /** The Raft log index at which the rows were read. At level `as_of`, this is the historical index. */
   index: Index,
   level: z.enum(["linearizable", "index", "stale", "as_of"]),
-  /** Nothing is missing that was committed so long before the query ran. Left out while the node cannot tell. */
+  /**
+   * The maximum staleness: the result includes everything committed at least this long before the query.
+   * Omitted if unknown.
+   */
   age_ms: z.number().optional(),
   time_ms: z.number(),
 });
 
-/** What one statement did. Columns, types and rows are there when it returned rows (RETURNING). */
+/** The result of one statement. Columns, types and rows are present if it returned rows, as with RETURNING. */
 export const StatementResult = z.strictObject({
   changes: Count,
   last_insert_rowid: Value,
@@ -43,7 +47,7 @@ export const StatementResult = z.strictObject({
 });
 
 const TableChanges = z.strictObject({
-  /** `sqlite_schema` has tables, indexes, views and triggers. */
+  /** The table name. Changes to tables, indexes, views and triggers appear under `sqlite_schema`. */
   table: z.string(),
   added: Count,
   changed: Count,
@@ -53,16 +57,22 @@ const TableChanges = z.strictObject({
 const WRITE_FACTS = {
   index: Index,
   time_ms: z.number(),
-  /** The idempotency key was known: this is the first answer, nothing was written now. */
+  /** Set if the idempotency key was already used. This is the original response, and nothing was written again. */
   replayed: z.literal(true).optional(),
-  /** Nothing was written: the request asked what would be. */
+  /** Set if the request was a dry run, so nothing was written. */
   dry_run: z.literal(true).optional(),
-  /** Rows that a dry run has changed, with those of triggers and foreign keys. Left out where the engine cannot count them. */
+  /**
+   * The rows that a dry run would change, including through triggers and foreign keys. Omitted if the engine
+   * cannot count them.
+   */
   would_change: z.array(TableChanges).optional(),
 };
 
 export const ExecuteAnswer = StatementResult.extend(WRITE_FACTS);
-/** What a procedure has returned. A call that only read has the facts of a query, any other those of a write. */
+/**
+ * The result of a procedure. A read-only call has the metadata of a query, and any other call has the
+ * metadata of a write.
+ */
 export const CallAnswer = z.strictObject({
   result: z.unknown(),
   printed: z.string().describe("The lines that the procedure has printed").optional(),
@@ -81,86 +91,89 @@ export const Database = z.strictObject({
   page_size: Count,
   pages: Count,
   bytes: Count,
-  /** Log index of the newest published change. */
+  /** The Raft log index of the latest published change. */
   index: Index,
-  /** Last index appended for it, committed or not. */
+  /** The index of the last entry appended for this database, which may not be committed. */
   tip: Index,
-  /** Everything up to here is in the `.db` file. */
+  /** The `.db` file contains all changes up to this index. */
   checkpoint_index: Index,
-  /** Log index at which it came as a whole, by an upload or a restore; left out when it began empty. */
+  /** The index at which the database was uploaded or restored. Omitted if it was created empty. */
   uploaded_index: Index.optional(),
   /** True if a rollback kept this database; omitted otherwise. */
   undone: z.boolean().optional(),
-  /** The oldest log index that the answering node can show `as_of` now. */
+  /** The oldest index that this node can currently read with `as_of`. */
   history_index: Index.optional(),
-  /** The oldest time, ISO 8601; left out when nothing has happened since the node's start. */
+  /** The oldest readable time, in ISO 8601. Omitted if nothing has changed since the node started. */
   history_time: z.string().optional(),
 });
 export const DatabaseList = z.strictObject({ databases: z.array(Database) });
 export const CreateDatabaseAnswer = z.strictObject({ name: z.string(), index: Index });
 export const DropDatabaseAnswer = z.strictObject({ index: Index });
-/** A download that needs no token, from any node until it expires (ISO 8601). */
+/** A download link that needs no token and works on any node until `expires` (ISO 8601). */
 export const Link = z.strictObject({ path: z.string(), expires: z.string() });
 export const CheckpointAnswer = z.strictObject({
-  /** Everything up to here is in the `.db` file of the node that answered. */
+  /** The responding node's `.db` file contains all changes up to this index. */
   checkpoint_index: Index,
-  /** Nothing that was published when the call came is left out. */
+  /** Whether the checkpoint includes everything that was published when the request arrived. */
   complete: z.boolean(),
 });
 export const Activity = z.strictObject({
-  /** Statements and transactions that run or wait: longest first, 200 of each member at most. */
+  /** The running and waiting statements and transactions, longest-running first, at most 200 per node. */
   activity: z.array(z.strictObject({
-    /** For `DELETE /v1/databases/{database}/activity/{id}`. */
+    /** The ID to pass to `DELETE /v1/databases/{database}/activity/{id}`. */
     id: z.string(),
     kind: z.enum(["query", "write", "transaction"]),
-    /** `idle`: a transaction that has the writer and waits for its client. */
+    /** `idle` is a transaction that holds the write lock and is waiting for its client. */
     state: z.enum(["running", "idle", "waits_for_executor", "waits_for_writer", "waits_for_majority"]),
-    /** The id of what has the writer that it waits for. */
+    /** The ID of the activity that holds the write lock that this one is waiting for. */
     waits_for: z.string().nullable(),
-    /** Id of the client's token; null for the first admin, and where nobody needs one. */
+    /** The ID of the client's token. Null for the initial admin token and when authentication is off. */
     token_id: z.string().nullable(),
-    /** Time since it came. */
+    /** The time since the request arrived. */
     ms: z.number(),
-    /** Time in its state. */
+    /** The time spent in the current state. */
     state_ms: z.number(),
-    /** Its beginning, with `?` for each value; of an idle transaction, the last statement. */
+    /** The start of the SQL, with values replaced by `?`. For an idle transaction, this is its last statement. */
     sql: z.string(),
   })),
-  /** Members that did not answer in time. */
+  /** The IDs of the nodes that did not respond in time. */
   silent_members: z.array(z.int()),
 });
 export const CancelAnswer = z.strictObject({
-  /** - `stopping`: it ends within milliseconds, unless it is done before. - `logged`: too late, it goes on. */
+  /**
+   * `stopping` means that it will end within milliseconds, unless it finishes first. `logged` means that it
+   * is too late to cancel.
+   */
   outcome: z.enum(["cancelled", "stopping", "logged"]),
 });
 export const RestoreAnswer = z.strictObject({ index: Index, pages: Count, page_size: Count });
 export const History = z.strictObject({
-  /** The oldest first. Each stands for what came shortly before it, too: the longer ago, the longer that time. */
+  /** The changes, oldest first. Each item also covers a period before it, which is longer for older items. */
   changes: z.array(z.strictObject({
-    /** ISO 8601. */
+    /** The time of the change, in ISO 8601. */
     time: z.string(),
-    /** Null for changes that this cluster's log never had. */
+    /** Null for changes that were never in this cluster's Raft log. */
     index: Index.nullable(),
-    /** What was written: whole pages in the log, packed ones in the archive. */
+    /** The amount written: whole pages in the Raft log, or compressed pages in the archive. */
     bytes: Count,
     source: z.enum(["log", "archive"]),
   })),
 });
 export const RestoreAsOfAnswer = RestoreAnswer.extend({
-  /** The last change that the database has. */
+  /** The last change that the database includes. */
   shows: z.strictObject({
-    /** ISO 8601; null where the node that answers does not know it. */
+    /** The time in ISO 8601, or null if the responding node does not know it. */
     time: z.string().nullable(),
-    /** Null where it was archived by another program. */
+    /** Null if another program archived the change. */
     index: Index.nullable(),
     source: z.enum(["log", "archive"]),
   }),
-  /** Files of the archive that were damaged or gone: with them, later changes might be there. */
+  /** Archive files that were corrupt or missing. They may have contained later changes. */
   damaged_files: z.array(z.string()),
 });
 export const RollbackAnswer = z.strictObject({
   index: Index,
-  /** The name that the database has now which had the name until this index. */
+  /** The new name of the database that the rollback replaced. */
   kept_as: z.string(),
   /** Null after a rollback `to` another database. */
   shows: RestoreAsOfAnswer.shape.shows.nullable(),
@@ -168,10 +181,10 @@ export const RollbackAnswer = z.strictObject({
 });
 
 const DiffSide = RestoreAsOfAnswer.shape.shows.extend({ damaged_files: z.array(z.string()) });
-/** A REAL without a fraction is always tagged. Of a long text or blob, only the beginning is there. */
+/** A row in a diff. An integral REAL is always tagged, and long strings and blobs are truncated. */
 const DiffRow = z.array(z.union([Value, z.strictObject({ begins: Value, bytes: Count })])).nullable();
 export const Diff = z.strictObject({
-  /** The last change that each side has. */
+  /** The last change that each side includes. */
   from: DiffSide,
   to: DiffSide,
   schema: z.array(z.strictObject({
@@ -180,7 +193,7 @@ export const Diff = z.strictObject({
     before: z.string().nullable(),
     after: z.string().nullable(),
   })),
-  /** Those with rows that differ. `key` and `differs` are positions in `columns`. */
+  /** The tables whose rows differ. `key` and `differs` are positions in `columns`. */
   tables: z.array(TableChanges.extend({
     columns: Columns,
     key: z.array(Count),
@@ -193,24 +206,30 @@ export const Diff = z.strictObject({
   })),
 });
 
-/** A number of 64 bits: decimal digits where it is above 2^53 - 1. */
+/** An unsigned 64-bit integer, written as a decimal string if it exceeds 2^53 - 1. */
 const Unsigned = z.union([Count, z.string()]);
 
 export const Member = z.strictObject({
   id: z.int(),
   raft_address: z.string(),
-  /** `HOST:PORT`, like all addresses here. With the scheme of the URL that was asked it is a URL. */
+  /** A `HOST:PORT` address. Prefix it with the scheme of the current request to get a URL. */
   http_address: z.string(),
-  /** A learner is on its way to a vote; stand-bys and spares stay what they are. */
+  /** A learner becomes a voter when it catches up. Standbys and spares keep their roles. */
   role: z.enum(["leader", "voter", "learner", "stand_by", "spare"]),
-  /** Last index known to be durable there; null when the answering node has not heard it, and for spares. */
+  /**
+   * The last index known to be durable on the member. Null if the responding node does not know it, and for
+   * spares.
+   */
   match_index: Index.nullable(),
-  /** Entries behind the leader's tip. */
+  /** The number of entries by which the member trails the leader's tip. */
   lag: Count.nullable(),
   last_contact_ms: z.number().nullable(),
   weight: Unsigned,
   failure_domain: Unsigned,
-  /** Why it takes no part, where that is known: its secret or certificate is refused, or a majority contradicts its log. */
+  /**
+   * Why the member cannot participate, if known: its secret or certificate is rejected, its log conflicts
+   * with the majority's, or it is too old.
+   */
   trouble: z.enum(["other_secret", "other_log", "too_old"]).nullable(),
 });
 export const Cluster = z.strictObject({
@@ -222,50 +241,59 @@ export const Cluster = z.strictObject({
   leader_http_address: z.string().nullable(),
   tip: Index,
   commit_index: Index,
-  /** A change of members is under way. */
+  /** Whether a membership change is in progress. */
   changing: z.boolean(),
-  /** The answering node refuses writes, because its disk has no room. */
+  /** Whether the responding node rejects writes because its disk is full. */
   disk_full: z.boolean(),
-  /** How old the data of the answering node may be; null when it has not caught up since its start, and on spares. */
+  /** The maximum staleness of the responding node's data. Null on spares and until the node first catches up. */
   age_ms: z.number().nullable(),
-  /** So long the answering node keeps the past, as far as its log has room; 0: only what it happens to have. */
+  /**
+   * How long the responding node retains history, if its Raft log has space. 0 means that none is
+   * deliberately retained.
+   */
   retain_ms: z.number().optional(),
-  /** Statements that no member runs for now, because each has ended executors: their beginning, with `?` for each value. */
+  /**
+   * Statements that are quarantined on all nodes because they crashed executors. `sql` is the start of each,
+   * with values replaced by `?`.
+   */
   refused_statements: z.array(z.strictObject({
     database: z.string(),
     sql: z.string(),
     ended_executors: Count,
-    /** Time until it may be tried again. */
+    /** The time until the statement may run again. */
     again_in_ms: z.number(),
   })).optional(),
-  /** Missing where the nodes have none, and for tokens of single databases. */
+  /** The archive status. Omitted if no archive is configured, and for tokens limited to specific databases. */
   archive: z.strictObject({
     url: z.string(),
-    /** The archive has every change that is older. */
+    /** The archive lag: every change older than this is archived. */
     behind_ms: z.number(),
-    /** Databases that are being written, or wait for that. */
+    /** The number of databases that are being uploaded or are waiting to be. */
     waiting_databases: Count,
-    /** As in `--archive-every`. */
+    /** The value of `--archive-every`. */
     every_ms: z.number(),
-    /** How often a busy database is written: longer where `--archive-requests`, or the store, allows no more. */
+    /**
+     * The actual upload interval of a busy database. It exceeds `every_ms` when `--archive-requests` or the
+     * store limits the rate.
+     */
     interval_ms: z.number(),
-    /** When the last check began that restored all it was to restore. */
+    /** The start time of the last fully successful verification. */
     proven_at: z.string().nullable(),
-    /** Why changes are not archived. */
+    /** The error that is preventing archiving, if any. */
     problem: z.string().nullable(),
-    /** What the last check found wrong. */
+    /** The failure that the last verification found, if any. */
     flaw: z.string().nullable(),
   }).optional(),
   members: z.array(Member),
 });
 
-/** One number for each step, the oldest first. Null: nothing came, or the member was not awake. */
+/** One value per time step, oldest first. Null means that there were no calls or the node was not running. */
 const Series = z.array(z.number().nullable());
 const Calls = z.strictObject({
-  /** Calls a second that succeeded. */
+  /** Successful calls per second. */
   rates: Series,
   median_ms: Series,
-  /** 1 call of 100 took longer. */
+  /** The 99th percentile latency. */
   p99_ms: Series,
 });
 
@@ -274,31 +302,34 @@ export const Traffic = z.strictObject({
   /** Empty for tokens with the role `client`. */
   members: z.array(z.strictObject({
     id: z.int(),
-    /** End of the newest step, ISO 8601, by the clock of the node that answers. */
+    /** The end of the latest step, in ISO 8601, by the responding node's clock. */
     until: z.string(),
-    /** Queries, those of transactions included. */
+    /** Queries, including those inside transactions. */
     reads: Calls,
-    /** A statement, a batch and the commit of a transaction count as one each. */
+    /** Writes. A statement, a batch and a transaction commit each count as one. */
     writes: Calls,
-    /** Size of its log and all databases. */
+    /** The total size of the node's Raft log and databases. */
     data_bytes: Count,
-    /** Room on its disk; null when the system does not tell. */
+    /** The free disk space, or null if the system does not report it. */
     free_bytes: Count.nullable(),
-    /** Memory of its main process, without the processes that run SQL. */
+    /** The memory used by the main process, excluding executors. */
     memory_bytes: Count.nullable(),
-    /** How old its data may be; null when it has not caught up since its start, and on spares. */
+    /** The maximum staleness of the node's data. Null on spares and until the node first catches up. */
     age_ms: z.number().nullable(),
   })),
-  /** Calls a second over the last minute, on all members together. The busiest 1,000; unused ones are missing. */
+  /**
+   * Cluster-wide calls per second over the last minute, for the 1,000 busiest databases. Idle databases are
+   * omitted.
+   */
   databases: z.array(z.strictObject({ name: z.string(), reads: z.number(), writes: z.number() })),
-  /** Members that did not answer in time, or have an older version. */
+  /** The IDs of the nodes that did not respond in time or run an older version. */
   silent_members: z.array(z.int()),
 });
 export const MemberId = z.strictObject({ id: z.int() });
 export const TransferAnswer = z.strictObject({ leader_id: z.int() });
-/** The cluster's own archive, if it has one, and whether that is the restored one. */
+/** The cluster's archive, if it has one, and whether it is the archive that the cluster was restored from. */
 export const TakeoverAnswer = z.strictObject({ archive: z.string().nullable(), continued: z.boolean() });
-/** The only answer that shows the token itself. */
+/** The only response that contains the secret token. */
 export const CreateTokenAnswer = z.strictObject({ id: z.string(), token: z.string() });
 const TokenRole = z.enum(["client", "monitor", "admin"]);
 const Grants = z.array(
@@ -309,13 +340,13 @@ const Grants = z.array(
   }),
 );
 export const Me = z.strictObject({
-  /** False: whoever reaches the node may do everything. */
+  /** If false, authentication is off and any client that can reach the node has full access. */
   needs_token: z.boolean(),
-  /** Null for the first admin, and for signed tokens, which no node keeps. */
+  /** Null for the initial admin token and for signed tokens, which are not stored. */
   token_id: z.string().nullable(),
   role: TokenRole,
   grants: Grants,
-  /** ISO 8601. Null: it stays valid. */
+  /** The expiry time in ISO 8601, or null if the token never expires. */
   expires: z.string().nullable(),
 });
 export const Token = z.strictObject({
@@ -324,13 +355,13 @@ export const Token = z.strictObject({
   grants: Grants,
   note: z.string(),
   created: z.string(),
-  /** Null: it stays valid. */
+  /** Null if the token never expires. */
   expires: z.string().nullable(),
 });
 export const TokenList = z.strictObject({ tokens: z.array(Token) });
 export const TokenId = z.strictObject({ id: z.string() });
 
-/** 0: none. Null: what is set for all databases. */
+/** A quota value. 0 means unlimited, and null means that the default for all databases applies. */
 const Limit = Count.nullable();
 export const Quota = z.strictObject({
   database: z.string(),
@@ -345,7 +376,7 @@ export const Pointer = z.strictObject({ name: z.string(), version: z.string(), o
 
 const CODES = Object.keys(ERROR_CODES) as [ErrorCode, ...ErrorCode[]];
 
-/** What an error has only where it applies. */
+/** The optional fields of an error. */
 const DETAILS = {
   field: z.string().optional(),
   limit: z.strictObject({ name: z.string(), value: z.number() }).optional(),
@@ -388,19 +419,22 @@ export const ErrorResponse = z.strictObject({
   }),
 });
 
-/** To a write that is in the queue of the leader. */
+/** The response to a write that the leader has queued. */
 export const QueuedAnswer = z.strictObject({
   queued: z.literal(true),
   idempotency_key: z.string(),
   time_ms: z.number(),
 });
 
-/** What became of a write. `committed` comes with the fields of its first answer, `failed` with its error. */
+/**
+ * The outcome of a write. `committed` includes the fields of the original response, and `failed` includes the
+ * error.
+ */
 export const OutcomeAnswer = StatementResult.partial().extend({
   results: z.array(StatementResult).optional(),
   outcome: z.enum(["committed", "failed", "waiting", "not_done"]),
   error: ErrorResponse.shape.error.optional(),
-  /** Log index at which the first answer was found: it may be later than that of the write. */
+  /** The index at which the original response was read. It may be later than the index of the write. */
   index: Index.optional(),
   time_ms: z.number(),
 });
@@ -445,7 +479,7 @@ export const RESPONSE_SCHEMAS = {
   OutcomeAnswer,
 } as const;
 
-/** What a handler has to fill, by the name of its schema. */
+/** The body type that a handler must return for the named schema. */
 export type ResponseBody<Name extends keyof typeof RESPONSE_SCHEMAS> = z.output<
   (typeof RESPONSE_SCHEMAS)[Name]
 >;

@@ -1,4 +1,4 @@
-/** Codes of errors that several routes answer with. */
+/** Groups of error codes that several routes share. */
 import type { ErrorCode } from "../../../core/base/errors.ts";
 
 export const BODY: readonly ErrorCode[] = ["unsupported_media_type", "body_too_large"];
@@ -37,7 +37,7 @@ export const WRITE: readonly ErrorCode[] = [
   "idempotency_mismatch",
 ];
 
-/** Databases as they were. */
+/** The errors of operations that read a database's history. */
 export const PAST: readonly ErrorCode[] = [
   "archive_failed",
   "data_damaged",
@@ -47,7 +47,7 @@ export const PAST: readonly ErrorCode[] = [
   "view_expired",
 ];
 
-/** Any call that needs a token can answer these. */
+/** The errors that any authenticated route can return. */
 export const COMMON_ERRORS: readonly ErrorCode[] = [
   "bad_request",
   "unauthorized",

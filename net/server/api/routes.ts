@@ -1,4 +1,4 @@
-/** Every call of API version 1. The router matches by this table, and the OpenAPI document is printed from it. */
+/** The routes of API version 1. This table drives both the router and the OpenAPI document. */
 import type { ErrorCode } from "../../../core/base/errors.ts";
 import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
 import type { RESPONSE_SCHEMAS } from "./response_schemas.ts";
@@ -49,35 +49,39 @@ export type RouteId =
 type SchemaName<Table> = Extract<keyof Table, string>;
 
 /**
- * The least that a client's token has to give for the call: `nothing`, or nothing but a `link` that works once; any `token`, the role `monitor` or `admin`, or a right on the database.
- * `net/server/service/granted_node.ts` sees to it; a test holds each route to what stands here.
+ * The minimum access that a route requires: `nothing`, a single-use `link`, any `token`, the `monitor` or
+ * `admin` role, or a permission on the database. `net/server/service/granted_node.ts` enforces it, and a test
+ * checks every route against this table.
  */
 export type Need = "nothing" | "link" | "token" | "monitor" | "call" | "read" | "write" | "schema" | "admin";
 
 export interface Route {
   readonly id: RouteId;
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
-  /** With `{database}` or `{member}` for a variable segment. */
+  /** The path template, with variable segments such as `{database}` or `{member}`. */
   readonly path: string;
   readonly summary: string;
   readonly needs: Need;
-  /** `body` is JSON or msgpack, `file` a stream of bytes; else the call takes no body. */
+  /**
+   * The request body: `body` is JSON or msgpack, and `file` is a byte stream. If omitted, the route takes no
+   * body.
+   */
   readonly takes?: "body" | "file";
   readonly request?: SchemaName<typeof REQUEST_SCHEMAS>;
-  /** Parameters of the query string, for calls that take options and have no JSON body. */
+  /** The schema of the query string, for routes that take their options there. */
   readonly query?: SchemaName<typeof QUERY_SCHEMAS>;
-  /** `asks`: the call is about the write that had the key. */
+  /** Whether the route accepts `Idempotency-Key`. With `asks`, the key identifies an earlier write to look up. */
   readonly idempotencyKey?: true | "asks";
-  /** It may answer 202 with a `QueuedAnswer`. */
+  /** Whether the route may respond 202 with a `QueuedAnswer`. */
   readonly mayQueue?: true;
   readonly status: 200 | 201;
-  /** Name of a schema, or the media type of an answer that is neither JSON nor msgpack. */
+  /** The name of the response schema, or the media type if the response is neither JSON nor msgpack. */
   readonly answer: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";
-  /** Codes beside `COMMON_ERRORS`. */
+  /** The error codes in addition to `COMMON_ERRORS`. */
   readonly errors: readonly ErrorCode[];
 }
 
-/** What both routes of a diff have in common. */
+/** The fields that both diff routes share. */
 const DIFF = {
   method: "POST",
   needs: "read",

@@ -1,6 +1,7 @@
 /**
- * Every request body of API version 1. One source for two uses: `validate.ts` checks bodies with these schemas, and
- * `openapi.ts` prints them. The output types are what the handlers get: parameters as SqlParameter, defaults filled.
+ * The request bodies of API version 1. `validate.ts` checks bodies against these schemas, and `openapi.ts`
+ * documents them. Handlers receive the output types, with parameters converted to SqlParameter and defaults
+ * applied.
  */
 import { z } from "zod";
 import type { Unsigned64 } from "../../../core/base/ids.ts";
@@ -11,7 +12,10 @@ import type { SqlParameters } from "../../../core/sql/values.ts";
 import { Value } from "./response_schemas.ts";
 import { ParameterRejected, toSqlParameters } from "./parameters.ts";
 
-/** Parameters as the OpenAPI document shows them. `toSqlParameters` checks; see there why. */
+/**
+ * This schema is only for the OpenAPI document. `toSqlParameters` does the validation, because zod is too
+ * slow for it.
+ */
 export const Parameter = z.union([...Value.options, z.boolean()]);
 
 export const Parameters = z.unknown().transform((params, context): SqlParameters => {
@@ -34,7 +38,7 @@ const Rows = z.enum(["arrays", "objects"]).default("arrays");
 
 const POINT_IN_TIME_HINT = 'must be a log index or a time with its zone, such as "2026-11-21T10:00:00Z"';
 
-/** A moment of the past, as it is written in a body. */
+/** A point in time in a request: a Raft log index or a timestamp. */
 const PointInTime = z.union([
   Index,
   z.iso.datetime({ offset: true, error: POINT_IN_TIME_HINT }),
@@ -52,12 +56,12 @@ const Address = z.string().regex(/^(\[[0-9A-Fa-f:.]+\]|[^\s:/@[\]]{1,253}):[0-9]
   error: "must be HOST:PORT",
 });
 
-/** 1 to 255 printable ASCII characters. */
+/** A valid key has 1 to 255 printable ASCII characters. */
 export const IDEMPOTENCY_KEY = /^[\x20-\x7e]{1,255}$/;
 
 export const StatementRequest = z.strictObject({ sql: Sql, params: Parameters.default([]) });
 
-/** A text alone is a statement without parameters. */
+/** A plain string is shorthand for a statement without parameters. */
 export const StatementOrText = z.preprocess(
   (statement) => typeof statement === "string" ? { sql: statement } : statement,
   StatementRequest,
@@ -92,7 +96,7 @@ function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
   }
 }
 
-/** The level that a caller means. */
+/** Returns the effective read level, which is `as_of` if only a point in time is given. */
 export function toLevel(
   { level, as_of: pointInTime }: Pick<GivenLevel, "level" | "as_of">,
 ): { readonly level: ReadLevel; readonly asOf?: AsOf } {
@@ -106,7 +110,7 @@ function impliedLevel(pointInTime: number | string | undefined): ReadLevel {
   return pointInTime === undefined ? "linearizable" : "as_of";
 }
 
-/** Options of every write. */
+/** The options that all writes accept. */
 const WRITE_OPTIONS = {
   guard: z.boolean().optional().describe(
     "true: an UPDATE or DELETE without a WHERE of its own is refused; WHERE true says that every row is meant.",
@@ -132,7 +136,7 @@ export const BatchRequestBody = z.strictObject({
   ...WRITE_OPTIONS,
 });
 
-/** It is validated where the procedure runs. */
+/** The input is validated where the procedure runs. */
 const CallInput = z.unknown().describe(
   'Any JSON value. Unless json=plain is set, {"int64":"…"} is a bigint, {"base64":"…"} is bytes, {"real":"Infinity"} is a ' +
     'number, and {"object":{…}} is the inner object. Results use the same encoding.',
@@ -185,7 +189,7 @@ export const DiffRequestBody = DiffAllRequestBody.extend({
 const UNSIGNED_HINT = "must be an integer from 0 to 2^64 - 1, as decimal digits in a string above 2^53 - 1";
 const UINT64_END = 1n << 64n;
 
-/** Weight or failure domain. Msgpack has large ones as they are. */
+/** A weight or failure domain. Msgpack can send large values as native integers. */
 const Unsigned = z.union([
   z.int(UNSIGNED_HINT).min(0, UNSIGNED_HINT),
   z.bigint().refine((value) => value >= 0n && value < UINT64_END, UNSIGNED_HINT),
@@ -262,7 +266,7 @@ export const SetQuotaRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
-/** Path and query values, checked by the same rules as bodies. */
+/** Path and query values are validated by the same rules as bodies. */
 export const DatabasePath = z.strictObject({ database: DatabaseName });
 export const TimeoutQuery = z.strictObject({ timeout_ms: TimeoutMs });
 export const CheckpointQuery = TimeoutQuery.extend({ mode: z.enum(["passive", "full"]).default("passive") });
@@ -272,20 +276,20 @@ const LevelQuery = z.strictObject({
 const PartOfName = z.string().max(LIMITS.databaseNameLengthMax);
 export const ListQuery = LevelQuery.extend({
   prefix: PartOfName.optional(),
-  /** The last name of the page before. */
+  /** The last name on the previous page. */
   after: PartOfName.optional(),
   limit: z.int().min(1).optional(),
 });
-/** Values of a query string that are texts even when they are all digits. */
+/** The query parameters that stay strings even if they consist only of digits. */
 export const QUERY_TEXTS: ReadonlySet<string> = new Set(["prefix", "after"]);
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
 
-/** Beside the input of a call, which is the whole body. */
+/** A call's options go in the query string, because the whole body is the procedure's input. */
 export const CallQuery = TimeoutQuery.extend({
   ...LEVEL,
-  /** Of `jobs.take` and `jobs.next`: wait so long for a job. */
+  /** How long `jobs.take` and `jobs.next` wait for a job. */
   wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).optional(),
-  /** Run it on the leader and take everything back, as `execute` does. */
+  /** Runs the call on the leader and rolls it back, like `dry_run` on `execute`. */
   dry_run: z.enum(["true", "false"]).optional(),
   json: z.enum(["tagged", "plain"]).optional().describe(
     "Encoding of the input and the result. tagged (the default): an object whose only key is int64, base64, real or object is a " +
@@ -307,7 +311,7 @@ export const HistoryQuery = z.strictObject({
     .optional(),
 });
 
-/** By the names routes use. */
+/** The query schemas, keyed by the names used in the route table. */
 export const QUERY_SCHEMAS = {
   TimeoutQuery,
   RestoreQuery,

@@ -2,24 +2,24 @@ import type { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
 import { RealLiteral } from "./json_body.ts";
 
-/** A schema of `schemas.ts`, and what a body is after the check. */
+/** A schema from `schemas.ts`. `Output` is the type of a body that passed it. */
 export type Schema = z.ZodType;
 export type Output<S extends Schema> = z.output<S>;
 
 type Issue = z.core.$ZodIssue;
 type Path = readonly PropertyKey[];
 
-/** What the checks call the whole value when a message has no field to name. */
+/** The field name reported when an error concerns the whole body. */
 const WHOLE_BODY = "body";
 
-/** One complaint is told; without this 100,000 wrong statements cost two seconds. */
+/** Only the first issue is reported. Without stopping there, 100,000 invalid statements take two seconds. */
 const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
 
 /**
- * Checks a decoded body. Throws NodeError bad_request whose `field` is the path of the first part that is wrong, such
- * as `statements[2].params[0]`, and whose message says what was expected and what was found.
+ * Validates a decoded body. Throws NodeError bad_request with the expected and actual value in its message
+ * and the path of the first invalid part in `field`, such as `statements[2].params[0]`.
  *
- * @param at where `body` stands in the whole one
+ * @param at the path of `body` within the whole request body
  */
 export function validate<S extends Schema>(schema: S, body: unknown, at: Path = []): Output<S> {
   const input = plainNumbers(body);
@@ -29,8 +29,8 @@ export function validate<S extends Schema>(schema: S, body: unknown, at: Path = 
 }
 
 /**
- * `{"timeout_ms": 1e3}` is a number like any other; that it was written as a REAL matters only inside `params`. All
- * number fields stand at the top of a body.
+ * Unwraps REAL literals such as `{"timeout_ms": 1e3}`, because the distinction matters only inside `params`.
+ * All numeric fields are at the top level of a body.
  */
 function plainNumbers(body: unknown): unknown {
   if (typeof body !== "object" || body === null || Array.isArray(body)) return body;
@@ -58,7 +58,10 @@ function toBadRequest(issue: Issue | undefined, input: unknown, at: Path): NodeE
   return new NodeError("bad_request", message, { field });
 }
 
-/** Follows a union to the one member whose shape fits the input, so that the path is as deep as possible. */
+/**
+ * Descends into the union member whose shape matches the input, so that the error path is as specific as
+ * possible.
+ */
 function descend(issue: Issue, prefix: Path): { readonly path: Path; readonly inner: Issue } {
   const path = [...prefix, ...issue.path];
   if (issue.code === "invalid_union") {
@@ -74,7 +77,7 @@ function descend(issue: Issue, prefix: Path): { readonly path: Path; readonly in
   return { path, inner: issue };
 }
 
-/** Whether a union member accepted the outer shape and complains about a value inside, or about the value's range. */
+/** Whether a union member matched the outer shape and failed only on a nested value or a range check. */
 function isInsideShape(branch: readonly Issue[]): boolean {
   return branch.every((issue) => {
     if (issue.code === "unrecognized_keys") return false;
@@ -116,7 +119,7 @@ function unit(origin: string): string {
   return origin === "array" ? " items" : "";
 }
 
-/** `["statements", 2, "params"]` as `statements[2].params`. */
+/** Formats `["statements", 2, "params"]` as `statements[2].params`. */
 export function formatPath(path: Path): string {
   let text = "";
   for (const part of path) {
@@ -135,7 +138,7 @@ function valueAt(input: unknown, path: Path): unknown {
   return value;
 }
 
-/** Names what was found without repeating it: bodies hold other people's data, and errors are logged. */
+/** Describes a value without quoting its content, because bodies contain user data and errors are logged. */
 function describe(value: unknown): string {
   if (value === null) return "null";
   if (value instanceof RealLiteral) return `number ${value.value}`;

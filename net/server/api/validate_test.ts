@@ -24,7 +24,7 @@ interface RequestCase {
   readonly schema: Schema;
   readonly valid: { [key: string]: Json };
   readonly required: readonly string[];
-  /** For each field, values of a wrong type or beyond its range. */
+  /** For each field, values that have the wrong type or are out of range. */
   readonly wrong: { readonly [field: string]: readonly Json[] };
 }
 
@@ -60,7 +60,7 @@ const ADDRESS: readonly Json[] = [
   "h:123456",
 ];
 
-/** A time is exact: a day, a time without its zone or without seconds, and a day that is not in the calendar are none. */
+/** Invalid timestamps: a date alone, a missing time zone, a nonexistent day or offset, and non-ISO formats. */
 const TIMES_REJECTED: readonly Json[] = [
   "2026-11-21",
   "2026-11-21T10:00:00",

@@ -1,4 +1,4 @@
-/** Who may do what, over every route of the API. */
+/** Tests authorization on every route of the API. */
 import assert from "node:assert/strict";
 import { appFixture, bodyText, headerOf, request, send } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -24,7 +24,7 @@ const CLIENTS: readonly (readonly [Role, readonly Grant[], readonly Need[]])[] =
   ["admin", [], ["nothing", "link", "token", "monitor", "call", "read", "write", "schema", "admin"]],
 ];
 
-/** Enough to get as far as the node. */
+/** Minimal request bodies that pass validation. */
 const BODIES: Readonly<Record<string, object>> = {
   create_database: { name: "shop" },
   query: { sql: "SELECT 1" },
@@ -55,7 +55,7 @@ Deno.test("every route is open to exactly those whose tokens give what it needs"
       const parts = { method, target, headers, ...(body === undefined ? {} : { body }) };
       const { status } = await cluster.finish(fixture.app(request(parts)));
       const who = `${method} ${path} by ${role} ${JSON.stringify(grants)}: ${status}`;
-      // A branch needs its new name, too.
+      // A branch also requires schema permission on its new name.
       const needed = id === "branch" ? "schema" : needs;
       assert.equal(status === 403, !(given.includes(needed) || seesState(role, id)), who);
       assert.notEqual(status, 401, who);
@@ -122,7 +122,7 @@ Deno.test("a link gives whoever has it one backup, with the rights of its maker 
   await cluster.close();
 });
 
-/** Of a database: its size and what goes on, none of its values. */
+/** A monitor token can see a database's size and activity, but not its data. */
 function seesState(role: Role, id: string): boolean {
   return role === "monitor" && ["describe_database", "activity"].includes(id);
 }

@@ -1,4 +1,7 @@
-/** The application: requests in, responses out. Knows routes, tokens and formats; knows nothing of sockets. */
+/**
+ * The HTTP application, which maps requests to responses. It handles routing, authentication and formats, but
+ * not sockets.
+ */
 import { NodeError, stackOf } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
@@ -47,24 +50,24 @@ import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
 
 export interface AppOptions {
   readonly clock: Clock;
-  /** Version of the program, shown at `/` and in the OpenAPI document. */
+  /** The walraft version, shown at `/` and in the OpenAPI document. */
   readonly version: string;
-  /** Asked about every request but `/livez` and `/readyz`. */
+  /** Authenticates every request except those to public routes such as `/livez` and `/readyz`. */
   readonly access: Access;
-  /** Shared with the server. */
+  /** The metrics, shared with the server. */
   readonly metrics?: HttpMetrics;
-  /** Whoever stops the node stops them first. */
+  /** The long polls for jobs. End them before stopping the node. */
   readonly jobWaits?: JobWaits;
   readonly events?: EventSink;
   /** Origins, such as `https://app.example`, whose pages may use the API from a browser. */
   readonly corsOrigins?: readonly string[];
-  /** Origins of the pages that members serve (`member_origins.ts`). */
+  /** Returns the origins of the consoles that cluster nodes serve. See `member_origins.ts`. */
   readonly memberOrigins?: () => readonly string[];
-  /** Serve what a proxy forwards, although there is no token. */
+  /** Whether to serve proxied requests even though authentication is off. */
   readonly allowsProxies?: boolean;
   readonly requestBodyBytesMax?: number;
   readonly uploadBytesMax?: number;
-  /** Asked before the routes of the API. */
+  /** Extensions take precedence over the API routes. */
   readonly extensions?: readonly HttpExtension[];
 }
 
@@ -75,10 +78,10 @@ interface ExtensionMatch {
 
 type Admitted = ClientMatch | ExtensionMatch;
 
-/** Who asks whether the node is alive, or has a link. */
+/** The principal for health checks and download links. It has no permissions. */
 const NOBODY: Principal = { id: undefined, role: "client", grants: [] };
 
-/** To `OPTIONS *`, which asks what the server as a whole can do (RFC 9110, 9.3.7). */
+/** The response to `OPTIONS *`, which asks about the server as a whole (RFC 9110, 9.3.7). */
 const OF_SERVER: HttpResponse = { status: 204, headers: ["allow: GET, HEAD, POST, PUT, DELETE"], body: [] };
 
 type Handler = (exchange: Exchange) => HttpResponse | Promise<HttpResponse>;
@@ -126,7 +129,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   set_quota: setQuota,
 };
 
-/** Serves API version 1. The handler never rejects. */
+/** Creates the handler for API version 1. The handler never rejects. */
 export function createApp(options: AppOptions): HttpHandler {
   const app = new App(options);
   return (request) => app.handle(request);
@@ -191,7 +194,7 @@ class App {
     return { ...response, headers: [...response.headers, ...added] };
   }
 
-  /** Without a token nothing is learned, not even which paths exist. */
+  /** Authenticates and routes a request. An unauthenticated client cannot even learn which paths exist. */
   #admit(request: HttpRequest): Admitted | Promise<Admitted> {
     let match: RouteMatch | undefined;
     let rejection: unknown;
@@ -228,7 +231,7 @@ class App {
     return undefined;
   }
 
-  /** Any page may open a WebSocket anywhere: only those of allowed origins are served. */
+  /** Browsers let any page open a WebSocket to any host, so the server must check the origin. */
   #upgrade(request: HttpRequest): ExtensionMatch | undefined {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return undefined;
     if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
@@ -268,7 +271,7 @@ class App {
     };
   }
 
-  /** Defects are told to the operator in full and to the client not at all. */
+  /** Logs unexpected errors in full and hides their details from the client. */
   #toNodeError(label: RouteLabel, thrown: unknown): NodeError {
     if (thrown instanceof NodeError && thrown.code !== "internal") return thrown;
     this.#events?.event("http_request_failed", { route: label, error: stackOf(thrown) });

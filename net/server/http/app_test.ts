@@ -28,7 +28,7 @@ import {
 } from "../../../tests/support/http_fixture.ts";
 import type { BodyReader } from "./http_message.ts";
 
-/** A body that arrives in pieces. */
+/** Returns a body that arrives in chunks. */
 function reader(chunks: readonly (Uint8Array | Error)[], length?: number): BodyReader & { reads: number } {
   const left = [...chunks];
   return {

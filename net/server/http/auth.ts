@@ -4,19 +4,25 @@ import type { HttpRequest } from "./http_message.ts";
 
 const SCHEME = /^bearer +(\S+)$/i;
 
-/** Undefined also for a header that holds none: some clients send "Bearer" alone when they were given no token. */
+/**
+ * Returns the bearer token, or undefined if there is none. Some clients send a bare "Bearer" when they have
+ * no token.
+ */
 export function bearerToken({ headers }: Pick<HttpRequest, "headers">): string | undefined {
   return SCHEME.exec(headers.get("authorization") ?? "")?.[1];
 }
 
 const IP_ADDRESS = /^([0-9.]+|\[[0-9a-f:.]+\])$/i;
 
-/** Names by which a node without a token may be called: a web page can make no other meaning of them. */
+/**
+ * Whether a node without a token accepts this host name. It accepts only names that a web page cannot rebind
+ * through DNS.
+ */
 export function isLocalName(hostname: string, allowsProxies: boolean): boolean {
   return isLoopback(hostname) || (allowsProxies && IP_ADDRESS.test(hostname));
 }
 
-/** What proxies add to a request. */
+/** Headers that indicate a proxied request. */
 const PROXY_HEADERS = [
   "forwarded",
   "via",
@@ -28,13 +34,14 @@ const PROXY_HEADERS = [
 ];
 
 /**
- * Without a token the listener is on loopback, and whoever reaches it may do everything. That is meant for the programs of
- * this machine. Throws NodeError for a request that a proxy or a foreign web page sent.
+ * Throws NodeError if a request came from a proxy or a foreign web page. A node without a token listens on
+ * loopback and grants full access, which is intended only for local programs.
  *
- * @param allowsProxies a proxy may forward requests and use any address; names of web pages are refused all the same
+ * @param allowsProxies accept proxied requests and any IP address as the host; domain names are still
+ * rejected
  */
 export function requireLocalClient({ version, headers }: HttpRequest, allowsProxies: boolean): void {
-  // nginx adds no header unless it is told to, but speaks HTTP/1.0, which other clients gave up long ago.
+  // By default nginx adds no proxy header, but it uses HTTP/1.0, which other clients no longer do.
   const sign = version === "1.0" ? "HTTP/1.0" : PROXY_HEADERS.find((name) => headers.has(name));
   if (sign !== undefined && !allowsProxies) {
     throw new NodeError(
@@ -43,8 +50,8 @@ export function requireLocalClient({ version, headers }: HttpRequest, allowsProx
         "proxy could read and change all data; start the node with --token",
     );
   }
-  // A page can make its own name resolve to 127.0.0.1 (DNS rebinding) and would pass as the same origin. A proxy may pass
-  // on the name or address that it was called by.
+  // A page can make its own domain resolve to 127.0.0.1 (DNS rebinding) and then appear to be same-origin. A
+  // proxy may forward the host name or address that its client used.
   const hostname = (headers.get("host") ?? "").replace(/:[0-9]*$/, "");
   if (isLocalName(hostname, allowsProxies)) return;
   throw new NodeError(

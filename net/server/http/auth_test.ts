@@ -98,7 +98,7 @@ Deno.test("without a token a host name that is not of this machine is refused", 
   for (const host of ["localhost:4001", "127.0.0.1", "[::1]:4001"]) {
     assert.equal((await send(fixture, { target: "/v1/cluster", headers: { host } })).status, 200, host);
   }
-  // An address of this machine, too: it comes from whoever reached a proxy there.
+  // Even this machine's own IP address is rejected, because it indicates a proxied request.
   for (
     const host of [
       "evil.example",
@@ -136,7 +136,7 @@ Deno.test("what a proxy forwards needs a token, WebSockets included", async () =
     { headers: { "x-forwarded-for": "203.0.113.7" } },
     { headers: { "x-real-ip": "203.0.113.7" } },
     { headers: { via: "1.1 proxy" } },
-    // nginx as Debian installs it adds no header.
+    // Debian's default nginx configuration adds no proxy header.
     { version: "1.0" },
   ];
   for (const { version = "1.1", headers } of forwarded) {

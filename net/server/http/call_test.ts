@@ -42,7 +42,7 @@ class Shop {
     return this.execute("CALL modules.deploy(?)", deployment("shop", procedures, reads));
   }
 
-  /** An application lives as long as the node. */
+  /** Sends a request to node `id`, reusing one application per node. */
   async send(id: number, target: string, body?: string | Uint8Array, headers: Record<string, string> = {}) {
     const app = this.#apps.get(id) ??
       appFixture({
@@ -168,7 +168,7 @@ Deno.test("a call that fails says what was called, what went wrong, and where", 
   assert.deepEqual(await codes("shop/buy", "{item:7}"), [400, "bad_request"]);
   assert.deepEqual(await codes("shop/stock", '{"item":'), [400, "bad_request"]);
   assert.deepEqual(await codes("shop/buy?rows=objects", "1"), [400, "bad_request"]);
-  // A page of anybody may send these to a loopback address.
+  // Any web page can send such a request to a loopback address.
   const page = { origin: "https://elsewhere.example" };
   assert.deepEqual(await codes("shop/buy", undefined, page), [415, "unsupported_media_type"]);
   await shop.cluster.close();

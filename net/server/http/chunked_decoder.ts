@@ -4,9 +4,9 @@ const CR = 0x0d;
 const LF = 0x0a;
 const SEMICOLON = 0x3b;
 
-/** Hex digits of a chunk size: 12 give 256 TiB, and a larger number is no honest size. */
+/** The maximum number of hex digits in a chunk size. 12 digits allow 256 TiB, more than any real chunk. */
 const SIZE_DIGITS_MAX = 12;
-/** Bytes of a body that are passed over. Nobody sends them; without a bound, somebody could send nothing else. */
+/** The limit on extension and trailer bytes, which are skipped. Without it, a client could send them forever. */
 const IGNORED_BYTES_MAX = 16 * 1024;
 
 type State =
@@ -23,7 +23,10 @@ type State =
   | "end_lf"
   | "done";
 
-/** Chunked transfer coding (RFC 9112, 7.1). Extensions and trailers are passed over; all lines end with CR and LF. */
+/**
+ * Decodes chunked transfer coding (RFC 9112, 7.1). Extensions and trailers are skipped. Every line must end
+ * with CRLF.
+ */
 export class ChunkedDecoder {
   #state: State = "size";
   #size = 0;
@@ -35,9 +38,11 @@ export class ChunkedDecoder {
   }
 
   /**
-   * Decodes from `start` until one span of data, the end of the body, or `end`. Throws NodeError bad_request.
+   * Decodes from `start` until it reaches a span of data, the end of the body, or `end`. Throws NodeError
+   * bad_request.
    *
-   * @returns `next`, the first byte not consumed, and the data as `dataStart` to `dataEnd`, empty when equal
+   * @returns `next`, the first unconsumed byte, and the data from `dataStart` to `dataEnd`, which may be
+   * empty
    */
   decode(
     bytes: Uint8Array,

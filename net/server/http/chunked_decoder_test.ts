@@ -5,7 +5,7 @@ import { ChunkedDecoder } from "./chunked_decoder.ts";
 
 const bytesOf = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
-/** Feeds the text in pieces of the given sizes, the last one repeating. */
+/** Feeds the text in slices of the given sizes, repeating the last size. */
 function decode(text: string, sizes: readonly number[] = [text.length]) {
   const bytes = bytesOf(text);
   const decoder = new ChunkedDecoder();

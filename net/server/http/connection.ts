@@ -19,7 +19,7 @@ import type { HttpMetrics } from "./metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
 import { type ResponseFacts, writeResponse } from "./response_writer.ts";
 
-/** Bounds of one connection; defaults are in core/base/limits.ts. */
+/** The limits for one connection. The defaults are in core/base/limits.ts. */
 export interface ConnectionLimits {
   readonly headBytesMax: number;
   readonly headMsMax: Milliseconds;
@@ -34,18 +34,22 @@ export interface HttpConnectionDeps {
   readonly clock: Clock;
   readonly metrics: HttpMetrics;
   readonly limits: ConnectionLimits;
-  /** Value of the date header. */
+  /** The current value of the date header. */
   readonly date: string;
-  /** A defect the client cannot be told about any more. */
+  /** Reports an internal error whose details cannot be sent to the client. */
   onFailure(error: unknown): void;
 }
 
-/** How long, and for how many bytes, a client whose head is refused may go on sending before its socket is closed. */
+/**
+ * After a request head is rejected, input is discarded for up to this long and this many bytes before the
+ * socket is closed.
+ */
 export const LINGER_MS = 2_000;
 const LINGER_BYTES = 256 * 1024;
 /**
- * The same for a body that nobody wants. Many clients write all of it before they read, and would lose the answer. One that is too
- * large is mostly not much larger than allowed; of a whole database at the wrong URL, the first part is enough.
+ * The limits for discarding an unread body. Many clients write the whole body before reading, and would miss
+ * the response if the socket closed early. Oversized bodies are usually only slightly over the limit, so very
+ * large ones are cut off.
  */
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;
@@ -59,7 +63,7 @@ export class HttpConnection implements ServedConnection {
   #isDraining = false;
   #isUpgraded = false;
   #isAdmitted = false;
-  /** The head of the newest request was complete. */
+  /** When the latest request head was fully received. */
   #arrivedMs: Milliseconds = 0;
   readonly #admit = (): void => {
     this.#isAdmitted = true;
@@ -70,14 +74,14 @@ export class HttpConnection implements ServedConnection {
     this.#deps = deps;
   }
 
-  /** Ends when the connection is closed; never rejects. */
+  /** Resolves when the connection closes. It never rejects. */
   async run(): Promise<void> {
     const { metrics } = this.#deps;
     metrics.connections++;
     try {
       while (await this.#serveOne() && !this.#isDraining);
     } catch {
-      // The client left in the middle of an answer, or was too slow to take it.
+      // The client disconnected during a response or read it too slowly.
     }
     this.io.close();
     metrics.connections--;
@@ -95,13 +99,13 @@ export class HttpConnection implements ServedConnection {
     this.io.expire(nowMs);
   }
 
-  /** Closes now when no request is under way, else after its response. */
+  /** Closes immediately if no request is in progress, and otherwise after the response. */
   drain(): void {
     this.#isDraining = true;
     if (this.io.phase === "idle" || this.io.phase === "lingering" || this.#isUpgraded) this.io.close();
   }
 
-  /** Returns whether the connection goes on. */
+  /** Serves one request and returns whether to keep the connection open. */
   async #serveOne(): Promise<boolean> {
     let head: RequestHead | undefined;
     try {
@@ -127,7 +131,7 @@ export class HttpConnection implements ServedConnection {
     return false;
   }
 
-  /** Undefined when the client closes between requests, or in the middle of a head. */
+  /** Returns undefined if the client disconnects before sending a complete head. */
   async #readHead(): Promise<RequestHead | undefined> {
     const { io } = this;
     const { headBytesMax, headMsMax, idleMsMax } = this.#deps.limits;
@@ -186,7 +190,7 @@ export class HttpConnection implements ServedConnection {
     const rejection = metrics.responses.refusal();
     if (rejection !== undefined) return errorResponse(rejection, "json");
     const result = handler(request);
-    // The read that the next request needs anyway, started now, notices when the client leaves.
+    // Start the next request's read now, so that a client disconnect is detected.
     if (request.isBodyRead) this.io.readAhead();
     try {
       return await result;
@@ -205,7 +209,7 @@ export class HttpConnection implements ServedConnection {
     metrics.responses.bytes += bytes;
     try {
       const written = writeResponse(this.io, response, { ...facts, date: this.#deps.date });
-      // The socket has the first bytes, of small answers all; when the client takes them is its affair.
+      // Stop timing once the first write is issued. The rest depends on how fast the client reads.
       if (response.committedMs !== undefined) metrics.writeResponseMs += clock.nowMs() - response.committedMs;
       await written;
     } finally {
@@ -213,7 +217,7 @@ export class HttpConnection implements ServedConnection {
     }
   }
 
-  /** Answers a head that cannot be served, then closes: where the next request would start is not known. */
+  /** Responds to an invalid head and closes the connection, because the start of the next request is unknown. */
   async #reject(error: unknown): Promise<false> {
     if (error instanceof ReadExpired) {
       const { headMsMax } = this.#deps.limits;
@@ -240,7 +244,10 @@ export class HttpConnection implements ServedConnection {
   }
 }
 
-/** Its own signal: an AbortController for each request would cost more than parsing it. */
+/**
+ * The request acts as its own abort signal, because creating an AbortController would cost more than parsing
+ * the request.
+ */
 class ConnectionRequest implements HttpRequest, CancelSignal {
   readonly version: HttpVersion;
   readonly method: string;

@@ -3,12 +3,12 @@ import { type ByteStream, closeSocket } from "../../common/tcp/byte_stream.ts";
 import { Deadline } from "../../common/tcp/deadline.ts";
 
 /**
- * What a connection is doing, which decides what an expired deadline means: `head` and `body` interrupt the read, so
- * that an answer can still be sent; the others close the socket.
+ * The phase of a connection determines how a timeout is handled. In `head` and `body` it interrupts the read,
+ * so that an error can still be sent. In the other phases it closes the socket.
  */
 export type Phase = "idle" | "head" | "body" | "handling" | "writing" | "lingering";
 
-/** The client did not send in time. */
+/** Thrown when the client does not send its request in time. */
 export class ReadExpired extends Error {}
 
 const DONE = Promise.resolve();
@@ -16,8 +16,8 @@ const LINGER_CHUNK_BYTES = 64 * 1024;
 const INITIAL_BUFFER_BYTES = 8 * 1024;
 
 /**
- * Socket, read buffer and deadline of one connection. At most one read is under way; reads never reject: a broken
- * socket is an ended one. The server's sweep looks at the deadline.
+ * The socket, read buffer and deadline of one connection. At most one read is in flight, and a socket error
+ * is treated as end of input. The server's periodic tick enforces the deadline.
  */
 export class ConnectionIo {
   readonly #stream: ByteStream;
@@ -30,10 +30,10 @@ export class ConnectionIo {
   #phase: Phase = "idle";
   readonly #deadline = new Deadline();
 
-  /** Unconsumed bytes are `bytes` from `start` to `end`. */
+  /** The unconsumed input is in `bytes`, from `start` to `end`. */
   start = 0;
   end = 0;
-  /** The client has sent everything it will send, or is gone. */
+  /** Whether the client has finished sending or has disconnected. */
   hasEnded = false;
   /** Called once when `hasEnded` becomes true. */
   onEnded: (() => void) | undefined;
@@ -56,13 +56,13 @@ export class ConnectionIo {
     return this.#isClosed;
   }
 
-  /** @param limitMs how long the phase may last; Infinity where another part keeps the time */
+  /** @param limitMs the maximum duration of the phase, or Infinity if the timeout is enforced elsewhere */
   enter(phase: Phase, limitMs: Milliseconds): void {
     this.#phase = phase;
     this.#deadline.set(limitMs);
   }
 
-  /** Called by the server's sweep. */
+  /** Enforces the deadline. The server's tick calls this. */
   expire(nowMs: Milliseconds): void {
     if (!this.#deadline.hasPassed(nowMs)) return;
     this.#deadline.set(Infinity);
@@ -74,8 +74,8 @@ export class ConnectionIo {
   }
 
   /**
-   * Waits for more bytes in the buffer, or for the end; compacts and grows the buffer as needed, so earlier views
-   * are invalid afterwards. Rejects with ReadExpired.
+   * Waits for more input or for its end. This may compact or grow the buffer, which invalidates earlier
+   * views. Rejects with ReadExpired.
    */
   fill(): Promise<void> {
     if (this.hasEnded) return DONE;
@@ -83,17 +83,23 @@ export class ConnectionIo {
       this.#makeSpace();
       this.#reading = this.#readIntoBuffer();
     }
-    // Between two requests there is nobody to be told: the socket is closed, and the read ends.
+    // An idle timeout needs no error response. It closes the socket, which ends the read.
     return this.#phase === "idle" ? this.#reading : this.#interruptible(this.#reading);
   }
 
-  /** Starts a read into the free end of the buffer, if there is one, and moves nothing: notices a client that leaves. */
+  /**
+   * Starts a read in order to detect a client disconnect. It uses only free space at the end of the buffer,
+   * so views stay valid.
+   */
   readAhead(): void {
     if (this.hasEnded || this.#reading !== undefined || this.end === this.#bytes.length) return;
     this.#reading = this.#readIntoBuffer();
   }
 
-  /** Reads past the buffer, which must be empty. 0 at the end. Rejects with ReadExpired. */
+  /**
+   * Reads directly into `into`, bypassing the buffer, which must be empty. Returns 0 at end of input. Rejects
+   * with ReadExpired.
+   */
   async readDirect(into: Uint8Array): Promise<number> {
     if (this.hasEnded) return 0;
     let count = 0;
@@ -104,7 +110,10 @@ export class ConnectionIo {
     return count;
   }
 
-  /** Writes all bytes; each step must make progress within the write deadline. Rejects when the client is gone. */
+  /**
+   * Writes all bytes. Each partial write must finish within the write timeout. Rejects if the client
+   * disconnects.
+   */
   async write(bytes: Uint8Array): Promise<void> {
     let offset = 0;
     while (offset < bytes.length) {
@@ -114,8 +123,9 @@ export class ConnectionIo {
   }
 
   /**
-   * Ends a connection whose client may still be sending: an immediate close would make the kernel reset it, and the
-   * client could lose the answer. Reads and drops a bounded number of bytes until the client closes, or `limitMs`.
+   * Closes a connection whose client may still be sending. Closing immediately would make the kernel reset
+   * it, and the client could lose the response. Discards up to `bytesMax` bytes until the client closes or
+   * `limitMs` passes.
    */
   async linger(limitMs: Milliseconds, bytesMax: number): Promise<void> {
     this.enter("lingering", limitMs);
@@ -127,7 +137,7 @@ export class ConnectionIo {
         dropped += await this.#readOnce(scratch);
       }
     } catch {
-      // Gone already.
+      // The client has already disconnected.
     }
     this.close();
   }
@@ -156,7 +166,10 @@ export class ConnectionIo {
     return this.#stream.read(this.#bytes.subarray(this.end)).then(this.#filled, this.#broken);
   }
 
-  /** Made once: two closures for each read would cost more than what they do. */
+  /**
+   * These callbacks are created once, because allocating two closures per read would cost more than running
+   * them.
+   */
   readonly #filled = (count: number | null): void => {
     this.end += this.#arrived(count);
   };

@@ -5,7 +5,7 @@ const METHODS = "GET, POST, PUT, DELETE";
 const REQUEST_HEADERS = "authorization, content-type, idempotency-key, walraft-cluster";
 const PREFLIGHT_SECONDS = 600;
 
-/** Lets pages of the origins named use the API from a browser, and the pages that members serve. No other page can. */
+/** Implements CORS. Only pages from the configured origins and from cluster nodes may use the API in a browser. */
 export class CrossOrigin {
   readonly #origins: ReadonlySet<string>;
   readonly #memberOrigins: () => readonly string[];
@@ -19,7 +19,7 @@ export class CrossOrigin {
     return this.#origins.has(origin) || this.#memberOrigins().includes(origin);
   }
 
-  /** Answers the question a browser asks before the real request, which carries no token. */
+  /** Responds to a CORS preflight request, which carries no token. */
   preflight(request: HttpRequest): HttpResponse | undefined {
     if (request.method !== "OPTIONS" || !request.headers.has("access-control-request-method")) {
       return undefined;
@@ -39,8 +39,9 @@ export class CrossOrigin {
   }
 
   /**
-   * For a POST without a body, which any page may send anywhere without asking first: it has no content type to tell it
-   * apart. Browsers name the page's origin in it, other programs name none. Throws NodeError bad_request.
+   * Throws NodeError bad_request if the request comes from a page with a disallowed origin. This protects
+   * requests that browsers send without a preflight, such as a POST with no body. Browsers always include the
+   * origin in them; other clients omit it.
    */
   requireOwnPage(request: HttpRequest): void {
     const origin = request.headers.get("origin");
@@ -54,7 +55,7 @@ export class CrossOrigin {
     );
   }
 
-  /** Headers to add to a response; undefined when the request is not of an allowed origin. */
+  /** Returns the CORS headers for a response, or undefined if the request has no allowed origin. */
   headers(request: HttpRequest): readonly string[] | undefined {
     const origin = request.headers.get("origin");
     if (origin === undefined || !this.#isAllowed(origin)) return undefined;

@@ -4,10 +4,10 @@ import type { EncodedFields } from "../../../core/sql/values.ts";
 import { csvField, formatReal } from "../../common/value_text.ts";
 
 const UTF8 = new TextEncoder();
-/** Not fatal: SQLite stores any bytes as text. */
+/** Decoding is lenient because SQLite can store invalid UTF-8 as text. */
 const TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** The rows of a query as `text/csv`, with the names of the columns first: RFC 4180, where an empty cell is NULL. */
+/** Writes query results as CSV (RFC 4180) with a header row. NULL is written as an empty cell. */
 export class CsvResultWriter implements ResultWriter {
   readonly #out = new OutputBuffer();
   #isFirst = true;

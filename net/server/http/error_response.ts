@@ -3,10 +3,13 @@ import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
 import { type BodyFormat, encodeBody, mediaHeader } from "./response_encoding.ts";
 import type { HttpResponse } from "./http_message.ts";
 
-/** Seconds after which a client may try again where the refusal is about load, leadership or a rate. */
+/** The retry delay, in seconds, for errors caused by load, leadership changes or rate limits. */
 const RETRY_AFTER = "retry-after: 1";
 
-/** The one form of an error: `{error: {code, message, retry, may_have_committed, …}}` with its status. */
+/**
+ * Builds the standard error response: `{error: {code, message, retry, may_have_committed, …}}` with the
+ * code's HTTP status.
+ */
 export function errorResponse(error: NodeError, format: BodyFormat): HttpResponse {
   const status = HTTP_STATUS[error.code];
   const headers = [mediaHeader(format)];

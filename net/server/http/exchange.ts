@@ -49,7 +49,7 @@ export interface AppDeps {
   readonly uploadBytesMax: number;
 }
 
-/** What a request asks for, and who asks. */
+/** A matched route and the authenticated caller. */
 export type ClientMatch = RouteMatch & { readonly principal: Principal };
 
 const INPUT: BodyDecoders<string> = {
@@ -57,13 +57,13 @@ const INPUT: BodyDecoders<string> = {
   msgpack: (bytes) => bytes.length === 0 ? "null" : JSON.stringify(pack(decodeMsgpackBody(bytes))),
 };
 
-/** Heartbeats and other requests wait so long at most while a large body is read. */
+/** The maximum time for which parsing a large body may block heartbeats and other requests. */
 const TURN_MS_MAX = 5;
 
-/** One request with its client, and the ways to answer it. */
+/** One request and its caller, with helpers for reading the input and building the response. */
 export class Exchange {
   readonly deps: AppDeps;
-  /** The node as the client may use it. */
+  /** The node, restricted to the caller's permissions. */
   readonly node: NodeService;
   readonly principal: Principal;
   readonly request: HttpRequest;
@@ -89,13 +89,13 @@ export class Exchange {
     this.#startMs = startMs;
   }
 
-  /** The database named by the path. Throws NodeError bad_request for what cannot be a name. */
+  /** The database name in the path. Throws NodeError bad_request if it is invalid. */
   get database(): string {
     if (DATABASE_NAME_PATTERN.test(this.#variable)) return this.#variable;
     return validate(DatabasePath, { database: this.#variable }).database;
   }
 
-  /** The member named by the path. Throws NodeError bad_request. */
+  /** The member ID in the path. Throws NodeError bad_request if it is invalid. */
   get member(): number {
     if (/^[1-9][0-9]{0,14}$/.test(this.#variable)) return Number(this.#variable);
     throw new NodeError("bad_request", 'Field "member" must be the id of a member, a positive integer', {
@@ -103,7 +103,7 @@ export class Exchange {
     });
   }
 
-  /** The id of a token named by the path. Throws NodeError not_found for what cannot be one. */
+  /** The token ID in the path. Throws NodeError not_found if it is malformed. */
   get token(): string {
     if (isTokenId(this.#variable)) return this.#variable;
     throw new NodeError(
@@ -112,17 +112,17 @@ export class Exchange {
     );
   }
 
-  /** The id of a link named by the path. */
+  /** The link ID in the path. */
   get link(): string {
     return this.#variable;
   }
 
-  /** The id of a statement named by the path, which nobody but the node can check. */
+  /** The statement ID in the path. Only the node can validate it. */
   get statement(): string {
     return this.#inner;
   }
 
-  /** Module and procedure named by the path, which may be none. */
+  /** The module and procedure names in the path, not yet validated. */
   get procedure(): readonly string[] {
     return this.#inner.split("/");
   }
@@ -132,19 +132,19 @@ export class Exchange {
     if (this.principal.role !== "admin") throw forbidden(action, "the rights of an admin");
   }
 
-  /** Reads, parses and checks the body. */
+  /** Reads, parses and validates the body. */
   async body<S extends Schema>(schema: S): Promise<Output<S>> {
     const { requestBodyBytesMax, space } = this.deps;
     return validate(schema, await readValue(this.request, requestBodyBytesMax, space, VALUES));
   }
 
-  /** The body as the input of a procedure: a text of JSON, which is only read where the procedure runs. */
+  /** Reads the body as a procedure's input: a JSON string that is parsed only where the procedure runs. */
   input(): string | Promise<string> {
     const { requestBodyBytesMax, space } = this.deps;
     return readValue(this.request, requestBodyBytesMax, space, INPUT);
   }
 
-  /** The body of a batch: reading a large one lets other work go on. */
+  /** Reads a batch body, yielding to the event loop if it is large. */
   batch(): Promise<Output<typeof BatchRequestBody>> {
     const { request, deps: { requestBodyBytesMax, space, clock } } = this;
     const { body, headers } = request;
@@ -161,12 +161,12 @@ export class Exchange {
     return readAll(request, body, requestBodyBytesMax, space, (bytes) => readLargeBatch(bytes, turns));
   }
 
-  /** The query string, for calls without a JSON body. */
+  /** Parses and validates the request's query string. */
   query<S extends QuerySchema>(schema: S): Output<S> {
     return this.queryOf(schema, this.request.query);
   }
 
-  /** Another one than that of this request. */
+  /** Parses and validates the given query string. */
   queryOf<S extends QuerySchema>(schema: S, query: string): Output<S> {
     const values: Record<string, unknown> = {};
     for (const [name, text] of new URLSearchParams(query)) {
@@ -177,19 +177,25 @@ export class Exchange {
     return validate(schema, values);
   }
 
-  /** `timeout_ms` of the query string, for calls that have no other option. */
+  /** The `timeout_ms` query parameter, for routes that have no other option. */
   get timeoutMs(): Milliseconds {
     return this.request.query === "" ? LIMITS.requestMsDefault : this.query(TimeoutQuery).timeout_ms;
   }
 
-  /** Throws NodeError bad_request when there is a query string: a misplaced option must not go unnoticed. */
+  /**
+   * Throws NodeError bad_request if there is a query string, so that a misplaced option is not silently
+   * ignored.
+   */
   requireNoQuery(): void {
     if (this.request.query === "") return;
     const [name] = new URLSearchParams(this.request.query).keys();
     throw unknownQuery(name ?? this.request.query);
   }
 
-  /** `Idempotency-Key`. Throws NodeError bad_request for what is not 1 to 255 printable ASCII characters. */
+  /**
+   * The `Idempotency-Key` header. Throws NodeError bad_request unless it is 1 to 255 printable ASCII
+   * characters.
+   */
   get idempotencyKey(): string | undefined {
     const key = this.request.headers.get("idempotency-key");
     if (key === undefined || IDEMPOTENCY_KEY.test(key)) return key;
@@ -203,7 +209,8 @@ export class Exchange {
   }
 
   /**
-   * An admin's request to change the cluster, if it has an `Idempotency-Key`. Key and arguments are stored as hashes.
+   * Identifies an admin request by hashes of its `Idempotency-Key` and arguments. Returns undefined if it has
+   * no key.
    *
    * @param request the operation and its arguments, without the timeout
    */
@@ -214,7 +221,10 @@ export class Exchange {
     return { database: "", key: sha256(key).toHex(), request: sha256(text).toHex(), timeoutMs };
   }
 
-  /** Runs such a request, or returns the first result of its key. Other clients have no keys, and `run` rejects them. */
+  /**
+   * Runs an admin request, or returns the original result if its key was already used. Keys from non-admins
+   * are ignored, and `run` rejects those callers.
+   */
   once<Result>(
     request: readonly unknown[],
     timeoutMs: Milliseconds,
@@ -224,7 +234,7 @@ export class Exchange {
     return keyed === undefined ? run() : this.deps.access.keys.once(keyed, run);
   }
 
-  /** Time since the request arrived, to the microsecond. */
+  /** The time since the request arrived, rounded to the microsecond. */
   get elapsedMs(): Milliseconds {
     return Math.round((this.deps.clock.nowMs() - this.#startMs) * 1000) / 1000;
   }
@@ -233,7 +243,10 @@ export class Exchange {
     return { status, headers: this.headers(index), body: [encodeBody(body, this.format)] };
   }
 
-  /** An answer whose only field is a list. In JSON, a long one is encoded piece by piece, each in a turn of its own. */
+  /**
+   * Builds a response whose only field is a list. A long JSON list is encoded in chunks, yielding to the
+   * event loop between them.
+   */
   async respondWithList<T>(
     field: string,
     list: readonly T[],
@@ -252,7 +265,7 @@ export class Exchange {
     return { status: 200, headers: this.headers(), body: [...body, "]}"] };
   }
 
-  /** An answer whose rows are encoded already. */
+  /** Builds a response from rows that are already encoded. */
   spliced(
     fields: EncodedFields,
     facts: ResponseFacts,
@@ -271,7 +284,10 @@ export class Exchange {
     return headers;
   }
 
-  /** Throws NodeError wrong_cluster when the caller means another cluster. One that sends `?` is told which this is. */
+  /**
+   * Throws NodeError wrong_cluster if the caller expects a different cluster. A caller that sends `?`
+   * receives this cluster's ID.
+   */
   requireCluster(): void {
     const meant = this.request.headers.get(CLUSTER_HEADER);
     const { clusterId } = this.node;
@@ -287,7 +303,7 @@ export class Exchange {
 
 const CLUSTER_HEADER = "walraft-cluster";
 
-/** Every answer that has a log index shows it here too, so that proxies and scripts need not read the body. */
+/** Responses repeat their log index in a header, so that proxies and scripts do not have to parse the body. */
 export function indexHeader(index: LogIndex): string {
   return `walraft-index: ${index}`;
 }

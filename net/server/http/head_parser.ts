@@ -1,14 +1,14 @@
 /**
- * Strict parser of the head of an HTTP/1.1 or 1.0 request (RFC 9112). What two implementations could read differently is refused,
- * because the difference is what request smuggling lives on: bare LF, folded lines, space before the colon, repeated
- * or malformed framing headers, both framings at once.
+ * A strict parser for HTTP/1.1 and 1.0 request heads (RFC 9112). To prevent request smuggling, it rejects
+ * anything that two implementations could parse differently: bare LF, folded lines, a space before the colon,
+ * duplicate or malformed framing headers, and both kinds of framing in one request.
  */
 import { Buffer } from "node:buffer";
 
-/** The body as announced: a length, or `chunked`. */
+/** The declared body length, or `chunked`. */
 export type BodyFraming = number | "chunked";
 
-/** Proxies still speak 1.0, Debian's nginx among them. */
+/** Some proxies still use HTTP/1.0, including Debian's nginx. */
 export type HttpVersion = "1.0" | "1.1";
 
 export interface RequestHead {
@@ -18,12 +18,12 @@ export interface RequestHead {
   readonly query: string;
   readonly headers: ReadonlyMap<string, string>;
   readonly framing: BodyFraming;
-  /** The client asked to close after this request; with HTTP/1.0, it did not ask to go on. */
+  /** Whether to close the connection after this request. HTTP/1.0 closes unless the client asks for keep-alive. */
   readonly wantsClose: boolean;
   readonly expectsContinue: boolean;
 }
 
-/** A head that is refused; the connection cannot go on, because where the next request starts is not known. */
+/** An invalid request head. The connection must close, because the start of the next request is unknown. */
 export class HeadRejected extends Error {
   constructor(readonly status: 400 | 417 | 431 | 501 | 505, message: string) {
     super(message);
@@ -36,21 +36,21 @@ const SPACE = 0x20;
 const TAB = 0x09;
 const COLON = 0x3a;
 
-/** More headers than any client sends; bounds what a Map per request costs. */
+/** This limit is above what real clients send, and bounds the cost of each request's header map. */
 export const HEADER_COUNT_MAX = 128;
 
 const TOKEN_CHARACTERS = "!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/** 1 for bytes of a token (methods, header names). */
+/** A lookup table of the bytes allowed in a token, such as a method or header name. */
 const IS_TOKEN = new Uint8Array(256);
 for (const character of TOKEN_CHARACTERS) IS_TOKEN[character.charCodeAt(0)] = 1;
 
-/** 1 for bytes of a header value: visible ASCII, space, tab, and opaque bytes from 0x80. */
+/** A lookup table of the bytes allowed in a header value: visible ASCII, space, tab and bytes from 0x80. */
 const IS_VALUE = new Uint8Array(256).fill(1, SPACE);
 IS_VALUE[TAB] = 1;
 IS_VALUE[0x7f] = 0;
 
-/** Headers that mean something different, or nothing certain, when they come twice. */
+/** Headers that are ambiguous if repeated. */
 const SINGLE_HEADERS = new Set([
   "host",
   "content-length",
@@ -63,10 +63,11 @@ const SINGLE_HEADERS = new Set([
 ]);
 
 /**
- * Looks for the empty line that ends a head.
+ * Finds the empty line that ends a request head.
  *
- * @param from where to look on: the start of the head, or the `resume` of the last call
- * @returns `end`, the position behind the empty line, or -1; `resume`, the start of the first line not complete yet
+ * @param from where to start: the beginning of the head, or `resume` from the previous call
+ * @returns `end`, the position after the empty line or -1, and `resume`, the start of the first incomplete
+ * line
  */
 export function findHeadEnd(
   bytes: Uint8Array,
@@ -83,16 +84,20 @@ export function findHeadEnd(
   }
 }
 
-/** Parses the head in `bytes` from `start` to `end`, the position behind its empty line. Throws HeadRejected. */
+/**
+ * Parses the head in `bytes` from `start` to `end`, which is the position after its empty line. Throws
+ * HeadRejected.
+ */
 export function parseHead(bytes: Uint8Array, start: number, end: number): RequestHead {
-  // One string for the whole head; names and values are slices of it at the same positions.
+  // Decode the whole head once. Names and values are slices of this string, at the same offsets as in the
+  // bytes.
   const text = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
   const lineEnd = text.indexOf("\r\n");
   const { version, method, target, authority } = parseRequestLine(text, lineEnd);
   const headers = parseHeaders(bytes, text, start, lineEnd + 2, end - start - 2);
   if (version === "1.0") dropNewerHeaders(headers);
   else if (!headers.has("host")) throw new HeadRejected(400, "The host header is missing");
-  // That of the target counts, whatever the header says (RFC 9112, 3.2.2).
+  // The host in the request target overrides the header (RFC 9112, 3.2.2).
   if (authority !== undefined) headers.set("host", authority);
   const expect = headers.get("expect");
   if (expect !== undefined && expect.toLowerCase() !== "100-continue") {
@@ -132,13 +137,16 @@ function parseRequestLine(
 function parseVersion(version: string): HttpVersion {
   if (version === "HTTP/1.1") return "1.1";
   if (version === "HTTP/1.0") return "1.0";
-  // Whoever speaks a later 1.x understands an answer in 1.1 (RFC 9110, 2.5).
+  // A client that uses a later 1.x version understands a 1.1 response (RFC 9110, 2.5).
   if (/^HTTP\/1\.[0-9]$/.test(version)) return "1.1";
   if (/^HTTP\/[0-9]\.[0-9]$/.test(version)) throw new HeadRejected(505, "Only HTTP/1.1 and 1.0 are served");
   throw new HeadRejected(400, "The request line is malformed");
 }
 
-/** HTTP/1.0 has no upgrades and no expectations, which are ignored, and no chunks, which would be a forged end. */
+/**
+ * HTTP/1.0 has no upgrade or expect, so they are ignored. Transfer-encoding is rejected, because it makes the
+ * body length ambiguous.
+ */
 function dropNewerHeaders(headers: Map<string, string>): void {
   if (headers.has("transfer-encoding")) throw new HeadRejected(400, "HTTP/1.0 has no transfer-encoding");
   headers.delete("upgrade");
@@ -147,11 +155,11 @@ function dropNewerHeaders(headers: Map<string, string>): void {
 
 interface Target {
   readonly target: string;
-  /** The host of a target in absolute form. */
+  /** The host, if the target is in absolute form. */
   readonly authority?: string | undefined;
 }
 
-/** Origin form as it is; absolute form, which proxies send, without its scheme; `*`, which is the server as a whole. */
+/** Parses a target in origin form, in absolute form (which proxies send) or as `*` (the server as a whole). */
 function parseTarget(method: string, target: string): Target {
   if (!/^[\x21-\x7e]+$/.test(target) || target.includes("#")) {
     throw new HeadRejected(400, "The request target has a character that must be percent-encoded");
@@ -163,7 +171,7 @@ function parseTarget(method: string, target: string): Target {
   return { target: rest.startsWith("/") ? rest : `/${rest}`, authority };
 }
 
-/** `at` and `until` are positions in `text`; the same positions plus `start` are those in `bytes`. */
+/** `at` and `until` are positions in `text`. Add `start` to get the corresponding positions in `bytes`. */
 function parseHeaders(
   bytes: Uint8Array,
   text: string,
@@ -217,7 +225,7 @@ function parseFraming(headers: ReadonlyMap<string, string>): BodyFraming {
     return "chunked";
   }
   if (length === undefined) return 0;
-  // 15 digits are a safe integer. Anything else, a list of equal lengths included, is refused.
+  // Up to 15 digits always form a safe integer. Anything else is rejected, even a list of equal lengths.
   if (!/^[0-9]{1,15}$/.test(length)) throw new HeadRejected(400, "The content-length is not a number");
   return Number(length);
 }

@@ -1,4 +1,4 @@
-/** Requests and responses as plain values, so that the application is tested without a socket. */
+/** Requests and responses as plain values, so that the application can be tested without a socket. */
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { Principal } from "../../common/principal.ts";
@@ -7,84 +7,97 @@ import type { BodySpace } from "./read_body.ts";
 
 /** A request body that is not in memory yet. */
 export interface BodyReader {
-  /** From `content-length`; undefined for a chunked body. */
+  /** The `content-length`, or undefined for a chunked body. */
   readonly length: number | undefined;
   /**
-   * The next piece, which belongs to the caller, or null at the end. Rejects with NodeError: `request_timeout` when
-   * the client stops sending, `bad_request` for broken framing, `cancelled` when the connection is lost.
+   * Returns the next chunk, which the caller then owns, or null at the end. Rejects with a NodeError:
+   * `request_timeout` if the client stops sending, `bad_request` for invalid framing, or `cancelled` if the
+   * connection is lost.
    */
   read(): Promise<Uint8Array | null>;
 }
 
 export interface HttpRequest {
   readonly version: HttpVersion;
-  /** Case as sent: methods are case-sensitive. */
+  /** The method exactly as sent, since methods are case-sensitive. */
   readonly method: string;
-  /** Raw, starts with `/`, without the query string. */
+  /** The undecoded path, starting with `/` and excluding the query string. */
   readonly path: string;
-  /** Raw, without `?`; empty when there is none. */
+  /** The undecoded query string without the `?`, or empty if there is none. */
   readonly query: string;
-  /** Names in lower case; values without surrounding white space; list headers joined with `, `. */
+  /** Names are lowercase, values are trimmed, and repeated headers are joined with `, `. */
   readonly headers: ReadonlyMap<string, string>;
-  /** Bytes are valid until the response is there. Empty when the request has no body. */
+  /**
+   * The body, which is empty if there is none. The bytes stay valid only until the handler returns its
+   * response.
+   */
   readonly body: Uint8Array | BodyReader;
-  /** When its head was complete, on the clock of the server. */
+  /** When the head was fully received, by the server's clock. */
   readonly arrivedMs?: Milliseconds;
-  /** Aborted when the client disconnects before it has the whole response: a stream of events ends then. */
+  /** Aborted if the client disconnects before receiving the whole response. This is what ends an event stream. */
   readonly signal: CancelSignal;
-  /** Called by the application when the sender may use the API: his connection gives way to nobody then. */
+  /** The application calls this once the client is authenticated, which protects the connection from eviction. */
   admit?(): void;
 }
 
-/** A response of unknown or large size. */
+/** A response body of unknown or large size. */
 export interface StreamBody {
-  /** Known length: sent as `content-length`, and held to. Else the body is sent in chunks. */
+  /** If known, the length is sent as `content-length` and enforced. Otherwise the body uses chunked encoding. */
   readonly length: number | undefined;
-  /** `return` is called when the client leaves early. */
+  /** The body's data. The iterator's `return` is called if the client disconnects early. */
   readonly chunks: AsyncIterator<Uint8Array>;
 }
 
-/** Pieces are sent in order. A string must be ASCII. */
+/** The parts are sent in order. Strings must be ASCII. */
 export type ResponseBody = readonly (Uint8Array | string)[] | StreamBody;
 
-/** What is left of a connection for another protocol. */
+/** A connection that has been handed over to another protocol. */
 export interface UpgradedConnection {
-  /** What has arrived behind the request comes first; null at the end. */
+  /** Returns the next bytes, starting with any that were buffered after the request, or null at the end. */
   read(): Promise<Uint8Array | null>;
-  /** Rejects when the client is gone, or does not take anything for too long. */
+  /** Rejects if the client disconnects or stops reading for too long. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Closes once the client, which may still be sending, has had time to read what was written last. */
+  /** Closes the connection after the client, which may still be sending, has had time to read the last write. */
   linger(): Promise<void>;
   close(): void;
 }
 
 export interface HttpResponse {
   readonly status: number;
-  /** Whole header lines without line ends, such as `content-type: application/json`. Framing is the server's. */
+  /**
+   * Complete header lines without line endings, such as `content-type: application/json`. The server adds the
+   * framing headers.
+   */
   readonly headers: readonly string[];
   readonly body: ResponseBody;
-  /** The connection goes on in another protocol, which answers by itself; nothing else of this response is sent. */
+  /**
+   * If set, the connection is handed to this function, which writes its own response. The other fields are
+   * not sent.
+   */
   readonly upgrade?: (connection: UpgradedConnection) => Promise<void>;
-  /** When the write it answers was committed, where that is known: the way from there to the socket is counted. */
+  /** When the write was committed, if known. It is used to measure the time from commit to socket. */
   readonly committedMs?: Milliseconds | undefined;
 }
 
-/** Paths that another folder serves on the port of the API, behind the same token unless they are public. */
+/**
+ * Extra paths that another module serves on the API's port. They require the same token unless they are
+ * public.
+ */
 export interface HttpExtension {
-  /** Names it in metrics. */
+  /** The route label used in metrics. */
   readonly name: string;
-  /** Served before any token is asked for: whoever reaches the port may have it. */
+  /** Whether the extension is served without authentication. */
   readonly isPublic?: true;
   /**
-   * Undefined when the path is not one of its own.
+   * Returns undefined if the path does not belong to this extension.
    *
-   * @param room for its body
+   * @param space the memory budget for reading the request body
    */
   serve(request: HttpRequest, principal: Principal, space: BodySpace): Promise<HttpResponse> | undefined;
   /**
-   * The same for a request to open a WebSocket, whose client shows its token in its first message only.
+   * Like `serve`, but for a WebSocket upgrade, where the client sends its token in its first message.
    *
-   * @param admit rejects with NodeError for a token that is wrong or missing
+   * @param admit rejects with a NodeError if the token is invalid or missing
    */
   upgrade?(request: HttpRequest, admit: AdmitClient): HttpResponse | undefined;
 }
@@ -97,13 +110,13 @@ export function isStream(body: ResponseBody): body is StreamBody {
   return "chunks" in body;
 }
 
-/** Bytes of a body that is in memory. */
+/** Returns the size in bytes of an in-memory body. */
 export function bodyLength(parts: readonly (Uint8Array | string)[]): number {
   let length = 0;
   for (const part of parts) length += part.length;
   return length;
 }
 
-/** Header of each answer that has no other media type. */
+/** The default content type of responses. */
 export const JSON_HEADER = "content-type: application/json";
 export const TEXT_HEADER = "content-type: text/plain; charset=utf-8";

@@ -1,4 +1,4 @@
-/** `Idempotency-Key` on the routes that are not SQL writes. */
+/** Tests `Idempotency-Key` on routes other than SQL writes. */
 import assert from "node:assert/strict";
 import { appFixture, send } from "../../../tests/support/http_fixture.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";

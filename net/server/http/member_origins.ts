@@ -4,21 +4,24 @@ import { isLoopback } from "../../common/host_port.ts";
 export type Scheme = "http" | "https";
 
 export interface MemberOriginsOptions {
-  /** `HOST:PORT` of the members. */
+  /** The `HOST:PORT` HTTP address of each node. */
   readonly addresses: readonly string[];
-  /** By which members speak HTTP. */
+  /** The schemes that the nodes serve. */
   readonly schemes: readonly Scheme[];
-  /** Nobody needs a token: names whose meaning others decide are left out, as in `requireLocalClient`. */
+  /**
+   * Whether authentication is off. If so, domain names are excluded to prevent DNS rebinding, as in
+   * `requireLocalClient`.
+   */
   readonly isOpen: boolean;
   readonly allowsProxies: boolean;
 }
 
-/** All names of the same machine. */
+/** Equivalent names for the local machine. */
 const LOOPBACK = ["127.0.0.1", "localhost", "[::1]"];
 
 /**
- * Origins of the pages that members serve, as browsers name them. A page opened at `localhost:4001` has another origin than one
- * at `127.0.0.1:4001`, so a member on loopback has several. Other ports of the machine have none.
+ * Returns the browser origins of the pages that nodes serve. `localhost:4001` and `127.0.0.1:4001` are
+ * different origins, so a node on loopback has several. Other ports on the same machine are not included.
  */
 export function memberOrigins(options: MemberOriginsOptions): readonly string[] {
   const { addresses, schemes, isOpen, allowsProxies } = options;
@@ -31,7 +34,7 @@ export function memberOrigins(options: MemberOriginsOptions): readonly string[] 
   });
 }
 
-/** Without the usual port and in lower case. None for what is no address. */
+/** Returns the normalized origin (lowercase, without a default port), or an empty list if the URL is invalid. */
 function originOf(url: string): readonly string[] {
   return URL.canParse(url) ? [new URL(url).origin] : [];
 }

@@ -6,7 +6,7 @@ import type { PendingResponses } from "../service/pending_responses.ts";
 import type { ServerTls } from "../../common/tcp/server_tls.ts";
 import type { HttpExtension } from "./http_message.ts";
 
-/** Status classes a label may have; with the route names this bounds the number of series. */
+/** Labels use status classes instead of statuses, which limits the number of series. */
 const STATUS_CLASSES = ["1xx", "2xx", "3xx", "4xx", "5xx"] as const;
 
 /** Requests that matched no route are counted together. */
@@ -17,24 +17,24 @@ interface RouteCounts {
   seconds: number;
 }
 
-/** Counters of the HTTP layer, shared by server and application. */
+/** The HTTP layer's counters, shared by the server and the application. */
 export class HttpMetrics {
   readonly #routes = new Map<RouteLabel, RouteCounts>();
   readonly #rejections = new Map<number, number>();
   inFlight = 0;
   connections = 0;
   connectionsRejected = 0;
-  /** Those that clients and other members see. */
+  /** The certificates that this node presents to clients and peers. */
   readonly certificates: Pick<ServerTls, "leftMs">[] = [];
-  /** What clients of this node hold, those of other protocols too. */
+  /** The memory held for this node's clients, across all protocols. */
   readonly memory: ClientMemory;
-  /** Time of writes that this node committed as the leader, from the head of the request to the write path. */
+  /** The total time from request head to write path, for writes that this node committed as leader. */
   writeParseMs = 0;
-  /** Time of the same writes, from the commit to the socket. */
+  /** The total time from commit to socket, for the same writes. */
   writeResponseMs = 0;
   readonly #timerDelays: TimerDelays;
 
-  /** @param timerDelays of the thread that serves */
+  /** @param timerDelays the timer delays of the main thread */
   constructor(timerDelays = new TimerDelays(), memory = new ClientMemory()) {
     this.#timerDelays = timerDelays;
     this.memory = memory;
@@ -55,12 +55,12 @@ export class HttpMetrics {
     counts.seconds += elapsedMs / 1000;
   }
 
-  /** A request refused before it reached a route. */
+  /** Counts a request that was rejected before routing. */
   countRejection(status: number): void {
     this.#rejections.set(status, (this.#rejections.get(status) ?? 0) + 1);
   }
 
-  /** Prometheus text format 0.0.4: the node's metrics and those of the HTTP layer. */
+  /** Renders the node's and the HTTP layer's metrics in Prometheus text format 0.0.4. */
   render(nodeMetrics: readonly Metric[]): string {
     let text = "";
     for (const metric of nodeMetrics) {

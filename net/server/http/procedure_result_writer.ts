@@ -8,7 +8,10 @@ import type { BodyFormat } from "./response_encoding.ts";
 const UTF8 = new TextEncoder();
 const TEXT = new TextDecoder();
 
-/** The row of a CALL as fields of the answer: `result`, which is JSON already, and `printed` where there is something. */
+/**
+ * Writes the row of a CALL as response fields: `result`, which is already JSON, and `printed` if there was
+ * output.
+ */
 export class ProcedureResultWriter implements ResultWriter {
   readonly #format: BodyFormat;
   readonly #out = new OutputBuffer();
@@ -47,10 +50,10 @@ export class ProcedureResultWriter implements ResultWriter {
     }
   }
 
-  /** Nothing was printed. */
+  /** A NULL means that the procedure printed nothing. */
   null(): void {}
 
-  // The row of a CALL has texts only.
+  // The row of a CALL never contains these types.
   integer(): void {}
   real(): void {}
   blob(): void {}

@@ -6,7 +6,10 @@ import type { HttpResponse } from "../http_message.ts";
 import { handleQuery } from "./query.ts";
 import { write } from "./write.ts";
 
-/** `POST /v1/databases/{database}/call/{module}/{procedure}`. A caller that names a level of reading wants no procedure that writes. */
+/**
+ * `POST /v1/databases/{database}/call/{module}/{procedure}`. If the caller specifies a read level, only
+ * read-only procedures may run.
+ */
 export async function call(exchange: Exchange): Promise<HttpResponse> {
   const { database, procedure: [module = "", procedure = ""] } = exchange;
   const { timeout_ms: timeoutMs, wait_ms: waitMs, dry_run, level, index, max_age_ms: maxAgeMs, as_of, json } =
@@ -48,7 +51,7 @@ function mustUseJson({ format, request }: Exchange): void {
   throw new NodeError("bad_request", message, { field: "json" });
 }
 
-/** The wait ends with the connection, and before anything was taken. */
+/** Waits for a job without taking it. The wait ends early if the client disconnects. */
 async function waitForJobs(exchange: Exchange, sql: string, input: string, waitMs: number): Promise<void> {
   if (sql !== callText("jobs", "take") && sql !== callText("jobs", "next")) {
     throw new NodeError("bad_request", "Cannot wait: only jobs.take and jobs.next have wait_ms", {

@@ -177,7 +177,7 @@ function toSeriesBody({ rates, medianMs, p99Ms }: CallSeries): MemberTrafficBody
   return { rates: [...rates], median_ms: [...medianMs], p99_ms: [...p99Ms] };
 }
 
-/** With two digits behind the point. */
+/** Rounds to two decimal places. */
 function toRate(rate: number): number {
   return Math.round(rate * 100) / 100;
 }

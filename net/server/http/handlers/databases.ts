@@ -73,7 +73,10 @@ async function sendBackup(
   };
 }
 
-/** `POST /v1/databases/{database}/backup`. The backup is tried, so that the browser does not end at an error. */
+/**
+ * `POST /v1/databases/{database}/backup`. Starts a trial backup first, so that the link does not lead the
+ * browser to an error.
+ */
 export async function linkBackup(exchange: Exchange): Promise<HttpResponse> {
   const { principal, database, request: { query }, deps: { access: { links }, clock } } = exchange;
   const { body } = await backup(exchange);
@@ -99,7 +102,7 @@ export async function openLink(exchange: Exchange): Promise<HttpResponse> {
   return { ...response, headers: [...response.headers, ...own] };
 }
 
-/** `POST /v1/databases/{database}/checkpoint`. For the file of this node: it is never passed on. */
+/** `POST /v1/databases/{database}/checkpoint`. It applies to this node's file and is never forwarded. */
 export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
   const name = exchange.database;
   const { mode, timeout_ms: timeoutMs } = exchange.query(CheckpointQuery);

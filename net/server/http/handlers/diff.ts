@@ -1,4 +1,4 @@
-/** What has changed between two databases, or two moments of one. */
+/** Handlers that compare two databases, or one database at two points in time. */
 import { Buffer } from "node:buffer";
 import type { DiffOptions, DiffResponse, PastMoment } from "../../../../core/service/databases.ts";
 import { DiffAllRequestBody, DiffRequestBody, toAsOf } from "../../api/schemas.ts";
@@ -26,7 +26,7 @@ export async function diffAll(exchange: Exchange): Promise<HttpResponse> {
   });
   const { fields, rest } = response;
   const first = [toLine(spliceFields(fields, sidesOf(response)))];
-  // No generator: one that is given up before its first step would not end `rest`.
+  // This is not a generator, because a generator that is closed before its first step would not close `rest`.
   const chunks: AsyncIterator<Uint8Array> = {
     async next() {
       if (first.length > 0) return { value: first.pop()! };

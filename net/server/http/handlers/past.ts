@@ -1,4 +1,4 @@
-/** Databases as they were. */
+/** Handlers for point-in-time operations: restore, branch, rollback and history. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { undoneName } from "../../../../core/base/undone_name.ts";
 import type { PastMoment, RestoreAsOfAnswer } from "../../../../core/service/databases.ts";
@@ -54,7 +54,7 @@ export function describePointInTime(
   return { time: wallMs === undefined ? null : new Date(wallMs).toISOString(), index: index || null, source };
 }
 
-/** Rollbacks of one database within a second that get a name without asking for one. */
+/** The maximum number of names generated for rollbacks of one database within the same second. */
 const SAME_SECOND_MAX = 20;
 
 /** `POST /v1/databases/{database}/rollback` */

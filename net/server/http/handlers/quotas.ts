@@ -55,7 +55,7 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
   ];
   const request = { database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
   const change = ["set_quota", database, limits];
-  // The write has the key too, because running it again could undo a later change of the quota.
+  // The write also carries the key, because running it again could undo a later quota change.
   const keyed = exchange.keyed(change, timeoutMs);
   const { index } = await exchange.once(change, timeoutMs, async () => {
     const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })

@@ -35,7 +35,7 @@ export async function metrics(exchange: Exchange): Promise<HttpResponse> {
 
 let encodedDocument: { readonly version: string; readonly bytes: Uint8Array } | undefined;
 
-/** `GET /v1/openapi.json`, printed once. */
+/** `GET /v1/openapi.json`. The document is generated once and cached. */
 export function openapi(exchange: Exchange): HttpResponse {
   const { version } = exchange.deps;
   if (encodedDocument?.version !== version) {

@@ -65,7 +65,7 @@ function optionsOf(
   return { ...(isDry ? { isDry } : {}), ...(isQueued ? { isQueued } : {}) };
 }
 
-/** A write goes on when the client disconnects: it may be in the log already. */
+/** A write continues if the client disconnects, because it may already be in the Raft log. */
 export async function write(exchange: Exchange, request: WriteRequest): Promise<HttpResponse> {
   const idempotencyKey = exchange.idempotencyKey;
   const parseMs = exchange.elapsedMs;

@@ -13,7 +13,7 @@ const get = async (path: string, headers: Record<string, string> = {}, method = 
 const header = (response: HttpResponse | undefined, name: string) =>
   response?.headers.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2);
 
-Deno.test("ConsolePages gives a page that may load its own files and call the members, and nothing else", async () => {
+Deno.test("ConsolePages serves a page that may only load its own files and call cluster nodes", async () => {
   const [first, second] = await Promise.all([get("/console/"), get("/console/")]);
   const policyOf = (page?: HttpResponse) =>
     page?.headers.find((line) => line.startsWith("content-security-policy: ")) ?? "";
@@ -22,7 +22,7 @@ Deno.test("ConsolePages gives a page that may load its own files and call the me
   notEqual(policyOf(first), policyOf(second), "the nonce is used once");
 });
 
-Deno.test("ConsolePages bundles script and style from source, and leaves other paths to others", async () => {
+Deno.test("ConsolePages bundles its assets from source and ignores other paths", async () => {
   const script = await get("/console/console.js", { "accept-encoding": "gzip, br" });
   const [gzipped] = script?.body as readonly [Uint8Array];
   match(gunzipSync(gzipped).toString(), /walraft/);
@@ -32,7 +32,7 @@ Deno.test("ConsolePages bundles script and style from source, and leaves other p
   deepEqual(await Promise.all([get("/v1/databases"), get("/console/", {}, "POST")]), [undefined, undefined]);
 });
 
-Deno.test("ConsolePages sends a file as the browser takes it, and not again while it is the same", async () => {
+Deno.test("ConsolePages honors accept-encoding and if-none-match", async () => {
   const encodings = ["gzip", "br, GZIP;q=0.5", "gzip;q=0", "identity", ""];
   const responses = await Promise.all(
     encodings.map((names) => get("/console/console.css", { "accept-encoding": names })),
@@ -50,7 +50,7 @@ Deno.test("ConsolePages sends a file as the browser takes it, and not again whil
   deepEqual([await statusOf(tag), await statusOf('W/"other"')], [304, 200]);
 });
 
-Deno.test("ConsolePages takes visitors of the node to the console, and leaves programs alone", async () => {
+Deno.test("ConsolePages redirects browsers, but not other clients, from / to the console", async () => {
   const visit = await get("/", { accept: "text/html,application/xhtml+xml,*/*;q=0.8" });
   deepEqual([visit?.status, header(visit, "location")], [302, "/console/"]);
   for (const accept of ["*/*", "application/json"]) equal(await get("/", { accept }), undefined, accept);

@@ -16,7 +16,7 @@ function* walk(value: unknown): Generator<Node> {
   for (const each of Object.values(value)) yield* walk(each);
 }
 
-Deno.test("every route is in the document with its answer", () => {
+Deno.test("the document lists every route with its response", () => {
   for (const route of ROUTES) {
     const operation = document.paths[route.path]?.[route.method.toLowerCase()];
     assert.equal(operation?.operationId, route.id);
@@ -27,7 +27,7 @@ Deno.test("every route is in the document with its answer", () => {
   assert.equal(operations.length, ROUTES.length);
 });
 
-Deno.test("every reference resolves, every component is used", () => {
+Deno.test("every reference resolves and every component is used", () => {
   const used = new Set<string>();
   for (const node of walk(document)) {
     if (typeof node.$ref !== "string") continue;
@@ -46,7 +46,7 @@ Deno.test("every path variable is declared", () => {
   }
 });
 
-Deno.test("every option of a query string is declared with its values and default", () => {
+Deno.test("every query parameter is declared with its values and default", () => {
   for (const route of ROUTES) {
     const declared = document.paths[route.path][route.method.toLowerCase()].parameters
       .filter((parameter: Node) => parameter.in === "query").map((parameter: Node) => parameter.name);
@@ -74,7 +74,7 @@ Deno.test("every error code is documented where it can occur, under its status",
   assert.deepEqual(codes, Object.keys(ERROR_CODES));
 });
 
-Deno.test("request objects refuse unknown fields, and no union has an empty member", () => {
+Deno.test("request objects reject unknown fields, and no union has an empty member", () => {
   for (const name of ["QueryRequest", "ExecuteRequest", "BatchRequest", "TransferRequest"]) {
     assert.equal(document.components.schemas[name].additionalProperties, false, name);
   }

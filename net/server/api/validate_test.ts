@@ -181,7 +181,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
   });
 }
 
-Deno.test("the path leads to the innermost part that is wrong", () => {
+Deno.test("the error path points to the innermost invalid value", () => {
   const cases: readonly (readonly [string, string])[] = [
     [`{"statements":[{"sql":"a"},{"params":[]}]}`, "statements[1].sql"],
     [`{"statements":[{"sql":"a"},{"sql":"b"},{"sql":"c","params":5}]}`, "statements[2].params"],
@@ -197,7 +197,7 @@ Deno.test("the path leads to the innermost part that is wrong", () => {
   }
 });
 
-Deno.test("nothing is looked at behind the first part that is wrong", () => {
+Deno.test("validation stops at the first invalid value", () => {
   const trap = {
     get sql(): string {
       throw new Error("Looked at");
@@ -212,7 +212,7 @@ Deno.test("nothing is looked at behind the first part that is wrong", () => {
   assert.equal(first({ sql: "x", params: { a: [], b: 1 } }, trap), "statements[0].params.a");
 });
 
-Deno.test("index and age belong to their levels", () => {
+Deno.test("index and max_age_ms require their matching levels", () => {
   const query = REQUEST_SCHEMAS.QueryRequest;
   validate(query, { sql: "x", level: "index", index: 0 });
   const missing = rejection(query, { sql: "x", level: "index" });
@@ -224,7 +224,7 @@ Deno.test("index and age belong to their levels", () => {
   );
 });
 
-Deno.test("a moment of the past is an index or a time, and means its level", () => {
+Deno.test("as_of accepts an index or a timestamp and implies its level", () => {
   const query = REQUEST_SCHEMAS.QueryRequest;
   const asOf = (body: object) => {
     const { level, asOf } = validate(query, { sql: "x", ...body });
@@ -240,7 +240,7 @@ Deno.test("a moment of the past is an index or a time, and means its level", () 
   assert.deepEqual(asOf({ as_of: "2026-11-21T11:30:00.25+01:30" }), ["as_of", { wallMs: wallMs + 250 }]);
 });
 
-Deno.test("a moment of the past does not go with another level, its index or its age", () => {
+Deno.test("as_of conflicts with other levels, index and max_age_ms", () => {
   const query = REQUEST_SCHEMAS.QueryRequest;
   const field = (body: object) => rejection(query, { sql: "x", ...body }).details.field;
   for (const level of ["linearizable", "stale"]) assert.equal(field({ as_of: 7, level }), "as_of");
@@ -258,7 +258,7 @@ Deno.test("a moment of the past does not go with another level, its index or its
   assert.match(rejection(query, parse(`{"sql":"x","as_of":9007199254740993}`)).message, /beyond 2\^53$/);
 });
 
-Deno.test("bounds on counts are kept", () => {
+Deno.test("parameter and statement counts are limited", () => {
   const many = Array.from({ length: LIMITS.parametersPerStatementMax + 1 }, () => 1);
   for (const params of [many, { ...many }]) {
     assert.equal(rejection(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", params }).details.field, "params");
@@ -287,7 +287,7 @@ Deno.test("a number field may be written as a REAL", () => {
   );
 });
 
-Deno.test("messages do not repeat what bodies contain", () => {
+Deno.test("error messages do not quote body contents", () => {
   const error = rejection(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", rows: "my password" });
   assert.doesNotMatch(error.message, /password/);
 });

@@ -38,7 +38,7 @@ const BODIES: Readonly<Record<string, object>> = {
   create_token: { role: "monitor" },
 };
 
-Deno.test("every route is open to exactly those whose tokens give what it needs", async () => {
+Deno.test("every route admits exactly the tokens that have the required access", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   const fixture = appFixture({ access });
@@ -64,7 +64,7 @@ Deno.test("every route is open to exactly those whose tokens give what it needs"
   await cluster.close();
 });
 
-Deno.test("a client is told what its token may do", async () => {
+Deno.test("/v1/me returns the token's permissions", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   const fixture = appFixture({ access });
@@ -88,7 +88,7 @@ Deno.test("a client is told what its token may do", async () => {
   await cluster.close();
 });
 
-Deno.test("a link gives whoever has it one backup, with the rights of its maker at that moment", async () => {
+Deno.test("a link allows one backup download, using its creator's current permissions", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
@@ -127,7 +127,7 @@ function seesState(role: Role, id: string): boolean {
   return role === "monitor" && ["describe_database", "activity"].includes(id);
 }
 
-Deno.test("without a token nothing is learned, not even whether a path or a database exists", async () => {
+Deno.test("a request without a token does not reveal whether a path or database exists", async () => {
   const fixture = appFixture({ token: "first" });
   for (const target of ["/v1/databases/main", "/v1/databases/none", "/nowhere"]) {
     assert.equal((await send(fixture, { target })).status, 401, target);

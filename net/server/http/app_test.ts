@@ -47,7 +47,7 @@ const utf8 = new TextEncoder();
 const QUERY = "/v1/databases/main/query";
 const EXECUTE = "/v1/databases/main/execute";
 
-Deno.test("a long answer is refused when others wait for slow clients; short queries go on", async () => {
+Deno.test("a large result is rejected while slow clients hold response memory, but small ones succeed", async () => {
   const fixture = appFixture();
   const parts = { target: QUERY, body: '{"sql":"SELECT 1"}' };
   fixture.metrics.responses.bytes = LIMITS.responsesBytesMax / 2;
@@ -58,7 +58,7 @@ Deno.test("a long answer is refused when others wait for slow clients; short que
   assert.equal((await send(fixture, parts)).status, 200);
 });
 
-Deno.test("a query reaches the node with its options and comes back with the index", async () => {
+Deno.test("a query passes its options to the node and returns the index", async () => {
   const fixture = appFixture();
   const body = JSON.stringify({
     sql: "SELECT ?",
@@ -95,7 +95,7 @@ Deno.test("a query reaches the node with its options and comes back with the ind
   });
 });
 
-Deno.test("defaults: linearizable, arrays, the default time limit; stale takes an age", async () => {
+Deno.test("a query defaults to linearizable, arrays and the default timeout; stale accepts max_age_ms", async () => {
   const fixture = appFixture();
   await send(fixture, { target: QUERY, body: `{"sql":"x"}` });
   await send(fixture, { target: QUERY, body: `{"sql":"x","level":"stale","max_age_ms":0}` });
@@ -106,7 +106,7 @@ Deno.test("defaults: linearizable, arrays, the default time limit; stale takes a
   assert.equal(stale?.maxAgeMs, 0);
 });
 
-Deno.test("a query of the past carries its moment", async () => {
+Deno.test("a historical query passes its point in time", async () => {
   const fixture = appFixture();
   const { text } = await send(fixture, { target: QUERY, body: `{"sql":"x","as_of":9}` });
   assert.equal(QueryAnswer.parse(JSON.parse(text)).level, "as_of");
@@ -122,7 +122,7 @@ Deno.test("a query of the past carries its moment", async () => {
   assert.deepEqual([gone.status, gone.code], [410, "view_expired"]);
 });
 
-Deno.test("execute and batch carry statements, key and format; a replay says so", async () => {
+Deno.test("execute and batch pass their statements, key and format, and flag a replay", async () => {
   const fixture = appFixture();
   const headers = { "idempotency-key": "order 42/a" };
   const first = await send(fixture, { target: EXECUTE, body: `{"sql":"x","params":{"a":3.0}}`, headers });
@@ -174,7 +174,7 @@ Deno.test("time_ms is the time since the request arrived", async () => {
   assert.equal(text, `{"index":1,"level":"linearizable","age_ms":2,"time_ms":12.346}`);
 });
 
-Deno.test("age_ms is left out while the node does not know how old its data is", async () => {
+Deno.test("age_ms is omitted while the node does not know the age of its data", async () => {
   const fixture = appFixture();
   fixture.node.onQuery = () =>
     Promise.resolve({
@@ -186,7 +186,7 @@ Deno.test("age_ms is left out while the node does not know how old its data is",
   assert.equal(text, `{"index":1,"level":"stale","time_ms":0}`);
 });
 
-Deno.test("msgpack in and out, errors too", async () => {
+Deno.test("requests, responses and errors can use msgpack", async () => {
   const fixture = appFixture();
   const headers = { "content-type": "application/msgpack", accept: "application/msgpack" };
   const body = encodeMsgpack({ sql: "x", params: [2n ** 63n - 1n, 2.5, Uint8Array.of(1), { real: 3 }] });
@@ -203,7 +203,7 @@ Deno.test("msgpack in and out, errors too", async () => {
   assert.equal(ErrorResponse.parse(decode(await bodyBytes(rejected))).error.code, "not_found");
 });
 
-Deno.test("the accept header chooses msgpack only when it names it with weight", async () => {
+Deno.test("msgpack is used only if the accept header lists it with a nonzero weight", async () => {
   const fixture = appFixture();
   const formats = [];
   for (
@@ -266,7 +266,7 @@ Deno.test("backup streams with its length and index", async () => {
   assert.match(rejected.message, /must be a log index or a time with its zone/);
 });
 
-Deno.test("a checkpoint is passive unless it is full, and says how far it came", async () => {
+Deno.test("a checkpoint is passive by default and reports its progress", async () => {
   const fixture = appFixture();
   const target = "/v1/databases/main/checkpoint";
   const post = (query: string) => send(fixture, { method: "POST", target: target + query });
@@ -283,7 +283,7 @@ Deno.test("a checkpoint is passive unless it is full, and says how far it came",
   assert.equal(missing.code, "database_not_found");
 });
 
-Deno.test("a page of another origin cannot set off a call that has no body", async () => {
+Deno.test("a cross-origin page cannot trigger a POST without a body", async () => {
   const parts = { method: "POST", target: "/v1/databases/main/checkpoint?mode=full" };
   const fixture = appFixture({ corsOrigins: ["https://app.example"] });
   for (const origin of ["https://evil.example", "null", "http://evil127.0.0.1:4001", "http://127.0.0.1:80"]) {
@@ -383,7 +383,7 @@ Deno.test("health, metrics, pointer and OpenAPI", async () => {
   assert.equal(document.info.version, "1.2.3");
 });
 
-Deno.test("a path takes what the OpenAPI document says of its variables, and nothing else", async () => {
+Deno.test("path variables accept exactly what the OpenAPI document declares", async () => {
   const fixture = appFixture();
   const { paths } = JSON.parse((await send(fixture, { target: "/v1/openapi.json" })).text);
   const schemaOf = (path: string) => paths[path].delete.parameters[0].schema;
@@ -422,7 +422,7 @@ Deno.test("every error code keeps its status, retry advice and details", async (
   }
 });
 
-Deno.test("a defect is reported to the operator, not to the client", async () => {
+Deno.test("an internal error is logged but hidden from the client", async () => {
   const events: string[] = [];
   const fixture = appFixture({
     events: { event: (name, facts) => events.push(`${name} ${JSON.stringify(facts)}`) },
@@ -434,7 +434,7 @@ Deno.test("a defect is reported to the operator, not to the client", async () =>
   assert.match(events.join(), /http_request_failed .*"route":"execute".*secret detail/);
 });
 
-Deno.test("a body is refused unread without a token, too large, or of another type", async () => {
+Deno.test("a body is rejected unread if it is unauthenticated, too large or of the wrong type", async () => {
   const locked = appFixture({ token: "t" });
   const body = reader([utf8.encode(`{"sql":"x"}`)]);
   assert.equal((await errorOf(locked, { target: EXECUTE, body })).status, 401);
@@ -459,7 +459,7 @@ Deno.test("a body is refused unread without a token, too large, or of another ty
   assert.equal(fixture.node.writes.length, 0);
 });
 
-Deno.test("a body in pieces is read whole", async () => {
+Deno.test("a body that arrives in chunks is read completely", async () => {
   const fixture = appFixture();
   const whole = utf8.encode(JSON.stringify({ sql: "é".repeat(3000) }));
   const chunks = Array.from({ length: Math.ceil(whole.length / 7) }, (_, i) => whole.slice(i * 7, i * 7 + 7));
@@ -468,7 +468,7 @@ Deno.test("a body in pieces is read whole", async () => {
   assert.equal(fixture.node.writes[0]?.statements[0]?.sql, "é".repeat(3000));
 });
 
-Deno.test("what other servers take is taken: gzip, a byte order mark, no type, null, plain texts, a slash", async () => {
+Deno.test("the API accepts gzip, a byte order mark, no content type, null params, string statements and a trailing slash", async () => {
   const fixture = appFixture({ requestBodyBytesMax: 100 });
   const json = { "content-type": "application/json" };
   const bare = `{"sql":"DELETE FROM t"}`;
@@ -495,7 +495,7 @@ Deno.test("what other servers take is taken: gzip, a byte order mark, no type, n
   assert.equal((await send(fixture, { method: "OPTIONS", target: "*" })).status, 204);
 });
 
-Deno.test("misplaced options are refused by name", async () => {
+Deno.test("errors name misplaced options", async () => {
   const fixture = appFixture();
   const cases: readonly (readonly [RequestParts, string])[] = [
     [{ target: "/v1/databases?timeout_ms=5" }, "query.timeout_ms"],
@@ -530,13 +530,13 @@ Deno.test("misplaced options are refused by name", async () => {
   assert.deepEqual([fixture.node.calls, fixture.node.writes], [[], []]);
 });
 
-Deno.test("405 names the methods there are", async () => {
+Deno.test("a 405 response lists the allowed methods", async () => {
   const error = await errorOf(appFixture(), { method: "PATCH", target: "/v1/databases/main" });
   assert.equal(error.status, 405);
   assert.deepEqual(headerOf(error.response, "allow")?.split(", ").sort(), ["DELETE", "GET", "HEAD", "PUT"]);
 });
 
-Deno.test("the signal of the request stops the query", async () => {
+Deno.test("aborting the request cancels the query", async () => {
   const fixture = appFixture();
   const controller = new AbortController();
   fixture.node.onQuery = (query) =>
@@ -550,7 +550,7 @@ Deno.test("the signal of the request stops the query", async () => {
   assert.equal(fixture.metrics.inFlight, 0);
 });
 
-Deno.test("pages of allowed origins may use the API, others may not", async () => {
+Deno.test("only pages from allowed origins may use the API", async () => {
   const fixture = appFixture({ token: "t", corsOrigins: ["https://app.example"] });
   const asked = { "access-control-request-method": "POST" };
   const origin = "https://app.example";
@@ -574,7 +574,7 @@ Deno.test("pages of allowed origins may use the API, others may not", async () =
   assert.equal(headerOf(stranger.response, "access-control-allow-origin"), undefined);
 });
 
-Deno.test("pages that members serve may use the API, other ports of their machine may not", async () => {
+Deno.test("pages served by cluster nodes may use the API, but other ports on the same host may not", async () => {
   const fixture = appFixture({ memberOrigins: () => ["http://localhost:4002"] });
   const responses = await Promise.all(
     ["http://localhost:4002", "http://localhost:3000"].map(async (origin) => {

@@ -10,7 +10,7 @@ import { ROUTES } from "../api/routes.ts";
 import { isLoopback } from "../../common/host_port.ts";
 import type { HttpExtension } from "./http_message.ts";
 
-Deno.test("only the exact token passes, and no refusal repeats a token", async () => {
+Deno.test("only the exact token is accepted, and errors never echo a token", async () => {
   const fixture = appFixture({ token: "correct-horse" });
   const ask = (authorization: string) => send(fixture, { target: "/v1/cluster", headers: { authorization } });
   for (const header of ["Bearer correct-horse", "bearer  correct-horse"]) {
@@ -33,7 +33,7 @@ Deno.test("only the exact token passes, and no refusal repeats a token", async (
   }
 });
 
-Deno.test("loopback is told from what only looks like it", () => {
+Deno.test("isLoopback() distinguishes loopback addresses from lookalikes", () => {
   for (
     const name of [
       "localhost",
@@ -63,7 +63,7 @@ Deno.test("loopback is told from what only looks like it", () => {
   }
 });
 
-Deno.test("with a token, everything but livez, readyz and links needs it, unknown paths included", async () => {
+Deno.test("with a token, every path except livez, readyz and links requires it", async () => {
   const fixture = appFixture({ token: "s3cret" });
   for (const route of ROUTES) {
     const target = route.path.replace(/\{[a-z]+\}/, "1");
@@ -85,7 +85,7 @@ Deno.test("with a token, everything but livez, readyz and links needs it, unknow
   assert.deepEqual(fixture.node.calls, []);
 });
 
-Deno.test("a node without a token does not look at what clients show", async () => {
+Deno.test("a node without a token ignores the authorization header", async () => {
   const fixture = appFixture();
   for (const authorization of ["Bearer", "Bearer none", "Basic dTpw"]) {
     const headers = { authorization };
@@ -93,7 +93,7 @@ Deno.test("a node without a token does not look at what clients show", async () 
   }
 });
 
-Deno.test("without a token a host name that is not of this machine is refused", async () => {
+Deno.test("a node without a token rejects non-local host names", async () => {
   const fixture = appFixture();
   for (const host of ["localhost:4001", "127.0.0.1", "[::1]:4001"]) {
     assert.equal((await send(fixture, { target: "/v1/cluster", headers: { host } })).status, 200, host);
@@ -113,7 +113,7 @@ Deno.test("without a token a host name that is not of this machine is refused", 
   }
 });
 
-Deno.test("without a token, whoever allows proxies is called by any address, and by no name of a web page", async () => {
+Deno.test("a node without a token that allows proxies accepts any IP address but no domain name", async () => {
   const fixture = appFixture({ allowsProxies: true });
   const ask = (headers: Record<string, string>) => send(fixture, { target: "/v1/cluster", headers });
   for (const host of ["localhost:4001", "192.168.0.7:4001", "[2001:db8::1]:4001"]) {
@@ -122,7 +122,7 @@ Deno.test("without a token, whoever allows proxies is called by any address, and
   assert.equal((await ask({ host: "evil.example" })).status, 400);
 });
 
-Deno.test("what a proxy forwards needs a token, WebSockets included", async () => {
+Deno.test("proxied requests require a token, including WebSockets", async () => {
   const socket: HttpExtension = {
     name: "socket",
     serve: () => undefined,

@@ -73,7 +73,7 @@ class Shop {
   }
 }
 
-Deno.test("a call answers with what the procedure returns and prints, on any member", async () => {
+Deno.test("a call returns the procedure's result and output on any node", async () => {
   const shop = await Shop.open(3);
   const { index, ...result } = await shop.call(1, "shop/buy", { item: 7 });
   assert.deepEqual(result, { result: { left: 2 } });
@@ -86,7 +86,7 @@ Deno.test("a call answers with what the procedure returns and prints, on any mem
   await shop.cluster.close();
 });
 
-Deno.test("a call with a key runs once, and its repeat on another member gets the first answer", async () => {
+Deno.test("a call with a key runs once, and a retry on another node gets the original response", async () => {
   const shop = await Shop.open(2);
   const key = { "idempotency-key": "k" };
   const first = await shop.call(1, "shop/buy", { item: 7 }, key);
@@ -97,7 +97,7 @@ Deno.test("a call with a key runs once, and its repeat on another member gets th
   await shop.cluster.close();
 });
 
-Deno.test("a caller that names a level runs procedures that read, at that moment, and no others", async () => {
+Deno.test("a call with a level reads at that level and rejects procedures that write", async () => {
   const shop = await Shop.open(2);
   const { index } = await shop.call(1, "shop/buy", { item: 7 });
   await shop.call(1, "shop/buy", { item: 7 });
@@ -112,7 +112,7 @@ Deno.test("a caller that names a level runs procedures that read, at that moment
   await shop.cluster.close();
 });
 
-Deno.test("a call goes to the right member after a new version of its module, and with another leader", async () => {
+Deno.test("a call is routed correctly after a redeploy and after a leader change", async () => {
   const shop = await Shop.open(3);
   const follower = shop.cluster.members.find((member) => member !== shop.cluster.leader)!.id;
   const buy = async () => (await shop.call(follower, "shop/buy", { item: 7 })).result;
@@ -135,7 +135,7 @@ Deno.test("a call goes to the right member after a new version of its module, an
   await shop.cluster.close();
 });
 
-Deno.test("msgpack has integers and bytes as they are", async () => {
+Deno.test("msgpack passes integers and bytes natively", async () => {
   const shop = await Shop.open(1);
   const input = { bytes: new Uint8Array([0, 255]), big: 2n ** 60n, real: 0.5, text: "é" };
   const type = { "content-type": "application/msgpack", accept: "application/msgpack" };
@@ -149,7 +149,7 @@ Deno.test("msgpack has integers and bytes as they are", async () => {
   await shop.cluster.close();
 });
 
-Deno.test("a call that fails says what was called, what went wrong, and where", async () => {
+Deno.test("a failed call reports the procedure, the error and the stack", async () => {
   const shop = await Shop.open(2);
   await shop.execute("UPDATE item SET stock = 0");
   for (const id of [1, 2]) {
@@ -188,7 +188,7 @@ Deno.test("a call with wait_ms gets a job that is added while it waits", async (
   assert.equal((await shop.call(1, "shop/stock?wait_ms=1", 7)).error.field, "wait_ms");
 });
 
-Deno.test("a dry run of a procedure tells what it would change, and changes nothing", async () => {
+Deno.test("a dry run of a procedure reports its changes without applying them", async () => {
   const shop = await Shop.open(2);
   const { bytes } = await shop.send(2, "shop/buy?dry_run=true", '{"item":7}');
   const { index: _, time_ms: __, ...result } = JSON.parse(new TextDecoder().decode(bytes));

@@ -24,7 +24,7 @@ function decode(text: string, sizes: readonly number[] = [text.length]) {
   return { data, consumed: at, isDone: decoder.isDone };
 }
 
-Deno.test("decodes chunks and stops behind the last one", () => {
+Deno.test("decodes chunks and stops after the last one", () => {
   const result = decode("5\r\nhello\r\nA\r\n, world!!!\r\n0\r\n\r\nGET /");
   assert.deepEqual(result, { data: "hello, world!!!", consumed: 30, isDone: true });
 });
@@ -64,7 +64,7 @@ for (const [name, text] of BROKEN) {
   });
 }
 
-Deno.test("extensions and trailers are passed over", () => {
+Deno.test("extensions and trailers are skipped", () => {
   for (
     const text of ["5;a=b\r\nhello\r\n0;c\r\n\r\n", '5 \t;a="b;c"\r\nhello\r\n0\r\nx: y\r\nz: 1\r\n\r\n']
   ) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appFixture, headerOf, request } from "../../../tests/support/http_fixture.ts";
 import { CsvResultWriter } from "./csv_result_writer.ts";
 
-Deno.test("CsvResultWriter tells NULL from an empty text, and quotes what needs it", () => {
+Deno.test("CsvResultWriter distinguishes NULL from an empty string and quotes where necessary", () => {
   const writer = new CsvResultWriter();
   const text = (value: string) => writer.text(new TextEncoder().encode(value));
   writer.beginRows(["id", "a,b"].map((name) => ({ name, declaredType: undefined })));
@@ -20,7 +20,7 @@ Deno.test("CsvResultWriter tells NULL from an empty text, and quotes what needs 
   assert.equal(result, 'id,"a,b"\r\n9223372036854775807,\r\n3.0,""\r\nx\'00ff\',"say ""Zoë""\n"\r\n');
 });
 
-Deno.test("a query answers CSV when the accept header names it first", async () => {
+Deno.test("a query returns CSV if the accept header lists it first", async () => {
   const fixture = appFixture();
   const formats = [];
   const body = `{"sql":"SELECT 1"}`;

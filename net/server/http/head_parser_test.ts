@@ -38,7 +38,7 @@ Deno.test("parses method, path, query, headers and framing", () => {
   assert.equal(head.expectsContinue, false);
 });
 
-Deno.test("reads connection, expect, chunked, and bytes beyond ASCII in values", () => {
+Deno.test("parses connection, expect, chunked encoding and non-ASCII header values", () => {
   const head = parse(
     "PUT / HTTP/1.1\r\nhost: h\r\nConnection: Keep-Alive, Close\r\nExpect: 100-Continue\r\nTransfer-Encoding: Chunked\r\n" +
       "x: \xc3\xa9\r\n\r\n",
@@ -49,14 +49,14 @@ Deno.test("reads connection, expect, chunked, and bytes beyond ASCII in values",
   assert.equal(head.headers.get("x"), "\xc3\xa9");
 });
 
-Deno.test("HTTP/1.0 closes unless asked to go on, and knows no expectations and upgrades", () => {
+Deno.test("HTTP/1.0 closes without keep-alive and ignores expect and upgrade", () => {
   const plain = parse("GET / HTTP/1.0\r\nexpect: 100-continue\r\nupgrade: websocket\r\n\r\n");
   assert.deepEqual([plain.version, plain.wantsClose, plain.expectsContinue], ["1.0", true, false]);
   assert.equal(plain.headers.has("upgrade"), false);
   assert.equal(parse("GET / HTTP/1.0\r\nconnection: Keep-Alive\r\n\r\n").wantsClose, false);
 });
 
-Deno.test("takes absolute form without scheme and authority", () => {
+Deno.test("strips the scheme and authority from an absolute-form target", () => {
   assert.equal(parse("GET http://h:1/a/b?c HTTP/1.1\r\nhost: h\r\n\r\n").path, "/a/b");
   const bare = parse("GET http://h?c HTTP/1.1\r\nhost: h\r\n\r\n");
   assert.deepEqual([bare.path, bare.query], ["/", "c"]);
@@ -64,7 +64,7 @@ Deno.test("takes absolute form without scheme and authority", () => {
   assert.equal(other.headers.get("host"), "a:1", "the target says whom the request is for");
 });
 
-Deno.test("takes the server as a whole, and later versions of HTTP/1", () => {
+Deno.test("accepts OPTIONS * and later HTTP/1.x versions", () => {
   assert.equal(parse("OPTIONS * HTTP/1.1\r\nhost: h\r\n\r\n").path, "*");
   assert.equal(parse("GET / HTTP/1.2\r\nhost: h\r\n\r\n").version, "1.1");
 });
@@ -139,7 +139,7 @@ for (const [name, status, text] of MALFORMED) {
   });
 }
 
-Deno.test("finds the end of a head in any split, looking at each line once", () => {
+Deno.test("finds the end of a head however it is split, scanning each line once", () => {
   const text = "GET / HTTP/1.1\r\nhost: h\r\nx: y\r\n\r\nrest";
   const bytes = bytesOf(text);
   let from = 0;
@@ -151,7 +151,7 @@ Deno.test("finds the end of a head in any split, looking at each line once", () 
   }
 });
 
-Deno.test("random bytes are refused or parsed, never anything else", () => {
+Deno.test("random bytes either parse or cause HeadRejected", () => {
   const alphabet = fc.constantFrom(..."GET / HTTP/1.1\r\n: \t,hostcontent-length0123x\0\xff");
   fc.assert(fc.property(fc.string({ unit: alphabet, maxLength: 80 }), (noise) => {
     const bytes = bytesOf(`GET / HTTP/1.1\r\nhost: h\r\n${noise}\r\n\r\n`);

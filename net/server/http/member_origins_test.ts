@@ -3,14 +3,14 @@ import { memberOrigins } from "./member_origins.ts";
 
 const TOKEN = { isOpen: false, allowsProxies: false, schemes: ["http"] } as const;
 
-Deno.test("memberOrigins() names a member on loopback in each way a browser may have called it, and no other port", () => {
+Deno.test("memberOrigins() lists every loopback name for a node, but no other port", () => {
   deepEqual(memberOrigins({ ...TOKEN, addresses: ["127.0.0.1:4001", "[::1]:4002"] }), [
     ...["http://127.0.0.1:4001", "http://localhost:4001", "http://[::1]:4001"],
     ...["http://127.0.0.1:4002", "http://localhost:4002", "http://[::1]:4002"],
   ]);
 });
 
-Deno.test("memberOrigins() writes origins as browsers do", () => {
+Deno.test("memberOrigins() normalizes origins as browsers do", () => {
   const addresses = ["Node-1.Example:443", "10.0.0.2:4001", ""];
   deepEqual(memberOrigins({ ...TOKEN, schemes: ["https"], addresses }), [
     "https://node-1.example",
@@ -18,7 +18,7 @@ Deno.test("memberOrigins() writes origins as browsers do", () => {
   ]);
 });
 
-Deno.test("memberOrigins() leaves out, where nobody needs a token, names that others may give to their pages", () => {
+Deno.test("memberOrigins() omits domain names when authentication is off", () => {
   const addresses = ["node-1.example:4001", "10.0.0.2:4001"];
   const open = { ...TOKEN, isOpen: true, addresses };
   deepEqual(memberOrigins(open), []);

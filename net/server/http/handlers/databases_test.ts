@@ -15,7 +15,7 @@ function fixtureWith(names: readonly string[]) {
   return { fixture, list };
 }
 
-Deno.test("the list of databases comes in pages, also where names are all digits", async () => {
+Deno.test("the database list is paginated, including names that are all digits", async () => {
   const { fixture, list } = fixtureWith(["007", "01", "7", "70", "shop"]);
   assert.deepEqual(await list("?after=007&limit=2"), ["01", "7"]);
   assert.deepEqual(await list("?prefix=7"), ["7", "70"]);
@@ -26,7 +26,7 @@ Deno.test("the list of databases comes in pages, also where names are all digits
   }
 });
 
-Deno.test("a long list of databases is encoded over several turns", async () => {
+Deno.test("encoding a long database list yields to the event loop", async () => {
   const names = Array.from({ length: LIMITS.databasesListedPerTurn + 1 }, (_, i) => `tenant-${i}`).sort();
   const { fixture, list } = fixtureWith(names);
   let found: string[] | undefined;

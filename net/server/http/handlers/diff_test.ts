@@ -6,7 +6,7 @@ import { Diff } from "../../api/response_schemas.ts";
 import { fetchFrom } from "../../../embedded/app_fetch.ts";
 import { createApp } from "../app.ts";
 
-Deno.test("a diff is what its schema says, in JSON, in msgpack and as lines; a client that leaves holds nothing", async () => {
+Deno.test("a diff matches its schema in JSON, msgpack and NDJSON, and a disconnect releases its views", async () => {
   const cluster = await NodeCluster.start(1);
   const { clock } = cluster.network;
   await cluster.finish(cluster.write(1, "CREATE TABLE t AS SELECT 1.0 AS a UNION ALL SELECT 'b'"));

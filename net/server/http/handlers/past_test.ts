@@ -4,7 +4,7 @@ import { History, RestoreAsOfAnswer, RollbackAnswer } from "../../api/response_s
 
 const RESTORE = { method: "POST", target: "/v1/databases/shop/restore" };
 
-Deno.test("a restore says which state it has found, and where", async () => {
+Deno.test("a restore reports the point in time that it found and its source", async () => {
   const fixture = appFixture();
   const body = '{"as_of":"2026-11-21T10:00:00+01:00","from":"main","timeout_ms":9}';
   const { status, text } = await send(fixture, { ...RESTORE, body });
@@ -25,7 +25,7 @@ Deno.test("a restore says which state it has found, and where", async () => {
   ]);
 });
 
-Deno.test("a restore replaces nothing unless the body says so, and needs a moment", async () => {
+Deno.test("a restore requires as_of and replaces a database only on request", async () => {
   const fixture = appFixture();
   const target = "/v1/databases/main/restore";
   const exists = await errorOf(fixture, { ...RESTORE, target, body: '{"as_of":7}' });
@@ -41,7 +41,7 @@ Deno.test("a restore replaces nothing unless the body says so, and needs a momen
   }
 });
 
-Deno.test("the history has the changes of a database, up to now or to a time", async () => {
+Deno.test("history lists a database's changes, optionally until a given time", async () => {
   const fixture = appFixture();
   const target = "/v1/databases/main/history";
   assert.deepEqual(History.parse(JSON.parse((await send(fixture, { target })).text)), {
@@ -56,7 +56,7 @@ Deno.test("the history has the changes of a database, up to now or to a time", a
   assert.equal((await errorOf(fixture, { target: "/v1/databases/none/history" })).code, "database_not_found");
 });
 
-Deno.test("a branch is of the present, or of a moment, and needs a name", async () => {
+Deno.test("a branch requires a name and accepts a point in time", async () => {
   const fixture = appFixture();
   const request = { method: "POST", target: "/v1/databases/main/branches" };
   const { status, text } = await send(fixture, { ...request, body: '{"name":"test"}' });
@@ -71,7 +71,7 @@ Deno.test("a branch is of the present, or of a moment, and needs a name", async 
   }
 });
 
-Deno.test("a rollback finds a free name for what it undoes, and goes to a moment or to a database", async () => {
+Deno.test("a rollback targets a point in time or a database, and keeps the old state under an unused name", async () => {
   const fixture = appFixture();
   const long = "x".repeat(64);
   fixture.node.databases.set(long, new Uint8Array(0));

@@ -19,7 +19,7 @@ Deno.test("ConsolePages serves a page that may only load its own files and call 
     page?.headers.find((line) => line.startsWith("content-security-policy: ")) ?? "";
   match(policyOf(first), /default-src 'none'; script-src 'self'; /);
   match(policyOf(first), /connect-src 'self' http:\/\/127\.0\.0\.1:4002;/);
-  notEqual(policyOf(first), policyOf(second), "the nonce is used once");
+  notEqual(policyOf(first), policyOf(second), "each page has a fresh nonce");
 });
 
 Deno.test("ConsolePages bundles its assets from source and ignores other paths", async () => {

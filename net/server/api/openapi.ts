@@ -25,7 +25,8 @@ export function openApiDocument(version: string): { readonly [key: string]: Json
       title: "walraft",
       version,
       description:
-        "SQLite, replicated. Every body may also be msgpack: `content-type` and `accept: application/msgpack`.",
+        "The HTTP API of walraft, a replicated SQLite database. To use MessagePack instead of JSON, " +
+        "set `content-type` or `accept` to `application/msgpack`.",
     },
     paths,
     components: {
@@ -51,7 +52,12 @@ function operation(route: Route): Json {
         content: handleContent(route),
       },
       ...(route.mayQueue
-        ? { 202: { description: "With `queued`: it waits for its turn", content: bothTypes("QueuedAnswer") } }
+        ? {
+          202: {
+            description: "The write was queued (only with `queued`)",
+            content: bothTypes("QueuedAnswer"),
+          },
+        }
         : {}),
       ...errorResponses(route),
     },
@@ -63,21 +69,25 @@ function needsNoToken({ needs }: Route): boolean {
 }
 
 const NEEDS: Readonly<Record<Exclude<Need, "nothing">, string>> = {
-  link: "For whoever has the link.",
-  token: "Any token will do.",
-  monitor: "For tokens with the role `monitor` or `admin`.",
-  call: "For tokens that may read the database, or call procedures there.",
-  read: "For tokens that may read the database.",
-  write: "For tokens that may write to the database; to change its schema takes more.",
-  schema: "For tokens that may change the schema of the database.",
-  admin: "For tokens with the role `admin`.",
+  link: "Requires a valid download link. No token is needed.",
+  token: "Requires any valid token.",
+  monitor: "Requires a token with the `monitor` or `admin` role.",
+  call: "Requires a token with `call` or `read` permission on the database.",
+  read: "Requires a token with `read` permission on the database.",
+  write:
+    "Requires a token with `write` permission on the database. Schema changes require `schema` permission.",
+  schema: "Requires a token with `schema` permission on the database.",
+  admin: "Requires a token with the `admin` role.",
 };
 
 /** The largest member ID that a path accepts. */
 const MEMBER_ID_MAX = 999_999_999_999_999;
 
 const INDEX_HEADER = {
-  "walraft-index": { description: "The log index of the answer", schema: { type: "integer" } },
+  "walraft-index": {
+    description: "The Raft log index that the response reflects",
+    schema: { type: "integer" },
+  },
 } as const;
 
 function hasIndexHeader(route: Route): boolean {
@@ -126,8 +136,8 @@ function parametersOf(route: Route): Json[] {
       in: "header",
       ...(route.idempotencyKey === "asks" ? { required: true } : {}),
       description: route.idempotencyKey === "asks"
-        ? "The key that the write had"
-        : "A repeat with the same key and body returns the first answer and writes nothing",
+        ? "The idempotency key of the write to look up"
+        : "Makes retries safe: a request with the same key and body returns the original response and writes nothing",
       schema: { type: "string", maxLength: 255 },
     });
   }

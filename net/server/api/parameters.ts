@@ -49,7 +49,7 @@ function toParameter(value: unknown, at: PropertyKey): SqlParameter {
   switch (typeof value) {
     case "string":
       if (value.isWellFormed()) return value;
-      throw new ParameterRejected([at], "must be well-formed Unicode: it has half of a surrogate pair");
+      throw new ParameterRejected([at], "must be well-formed Unicode: it contains an unpaired surrogate");
     case "number":
       // Reject NaN, which SQLite would store as NULL.
       if (!Number.isNaN(value)) return value;

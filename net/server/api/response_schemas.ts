@@ -75,7 +75,7 @@ export const ExecuteAnswer = StatementResult.extend(WRITE_FACTS);
  */
 export const CallAnswer = z.strictObject({
   result: z.unknown(),
-  printed: z.string().describe("The lines that the procedure has printed").optional(),
+  printed: z.string().describe("The output that the procedure printed").optional(),
   index: Index,
   level: QueryAnswer.shape.level.optional(),
   age_ms: z.number().optional(),
@@ -391,19 +391,21 @@ const DETAILS = {
     code: z.union([z.string(), z.number()]).optional(),
     stack: z.string().optional(),
   }).optional(),
-  printed: z.string().describe("What the procedure had printed before").optional(),
-  module_code: z.string().describe("Hash of the code that a procedure lacks: deploy its module again")
+  printed: z.string().describe("The output that the procedure printed before it failed").optional(),
+  module_code: z.string().describe("The hash of the missing module code; deploy the module again")
     .optional(),
-  sql_offset: z.int().describe("In bytes of the statement's UTF-8").optional(),
-  offset: z.int().describe("The place in the statement, in UTF-16 code units, as JavaScript and Java count")
+  sql_offset: z.int().describe("The position of the error in the statement, in UTF-8 bytes").optional(),
+  offset: z.int().describe(
+    "The position of the error in the statement, in UTF-16 code units (as in JavaScript and Java)",
+  )
     .optional(),
   statement_index: z.int().optional(),
-  migration: z.int().describe("Which migration failed, from 1").optional(),
+  migration: z.int().describe("The number of the migration that failed, starting at 1").optional(),
   unrecognized: z.enum(["route", "field", "query_parameter"]).describe(
     "The part of the request that this version does not recognize; a newer node may accept it",
   ).optional(),
   created_index: z.int().describe(
-    "Log index at which the database was created, if a diff asked for an earlier time",
+    "The Raft log index at which the database was created, if a diff requested an earlier time",
   )
     .optional(),
   leader: z.string().optional(),

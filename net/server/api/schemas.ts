@@ -30,13 +30,14 @@ export const Parameters = z.unknown().transform((params, context): SqlParameters
 
 const Sql = z.string().min(1).max(LIMITS.statementBytesMax)
   .refine((text) => !text.includes("\0"), "must not contain NUL; pass such text as a parameter")
-  .refine((text) => text.isWellFormed(), "must be well-formed Unicode: it has half of a surrogate pair");
+  .refine((text) => text.isWellFormed(), "must be well-formed Unicode: it contains an unpaired surrogate");
 
 const Index = z.int().min(0);
 const TimeoutMs = z.int().min(1).max(LIMITS.requestMsMax).default(LIMITS.requestMsDefault);
 const Rows = z.enum(["arrays", "objects"]).default("arrays");
 
-const POINT_IN_TIME_HINT = 'must be a log index or a time with its zone, such as "2026-11-21T10:00:00Z"';
+const POINT_IN_TIME_HINT =
+  'must be a log index or a timestamp with a time zone, such as "2026-11-21T10:00:00Z"';
 
 /** A point in time in a request: a Raft log index or a timestamp. */
 const PointInTime = z.union([
@@ -86,13 +87,13 @@ function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
   const reject = (field: "index" | "max_age_ms" | "as_of", message: string) =>
     context.addIssue({ code: "custom", path: [field], message });
   if (level === "index" && body.index === undefined) reject("index", 'is required with level "index"');
-  if (level !== "index" && body.index !== undefined) reject("index", 'must come with level "index"');
+  if (level !== "index" && body.index !== undefined) reject("index", 'is allowed only with level "index"');
   if (level !== "stale" && body.max_age_ms !== undefined) {
-    reject("max_age_ms", 'must come with level "stale"');
+    reject("max_age_ms", 'is allowed only with level "stale"');
   }
   if (level === "as_of" && body.as_of === undefined) reject("as_of", 'is required with level "as_of"');
   if (level !== "as_of" && body.as_of !== undefined) {
-    reject("as_of", 'must come with level "as_of" or without a level');
+    reject("as_of", 'is allowed only with level "as_of" or without a level');
   }
 }
 
@@ -113,13 +114,14 @@ function impliedLevel(pointInTime: number | string | undefined): ReadLevel {
 /** The options that all writes accept. */
 const WRITE_OPTIONS = {
   guard: z.boolean().optional().describe(
-    "true: an UPDATE or DELETE without a WHERE of its own is refused; WHERE true says that every row is meant.",
+    "If true, reject an UPDATE or DELETE that has no WHERE clause. Write WHERE true to affect every row.",
   ),
   dry_run: z.boolean().optional().describe(
-    "true: run it and take everything back. The answer is the same, with `would_change`: rows by table.",
+    "If true, run the write and roll it back. The response also has `would_change`, the row counts per table.",
   ),
   queued: z.boolean().optional().describe(
-    "true: answer 202 when the write is in the queue of the leader. It needs an `Idempotency-Key`, by which `outcome` tells what became of it.",
+    "If true, respond 202 as soon as the leader has queued the write. Requires an `Idempotency-Key`, " +
+      "which you pass to the `outcome` route to get the result.",
   ),
   rows: Rows,
   timeout_ms: TimeoutMs,
@@ -130,8 +132,9 @@ export const ExecuteRequestBody = StatementRequest.extend(WRITE_OPTIONS);
 export const BatchRequestBody = z.strictObject({
   statements: z.array(StatementOrText).min(1).max(LIMITS.statementsPerBatchMax),
   foreign_keys: z.enum(["on", "off", "unchecked"]).default("on").describe(
-    "off: nothing cascades, so that a table can be rebuilt that others refer to; the batch is refused when it leaves rows without " +
-      "those they refer to. unchecked: off, and nothing is refused. PRAGMA foreign_keys = OFF among the statements means off from there on.",
+    "Foreign key enforcement. off: disable cascades, so that a referenced table can be rebuilt, but reject the batch " +
+      "if it leaves foreign key violations. unchecked: like off, but allow violations. " +
+      "PRAGMA foreign_keys = OFF in the batch selects off for the remaining statements.",
   ),
   ...WRITE_OPTIONS,
 });
@@ -146,43 +149,47 @@ export const CreateDatabaseRequestBody = z.strictObject({ name: DatabaseName, ti
 
 export const RestoreAsOfRequestBody = z.strictObject({
   as_of: PointInTime.describe(
-    "The last change made until then is the newest one that the database will have",
+    "The point in time to restore. The database will include all changes up to it",
   ),
-  from: DatabaseName.optional().describe("The database whose past is meant; left out, that of the same name"),
+  from: DatabaseName.optional().describe("The database to restore from. Default: the database in the path"),
   replace: z.boolean().default(false).describe(
-    "true: a database of the name is replaced. Else it is an error",
+    "If true, replace an existing database with this name. Otherwise, an existing database is an error",
   ),
   timeout_ms: TimeoutMs,
 });
 
 export const BranchRequestBody = z.strictObject({
-  name: DatabaseName.describe("Of the copy; no database may have it"),
-  as_of: PointInTime.optional().describe("The moment that the copy shows; left out, the present"),
+  name: DatabaseName.describe("The name of the new branch, which must not be in use"),
+  as_of: PointInTime.optional().describe("The point in time to branch from. Default: now"),
   timeout_ms: TimeoutMs,
 });
 
 export const RollbackRequestBody = z.strictObject({
-  as_of: PointInTime.optional().describe("The moment to go back to; or else `to`"),
-  to: DatabaseName.optional().describe("The database that takes over the name, and gives up its own"),
+  as_of: PointInTime.optional().describe("The point in time to roll back to. Specify either this or `to`"),
+  to: DatabaseName.optional().describe(
+    "The database that replaces this one, by being renamed to it. Specify either this or `as_of`",
+  ),
   keep_as: DatabaseName.optional().describe(
-    "Name for the database as it is now; left out, NAME-undone-DATE-TIME",
+    "The name under which to keep the current state. Default: NAME-undone-DATE-TIME",
   ),
   timeout_ms: TimeoutMs,
 });
 
 export const DiffAllRequestBody = z.strictObject({
-  from: DatabaseName.optional().describe("The database on the side before; left out, that of the same name"),
-  from_as_of: PointInTime.optional().describe("The moment of the side before; left out, the present"),
-  as_of: PointInTime.optional().describe("The moment of the side after; left out, the present"),
+  from: DatabaseName.optional().describe(
+    "The database on the old side of the diff. Default: the database in the path",
+  ),
+  from_as_of: PointInTime.optional().describe("The point in time of the old side. Default: now"),
+  as_of: PointInTime.optional().describe("The point in time of the new side. Default: now"),
   table: z.string().max(LIMITS.statementBytesMax).optional().describe(
-    "Only this one, with its indexes and triggers",
+    "Compare only this table, with its indexes and triggers",
   ),
   timeout_ms: TimeoutMs,
 });
 
 export const DiffRequestBody = DiffAllRequestBody.extend({
   limit: z.int().min(0).max(LIMITS.resultRowsMax).default(20).describe(
-    "Rows that are listed of each table, as far as they fit into the answer; all are counted",
+    "The maximum number of rows to list per table, subject to the response size limit. Counts include all rows",
   ),
 });
 
@@ -232,15 +239,19 @@ export const TakeoverRequestBody = z.strictObject({
 
 const Grant = z.strictObject({
   database: z.string().regex(/^[A-Za-z0-9_.*-]{1,64}$/, {
-    error: "must be the name of a database, or a pattern in which * stands for any text",
+    error: "must be a database name, or a pattern in which * matches any characters",
   }),
-  right: z.enum(["call", "read", "write", "schema"]).describe("call: run procedures, and nothing else"),
+  right: z.enum(["call", "read", "write", "schema"]).describe(
+    "The permission to grant. call allows only procedure calls",
+  ),
   modules: z.array(
     z.string().regex(/^[A-Za-z_]\w{0,63}$/, { error: "must be the name of a module" }),
-  ).min(1).max(LIMITS.tokenGrantsMax).optional().describe("With call: those whose procedures it may run"),
+  ).min(1).max(LIMITS.tokenGrantsMax).optional().describe(
+    "With the call permission, the modules whose procedures the token may run",
+  ),
 }).refine(({ right, modules }) => modules === undefined || right === "call", {
   path: ["modules"],
-  error: 'must come with the right "call"',
+  error: 'is allowed only if right is "call"',
 });
 
 export const CreateTokenRequestBody = z.strictObject({
@@ -251,7 +262,7 @@ export const CreateTokenRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 }).refine(({ role, grants }) => (role === "client") === (grants.length > 0), {
   path: ["grants"],
-  error: "must name what a client may do, and be left out for other roles",
+  error: "must be non-empty for the client role and omitted for other roles",
 });
 
 const SetLimit = z.int().min(0).nullable().optional();
@@ -306,7 +317,7 @@ export const RestoreQuery = TimeoutQuery.extend({
 export const HistoryQuery = z.strictObject({
   until: z.iso.datetime({
     offset: true,
-    error: 'must be a time with its zone, such as "2026-11-21T10:00:00Z"',
+    error: 'must be a timestamp with a time zone, such as "2026-11-21T10:00:00Z"',
   })
     .optional(),
 });

@@ -144,7 +144,7 @@ const CASES: { readonly [name: string]: RequestCase } = {
 };
 
 for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) {
-  Deno.test(`${name}: the valid body passes, alone and with only its required fields`, () => {
+  Deno.test(`${name}: a valid body passes, with all fields or only the required ones`, () => {
     validate(schema, valid);
     validate(schema, Object.fromEntries(required.map((field) => [field, valid[field] ?? null])));
   });
@@ -166,7 +166,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
     }
   });
 
-  Deno.test(`${name}: each wrong value is named with what was expected and found`, () => {
+  Deno.test(`${name}: each invalid value is reported with what was expected and found`, () => {
     for (const [field, values] of Object.entries(wrong)) {
       for (const value of values) {
         const error = rejection(schema, { ...valid, [field]: value });
@@ -176,7 +176,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
     }
   });
 
-  Deno.test(`${name}: a body that is no object is named as a whole`, () => {
+  Deno.test(`${name}: a non-object body is reported as the field "body"`, () => {
     for (const body of [null, 1, "x", [], true]) assert.equal(rejection(schema, body).details.field, "body");
   });
 }

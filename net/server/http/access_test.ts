@@ -115,7 +115,7 @@ Deno.test("a link allows one backup download, using its creator's current permis
   ]);
   assert.equal((await ask("GET", path)).response.status, 404);
   const past = await ask("POST", "/v1/databases/main/backup?as_of=1", headers);
-  assert.equal(past.response.status, 404, "the maker is told when there is no such backup");
+  assert.equal(past.response.status, 404, "creating a link fails if the backup does not exist");
   const unused = await link();
   await cluster.finish(access.tokens.revoke(made.id));
   assert.equal((await ask("GET", unused)).response.status, 401);

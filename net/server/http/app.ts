@@ -276,11 +276,13 @@ class App {
     if (thrown instanceof NodeError && thrown.code !== "internal") return thrown;
     this.#events?.event("http_request_failed", { route: label, error: stackOf(thrown) });
     if (thrown instanceof NodeError) return thrown;
-    return new NodeError("internal", "Cannot serve the request: see the log of the node");
+    return new NodeError("internal", "Cannot serve the request: internal error; see the server log");
   }
 }
 
 function requireNoBody(request: HttpRequest): void {
   if (request.body instanceof Uint8Array && request.body.length === 0) return;
-  throw new NodeError("bad_request", `A ${request.method} of this path takes no body`, { field: "body" });
+  throw new NodeError("bad_request", `A ${request.method} request to this path must not have a body`, {
+    field: "body",
+  });
 }

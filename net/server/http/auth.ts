@@ -46,7 +46,7 @@ export function requireLocalClient({ version, headers }: HttpRequest, allowsProx
   if (sign !== undefined && !allowsProxies) {
     throw new NodeError(
       "unauthorized",
-      `Cannot serve a request that a proxy forwarded (${sign}): this node has no token, so whoever reaches the ` +
+      `Cannot serve a request that a proxy forwarded (${sign}): this node has no token, so anyone who can reach the ` +
         "proxy could read and change all data; start the node with --token",
     );
   }

@@ -106,7 +106,7 @@ export class ChunkedDecoder {
   }
 
   #ignore(byte: number, next: State): void {
-    if (byte === LF) throw broken("a line ends with LF alone");
+    if (byte === LF) throw broken("a line ends with LF instead of CRLF");
     if (++this.#ignoredBytes > IGNORED_BYTES_MAX) {
       throw broken(`its extensions and trailers have more than ${IGNORED_BYTES_MAX} bytes`);
     }

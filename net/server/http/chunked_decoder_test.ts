@@ -59,7 +59,7 @@ const BROKEN = [
 ] as const;
 
 for (const [name, text] of BROKEN) {
-  Deno.test(`refuses a chunked body: ${name}`, () => {
+  Deno.test(`rejects a chunked body: ${name}`, () => {
     assert.throws(() => decode(text), (error) => error instanceof NodeError && error.code === "bad_request");
   });
 }

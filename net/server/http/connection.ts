@@ -197,7 +197,7 @@ export class HttpConnection implements ServedConnection {
     } catch (error) {
       this.#deps.onFailure(error);
       return errorResponse(
-        new NodeError("internal", "Cannot serve the request: see the log of the node"),
+        new NodeError("internal", "Cannot serve the request: internal error; see the server log"),
         "json",
       );
     }
@@ -223,7 +223,7 @@ export class HttpConnection implements ServedConnection {
       const { headMsMax } = this.#deps.limits;
       await this.#sendRejection(
         errorResponse(
-          new NodeError("request_timeout", "Cannot read the request: its head did not arrive in time", {
+          new NodeError("request_timeout", "Cannot read the request: its headers did not arrive in time", {
             limit: { name: "request_head_ms", value: headMsMax },
           }),
           "json",

@@ -50,7 +50,7 @@ export class CrossOrigin {
     if (host !== undefined && origin.toLowerCase().endsWith(`://${host.toLowerCase()}`)) return;
     throw new NodeError(
       "bad_request",
-      `Cannot serve a page of ${origin.slice(0, 100)}: its origin is not allowed`,
+      `Cannot serve a request from ${origin.slice(0, 100)}: its origin is not allowed`,
       { field: "origin" },
     );
   }

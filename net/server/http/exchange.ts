@@ -98,7 +98,7 @@ export class Exchange {
   /** The member ID in the path. Throws NodeError bad_request if it is invalid. */
   get member(): number {
     if (/^[1-9][0-9]{0,14}$/.test(this.#variable)) return Number(this.#variable);
-    throw new NodeError("bad_request", 'Field "member" must be the id of a member, a positive integer', {
+    throw new NodeError("bad_request", 'Field "member" must be a member ID, which is a positive integer', {
       field: "member",
     });
   }
@@ -108,7 +108,7 @@ export class Exchange {
     if (isTokenId(this.#variable)) return this.#variable;
     throw new NodeError(
       "not_found",
-      "There is no such token: its id has 12 digits and letters, or is that of a user, such as name@host",
+      "There is no such token: a token ID is 12 letters and digits, or a user name such as name@host",
     );
   }
 
@@ -129,7 +129,7 @@ export class Exchange {
 
   /** @throws NodeError forbidden */
   mustBeAdmin(action: string): void {
-    if (this.principal.role !== "admin") throw forbidden(action, "the rights of an admin");
+    if (this.principal.role !== "admin") throw forbidden(action, "the admin role");
   }
 
   /** Reads, parses and validates the body. */
@@ -170,7 +170,7 @@ export class Exchange {
   queryOf<S extends QuerySchema>(schema: S, query: string): Output<S> {
     const values: Record<string, unknown> = {};
     for (const [name, text] of new URLSearchParams(query)) {
-      if (Object.hasOwn(values, name)) throw badQuery(name, "comes twice");
+      if (Object.hasOwn(values, name)) throw badQuery(name, "is given more than once");
       if (!Object.hasOwn(schema.shape, name)) throw unknownQuery(name);
       values[name] = /^[0-9]{1,15}$/.test(text) && !QUERY_TEXTS.has(name) ? Number(text) : text;
     }

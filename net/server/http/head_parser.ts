@@ -78,7 +78,9 @@ export function findHeadEnd(
   for (;;) {
     const lf = bytes.indexOf(LF, line);
     if (lf < 0 || lf >= limit) return { end: -1, resume: line };
-    if (lf === line || bytes[lf - 1] !== CR) throw new HeadRejected(400, "A line ends with LF alone");
+    if (lf === line || bytes[lf - 1] !== CR) {
+      throw new HeadRejected(400, "A line ends with LF instead of CRLF");
+    }
     if (lf === line + 1) return { end: lf + 1, resume: line };
     line = lf + 1;
   }
@@ -139,7 +141,9 @@ function parseVersion(version: string): HttpVersion {
   if (version === "HTTP/1.0") return "1.0";
   // A client that uses a later 1.x version understands a 1.1 response (RFC 9110, 2.5).
   if (/^HTTP\/1\.[0-9]$/.test(version)) return "1.1";
-  if (/^HTTP\/[0-9]\.[0-9]$/.test(version)) throw new HeadRejected(505, "Only HTTP/1.1 and 1.0 are served");
+  if (/^HTTP\/[0-9]\.[0-9]$/.test(version)) {
+    throw new HeadRejected(505, "Only HTTP/1.1 and 1.0 are supported");
+  }
   throw new HeadRejected(400, "The request line is malformed");
 }
 
@@ -148,7 +152,9 @@ function parseVersion(version: string): HttpVersion {
  * body length ambiguous.
  */
 function dropNewerHeaders(headers: Map<string, string>): void {
-  if (headers.has("transfer-encoding")) throw new HeadRejected(400, "HTTP/1.0 has no transfer-encoding");
+  if (headers.has("transfer-encoding")) {
+    throw new HeadRejected(400, "HTTP/1.0 does not support transfer-encoding");
+  }
   headers.delete("upgrade");
   headers.delete("expect");
 }
@@ -182,7 +188,9 @@ function parseHeaders(
   const headers = new Map<string, string>();
   let count = 0;
   while (at < until) {
-    if (++count > HEADER_COUNT_MAX) throw new HeadRejected(431, `More than ${HEADER_COUNT_MAX} headers`);
+    if (++count > HEADER_COUNT_MAX) {
+      throw new HeadRejected(431, `The request has more than ${HEADER_COUNT_MAX} headers`);
+    }
     let nameEnd = at;
     while (IS_TOKEN[bytes[start + nameEnd] ?? 0] === 1) nameEnd++;
     if (nameEnd === at || bytes[start + nameEnd] !== COLON) {
@@ -210,7 +218,7 @@ function isBlank(byte: number | undefined): boolean {
 function addHeader(headers: Map<string, string>, name: string, value: string): void {
   const before = headers.get(name);
   if (before === undefined) headers.set(name, value);
-  else if (SINGLE_HEADERS.has(name)) throw new HeadRejected(400, `The header ${name} comes twice`);
+  else if (SINGLE_HEADERS.has(name)) throw new HeadRejected(400, `The ${name} header is repeated`);
   else headers.set(name, `${before}, ${value}`);
 }
 
@@ -218,7 +226,9 @@ function parseFraming(headers: ReadonlyMap<string, string>): BodyFraming {
   const length = headers.get("content-length");
   const encoding = headers.get("transfer-encoding");
   if (encoding !== undefined) {
-    if (length !== undefined) throw new HeadRejected(400, "Both content-length and transfer-encoding");
+    if (length !== undefined) {
+      throw new HeadRejected(400, "The request has both content-length and transfer-encoding");
+    }
     if (encoding.toLowerCase() !== "chunked") {
       throw new HeadRejected(501, "The only transfer encoding supported is chunked");
     }

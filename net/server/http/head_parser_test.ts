@@ -61,7 +61,7 @@ Deno.test("strips the scheme and authority from an absolute-form target", () => 
   const bare = parse("GET http://h?c HTTP/1.1\r\nhost: h\r\n\r\n");
   assert.deepEqual([bare.path, bare.query], ["/", "c"]);
   const other = parse("GET http://a:1/ HTTP/1.1\r\nhost: b\r\n\r\n");
-  assert.equal(other.headers.get("host"), "a:1", "the target says whom the request is for");
+  assert.equal(other.headers.get("host"), "a:1", "the target overrides the host header");
 });
 
 Deno.test("accepts OPTIONS * and later HTTP/1.x versions", () => {
@@ -134,7 +134,7 @@ const MALFORMED: readonly (readonly [string, number, string])[] = [
 ];
 
 for (const [name, status, text] of MALFORMED) {
-  Deno.test(`refuses: ${name}`, () => {
+  Deno.test(`rejects: ${name}`, () => {
     assert.equal(rejection(text).status, status);
   });
 }

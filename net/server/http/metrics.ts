@@ -67,52 +67,56 @@ export class HttpMetrics {
       text += family(metric.name, metric.kind, metric.help) +
         `walraft_${metric.name} ${formatValue(metric.value)}\n`;
     }
-    text += family("http_requests_total", "counter", "HTTP requests answered");
+    text += family("http_requests_total", "counter", "HTTP requests served, by route and status class");
     for (const [route, counts] of this.#routes) {
       counts.byClass.forEach((count, index) => {
         if (count === 0) return;
         text += `walraft_http_requests_total{route="${route}",status="${STATUS_CLASSES[index]}"} ${count}\n`;
       });
     }
-    text += family("http_request_seconds_total", "counter", "Time spent on HTTP requests");
+    text += family(
+      "http_request_seconds_total",
+      "counter",
+      "Total time spent serving HTTP requests, by route",
+    );
     for (const [route, counts] of this.#routes) {
       text += `walraft_http_request_seconds_total{route="${route}"} ${counts.seconds}\n`;
     }
-    text += family("http_refused_total", "counter", "HTTP requests refused before they reached a route");
+    text += family("http_refused_total", "counter", "HTTP requests rejected before routing, by status");
     for (const [status, count] of this.#rejections) {
       text += `walraft_http_refused_total{status="${status}"} ${count}\n`;
     }
-    text += single("http_requests_in_flight", "gauge", "HTTP requests under way", this.inFlight);
+    text += single("http_requests_in_flight", "gauge", "HTTP requests in progress", this.inFlight);
     text += single("http_connections", "gauge", "Open HTTP connections", this.connections);
     text += single(
       "http_connections_refused_total",
       "counter",
-      "HTTP connections refused at the limit",
+      "HTTP connections rejected because the connection limit was reached",
       this.connectionsRejected,
     );
     text += single(
       "certificate_left_seconds",
       "gauge",
-      "Time until the first certificate of this node expires; +Inf where there is none",
+      "Time until this node's earliest TLS certificate expiry; +Inf if it has no certificate",
       this.certificates.reduce((least, each) => Math.min(least, each.leftMs()), Infinity) / 1_000,
     );
     text += single(
       "write_parse_seconds_total",
       "counter",
-      "Time of writes: from the complete head of the request until it is decoded and handed on",
+      "Total time spent reading and decoding write requests after their headers arrived",
       this.writeParseMs / 1_000,
     );
     text += single(
       "write_answer_seconds_total",
       "counter",
-      "Time of writes: from the commit until the answer is handed to the socket",
+      "Total time between the commit of a write and sending its response",
       this.writeResponseMs / 1_000,
     );
     text += this.#renderTimerDelays();
     return text + single(
       "http_response_bytes_pending",
       "gauge",
-      "Bytes of answers not yet taken by clients",
+      "Response bytes buffered for clients that have not read them yet",
       this.responses.bytes,
     );
   }

@@ -18,7 +18,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
   if (json === "plain") mustUseJson(exchange);
   if (parseCall(sql) === undefined) {
     const message =
-      `Cannot call ${module}.${procedure}: such names have letters, digits and _, and no digit first`;
+      `Cannot call ${module}.${procedure}: names may contain only letters, digits and _, and must not start with a digit`;
     throw new NodeError("not_found", message);
   }
   const request = {
@@ -54,7 +54,7 @@ function mustUseJson({ format, request }: Exchange): void {
 /** Waits for a job without taking it. The wait ends early if the client disconnects. */
 async function waitForJobs(exchange: Exchange, sql: string, input: string, waitMs: number): Promise<void> {
   if (sql !== callText("jobs", "take") && sql !== callText("jobs", "next")) {
-    throw new NodeError("bad_request", "Cannot wait: only jobs.take and jobs.next have wait_ms", {
+    throw new NodeError("bad_request", "Cannot wait: only jobs.take and jobs.next support wait_ms", {
       field: "wait_ms",
     });
   }

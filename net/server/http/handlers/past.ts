@@ -65,7 +65,7 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
   const { node, database, idempotencyKey, deps: { clock } } = exchange;
   if ((pointInTime === undefined) === (to === undefined)) {
     const message =
-      `Cannot roll back ${database}: the body needs either \`as_of\`, a moment, or \`to\`, a database`;
+      `Cannot roll back ${database}: specify either \`as_of\` (a point in time) or \`to\` (a database)`;
     throw new NodeError("bad_request", message, { field: "as_of" });
   }
   const target = to === undefined ? toAsOf(pointInTime as number | string) : { database: to };

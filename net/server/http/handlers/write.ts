@@ -55,9 +55,9 @@ function optionsOf(
   const problem = isQueued !== true
     ? undefined
     : isDry === true
-    ? "cannot come with dry_run, whose answer says it all"
+    ? "cannot be combined with dry_run"
     : exchange.idempotencyKey === undefined
-    ? "needs the header Idempotency-Key, by which GET …/outcome tells what became of the write"
+    ? "requires the Idempotency-Key header, which GET …/outcome uses to look up the result"
     : undefined;
   if (problem !== undefined) {
     throw new NodeError("bad_request", `Field "queued" ${problem}`, { field: "queued" });
@@ -97,7 +97,7 @@ export async function outcome(exchange: Exchange): Promise<HttpResponse> {
   const { database, idempotencyKey, timeoutMs, format } = exchange;
   requirePermission(exchange.principal, "write", database);
   if (idempotencyKey === undefined) {
-    const message = "Cannot look for a write: send its key in the header Idempotency-Key";
+    const message = "Cannot look up the write: send its key in the Idempotency-Key header";
     throw new NodeError("bad_request", message, { field: "idempotency-key" });
   }
   const found = await exchange.node.writeOutcome({

@@ -17,7 +17,8 @@ export class LocalSites implements Sites {
     const host = unlessFailing(hostname) ?? "";
     return this.#own = {
       host,
-      // Only Linux has these files. Elsewhere the host name stands for the kernel, and there is one set of mounts.
+      // Only Linux has these files. On other systems, the host name replaces the boot ID and there is only
+      // one mount namespace.
       machine: readId("/etc/machine-id"),
       boot: readId("/proc/sys/kernel/random/boot_id") ?? host,
       mounts: unlessFailing(() => Deno.readLinkSync("/proc/self/ns/mnt")) ?? "",
@@ -39,7 +40,7 @@ export class LocalSites implements Sites {
   }
 }
 
-/** Hashed, because a machine id is not meant to leave its machine. */
+/** Returns a hash of the ID in the file, because a machine ID must not leave its machine. */
 function readId(path: string): string | undefined {
   const id = unlessFailing(() => Deno.readTextFileSync(path).trim());
   return id ? createHash("sha256").update(`walraft ${id}`).digest("hex").slice(0, 16) : undefined;

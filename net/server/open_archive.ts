@@ -8,13 +8,13 @@ import type { NodeTuning } from "./serve_options.ts";
 
 export interface OpenArchive {
   readonly options: { readonly archive?: ArchiveOptions };
-  /** Ends requests that are under way. */
+  /** Aborts requests in flight. */
   close(): void;
 }
 
 /**
- * What `--archive` names. Its code is loaded only where there is one. Throws UsageError where its keys are missing;
- * the store itself is not asked yet.
+ * Opens the store that `--archive` names, loading its code only if the option is set. Throws UsageError if
+ * credentials are missing. It does not contact the store.
  */
 export async function openArchive(
   { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory }:
@@ -45,7 +45,7 @@ export async function openArchive(
   }
 }
 
-/** Throws UsageError for what can be no archive of a node with this data folder. Needs no keys. */
+/** Throws UsageError if the archive URL is invalid or points into the data directory. It needs no credentials. */
 export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string): void {
   if (url === undefined) return;
   try {

@@ -38,16 +38,16 @@ export interface MemberTraits {
   readonly failureDomain: number | undefined;
 }
 
-/** What a node logs once at each start about its options. */
+/** A warning about the options, logged once at each start. */
 export interface StartWarning {
   readonly event: "option_renamed" | "old_folder_accepted";
   readonly facts: Readonly<Record<string, string>>;
 }
 
-/** A protocol for clients beside HTTP. `net/server/start_node.ts` knows which there are. */
+/** A listener for a client protocol other than HTTP. `net/server/start_node.ts` lists the protocols. */
 export interface ProtocolListener extends HostPort {
   readonly protocol: string;
-  /** HOST:PORT that clients are told. */
+  /** The HOST:PORT advertised to clients. */
   readonly advertised: string;
 }
 
@@ -55,28 +55,31 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly dataDirectory: string;
   readonly http: HostPort;
   readonly raft: HostPort;
-  /** HOST:PORT others use; undefined: the address the node listens on. */
+  /** The advertised HOST:PORT. Defaults to the listen address. */
   readonly advertiseHttp: string | undefined;
   readonly advertiseRaft: string | undefined;
-  /** Undefined: members share a secret, or speak in clear. */
+  /** If undefined, traffic between nodes uses the cluster secret or is unencrypted. */
   readonly raftTls: TlsFiles | undefined;
   readonly listeners: readonly ProtocolListener[];
-  /** Undefined: clients speak in clear. */
+  /** If undefined, client connections are unencrypted. */
   readonly tls: TlsFiles | undefined;
-  /** Peer addresses of the members of the cluster, this node perhaps among them. */
+  /** The Raft addresses of the cluster's nodes, which may include this node. */
   readonly join: readonly string[];
-  /** An empty data folder becomes a cluster of this node alone. */
+  /** Whether an empty data directory starts a new single-node cluster. */
   readonly bootstrap: boolean;
-  /** Accept members whose version does not seal its connections, although there is a secret. */
+  /** Whether to accept older nodes that cannot encrypt traffic, even though a secret is set. */
   readonly allowOldMembers: boolean;
-  /** Stop when standard input ends. */
+  /** Whether to stop when standard input closes. */
   readonly exitWithParent: boolean;
-  /** Version 0.1 made the data folder, which goes on as before. */
+  /**
+   * Whether version 0.1 created the data directory, in which case the options that it allowed are still
+   * accepted.
+   */
   readonly isOlderDirectory: boolean;
   readonly warnings: readonly StartWarning[];
 }
 
-/** Its presence says so, once another version has started there. */
+/** The file that marks a data directory as created by version 0.1, after a later version has run in it. */
 export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
 export const OLDER_DIRECTORY_TEXT =
   `Version 0.1 of walraft made this data folder. So the node goes on with options that later versions refuse, and

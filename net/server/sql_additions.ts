@@ -1,4 +1,4 @@
-/** What protocols add wherever SQL runs: formats of answers, and functions. */
+/** The result formats and SQL functions that the protocols add to every executor. */
 import { API_FORMATS, type ResultFormats } from "../../core/sql/results/result_formats.ts";
 import { DqliteResultWriter } from "../protocols/dqlite/result_writer.ts";
 import { CallResultWriter } from "../protocols/dqlite/call_result_writer.ts";

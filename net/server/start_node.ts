@@ -1,4 +1,4 @@
-/** Starts a node of this machine from its options: `walraft serve` does, and programs that are members themselves. */
+/** Starts a node from its options. `walraft serve` and embedded nodes both use this module. */
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers";
 import { NodeError } from "../../core/base/errors.ts";
@@ -59,7 +59,10 @@ const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1),
 const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
 const DRAIN_MS = 5_000;
 
-/** What `--listen` opens. A further protocol is a line here and a folder of its own; its code is loaded only where it is spoken. */
+/**
+ * The protocols that `--listen` accepts, each loaded on demand. To add one, add a line here and a directory
+ * in net/protocols.
+ */
 const PROTOCOLS: ReadonlyMap<string, () => Promise<ProtocolServer>> = new Map<
   string,
   () => Promise<ProtocolServer>
@@ -71,7 +74,7 @@ const PROTOCOLS: ReadonlyMap<string, () => Promise<ProtocolServer>> = new Map<
 ]);
 
 interface ProtocolServer {
-  /** Members tell each other under this name where the protocol is spoken. */
+  /** The field under which nodes advertise their address for this protocol. */
   readonly addressName: AddressName;
   new (
     options: Pick<ServeOptions, "createDatabases"> & {
@@ -89,17 +92,17 @@ interface ProtocolServer {
 }
 
 export interface RunningNode {
-  /** The HTTP API for this process: without a socket, and without a token. */
+  /** The HTTP API for in-process callers, which needs no socket or token. */
   readonly app: HttpHandler;
   readonly events: ConsoleEvents;
-  /** Lets requests end, for some seconds, and gives the data folder free. */
+  /** Drains requests for a few seconds, stops the node and unlocks the data directory. */
   stop(): Promise<void>;
 }
 
 /**
- * Resolves when the node belongs to a cluster. Until then its HTTP port says what it waits for.
+ * Resolves once the node belongs to a cluster. Until then, its HTTP port reports what it is waiting for.
  *
- * @param entry URL of main.ts, or of the bundle: what executors are started with
+ * @param entry URL of main.ts or the bundle, used to start executor processes
  */
 export async function startNode(entry: string, options: ServeOptions): Promise<RunningNode> {
   const [protocols, version] = await Promise.all([loadProtocols(options.listeners), programVersion(entry)]);
@@ -129,7 +132,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     ...wantedOf(options),
     ...(memberTls === undefined ? {} : { certificateName: memberTls.name }),
   };
-  // Before the node joins: one that cannot start must not leave a dead member behind.
+  // Bind the ports before joining, so that a failed start does not leave a dead member in the cluster.
   const listeners = protocols.map(({ host, port }) => listen(host, port, "--listen"));
   const node = await openNode({
     ...await nodeOptions(entry, options, addresses, clock, events, memberTls),
@@ -172,7 +175,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   };
 }
 
-/** Clients are answered before the node ends. */
+/** Drains client requests before stopping the node. */
 async function stopInOrder(
   jobWaits: JobWaits,
   servers: readonly { stop(drainMs: number): Promise<void> }[],
@@ -185,7 +188,7 @@ async function stopInOrder(
   await node.stop();
 }
 
-/** Which pages may use the API. */
+/** Returns the options that determine which web pages may use the API. */
 function forPages(
   node: NodeService,
   { isOpen }: Access,
@@ -198,17 +201,20 @@ function forPages(
   return { corsOrigins, memberOrigins: origins, allowsProxies };
 }
 
-/** What this version writes there would make it pass for one of its own. */
+/**
+ * Writes the version 0.1 marker, because this version's files would otherwise hide where the directory came
+ * from.
+ */
 function markOlderDirectory(directory: string): void {
   const path = `${directory}/${OLDER_DIRECTORY_MARK}`;
   try {
     if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_DIRECTORY_TEXT, { mode: 0o600 });
   } catch {
-    // The disk is full: the node serves reads, and the next start may insist on safe options.
+    // The disk is full. The node can still serve reads, but the next start may require safe options.
   }
 }
 
-/** @returns that of a protocol; undefined where it is spoken in clear */
+/** @returns a function that gives a protocol's TLS settings, or undefined if TLS is not configured */
 async function openTls(
   { tls: files, insecure }: ServeOptions,
   clock: SystemClock,
@@ -253,7 +259,7 @@ const SIGNED_TOKEN_ADVICE =
   "a token signed with a key of --jwt-key-file that has no p or id claim has access to every database, as in libSQL; " +
   "do not use a key that also signs login tokens";
 
-/** Its library is loaded only where such tokens are used. */
+/** Loads the JWT library only if `--jwt-key-file` is set. */
 async function signedTokens(
   { jwtKeyFile }: ServeOptions,
   clock: SystemClock,
@@ -271,7 +277,10 @@ async function signedTokens(
   }
 }
 
-/** Connections each listener for clients may have, so that the node never lacks a file for its log. */
+/**
+ * Returns the connection limit per client listener, chosen so that the node always has file descriptors left
+ * for its Raft log.
+ */
 function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: ConsoleEvents): number {
   const { connectionCountMax, filesReserved } = LIMITS;
   const count = 1 + listeners.length;
@@ -281,7 +290,7 @@ function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: C
   return connections;
 }
 
-/** At once: nothing may be acknowledged any more, not even by work that is under way (promise 1). */
+/** Exits immediately, because nothing more may be acknowledged, not even by work in progress (promise 1). */
 function fatal(events: ConsoleEvents): (error: Error) => void {
   return (error) => {
     events.event("fatal", { reason: error.message });
@@ -346,7 +355,10 @@ async function nodeOptions(
   };
 }
 
-/** What reads and writes databases on this thread; most nodes start without. */
+/**
+ * Configures inline execution of SQL on the main thread. The engine is loaded lazily, because most nodes do
+ * not need it at startup.
+ */
 function shortWork(engine: () => EngineName, cacheKib: number): ShortWorkOptions {
   const load: ShortWorkOptions["load"] = async () => {
     const [{ ExecutorCore }, { loadEngineAside }] = await Promise.all([
@@ -363,7 +375,7 @@ function shortWork(engine: () => EngineName, cacheKib: number): ShortWorkOptions
   return { cacheKib, load };
 }
 
-/** Of what `--listen` names; throws UsageError where there is no such protocol. */
+/** Loads the protocols that `--listen` names. Throws UsageError for an unknown protocol. */
 function loadProtocols(
   listeners: readonly ProtocolListener[],
 ): Promise<readonly (ProtocolListener & { readonly Server: ProtocolServer })[]> {
@@ -385,7 +397,7 @@ function wantedOf({ role, weight, failureDomain }: ServeOptions): MemberChange {
 
 const ALIVE: HttpResponse = { status: 200, headers: ["content-type: text/plain"], body: ["ok\n"] };
 
-/** Until the log is read and the cluster is known. */
+/** Returns the response used until the node has read its Raft log and joined a cluster. */
 function starting(waitsFor: string): HttpResponse {
   const reason = waitsFor === "" ? "" : ` and belongs to no cluster yet: ${waitsFor}`;
   return errorResponse(new NodeError("no_leader", `The node is starting${reason}; try again`), "json");
@@ -396,7 +408,10 @@ function announce(options: ServeOptions): ReturnType<typeof announcedAddresses> 
   return announcedAddresses(options, isOwnHost, last);
 }
 
-/** Only a host's own addresses can be listened on, except where the system allows others (`ip_nonlocal_bind`). */
+/**
+ * Tests a host by binding to it. It also checks the interfaces, because `ip_nonlocal_bind` allows binding to
+ * foreign addresses.
+ */
 function isOwnHost(hostname: string): boolean {
   try {
     const listener = Deno.listen({ hostname, port: 0 });

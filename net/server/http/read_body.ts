@@ -6,7 +6,10 @@ import type { ByteBudget } from "../../common/tcp/message_stream.ts";
 import { type BodyFormat, isMsgpack, mediaType } from "./response_encoding.ts";
 import type { BodyReader, HttpRequest } from "./http_message.ts";
 
-/** Room for the bodies of requests under way. Those that arrive together with their head need none: the connection has it. */
+/**
+ * Tracks the memory used by request bodies in flight. A body that arrives with its head stays in the
+ * connection's buffer and is not counted.
+ */
 export class BodySpace {
   readonly #budget: ByteBudget;
   readonly #held = new Map<HttpRequest, number>();
@@ -26,7 +29,7 @@ export class BodySpace {
     this.#held.set(request, (this.#held.get(request) ?? 0) + bytes);
   }
 
-  /** The request is answered. */
+  /** Frees the request's share of the budget once it has been served. */
   release(request: HttpRequest): void {
     if (this.#held.size === 0) return;
     this.#budget.bytes -= this.#held.get(request) ?? 0;
@@ -34,17 +37,18 @@ export class BodySpace {
   }
 }
 
-/** Make something of a body in each format. */
+/** A decoder for each body format. */
 export type BodyDecoders<T> = { readonly [format in BodyFormat]: (bytes: Uint8Array) => T };
 
 export const VALUES: BodyDecoders<unknown> = { json: decodeJsonBody, msgpack: decodeMsgpackBody };
 
 /**
- * Reads and parses a JSON or msgpack body. Throws NodeError: unsupported_media_type, body_too_large before reading
- * where the length is announced, bad_request, request_timeout, queue_full.
+ * Reads and parses a JSON or msgpack body. Throws NodeError unsupported_media_type, body_too_large (before
+ * reading, if the length is declared), bad_request, request_timeout or queue_full.
  *
- * A body without a content type is taken for JSON, but not from a page in a browser, which always names its origin: pages can
- * send such a POST to any address, loopback included, and may not name these types without asking first.
+ * A body without a content type is treated as JSON, unless the request has an origin header and so comes from
+ * a browser. Any web page can send such a POST to any address, including loopback, whereas a JSON or msgpack
+ * content type requires a CORS preflight.
  */
 export function readValue<T>(
   request: HttpRequest,
@@ -64,7 +68,7 @@ export function readValue<T>(
   return readBody(request, bytesMax, space, type === "application/json" ? decoders.json : decoders.msgpack);
 }
 
-/** Gives `decode` the whole body, unzipped. Throws NodeError as `readValue`. */
+/** Passes the whole decompressed body to `decode`. Throws the same errors as `readValue`. */
 export function readBody<T>(
   request: HttpRequest,
   bytesMax: number,
@@ -74,7 +78,7 @@ export function readBody<T>(
   const isZipped = isGzip(request);
   if (request.body instanceof Uint8Array) {
     if (request.body.length > bytesMax) throw tooLarge(bytesMax);
-    // Other bytes take the place of these while it is unzipped.
+    // Copy the bytes, because the connection may reuse its buffer during decompression.
     return isZipped
       ? unzip(request, request.body.slice(), bytesMax, space).then(decode)
       : decode(request.body);
@@ -89,7 +93,7 @@ export function readBody<T>(
   );
 }
 
-/** What `gzip` is also called. Throws NodeError unsupported_media_type for other encodings. */
+/** Whether the body is gzip-encoded. Throws NodeError unsupported_media_type for other encodings. */
 function isGzip({ headers }: HttpRequest): boolean {
   const encoding = (headers.get("content-encoding") ?? "identity").toLowerCase();
   if (encoding === "identity") return false;
@@ -100,9 +104,9 @@ function isGzip({ headers }: HttpRequest): boolean {
   );
 }
 
-/** Each can become a thousand times as long. */
+/** Input chunks are small because each can expand a thousandfold. */
 const ZIPPED_CHUNK_BYTES = 4 * 1024;
-/** Unzipped in one turn of this thread, which has other things to do: some milliseconds. */
+/** The number of bytes to decompress before yielding to the event loop, which takes a few milliseconds. */
 const UNZIPPED_TURN_BYTES = 256 * 1024;
 
 /** @throws NodeError body_too_large, bad_request, queue_full */
@@ -118,7 +122,7 @@ async function unzip(
       yield bytes.slice(at, at + ZIPPED_CHUNK_BYTES);
     }
   };
-  // The other side hears of it.
+  // Errors surface on the readable side.
   ReadableStream.from(chunks()).pipeTo(writable).catch(() => {});
   const unzipped: Uint8Array[] = [];
   let [length, turnBytes] = [0, 0];
@@ -138,7 +142,7 @@ async function unzip(
   return Buffer.concat(unzipped);
 }
 
-/** Gathers a body of at most `bytesMax` bytes and hands it to `use`. */
+/** Reads a body of at most `bytesMax` bytes into memory and passes it to `use`. */
 export async function readAll<T>(
   request: HttpRequest,
   body: BodyReader,
@@ -147,7 +151,7 @@ export async function readAll<T>(
   use: (bytes: Uint8Array) => T | Promise<T>,
 ): Promise<T> {
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
-  // Grows with what has arrived: an announced length alone must not cost memory.
+  // Grow the buffer as data arrives, so that a declared length alone cannot consume memory.
   let bytes = new Uint8Array(0);
   let length = 0;
   for (;;) {
@@ -166,13 +170,14 @@ export async function readAll<T>(
   }
 }
 
-/** The pieces of an upload, as the node takes them. */
+/** Yields the chunks of an upload and enforces its size limit. */
 export async function* readChunks(
   body: Uint8Array | BodyReader,
   bytesMax: number,
 ): AsyncGenerator<Uint8Array> {
   if (body instanceof Uint8Array) {
-    // A copy: the node may hand pieces to an executor, and this is a view into the buffer of the connection.
+    // Copy the bytes, because they are a view of the connection's buffer and the node may pass them to an
+    // executor.
     if (body.length > 0) yield body.slice();
     return;
   }

@@ -8,7 +8,7 @@ const CHUNK_BYTES = 64 * 1024;
 
 const CONTINUE = new TextEncoder().encode("HTTP/1.1 100 Continue\r\n\r\n");
 
-/** Common to both framings: deadlines, the interim answer a careful client waits for, and the end. */
+/** The logic that both body framings share: timeouts, `100 Continue` and completion. */
 abstract class ConnectionBody implements BodyReader {
   protected readonly io: ConnectionIo;
   readonly #bodyMsMax: Milliseconds;
@@ -16,7 +16,7 @@ abstract class ConnectionBody implements BodyReader {
   #mustInvite: boolean;
   #isComplete = false;
 
-  /** @param mustInvite the client waits for `100 Continue` before it sends */
+  /** @param mustInvite whether the client waits for `100 Continue` before sending the body */
   constructor(io: ConnectionIo, bodyMsMax: Milliseconds, mustInvite: boolean, onComplete: () => void) {
     this.io = io;
     this.#bodyMsMax = bodyMsMax;
@@ -25,7 +25,7 @@ abstract class ConnectionBody implements BodyReader {
   }
 
   abstract get length(): number | undefined;
-  /** Next piece, or null at the end of the body. */
+  /** Returns the next chunk, or null at the end of the body. */
   protected abstract next(): Promise<Uint8Array | null>;
 
   get isComplete(): boolean {

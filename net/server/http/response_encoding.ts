@@ -2,7 +2,7 @@ import type { EncodedFields } from "../../../core/sql/values.ts";
 import { countFields, encodeMsgpack, msgpackFields, msgpackMapHeader } from "../api/msgpack_encode.ts";
 import { JSON_HEADER } from "./http_message.ts";
 
-/** Formats of bodies, in both directions. */
+/** The formats of request and response bodies. */
 export type BodyFormat = "json" | "msgpack";
 
 const MSGPACK_HEADER = "content-type: application/msgpack";
@@ -10,14 +10,14 @@ const MSGPACK_TYPES = new Set(["application/msgpack", "application/vnd.msgpack",
 
 const utf8 = new TextEncoder();
 
-/** Fields beside the rows. Strings are ASCII names only, so that the JSON text is ASCII too. */
+/** The response fields that accompany the rows. Strings must be ASCII, so that the encoded JSON is ASCII too. */
 export type ResponseFacts = Readonly<Record<string, number | boolean | string | object | undefined>>;
 
 export function mediaHeader(format: BodyFormat): string {
   return format === "json" ? JSON_HEADER : MSGPACK_HEADER;
 }
 
-/** The media type of a content-type header without its parameters, in lower case. */
+/** Returns the lowercase media type of a content-type header, without parameters. */
 export function mediaType(contentType: string | undefined): string {
   if (contentType === undefined) return "";
   const end = contentType.indexOf(";");
@@ -28,7 +28,7 @@ export function isMsgpack(type: string): boolean {
   return MSGPACK_TYPES.has(type);
 }
 
-/** msgpack when the accept header names it, unless with weight zero; JSON for everything else. */
+/** Returns msgpack if the accept header lists it with a nonzero weight, and otherwise JSON. */
 export function acceptedFormat(accept: string | undefined): BodyFormat {
   if (accept === undefined || !accept.includes("msgpack")) return "json";
   for (const range of accept.split(",")) {
@@ -37,7 +37,7 @@ export function acceptedFormat(accept: string | undefined): BodyFormat {
   return "json";
 }
 
-/** Whether the accept header names CSV, and before the formats that other answers have. */
+/** Whether the accept header lists CSV before JSON and msgpack. */
 export function acceptsCsv(accept: string | undefined): boolean {
   if (accept === undefined || !accept.includes("text/csv")) return false;
   const first = accept.split(",").filter((range) => !/;\s*q=0(\.0*)?\s*$/.test(range)).map(mediaType)
@@ -45,7 +45,6 @@ export function acceptsCsv(accept: string | undefined): boolean {
   return first === "text/csv";
 }
 
-/** A whole body. */
 export function encodeBody(
   value: object,
   format: BodyFormat,
@@ -53,7 +52,7 @@ export function encodeBody(
   return format === "json" ? utf8.encode(JSON.stringify(value)) : encodeMsgpack(value);
 }
 
-/** Adds facts to fields that an executor has encoded, without touching those bytes. */
+/** Appends `facts` to fields that an executor has already encoded, without copying or re-encoding them. */
 export function spliceFields(fields: EncodedFields, facts: ResponseFacts): readonly (Uint8Array | string)[] {
   if (fields.format.endsWith("msgpack")) {
     return [msgpackMapHeader(fields.count + countFields(facts)), fields.bytes, msgpackFields(facts)];

@@ -31,16 +31,22 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
   507: "Insufficient Storage",
 };
 
-/** The length of a 304 would be that of the file, which the client has. */
+/**
+ * These statuses are sent without content-length. On a 304, it would have to be the length of the client's
+ * cached file.
+ */
 const HAS_NO_LENGTH: ReadonlySet<number> = new Set([204, 304]);
 
-/** Responses up to this size are copied behind their head and leave with one write. */
+/** A response up to this size is copied into one buffer with its head and sent in a single write. */
 const ONE_WRITE_BYTES = 64 * 1024;
 
 const HEAD_ENCODER = new TextEncoder();
 
 export interface ResponseFacts {
-  /** Version of the request. HTTP/1.0 has no chunks: a stream of unknown length ends with the connection. */
+  /**
+   * The request's HTTP version. HTTP/1.0 has no chunked encoding, so a stream of unknown length ends by
+   * closing the connection.
+   */
   readonly version: HttpVersion;
   readonly isHead: boolean;
   readonly closes: boolean;
@@ -48,10 +54,10 @@ export interface ResponseFacts {
   readonly date: string;
 }
 
-/** The stream of a response broke off; the client must see it as broken, so the connection has to go. */
+/** A streamed response failed partway. The connection must be closed so that the client detects the failure. */
 export class StreamFailed extends Error {}
 
-/** Sends a response. Rejects when the client is gone, or with StreamFailed. */
+/** Sends a response. Rejects if the client disconnects, or with StreamFailed if the body's source fails. */
 export function writeResponse(
   io: ConnectionIo,
   response: HttpResponse,
@@ -79,7 +85,7 @@ async function writeStream(
   }
 }
 
-/** Response head with its empty line. */
+/** Formats the status line and headers, including the final empty line. */
 function formatHead(response: HttpResponse, length: number | undefined, facts: ResponseFacts): string {
   const reason = STATUS_TEXT[response.status] ?? "";
   let head = `HTTP/1.1 ${response.status} ${reason}\r\ndate: ${facts.date}\r\n`;
@@ -114,7 +120,7 @@ async function writeEach(
   for (const part of sent) await io.write(typeof part === "string" ? HEAD_ENCODER.encode(part) : part);
 }
 
-/** Strings beside each other are encoded together: a call of the encoder costs more than the bytes do. */
+/** Adjacent strings are encoded together, because the per-call overhead of the encoder dominates. */
 function join(head: string, parts: readonly (Uint8Array | string)[], length: number): Uint8Array {
   const bytes = new Uint8Array(head.length + length);
   let text = head;
@@ -138,7 +144,10 @@ function join(head: string, parts: readonly (Uint8Array | string)[], length: num
   return parts.length === 0 ? bytes.subarray(0, at) : bytes;
 }
 
-/** A stream that yields another number of bytes than announced would shift every later response: it is cut off. */
+/**
+ * Fails if the stream's size differs from the declared length, which would corrupt the framing of later
+ * responses.
+ */
 async function writeExactly(io: ConnectionIo, body: StreamBody, length: number): Promise<void> {
   let remaining = length;
   for (;;) {
@@ -172,7 +181,10 @@ async function writeToEnd(io: ConnectionIo, body: StreamBody): Promise<void> {
   }
 }
 
-/** While the source works the client is not to blame: no deadline of the connection runs. */
+/**
+ * Suspends the connection's deadline while waiting for the source, because that delay is not the client's
+ * fault.
+ */
 async function nextChunk(io: ConnectionIo, body: StreamBody): Promise<Uint8Array | undefined> {
   io.enter("handling", Infinity);
   try {

@@ -3,13 +3,13 @@ import { type Route, ROUTES } from "../api/routes.ts";
 
 export interface RouteMatch {
   readonly route: Route;
-  /** The variable segment, decoded; empty for paths without one. */
+  /** The first variable segment, decoded. Empty if the path has none. */
   readonly variable: string;
-  /** Those behind it; two have a slash between them. */
+  /** Any further variable segments, joined with slashes. */
   readonly inner: string;
 }
 
-/** Methods of one path, by the path with its variable segments replaced by `*`. */
+/** The routes by path pattern and method. In a pattern, `*` replaces each variable segment. */
 const TABLE = new Map<string, Map<string, Route>>();
 for (const route of ROUTES) {
   const pattern = route.path.replace(/\{[a-z]+\}/g, "*");
@@ -17,12 +17,12 @@ for (const route of ROUTES) {
   TABLE.set(pattern, methods.set(route.method, route));
 }
 
-/** Folders whose next segment is a variable. */
+/** The path prefixes that are followed by a variable segment. */
 const VARIABLE_DIRECTORIES = ["/v1/databases/", "/v1/cluster/members/", "/v1/tokens/", "/v1/links/"] as const;
 
 /**
- * Finds the route of a request. HEAD is served as GET, and a slash at the end changes nothing. Throws NodeError: not_found, or method_not_allowed, whose
- * allowed methods `allowedMethods` tells.
+ * Finds the route for a request. HEAD is served as GET, and a trailing slash is ignored except on DELETE.
+ * Throws NodeError not_found or method_not_allowed; see `allowedMethods`.
  */
 export function matchRoute(method: string, given: string): RouteMatch {
   const path = withoutLastSlash(given, method);
@@ -42,7 +42,7 @@ export function matchRoute(method: string, given: string): RouteMatch {
   return { route, variable: decodeSegment(variable), inner: decodeSegment(inner) };
 }
 
-/** Methods of a path, for the allow header; empty for an unknown path. */
+/** Returns a path's methods for the allow header, or an empty list for an unknown path. */
 export function allowedMethods(path: string): string[] {
   const names = [...lookUp(withoutLastSlash(path)).methods?.keys() ?? []];
   return names.includes("GET") ? [...names, "HEAD"] : names;
@@ -52,7 +52,10 @@ interface Found extends Omit<RouteMatch, "route"> {
   readonly methods: Map<string, Route> | undefined;
 }
 
-/** Of `/v1/databases/shop/` and a name that is missing would come another path: nothing may be deleted by that. */
+/**
+ * DELETE keeps its trailing slash. Otherwise, a path built with an empty name could collapse to its parent
+ * and delete that.
+ */
 function withoutLastSlash(path: string, method?: string): string {
   return method !== "DELETE" && path.length > 1 && path.endsWith("/") ? path.slice(0, -1) : path;
 }
@@ -83,7 +86,7 @@ export function decodeSegment(segment: string): string {
   }
 }
 
-/** Paths come from anybody and go into messages. */
+/** Truncates untrusted input before it goes into an error message. */
 function clip(text: string): string {
   return text.length <= 100 ? text : `${text.slice(0, 100)}…`;
 }

@@ -13,7 +13,10 @@ import type { HttpHandler } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
-/** Clients over the connection limit that are being told so; beyond this they are closed without a word. */
+/**
+ * The maximum number of rejected connections that are sent an error concurrently. Any more are closed without
+ * a response.
+ */
 const CONCURRENT_REJECTIONS_MAX = 64;
 
 export interface HttpServerLimits extends ConnectionLimits {
@@ -22,14 +25,14 @@ export interface HttpServerLimits extends ConnectionLimits {
 
 export interface HttpServerOptions {
   readonly hostname: string;
-  /** 0 lets the system choose. */
+  /** The port to listen on. 0 lets the system choose. */
   readonly port: number;
   readonly handler: HttpHandler;
   readonly clock: Clock;
   readonly metrics: HttpMetrics;
   readonly events?: EventSink;
   readonly limits?: Partial<HttpServerLimits>;
-  /** Undefined: clients speak in clear. */
+  /** If undefined, connections are unencrypted. */
   readonly tls?: PortTls | undefined;
 }
 
@@ -42,7 +45,7 @@ const DEFAULT_LIMITS: HttpServerLimits = {
   connectionCountMax: LIMITS.connectionCountMax,
 };
 
-/** An HTTP/1.1 server with a bound on everything a client can make it wait for or hold. */
+/** An HTTP/1.1 server that limits all the time and memory that a client can consume. */
 export class HttpServer implements HttpConnectionDeps {
   readonly handler: HttpHandler;
   readonly clock: Clock;
@@ -54,7 +57,11 @@ export class HttpServer implements HttpConnectionDeps {
   #rejecting = 0;
   date = "";
 
-  /** Listens at once. @throws NodeError bad_request when the address cannot be had */
+  /**
+   * Starts listening immediately.
+   *
+   * @throws NodeError bad_request if the address cannot be bound
+   */
   constructor(options: HttpServerOptions) {
     this.handler = options.handler;
     this.clock = options.clock;
@@ -107,7 +114,7 @@ export class HttpServer implements HttpConnectionDeps {
     return this.#rejected(stream, new NodeError("too_many_connections", message, { limit }));
   }
 
-  /** A client that cannot be served is told why, as long as not too many are. */
+  /** Returns a connection that only sends `error`, or undefined if too many rejections are in progress. */
   #rejected(stream: ByteStream, error: NodeError): ServedConnection | undefined {
     if (this.#rejecting >= CONCURRENT_REJECTIONS_MAX) return undefined;
     const io = this.#io(stream);

@@ -1,4 +1,4 @@
-/** The server over loopback sockets, with raw bytes from the client and a clock that only tests move. */
+/** Tests the server over loopback sockets, with a raw client and a manual clock. */
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { ErrorResponse } from "../api/response_schemas.ts";
@@ -33,7 +33,7 @@ async function withServer(
   }
 }
 
-/** Answers with what it was asked. */
+/** Responds with the request's method, path and body. */
 const echo: HttpHandler = async (request) => {
   const body = request.body instanceof Uint8Array ? request.body.slice() : await readWhole(request.body);
   const text = `${request.method} ${request.path} ${new TextDecoder().decode(body)}`;
@@ -339,7 +339,7 @@ Deno.test("at the limit a client takes the place of the oldest connection that h
     { connectionCountMax: 4 },
   ));
 
-/** More than the socket buffers of both sides hold. */
+/** A body larger than the socket buffers of both sides. */
 const LARGE = new Uint8Array(32 * 1024 * 1024).fill(0x61);
 
 Deno.test("a client that does not read its answer is cut off after the write deadline", () =>
@@ -477,7 +477,7 @@ Deno.test("HTTP/1.0: the connection closes unless asked to stay, and ends a stre
   };
   await withServer(async ({ connect }) => {
     const client = await connect();
-    // As nginx sends it.
+    // This is the form that nginx sends.
     await client.send(
       "POST /text HTTP/1.0\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi",
     );

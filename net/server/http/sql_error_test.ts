@@ -7,7 +7,7 @@ Deno.test("an error of SQL names its place in characters, in queries, writes and
   const cluster = await NodeCluster.start(2);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (name TEXT)"));
   const { clock } = cluster.network;
-  // The second member has writes answered by the leader.
+  // The second node forwards writes to the leader.
   for (const id of [1, 2]) {
     const fixture = appFixture({ access: openAccess(cluster.node(id), clock) });
     const errorOf = async (call: string, body: object) => {

@@ -2,10 +2,13 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { ConnectionIo } from "./connection_io.ts";
 import type { UpgradedConnection } from "./http_message.ts";
 
-/** How long a client that is refused may go on sending before its socket is closed. */
+/** How long a rejected client may keep sending before its socket is closed. */
 const LINGER_MS = 2_000;
 
-/** A connection that speaks another protocol now, which keeps its own time; writes have the deadline they had. */
+/**
+ * A connection that was upgraded to another protocol. That protocol handles read timeouts; the write timeout
+ * still applies.
+ */
 export class UpgradedIo implements UpgradedConnection {
   readonly #io: ConnectionIo;
 

@@ -11,28 +11,28 @@ import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens 
 export interface AccessDeps {
   readonly clock: Clock;
   readonly random: Random;
-  /** Token of the first admin. Without one, whoever reaches the node may do everything. */
+  /** The initial admin token. Without it, any client that can reach the node has full access. */
   readonly token?: string | undefined;
   readonly signed?: SignedTokens | undefined;
-  /** Links of this node, where it has more than one `Access`. */
+  /** The node's download links, if several `Access` instances must share them. */
   readonly links?: DownloadLinks;
 }
 
-/** 100 bytes each. */
+/** The size of the digest cache. Each entry takes about 100 bytes. */
 const DIGESTS_MAX = 10_000;
 
-/** Says who a client is, and gives it the node as it may use it. The same for every protocol. */
+/** Authenticates clients and restricts the node to their permissions. All protocols use it. */
 export class Access {
   readonly tokens: Tokens;
   readonly links: DownloadLinks;
-  /** For requests of admins only: it uses the node without access checks. */
+  /** The idempotency keys of admin requests. Only admins may use them, because they bypass access checks. */
   readonly keys: RequestKeys;
   readonly #node: NodeService;
   readonly #clock: Clock;
-  /** Digest of the admin's token. */
+  /** The digest of the initial admin token. */
   readonly #digest: Uint8Array | undefined;
   readonly #signed: SignedTokens | undefined;
-  /** Digests of tokens that were right: to hash one with every request would cost a third of a short query. */
+  /** Cached digests of valid tokens. Hashing on every request would cost a third as much as a short query. */
   readonly #digests = new Map<string, Uint8Array>();
 
   constructor(node: NodeService, { clock, random, token, signed, links }: AccessDeps) {
@@ -45,14 +45,14 @@ export class Access {
     this.#signed = signed;
   }
 
-  /** Nobody needs a token. */
+  /** Whether authentication is off. */
   get isOpen(): boolean {
     return this.#digest === undefined;
   }
 
   /**
-   * @param token undefined where the client showed none
-   * @throws NodeError unauthorized; the token does not appear in the message
+   * @param token undefined if the client sent none
+   * @throws NodeError unauthorized, whose message never contains the token
    */
   admit(token: string | undefined): Principal | Promise<Principal> {
     if (this.#digest === undefined) return ADMIN;
@@ -74,10 +74,10 @@ export class Access {
   }
 
   /**
-   * For protocols in which the token itself is never sent.
+   * Looks up credentials for challenge-response protocols, in which the token itself is never sent.
    *
-   * @param user the id of a token, or `admin`
-   * @returns `SHA256(SHA256(token))`, and whose it is; undefined: there is no such user
+   * @param user a token ID or `admin`
+   * @returns `SHA256(SHA256(token))` and its principal, or undefined if there is no such user
    */
   async passwordOf(
     user: string,
@@ -89,7 +89,7 @@ export class Access {
     return token === undefined ? undefined : { digest: token.digest, principal: principalOf(token) };
   }
 
-  /** The node as that principal may use it. */
+  /** Returns the node, restricted to the principal's permissions. */
   nodeFor(principal: Principal): NodeService {
     if (principal.id === ADMIN.id) return this.#node;
     return grantedNode(this.#node, principal, () => this.confirm(principal));
@@ -110,7 +110,11 @@ export class Access {
     this.#digests.set(token, digest);
   }
 
-  /** A connection may outlive its token. @throws NodeError unauthorized once that has expired or was revoked */
+  /**
+   * Checks that a principal's token is still valid, since a connection may outlive its token.
+   *
+   * @throws NodeError unauthorized if the token has expired or was revoked
+   */
   confirm({ id, expiresMs = Infinity }: Principal): void | Promise<void> {
     if (id === ADMIN.id) return;
     if (expiresMs <= this.#clock.wallMs()) throw wrongToken();

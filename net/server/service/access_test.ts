@@ -61,7 +61,7 @@ Deno.test("a token works on every node from its first moment, and ends on all of
   await cluster.finish(first.tokens.revoke(id));
   await cluster.advance(500);
   for (const [at, access] of accesses.entries()) {
-    // Connections that are open end as well.
+    // Already authenticated connections are rejected too.
     await rejects(cluster.finish(count(mustHave(nodes[at], "node"))), { code: "unauthorized" });
     await rejects(cluster.finish(admit(access, token)), { code: "unauthorized" });
   }
@@ -160,7 +160,7 @@ Deno.test("tokens that others sign open what libSQL's server would open", async 
     [{ p: { ro: null, rw: { ns: ["shop"] }, roa: null, rwa: { ns: null } } }, [
       { database: "shop", right: "schema" },
     ]],
-    // Names, not patterns.
+    // Claims contain literal names, not patterns.
     [{ id: "*" }, []],
     [{ p: { ro: { ns: ["*", "blog"] } } }, [{ database: "blog", right: "read" }]],
     [{ aud: ["other", "walraft"], a: "ro" }, [{ database: "*", right: "read" }]],
@@ -176,7 +176,7 @@ Deno.test("tokens that others sign open what libSQL's server would open", async 
     const now = clock.wallMs() / 1_000;
     await rejects(admit(access, await sign({ exp: now - 70 })), /expired/);
     await rejects(admit(access, await sign({ nbf: now + 70 })), { code: "unauthorized" });
-    // Clocks differ.
+    // Some clock skew is tolerated.
     await admit(access, await sign({ exp: now - 50, nbf: now + 50 }));
     for (const aud of ["shop", ["shop", "blog"], []]) {
       await rejects(admit(access, await sign({ aud })), /names other services/);
@@ -194,7 +194,10 @@ Deno.test("tokens that others sign open what libSQL's server would open", async 
   await cluster.close();
 });
 
-/** The least that each call needs; a new one has to be thought about here, or this does not compile. */
+/**
+ * The minimum access for each method. Adding a method to NodeService without listing it here is a compile
+ * error.
+ */
 type Need = "nothing" | "monitor" | "read" | "write" | "schema" | "admin";
 const bytes = async function* (): AsyncGenerator<Uint8Array> {
   yield new Uint8Array(1);
@@ -294,7 +297,7 @@ Deno.test("every call of a node is refused to whom it is not granted, whatever p
       await cluster.finish(
         access.nodeFor({ id: "admin", ...principal }).createDatabase("shop", false, 1_000),
       );
-      // Who reads a database may see its state, too.
+      // Read permission on a database includes seeing its status.
       const isAllowed = may.includes(need) || (STATE_OF_DATABASE.has(name) && may.includes("read"));
       const code = await codeOf(cluster, async () => await call(node));
       equal(code === "forbidden", !isAllowed, `${name} by ${JSON.stringify(principal)}: ${code}`);
@@ -383,7 +386,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
   await cluster.finish(transaction.commit(1_000));
   for (const sql of texts) await rejects(cluster.finish(write(writer, sql)), { code: "forbidden" }, sql);
 
-  // The first write to a name would create its database.
+  // The first write to a new name would create the database.
   const pragma = [{ sql: "PRAGMA user_version = 1", parameters: [] }];
   const other = as("write", "other");
   const creating = other.write({ ...RESPONSE, database: "other", kind: "execute", statements: pragma });
@@ -408,7 +411,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
     await cluster.finish(session.run(mustHave(statementsOf(sql).next().value, "statement"), []));
   }
 
-  // To read in a transaction creates a database, but not for who may only read.
+  // A read in a transaction can create the database, but not for a read-only client.
   const missing = await cluster.finish(
     as("read", "new").beginTransaction("new", { access: "write", timeoutMs: 1_000 }),
   );

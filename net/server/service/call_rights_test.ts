@@ -1,4 +1,4 @@
-/** Who may call procedures, and what else that opens: nothing. */
+/** Tests who may call procedures, and that call permission grants nothing else. */
 import assert from "node:assert/strict";
 import { BUILT_IN_PERMISSIONS, parseCall } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
@@ -15,7 +15,7 @@ const ORDERS = `
   buy: (item) => { ask("INSERT INTO sale VALUES (?)", item); return "bought"; },
   count: () => ask("SELECT count(*) AS n FROM sale")[0].n`;
 
-/** @returns what runs a text for a client with such a grant: "ok", or the code of the error */
+/** @returns the cluster and `run`, which runs SQL under a grant and returns "ok" or the error code */
 async function shop() {
   const cluster = await NodeCluster.start(2);
   const { clock } = cluster.network;
@@ -31,7 +31,7 @@ async function shop() {
   }
   const run = async (grant: Omit<Grant, "database">, text: string): Promise<string> => {
     const principal = { id: undefined, role: "client", grants: [{ database: "sh*", ...grant }] } as const;
-    // The one that leads, and the one that does not.
+    // Run on both the leader and the follower.
     const outcomes = new Set<string>();
     for (const each of access) {
       const session = new Session(each.nodeFor(principal), "shop", { ...new ClientMemory(), format: "json" });

@@ -4,19 +4,22 @@ import type { ByteBudget } from "../../common/tcp/message_stream.ts";
 import { PendingResponses } from "./pending_responses.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
-/** Memory that clients make a node hold: one account for all of its servers, whatever the protocol and however many connections. */
+/** The memory budgets for a node's clients, shared across all protocols and connections. */
 export class ClientMemory {
-  /** Bytes of clients that have not shown who they are: they cannot use up the room of the others. */
+  /** Unauthenticated clients have a separate budget, so that they cannot starve authenticated ones. */
   readonly unauthenticated: ByteBudget = { bytes: 0, bytesMax: LIMITS.strangersBytesMax };
-  /** Requests, from their first byte until they are answered: what was read of them waits for the database as values. */
+  /**
+   * The budget for requests. They count from their first byte until the response, because their decoded
+   * values stay in memory.
+   */
   readonly requests: ByteBudget = { bytes: 0, bytesMax: LIMITS.requestBodiesBytesMax };
-  /** Texts and values that connections keep from one request to the next: see `Kept`. */
+  /** The budget for SQL and values that connections retain between requests. See `Kept`. */
   readonly kept: ByteBudget = { bytes: 0, bytesMax: LIMITS.keptBytesMax };
   readonly responses = new PendingResponses();
   readonly calls = new WritingCalls();
 }
 
-/** One connection's part of what all keep between requests, such as prepared statements. */
+/** One connection's share of the memory retained between requests, such as for prepared statements. */
 export class Kept {
   readonly #budget: ByteBudget;
   #bytes = 0;
@@ -44,7 +47,7 @@ export class Kept {
     this.#budget.bytes -= bytes;
   }
 
-  /** Gives back all of it. */
+  /** Releases the connection's entire share. */
   clear(): void {
     this.give(this.#bytes);
   }

@@ -6,36 +6,36 @@ import type { Clock, Random } from "../../../core/base/ports.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
 import type { Principal } from "../../common/principal.ts";
 
-/** A backup that somebody may fetch who shows no token, since browsers send none when they follow a link. */
+/** A backup that can be downloaded without a token, since browsers do not send one when following a link. */
 export interface Download {
-  /** The client that asked for the link. The link gives no more rights than that client has when it is used. */
+  /** The client that created the link. Its permissions are checked again when the link is used. */
   readonly principal: Principal;
   readonly database: string;
-  /** Options as in the query string of a backup. */
+  /** The query string of the backup request. */
   readonly query: string;
 }
 
 interface Question {
   readonly secret: string;
-  /** Only look: it may be asked again. */
+  /** Whether to look up the link without consuming it. */
   readonly isHead: boolean;
 }
 
-/** By this name members ask each other. */
+/** The protocol name that nodes use to forward link lookups. */
 const PROTOCOL = "download_link";
 const SECRET_BYTES = 24;
 const ID = /^([1-9][0-9]{0,14})-([A-Za-z0-9_-]{32})$/;
 const ASK_MS_MAX = 5_000;
 
 /**
- * Links that work once, within a minute. The member that made one keeps it, and the others ask it: behind a proxy the link may come to
- * any of them.
+ * Single-use links that expire after a minute. Behind a proxy, any node may receive a link, so it forwards
+ * the lookup to the node that created it.
  */
 export class DownloadLinks {
   readonly #node: Cluster;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** The oldest first. */
+  /** The unused links by secret, oldest first. */
   readonly #downloads = new Map<
     string,
     { readonly download: Download; readonly owner: string; readonly endMs: Milliseconds }
@@ -47,7 +47,10 @@ export class DownloadLinks {
     this.#random = random;
   }
 
-  /** @returns its id, for `take` on any member. @throws NodeError queue_full */
+  /**
+   * @returns the link's ID, which `take` accepts on any node
+   * @throws NodeError queue_full
+   */
   make(download: Download): string {
     this.#forgetOld();
     const { id, role, grants } = download.principal;
@@ -69,7 +72,11 @@ export class DownloadLinks {
     return `${this.#node.nodeId}-${secret}`;
   }
 
-  /** Uses a link up, unless `isHead`. @throws NodeError not_found */
+  /**
+   * Returns the link's download and consumes the link, unless `isHead` is set.
+   *
+   * @throws NodeError not_found
+   */
   async take(id: string, isHead: boolean): Promise<Download> {
     const [, member, secret = ""] = ID.exec(id) ?? [];
     if (member === undefined) throw unknownLink();

@@ -17,7 +17,7 @@ import {
 } from "../../common/principal.ts";
 import { keywordOf } from "../../common/sql_text.ts";
 
-/** Settles, or throws NodeError `unauthorized` once the token has expired or was revoked. A connection may outlive its token. */
+/** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
 export type CheckToken = () => void | Promise<void>;
 
 /**
@@ -31,10 +31,16 @@ export type CheckToken = () => void | Promise<void>;
  */
 type Need = "nothing" | "token" | "name" | "statement" | "state" | Right | RoleNeed;
 
-/** A role, and the action for the error. `member`: other members, and no client. */
+/**
+ * A required role, and the action to name in the error. `member` means that only other nodes may make the
+ * call.
+ */
 type RoleNeed = readonly [role: "monitor" | "admin" | "member", action: string];
 
-/** A member of a node that is missing in this table does not compile, and clients do not have it. */
+/**
+ * The access that each member of NodeService requires. Omitting one is a compile error, and clients cannot
+ * reach unlisted members.
+ */
 const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   nodeId: "nothing",
   clusterId: "nothing",
@@ -43,7 +49,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   httpAddresses: "nothing",
   traits: "nothing",
   changeIndex: "nothing",
-  // Clients find the leader and the other members by it.
+  // Clients use this to discover the leader and the other nodes.
   cluster: "token",
   traffic: "token",
   listDatabases: "token",
@@ -58,14 +64,14 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   diff: "read",
   openPages: "read",
   writeOutcome: "write",
-  // May undo what others write, as a write may.
+  // Canceling can undo another client's changes, but so can any write.
   cancel: "write",
   createDatabase: "schema",
   dropDatabase: "schema",
   restore: "schema",
   restoreAsOf: "schema",
   rollback: "schema",
-  // Pages can hold anything, a new schema included.
+  // Raw pages can change anything, including the schema.
   openPageWriter: "schema",
   metrics: ["monitor", "show the metrics"],
   checkpoint: ["admin", "bring a file up to date"],
@@ -78,7 +84,10 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   handleForwarded: ["member", "answer other members"],
 };
 
-/** Calls that ask or tell more than their right alone says. They run once the client has that right. */
+/**
+ * Overrides for methods that need further checks or filtered results. They run after the check in `NEEDS`
+ * passes.
+ */
 const WAYS: {
   readonly [K in keyof NodeService]?: NodeService[K] extends (...given: infer G) => infer A
     ? (client: Client, ...given: G) => A
@@ -99,14 +108,14 @@ const WAYS: {
   async cluster(client) {
     const { refusedStatements = [], archive, ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));
-    // What is wrong with the archive names any database.
+    // Hide the archive status from clients, because its errors can name any database.
     return {
       ...status,
       refusedStatements: seen,
       archive: client.principal.role === "client" ? undefined : archive,
     };
   },
-  /** Clients learn how busy the databases are that they may read. */
+  /** Clients see traffic only for the databases that they may read. */
   async traffic(client) {
     const { members, databases, ...report } = await client.node.traffic();
     const seen = databases.filter(({ name }) => client.sees(name));
@@ -166,7 +175,7 @@ const WAYS: {
     const [fromAsOf, asOf] = [options.fromAsOf, options.asOf].map((each) => each && client.limit(each));
     return client.node.diff(name, { ...options, fromAsOf, asOf, tokenId: client.principal.id });
   },
-  /** It makes a database, and may take the name from a third one. */
+  /** A rollback creates the database `keepAs` and may rename a third one, so it needs permission on those too. */
   rollback(client, name, options) {
     const { node, principal } = client;
     const { keepAs, target } = options;
@@ -188,12 +197,15 @@ const WAYS: {
   },
 };
 
-/** The node as one client may use it: every call is checked here, whatever protocol it comes by. */
+/** Returns the node, restricted to one client's permissions. Every call from every protocol is authorized here. */
 export function grantedNode(node: NodeService, principal: Principal, checkToken: CheckToken): NodeService {
   return new GrantedNode(new Client(node, principal, checkToken)) as unknown as NodeService;
 }
 
-/** A node whose members are those of the table. The class makes them once, because most clients ask for a short query and go. */
+/**
+ * A node whose members are generated from `NEEDS`. They are defined once on the prototype, because most
+ * instances serve one short query.
+ */
 class GrantedNode {
   readonly #client: Client;
 
@@ -249,7 +261,7 @@ class Client {
     return (this.node[name] as (...given: readonly unknown[]) => unknown)(...given);
   }
 
-  /** @param subject the database, or a request that names it; looked at only where the need is about one */
+  /** @param subject the database name or a request that contains it, used only if `need` concerns a database */
   #mustHave(need: Exclude<Need, "nothing">, subject: unknown): void {
     if (need === "token" || need === "statement") return;
     const { principal } = this;
@@ -273,36 +285,44 @@ class Client {
     return role === "admin" ? undefined : createdMs;
   }
 
-  /** The point in time, limited to the databases that the client may read. */
+  /** Restricts a point in time to the databases that the client may read. */
   limit(asOf: AsOf): AsOf {
     const { tokenCreatedMs } = this;
     return tokenCreatedMs === undefined ? asOf : { ...asOf, tokenCreatedMs };
   }
 
-  /** Whether the client may know what goes on in the database. */
+  /** Whether the client may see the database's activity. */
   sees(name: string): boolean {
     return this.principal.role === "monitor" || may(this.principal, "read", name);
   }
 
-  /** Whether the client may know name and size of the database. */
+  /** Whether the client may see the database's name and size. */
   knows(name: string): boolean {
     return this.sees(name) || mayCallSome(this.principal, name);
   }
 
-  /** The first write creates its database, where the node allows it. @throws NodeError database_not_found */
+  /**
+   * Prevents a client without schema permission from implicitly creating a database with its first write.
+   *
+   * @throws NodeError database_not_found
+   */
   async mustNotCreate(database: string): Promise<void> {
     if (may(this.principal, "schema", database) || await this.node.changeIndex(database) > 0) return;
     await this.node.describeDatabase(database);
   }
 
-  /** Who may read a database may run the procedures that only read, too: no others run as a query. */
+  /** Read permission also allows read-only procedures. No other procedure can run as a query. */
   mustRead(statement: Pick<Statement, "sql">, database: string): void {
     if (may(this.principal, "read", database)) return;
     if (isCall(statement.sql)) this.#mustCall(statement, database);
     else requirePermission(this.principal, "read", database);
   }
 
-  /** Statements that begin with any other word may change the schema, or are maintenance. A text of several runs nowhere. */
+  /**
+   * A statement that does not match `CHANGES_ROWS` may change the schema or do maintenance, so it needs
+   * schema permission. Checking the first keyword is enough, because multi-statement strings are rejected
+   * later.
+   */
   mustWrite(statement: Pick<Statement, "sql">, database: string): void {
     if (isCall(statement.sql)) return this.#mustCall(statement, database);
     requirePermission(this.principal, "write", database);
@@ -313,16 +333,20 @@ class Client {
     if (access === "read") return this.mustRead(statement, database);
     const keyword = keywordOf(statement.sql);
     if (CHANGES_NOTHING.test(keyword)) return;
-    // Who may only read, and call, has the writer for the calls.
+    // A client with only read or call permission may hold the write lock for its procedure calls.
     if (READS_ONLY.test(keyword)) this.mustRead(statement, database);
     else this.mustWrite(statement, database);
   }
 
-  /** What a procedure does is not held against its caller. Its input is an expression of SQL, which is. */
+  /**
+   * A procedure's own statements are not checked against the caller's permissions. Its input is, because it
+   * is a SQL expression.
+   */
   #mustCall({ sql }: Pick<Statement, "sql">, database: string): void {
     const { principal } = this;
     const call = parseCall(sql);
-    // It runs nowhere, and whoever may call hears why.
+    // A malformed CALL never runs. Let it through for clients that may call, so that they get the syntax
+    // error.
     if (call === undefined) {
       return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);
     }
@@ -336,7 +360,7 @@ class Client {
   }
 }
 
-/** A text, a number or a parameter. */
+/** Matches an argument that is only a literal or a parameter. */
 const PLAIN_INPUT = /^\(\s*(?:\?\d*|[:@$]\w+|'[^']*(?:''[^']*)*'|-?\d+(?:\.\d+)?|null)?\s*\)$/i;
 const READS_ONLY = /^(?:SELECT|VALUES)$/;
 const CHANGES_NOTHING = /^(?:|SAVEPOINT|RELEASE|ROLLBACK)$/;

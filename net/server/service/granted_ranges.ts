@@ -2,8 +2,9 @@ import type { NameRange } from "../../../core/base/name_range.ts";
 import type { Grant } from "../../common/principal.ts";
 
 /**
- * Where to look for the databases of a range that grants name: a tenant's list then takes no longer for all the other tenants. The
- * ranges may overlap, and hold other databases too.
+ * Returns the name ranges to scan for the granted databases within `range`, so that listing one tenant's
+ * databases does not slow down as other tenants are added. The ranges may overlap and may include other
+ * databases.
  */
 export function grantedRanges(grants: readonly Grant[], range: NameRange): NameRange[] {
   const { prefix: asked = "", after, limit = Infinity } = range;
@@ -12,7 +13,8 @@ export function grantedRanges(grants: readonly Grant[], range: NameRange): NameR
     const [beginning = ""] = pattern.split("*");
     const prefix = beginning.length > asked.length ? beginning : asked;
     if (!prefix.startsWith(beginning) || !prefix.startsWith(asked)) continue;
-    // A name is the first of those that begin with it. One database more is for that of the settings, which no grant names.
+    // An exact name sorts first among the names that it prefixes. A prefix scan needs one extra row for the
+    // settings database, which no grant covers.
     const needed = pattern === beginning ? 1 : pattern === `${beginning}*` ? limit + 1 : Infinity;
     limits.set(prefix, Math.max(limits.get(prefix) ?? 0, needed));
   }

@@ -5,45 +5,48 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 
-/** As far as they are needed here. */
+/** The parts of the node that job waits use. */
 export type JobNode = Pick<NodeService, "changeIndex" | "query">;
 
 interface Waiter {
   readonly node: JobNode;
-  /** As JSON. */
+  /** The job name patterns, as JSON. */
   readonly names: string;
   readonly untilMs: Milliseconds;
   readonly end: () => void;
 }
 
-/** One that somebody waits for. */
+/** A database that has at least one waiter. */
 interface WatchedDatabase {
   readonly waiters: Set<Waiter>;
-  /** What it had when its jobs were looked at last. */
+  /** The database's change index at the last poll. */
   index: LogIndex;
-  /** When a job is due that was there already. */
+  /** When the next existing job becomes due. */
   dueMs: Milliseconds;
-  /** No look before. */
+  /** The earliest time of the next poll. */
   pauseUntilMs: Milliseconds;
   isLooking: boolean;
 }
 
-/** Between two looks at the time and at what has changed, which cost nothing. */
+/** The interval for checking timeouts and change indexes, which is cheap. */
 const TICK_MS = 10;
-/** Between two looks at the jobs of one database: so many times what the last one took, but within these. */
+/**
+ * The pause between polls of one database is this multiple of the last poll's duration, clamped to the two
+ * bounds below.
+ */
 const LOOK_PAUSE_FACTOR = 20;
 const LOOK_PAUSE_MS = 20;
 const LOOK_PAUSE_MS_MAX = 200;
-/** Where this member does not have the database: a spare asks the leader. */
+/** The poll interval when this node has no copy of the database, as on a spare, and must query the leader. */
 const ELSEWHERE_MS = 1_000;
 const LOOK_MS_MAX = 10_000;
-/** Sixteen patterns fit. */
+/** The maximum input length, which is enough for sixteen patterns. */
 const INPUT_LENGTH_MAX = 10_000;
 const UTF8 = new TextDecoder();
 
 /**
- * Calls that wait for jobs. A member looks for jobs in its own copy, when that has changed or a job's time has come, and lets as many
- * calls go on as there are jobs for: the leader hears only of calls that will probably get one.
+ * Long polls for jobs. A node checks its local copy when the database changes or a job becomes due, and wakes
+ * one call per available job. The leader therefore receives only calls that are likely to get a job.
  */
 export class JobWaits {
   readonly #clock: Clock;
@@ -57,9 +60,9 @@ export class JobWaits {
   }
 
   /**
-   * Resolves when there may be a job, when the time is up, or when the signal fires.
+   * Resolves when a job may be available, the wait times out, or the signal aborts.
    *
-   * @param input of the call that waits, which names the jobs
+   * @param input the input of the waiting call, which contains the job names
    * @throws NodeError queue_full
    */
   async wait(
@@ -92,13 +95,13 @@ export class JobWaits {
       };
       const waiter = { node, names, untilMs: this.#clock.nowMs() + waitMs, end };
       watched.waiters.add(waiter);
-      // Nobody has looked for its jobs.
+      // Force a poll for the new waiter's jobs.
       watched.dueMs = 0;
       signal?.addEventListener("abort", end);
     });
   }
 
-  /** The node is about to stop: nobody is to wait for those who wait. */
+  /** Ends all long polls so that they do not delay shutdown. */
   stop(): void {
     this.#isStopped = true;
     for (const { waiters } of this.#databases.values()) for (const { end } of waiters) end();
@@ -132,7 +135,7 @@ export class JobWaits {
     watched.isLooking = false;
   }
 
-  /** Once for all who wait for the same. */
+  /** Runs one query for each group of waiters with the same job names. */
   async #look(database: string, watched: WatchedDatabase): Promise<void> {
     for (const [names, waiters] of Map.groupBy(watched.waiters, ({ names }) => names)) {
       const count = Math.min(waiters.length, LIMITS.jobsTakenMax);
@@ -145,7 +148,7 @@ export class JobWaits {
         for (const waiter of waiters.slice(0, ready)) waiter.end();
         if (nextMs !== null) watched.dueMs = Math.min(watched.dueMs, this.#clock.nowMs() + nextMs);
       } catch {
-        // Their own call says what is wrong.
+        // Wake the waiters, so that their own calls report the error.
         for (const waiter of waiters) waiter.end();
       }
     }
@@ -170,7 +173,7 @@ async function askNext(
   return JSON.parse(result);
 }
 
-/** As JSON. Undefined: the call itself refuses the input. */
+/** Returns the job names as JSON, or undefined if the input is invalid, which the call itself then reports. */
 function namesOf(input: string): string | undefined {
   if (input.length > INPUT_LENGTH_MAX) return undefined;
   try {

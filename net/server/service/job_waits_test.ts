@@ -4,7 +4,7 @@ import type { QueryAnswer } from "../../../core/service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { type JobNode, JobWaits } from "./job_waits.ts";
 
-/** A queue that answers `jobs.next`, and what waits for it. */
+/** A fake queue that serves `jobs.next`, together with its waiters. */
 class Bench {
   readonly clock = new ManualClock();
   readonly waits = new JobWaits(this.clock);

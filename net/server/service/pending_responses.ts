@@ -1,21 +1,22 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
-/** The socket takes as much at once. */
+/** A response up to this size fits in the socket buffer. */
 const SHORT_RESPONSE_BYTES = 64 * 1024;
 
-/** Answers of one server that its clients have not taken yet. They lie in memory. */
+/** Tracks the responses that are buffered in memory because clients have not read them yet. */
 export class PendingResponses {
   bytes = 0;
 
-  /** Why no further request can be served now; undefined: it can. */
+  /** Returns an error if too much is buffered to serve another request. */
   refusal(): NodeError | undefined {
     return this.#rejectionOf(0, LIMITS.responsesBytesMax);
   }
 
   /**
-   * The same for what a query has found, which can still be thrown away: many that begin together find room. Long answers have half of
-   * it, so that a client that does not take them stops neither short queries nor writes.
+   * Returns an error if a query result must be discarded. The check runs after the query, since many queries
+   * can pass `refusal()` at the same time. Large results may use only half of the budget, so that a slow
+   * client cannot block small queries or writes.
    */
   queryRejection(bytes: number): NodeError | undefined {
     return bytes <= SHORT_RESPONSE_BYTES ? undefined : this.#rejectionOf(bytes, LIMITS.responsesBytesMax / 2);

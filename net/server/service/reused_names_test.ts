@@ -1,4 +1,4 @@
-/** What a token can read of the databases that had a name before. */
+/** Tests what a token can read from dropped databases whose names were reused. */
 import { deepStrictEqual } from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { SignJWT } from "jose";
@@ -42,7 +42,7 @@ async function start() {
       throw error;
     });
   let count = 0;
-  /** The operations with which the client reaches that state. */
+  /** Returns the operations through which the client can access that state. */
   const reached = async (node: NodeService, asOf: AsOf = { wallMs }) => {
     const attempts: Record<string, () => unknown> = {
       backup: async () => (await node.backup("main", timeoutMs, undefined, asOf)).chunks.return?.(),
@@ -72,7 +72,7 @@ Deno.test("a token does not reach a database that was dropped before it was crea
   await reuse();
   const newer = [await issue(), await sign(), await sign(false)];
   await bench.settle();
-  // The nodes forget the drop, and only the archive has it.
+  // Wait until the nodes forget the drop, so that only the archive records it.
   await bench.until(() => bench.leader.member.group.options.changed!.drops.size === 0);
   for (const node of [...older, await issue("admin")]) deepStrictEqual(await reached(node), ALL);
   for (const node of newer) {
@@ -82,7 +82,7 @@ Deno.test("a token does not reach a database that was dropped before it was crea
       false,
     );
   }
-  // Without its note, the drop still follows from the creation of the next database.
+  // Without the drop marker, the drop is still inferred from the creation of the next database.
   await bench.store.remove([...bench.store.objects.keys()].filter((name) => name.includes("/dropped/")));
   deepStrictEqual(await reached(newer[0]!), []);
   await bench.cluster.close();

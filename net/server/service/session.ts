@@ -27,23 +27,22 @@ type TransactionState =
 
 export interface SessionOptions {
   readonly format: ResultFormat;
-  /** Where answers wait for the client; a query whose answer finds no room there fails. */
+  /** The budget for buffered responses. A query fails if its result does not fit. */
   readonly responses: PendingResponses;
   readonly calls: WritingCalls;
   /** See `QueryRequest`. */
   readonly mayBeMissing?: boolean;
-  /** The id by which `Sql.activity` shows its writes, unique in the cluster. */
+  /** The cluster-wide unique ID under which `Sql.activity` lists this session's writes. */
   readonly activityId?: string;
 }
 
-/** What a statement takes and gives, as SQLite says. */
+/** A statement's parameters and result columns, as reported by SQLite. */
 export interface StatementDescription {
-  /** It changes nothing. */
   readonly isReadOnly: boolean;
   readonly isExplain: boolean;
-  /** Their names with the prefix; null for `?`. */
+  /** The parameter names including their prefix, or null for `?`. */
   readonly parameters: readonly (string | null)[];
-  /** Without a declared type: null. */
+  /** The result columns. `declaredType` is null if a column has none. */
   readonly columns: readonly { readonly name: string; readonly declaredType: string | null }[];
 }
 
@@ -51,33 +50,36 @@ const NONE: TransactionState = { kind: "none" };
 const SET_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*(?:=|\()\s*['"]?(\w+)/i;
 const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
-/** Only the writer's connection can be given what these say: such a query runs there, where it changes nothing either. */
+/**
+ * Queries that call these functions run on the writer, because only its connection can be given the client's
+ * state.
+ */
 const STATE_FUNCTIONS: ReadonlySet<string> = new Set(["last_insert_rowid", "changes"]);
 const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\b/i;
-/** Say something else each time, so that a transaction could never tell whether what it has read still holds. */
+/** These functions are nondeterministic, so a deferred transaction could not revalidate a read that uses them. */
 const RANDOM_FUNCTIONS: ReadonlySet<string> = new Set(["random", "randomblob"]);
-/** What any connection says that has done nothing, one that only reads included. */
+/** The state of a new connection. Reader connections always have this state. */
 const FRESH: ClientState = { foreignKeys: true, lastInsertRowid: 0, changes: 0 };
 
 /**
- * One client's connection to one database, with all that SQLite would keep for it: a transaction over several requests, and
- * settings. One call at a time. Its errors are NodeErrors; each protocol words them.
+ * One client's connection to one database, with the state that SQLite would keep for it: an interactive
+ * transaction and settings. Calls must not overlap. Errors are NodeErrors, which each protocol translates.
  */
 export class Session {
   readonly #node: Sql;
   readonly #database: string;
-  /** Of all answers from now on. */
+  /** The format of subsequent results. */
   format: ResultFormat;
   readonly #options: SessionOptions;
   #state: TransactionState = NONE;
   #client = FRESH;
   #isClosed = false;
   /**
-   * State that the last statement has shown or left; 0: unknown, since none has run, or it has failed. Undefined where each statement
-   * is a request of its own.
+   * The index that the last statement read or wrote. It is 0 if unknown, because none has run or the last one
+   * failed, and undefined if each statement is a separate request.
    */
   #shownIndex: LogIndex | undefined;
-  /** Log index of the last transaction that was committed with COMMIT. */
+  /** The log index of the last transaction committed with COMMIT. */
   committedIndex: LogIndex | undefined;
 
   constructor(node: Sql, database: string, options: SessionOptions) {
@@ -87,36 +89,36 @@ export class Session {
     this.format = options.format;
   }
 
-  /** False from BEGIN on, until COMMIT, ROLLBACK, or what ends the transaction otherwise. */
+  /** False from BEGIN until the transaction ends for any reason. */
   get isAutocommit(): boolean {
     return this.#state.kind === "none" || this.#state.kind === "lost";
   }
 
-  /** From BEGIN until the client has ended it, also when the server has rolled it back meanwhile. */
+  /** True from BEGIN until the client ends the transaction, even if the server has already rolled it back. */
   get hasTransaction(): boolean {
     return this.#state.kind !== "none";
   }
 
-  /** It has done nothing yet that SQLite would remember for its client. */
+  /** Whether the session still has the state of a new connection. */
   get isUnused(): boolean {
     return this.#state.kind === "none" && this.#client === FRESH;
   }
 
   /**
-   * Says that the statements from now on came together, until the next call. Then the first query alone asks the leader whether anything
-   * is missing here: what others commit after that need not be seen.
+   * Marks the following statements, up to the next call, as one request. Only its first query needs a
+   * linearizable read, because the rest need not see what other clients commit after the request arrived.
    */
   beginRequest(): void {
     this.#shownIndex = 0;
   }
 
   /**
-   * Runs a statement where it belongs: in the open transaction, as a query, as a write, or on the connection itself. A query is
-   * answered in the same turn where the node can.
+   * Runs a statement in the open transaction, as a query, as a write, or on the session itself. A query
+   * returns synchronously when possible.
    *
-   * @param signal stops a query, and a statement inside a transaction, also while it waits for the writer. Another write goes on,
-   * since its client may only have gone: `cancelWrite` stops it.
-   * @returns undefined for what has no answer of the node: BEGIN, COMMIT, ROLLBACK and settings
+   * @param signal cancels a query or a statement in a transaction, even while it waits for the write lock.
+   * Other writes continue, because the client may merely have disconnected; use `cancelWrite` to stop them.
+   * @returns the result, or undefined for BEGIN, COMMIT, ROLLBACK and settings
    */
   run(
     statement: StatementText,
@@ -139,7 +141,7 @@ export class Session {
         if (this.#state.kind === "none") {
           return Promise.reject(rejection("SAVEPOINT needs a transaction: say BEGIN first"));
         }
-        // There is nothing to go back to.
+        // A read-only transaction has nothing to roll back, so savepoints are no-ops.
         if (this.onlyReads) return undefined;
         return this.#runInTransaction(statement, parameters, signal);
       case "read":
@@ -167,9 +169,14 @@ export class Session {
     }
   }
 
-  /** Compiles a statement where it would run. @throws NodeError what SQLite says about it */
+  /**
+   * Compiles a statement where it would run, without running it.
+   *
+   * @throws NodeError if SQLite rejects the statement
+   */
   async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {
-    // A PRAGMA may act when it is compiled: never where others would notice.
+    // A PRAGMA can take effect when compiled, so never compile one in the transaction, where it could affect
+    // other clients.
     const isInside = this.#state.kind === "open" && keyword !== "PRAGMA";
     const options = { ...RESPONSE, format: "json", isDescribed: true, signal };
     return toDescription(
@@ -179,7 +186,10 @@ export class Session {
     );
   }
 
-  /** Stops a write that is under way, wherever it runs, by its `activityId`. All else stops by its signal. */
+  /**
+   * Cancels this session's write on any node, using its `activityId`. Other statements are canceled through
+   * their signal.
+   */
   async cancelWrite(): Promise<void> {
     const { activityId } = this.#options;
     if (activityId === undefined || this.#state.kind === "open") return;
@@ -191,7 +201,7 @@ export class Session {
     }
   }
 
-  /** The client is gone: what was not committed is undone. */
+  /** Closes the session and rolls back any open transaction. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const state = this.#state;
@@ -199,7 +209,11 @@ export class Session {
     if (state.kind === "open") await state.transaction.rollback();
   }
 
-  /** Settings that SQLite keeps with the connection. @returns whether the PRAGMA was one; inside a transaction it does nothing */
+  /**
+   * Applies a per-connection PRAGMA. As in SQLite, it has no effect inside a transaction.
+   *
+   * @returns whether the statement was such a PRAGMA
+   */
   #set(text: string): boolean {
     const value = SET_FOREIGN_KEYS.exec(text)?.[1];
     if (value === undefined) return false;
@@ -209,7 +223,7 @@ export class Session {
     return true;
   }
 
-  /** It asks for what only this client's connection would say. */
+  /** Whether the statement reads connection state that differs from that of a new connection. */
   #asksForState(text: string): boolean {
     const { foreignKeys, changes, lastInsertRowid } = this.#client;
     if (ASKS_FOR_FOREIGN_KEYS.test(text)) return foreignKeys !== FRESH.foreignKeys;
@@ -217,12 +231,12 @@ export class Session {
     return hasWritten && callsOneOf(STATE_FUNCTIONS, text);
   }
 
-  /** The open transaction can never write. */
+  /** Whether a read-only transaction is open. */
   get onlyReads(): boolean {
     return this.#state.kind === "open" && this.#state.transaction.isReadOnly === true;
   }
 
-  /** Keeps what `changes()` and `last_insert_rowid()` say from now on. */
+  /** Records the values that `changes()` and `last_insert_rowid()` must return next. */
   async #noting(keyword: string, response: Promise<EncodedFields>): Promise<EncodedFields> {
     const fields = await response;
     if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
@@ -256,7 +270,7 @@ export class Session {
     const response = this.#ask(this.#queryOf(sql, parameters, signal));
     if (!(response instanceof Promise)) return response;
     return response.catch((error) => {
-      // A PRAGMA that changes the database, say.
+      // The statement turned out to write, as some PRAGMAs do.
       if (error instanceof NodeError && error.code === "read_only") return this.#write(sql, parameters);
       throw error;
     });
@@ -346,7 +360,8 @@ export class Session {
       this.committedIndex = (await state.transaction.commit(RESPONSE.timeoutMs)).index;
       this.#shows(this.committedIndex);
     } finally {
-      // A foreign key that still fails leaves it open, as in SQLite. Whatever else happened, the client knows that it ended.
+      // As in SQLite, a deferred foreign key violation leaves the transaction open. Any other outcome ends
+      // it.
       if (!state.transaction.isOpen) this.#state = NONE;
     }
   }
@@ -363,7 +378,7 @@ const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as c
 const SQLITE_ERROR = 1;
 const SQLITE_ABORT_ROLLBACK = 516;
 
-/** SQLite's words, with the code it gives them. */
+/** Wraps a message that imitates SQLite, with the matching result code. */
 function rejection(message: string): NodeError {
   return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
 }

@@ -9,7 +9,7 @@ import { ClientMemory } from "./client_memory.ts";
 import { Session } from "./session.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 
-/** Runs every statement of a text in a session of a member, and gives the rows of the last. */
+/** A session on one node. `run` executes every statement in a string and returns the rows of the last one. */
 class Client {
   readonly session: Session;
   readonly #cluster: NodeCluster;
@@ -36,7 +36,10 @@ class Client {
   }
 }
 
-/** Of the members that two clients ask, the first leads, the second follows, and the third is a spare: all say the same. */
+/**
+ * The nodes that the two clients use. Node 1 is the leader, node 2 a follower and node 3 a spare; all must
+ * behave the same.
+ */
 const PLACES = [[1, 1], [2, 1], [3, 2]] as const;
 
 async function withClients(test: (one: Client, other: Client) => Promise<void>): Promise<void> {
@@ -68,7 +71,7 @@ Deno.test("Session: PRAGMA foreign_keys holds for one client, inside of transact
       1,
     ]]]);
     deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [3]]);
-    // In a transaction it does nothing, as in SQLite.
+    // The PRAGMA has no effect inside a transaction, as in SQLite.
     await one.run("BEGIN; PRAGMA foreign_keys = on; INSERT INTO b VALUES (9); COMMIT");
     await other.run("DELETE FROM a WHERE id = 3");
     deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [9]]);
@@ -182,7 +185,7 @@ Deno.test("Session: texts, comments and names of columns are no calls of functio
     ];
     for (const text of texts) {
       await one.run(`BEGIN; SELECT ${text} FROM t`);
-      // It would wait for the writer of the transaction.
+      // This would block if the transaction held the write lock.
       await other.run("INSERT INTO t VALUES (NULL, 1)");
       await one.run("COMMIT");
     }

@@ -7,7 +7,10 @@ import type { Grant, Principal, Right } from "../../common/principal.ts";
 
 const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
 
-/** Claims that libSQL's server reads in a token: `p`, or `id` and `a` in older ones. Without any it opens all databases. */
+/**
+ * The claims that libSQL's server reads: `p`, or `id` and `a` in older tokens. A token with none of them can
+ * access all databases.
+ */
 const Claims = z.object({
   aud: z.union([z.string(), z.array(z.string())]).optional(),
   exp: z.number().optional(),
@@ -17,21 +20,21 @@ const Claims = z.object({
   p: z.object({ ro: Databases, rw: Databases, roa: Databases, rwa: Databases }).nullish(),
 });
 
-/** Name of this service in a token that names the ones that it is for (RFC 7519, 4.1.3). */
+/** The value that the `aud` claim must include, if it is present (RFC 7519, 4.1.3). */
 const AUDIENCE = "walraft";
-/** By so much the clock of who signs may be ahead or behind (RFC 7519, 4.1.4). */
+/** The allowed clock skew between the issuer and this node (RFC 7519, 4.1.4). */
 const LEEWAY_S = 60;
 
-/** Remembered at once: a signature costs ten times what a query does. */
+/** The size of the cache of verified tokens. Verifying a signature costs ten times as much as a query. */
 const KNOWN_MAX = 10_000;
 
-/** Tokens that others sign: JSON Web Tokens with an Ed25519 key, as libSQL's clients send them. */
+/** Verifies externally issued JSON Web Tokens signed with Ed25519, as sent by libSQL clients. */
 export class SignedTokens {
   readonly #keys: readonly KeyObject[];
   readonly #clock: Clock;
   readonly #known = new Map<string, Principal>();
 
-  /** @param keys as `readKeys` gives them */
+  /** @param keys the public keys from `readKeys` */
   constructor(keys: readonly KeyObject[], clock: Clock) {
     this.#keys = keys;
     this.#clock = clock;
@@ -67,8 +70,8 @@ export class SignedTokens {
 }
 
 /**
- * @param text one or more public keys in PEM, or one as the 32 bytes in URL-safe base64
- * @throws Error when there is none, or one of another kind
+ * @param text one or more PEM public keys, or one raw 32-byte key in URL-safe base64
+ * @throws Error if there is no key or a key is not Ed25519
  */
 export function readKeys(text: string): KeyObject[] {
   const blocks = text.match(/-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g);
@@ -79,7 +82,7 @@ export function readKeys(text: string): KeyObject[] {
   throw new Error(`it is a key for ${other.asymmetricKeyType}, not for Ed25519`);
 }
 
-/** @throws Error when the token is for another service */
+/** @throws Error if the token is intended for another service */
 function toPrincipal({ aud, exp, iat, id, a, p }: z.output<typeof Claims>): Principal {
   if (aud !== undefined && ![aud].flat().includes(AUDIENCE)) throw new OtherAudience();
   const right = a === "ro" || a === "roa" ? "read" : "schema";
@@ -98,7 +101,10 @@ class OtherAudience extends Error {
   override message = `its "aud" names other services; to be used here it has to have "${AUDIENCE}"`;
 }
 
-/** Scopes have names. One with an asterisk, which no database has, would be a pattern in a grant. */
+/**
+ * Scopes contain literal database names. Names with an asterisk are dropped, because a grant would treat them
+ * as patterns.
+ */
 function grantsOf(right: Right, ...scopes: readonly z.output<typeof Databases>[]): Grant[] {
   return scopes.flatMap((scope) => scope?.ns ?? []).filter((name) => !name.includes("*"))
     .map((database) => ({ database, right }));

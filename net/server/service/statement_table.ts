@@ -2,21 +2,24 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Kept } from "./client_memory.ts";
 
-/** What a statement costs beside its text. */
+/** The memory overhead of a statement, in addition to its SQL. */
 const STATEMENT_BYTES = 200;
 
-/** Prepared statements of one connection: texts, which the node compiles and keeps where they run. */
+/**
+ * One connection's prepared statements. Only the SQL is stored here; the node compiles and caches it where it
+ * runs.
+ */
 export class StatementTable<T extends { readonly text: string }> {
   readonly #statements: (T | undefined)[] = [];
   readonly #kept: Kept;
   #characters = 0;
 
-  /** @param kept that of the connection, which clears it at its end */
+  /** @param kept the connection's memory account, which the connection clears when it closes */
   constructor(kept: Kept) {
     this.#kept = kept;
   }
 
-  /** @returns the lowest id that is free */
+  /** @returns the statement's ID, which is the lowest free one */
   add(statement: T): number {
     const free = this.#statements.indexOf(undefined);
     const id = free < 0 ? this.#statements.length : free;
@@ -37,7 +40,7 @@ export class StatementTable<T extends { readonly text: string }> {
     return this.#statements[id];
   }
 
-  /** @returns what was there */
+  /** @returns the removed statement, if any */
   remove(id: number): T | undefined {
     const statement = this.#statements[id];
     if (statement === undefined) return undefined;

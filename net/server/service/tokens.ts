@@ -16,13 +16,13 @@ import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "../../common/principal.ts";
 
-/** Facts with which a token is made. */
+/** The properties of a new token. */
 export interface TokenRequest {
   readonly role: Role;
   readonly grants: readonly Grant[];
-  /** Wall clock; undefined: it stays valid. */
+  /** The wall-clock expiry time, or undefined if the token never expires. */
   readonly expiresMs: Milliseconds | undefined;
-  /** A note on who has the token, for people. */
+  /** A free-form note, such as who holds the token. */
   readonly note: string;
 }
 
@@ -31,9 +31,9 @@ export interface Token extends TokenRequest {
   readonly createdMs: Milliseconds;
 }
 
-/** A token as the cluster keeps it. */
+/** A token as stored in the cluster. */
 export interface KeptToken extends Token {
-  /** `SHA256(SHA256(token))`, as MySQL's clients prove that they know it. */
+  /** `SHA256(SHA256(token))`, the form that MySQL's challenge-response authentication needs. */
   readonly digest: Uint8Array;
 }
 
@@ -50,23 +50,29 @@ const COLUMNS = "id, digest, role, grants, note, created_ms, expires_ms";
 type Row = readonly [string, string, Role, string, string, number, number | null];
 
 const ID = /^[0-9a-f]{12}$/;
-/** `NAME@HOST`: a user of MySQL's clients, with a password that an admin has chosen. It opens nothing but MySQL's protocol. */
+/**
+ * Matches `NAME@HOST`, a MySQL account with a password chosen by an admin. It is valid only for the MySQL
+ * protocol.
+ */
 const ACCOUNT = /^[^]{1,32}@[^@]{1,255}$/;
-/** `wr_ID_SECRET`. */
+/** Matches a token, which has the form `wr_ID_SECRET`. */
 const FORM = /^wr_([0-9a-f]{12})_[A-Za-z0-9_-]{43}$/;
 const ID_BYTES = 6;
 const SECRET_BYTES = 32;
-/** Remembered at once, a few hundred bytes each. */
+/** The size of the token cache. Each entry takes a few hundred bytes. */
 const KNOWN_MAX = 10_000;
 
-/** The tokens that the cluster gives out. A node reads each when it is first shown, and again after any of them has changed. */
+/**
+ * The tokens that the cluster issues. A node caches each on first use, and clears the cache when any token
+ * changes.
+ */
 export class Tokens {
   readonly #node: Sql & Databases;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** By id; undefined for those that there are not. */
+  /** The cached tokens by ID. A value of undefined records that the token does not exist. */
   readonly #known = new Map<string, KeptToken | undefined>();
-  /** State of the database that `#known` holds for. */
+  /** The change index of the settings database for which `#known` is valid. */
   #knownIndex: LogIndex = 0;
 
   constructor(node: Sql & Databases, clock: Clock, random: Random) {
@@ -75,7 +81,7 @@ export class Tokens {
     this.#random = random;
   }
 
-  /** The token alone is a secret: it is shown once, and not kept. */
+  /** Creates a token. The secret is returned once, and only its digest is stored. */
   async create(tokenRequest: TokenRequest): Promise<{ id: string; token: string }> {
     const id = this.#random.bytes(ID_BYTES).toHex();
     const token = `wr_${id}_${this.#random.bytes(SECRET_BYTES).toBase64(SECRET)}`;
@@ -124,7 +130,7 @@ export class Tokens {
     ];
   }
 
-  /** Keeps an account in the place of the one with that id. */
+  /** Creates an account, or replaces the account with the same ID. */
   async keepAccount({ id, digest, role, grants, note }: Omit<KeptToken, "createdMs">): Promise<void> {
     if (!ACCOUNT.test(id)) throw new NodeError("bad_request", `Cannot keep ${id}: the name is too long`);
     const row = [id, digest.toHex(), role, JSON.stringify(grants), note, this.#clock.wallMs()];
@@ -139,11 +145,11 @@ export class Tokens {
     ]);
   }
 
-  /** Accounts of a name, one for each host; all without one. */
+  /** Returns the accounts with this user name, one per host, or all accounts if `name` is undefined. */
   async accountsOf(name: string | undefined, level: ReadLevel): Promise<KeptToken[]> {
     const rows = name === undefined
       ? await this.#rows(`SELECT ${COLUMNS} FROM tokens WHERE instr(id, '@') > 0 ORDER BY id`, [], level)
-      // An A comes behind the sign.
+      // "A" is the character after "@", so the range covers every ID that starts with `NAME@`.
       : await this.#rows(
         `SELECT ${COLUMNS} FROM tokens WHERE id > ?1 || '@' AND id < ?1 || 'A' AND instr(substr(id, length(?1) + 2), '@') = 0`,
         [name],
@@ -172,7 +178,7 @@ export class Tokens {
     await this.#write([{ sql: "DELETE FROM tokens WHERE id = ?", parameters: [id] }]);
   }
 
-  /** The token of that id that has not expired. In the same turn for one that this node knows. */
+  /** Returns the token with this ID unless it has expired. The result is synchronous if the token is cached. */
   find(id: string): KeptToken | undefined | Promise<KeptToken | undefined> {
     const index = this.#node.changeIndex(SETTINGS_DATABASE);
     return index instanceof Promise ? index.then((at) => this.#findAt(id, at)) : this.#findAt(id, index);
@@ -186,12 +192,16 @@ export class Tokens {
     return this.#known.has(id) ? this.#unlessExpired(this.#known.get(id)) : this.#look(id, index);
   }
 
-  /** Reads a token. The leader knows those that are new: a token works on every node from its first moment. */
+  /**
+   * Reads a token locally and falls back to a linearizable read, so that a new token works on every node
+   * immediately.
+   */
   async #look(id: string, index: LogIndex): Promise<KeptToken | undefined> {
-    // Strangers may name any text as their user: it is neither looked for nor remembered.
+    // Unauthenticated clients can send any string as a user name, so malformed IDs are neither queried nor
+    // cached.
     if (!isTokenId(id)) return undefined;
     const found = await this.#read(id, "stale") ?? await this.#read(id, "linearizable");
-    // A spare keeps no databases and would not hear of changes.
+    // Do not cache on a spare, which has no databases and would not notice changes.
     const present = await this.#node.changeIndex(SETTINGS_DATABASE);
     const isCurrent = index === this.#knownIndex && index === present;
     if (isCurrent && this.#node.runsHere("read")) this.#known.set(id, found);
@@ -250,7 +260,7 @@ export function isAccount(id: string): boolean {
   return ACCOUNT.test(id);
 }
 
-/** Id that a token contains; undefined when it is none of these. */
+/** Returns the ID embedded in a token, or undefined if the string is not a walraft token. */
 export function idOf(token: string): string | undefined {
   return FORM.exec(token)?.[1];
 }
@@ -259,7 +269,7 @@ export function digestOf(token: string): Uint8Array {
   return sha256(sha256(token));
 }
 
-/** Digests have equal length, and say nothing about how much of a wrong token was right. */
+/** Compares two digests in constant time, so that timing reveals nothing about a wrong token. */
 export function isSame(digest: Uint8Array, other: Uint8Array): boolean {
   return timingSafeEqual(digest, other);
 }
@@ -268,7 +278,7 @@ export function principalOf({ id, role, grants, expiresMs, createdMs }: KeptToke
   return { id, role, grants, expiresMs, createdMs };
 }
 
-/** Hash of all parts, one behind the other. */
+/** Returns the hash of the concatenated parts. */
 export function sha256(...parts: readonly (string | Uint8Array)[]): Uint8Array {
   return parts.reduce((hash, part) => hash.update(part), createHash("sha256")).digest();
 }

@@ -1,24 +1,28 @@
 import { callText, parseCall } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 
-/** A few dozen bytes each. */
+/** The maximum number of cached procedures. Each takes a few dozen bytes. */
 const KNOWN_MAX = 10_000;
-/** So often a call goes to the writer at once, until it is asked again whether it has to: the module may have changed. */
+/**
+ * The number of calls sent directly to the writer before one is tried as a query again, in case the module
+ * has changed.
+ */
 const CALLS_MAX = 1_000;
 
 /**
- * Procedures that may write. Only their module knows which do, so a call is tried as a query first, which any member answers, and goes
- * to the writer when that is refused. This spares most calls the first way.
+ * A cache of the procedures that may write. Only the module knows which ones do, so a call is first tried as
+ * a query, which any node can serve, and goes to the writer if that fails with `read_only`. The cache lets
+ * most calls skip the first attempt.
  */
 export class WritingCalls {
-  /** How many calls may still go to the writer at once. */
+  /** For each procedure, the number of remaining calls that go directly to the writer. */
   readonly #known = new Map<string, number>();
 
   /**
-   * Runs a call where it belongs.
+   * Runs a call as a query or as a write, whichever the procedure requires.
    *
-   * @param query runs it as a query
-   * @param write runs it as a write
+   * @param query runs the call as a query
+   * @param write runs the call as a write
    */
   run<Q, W>(
     database: string,
@@ -29,7 +33,7 @@ export class WritingCalls {
     const { module = "", procedure = "" } = parseCall(sql) ?? {};
     const name = `${database} ${callText(module, procedure)}`;
     const left = this.#known.get(name);
-    // One call asks again, and those beside it do not wait for the answer.
+    // Reset the count before probing, so that only one call probes and concurrent calls do not wait for it.
     if (left !== undefined) this.#known.set(name, left > 0 ? left - 1 : CALLS_MAX);
     if (left !== undefined && left > 0) return write();
     return this.#try(name, query, write);

@@ -7,7 +7,7 @@ import { SERVE } from "../cli/node/serve.ts";
 
 const deps = { clock: new ManualClock(), random: new SeededRandom(1) };
 
-Deno.test("openArchive() has times and a budget beside the store, and nothing without --archive", async () => {
+Deno.test("openArchive() returns the store with its settings, and nothing without --archive", async () => {
   const line =
     "serve --data d --archive /srv/archive --archive-every 1m --archive-keep 7d --archive-requests 5";
   const { options: { archive } } = await openArchive(options(SERVE, line), deps);
@@ -18,7 +18,7 @@ Deno.test("openArchive() has times and a budget beside the store, and nothing wi
   assert.deepEqual((await openArchive(options(SERVE, "serve --data d"), deps)).options, {});
 });
 
-Deno.test("serve refuses what can be no archive, and a folder that is lost with the data", () => {
+Deno.test("serve rejects an invalid archive URL and an archive inside the data directory", () => {
   const read = (archive: string) => () => options(SERVE, `serve --data d --archive ${archive}`);
   assert.throws(read("s3:/backups"), {
     name: "UsageError",

@@ -13,7 +13,7 @@ function codeOf(run: () => unknown): string {
   return "none";
 }
 
-Deno.test("every route of the table is found by its own method and path, and by HEAD where it is a GET", () => {
+Deno.test("every route matches its own method and path, and GET routes also match HEAD", () => {
   for (const route of ROUTES) {
     let count = 0;
     const path = route.path.replace(/\{[a-z]+\}/g, () => `x${++count}`);
@@ -31,7 +31,7 @@ Deno.test("the variable segment is percent-decoded after the path is split", () 
   assert.equal(codeOf(() => matchRoute("GET", "/v1/databases/%zz")), "bad_request");
 });
 
-Deno.test("paths that are almost right are not found", () => {
+Deno.test("near-miss paths are not found", () => {
   for (
     const path of [
       "/v1",
@@ -51,14 +51,14 @@ Deno.test("paths that are almost right are not found", () => {
   }
 });
 
-Deno.test("a slash at the end changes nothing, but deletes nothing either", () => {
+Deno.test("a trailing slash is ignored, except on DELETE", () => {
   for (const path of ["/livez", "/v1/databases", "/v1/databases/x", "/v1/databases/x/activity"]) {
     assert.deepEqual(matchRoute("GET", `${path}/`), matchRoute("GET", path));
     assert.equal(codeOf(() => matchRoute("DELETE", `${path}/`)), "not_found", path);
   }
 });
 
-Deno.test("another method of a known path names the methods there are", () => {
+Deno.test("an unsupported method on a known path reports the allowed methods", () => {
   assert.equal(codeOf(() => matchRoute("PATCH", "/v1/databases/x")), "method_not_allowed");
   assert.equal(codeOf(() => matchRoute("get", "/livez")), "method_not_allowed");
   assert.deepEqual(allowedMethods("/v1/databases/x").sort(), ["DELETE", "GET", "HEAD", "PUT"]);

@@ -54,7 +54,7 @@ async function expectClosed(client: RawClient): Promise<void> {
   assert.equal(await client.rest(), "", "nothing follows, and the server closes");
 }
 
-Deno.test("keep-alive: requests on one connection, and close when asked", () =>
+Deno.test("a connection serves several requests and closes when asked", () =>
   withServer(async ({ connect, metrics }) => {
     const client = await connect();
     for (let i = 0; i < 3; i++) {
@@ -72,7 +72,7 @@ Deno.test("keep-alive: requests on one connection, and close when asked", () =>
     await until(() => metrics.connections === 0, "the connection to be forgotten");
   }));
 
-Deno.test("pipelined requests are answered in order, bodies and empty lines between them included", () =>
+Deno.test("pipelined requests are served in order, even with bodies and empty lines between them", () =>
   withServer(async ({ connect }) => {
     const client = await connect();
     const requests = Array.from({ length: 50 }, (_, i) => {
@@ -108,7 +108,7 @@ Deno.test("HEAD has the headers of GET and no body", () =>
     assert.equal(node.calls[0], "backup(main, 30000, linearizable)");
   }));
 
-Deno.test("bodies: with length, chunked, split anywhere, larger than the buffer", () =>
+Deno.test("fixed-length and chunked bodies can be split anywhere and exceed the buffer", () =>
   withServer(async ({ connect }) => {
     const client = await connect();
     const large = "0123456789".repeat(20_000);
@@ -126,7 +126,7 @@ Deno.test("bodies: with length, chunked, split anywhere, larger than the buffer"
     assert.equal((await client.response()).body, "GET /livez ");
   }, echo));
 
-Deno.test("expect: 100-continue is answered when the body is wanted, and only then", () =>
+Deno.test("100 Continue is sent only when the body will be read", () =>
   withServer(async ({ connect }) => {
     const client = await connect();
     const body = `{"sql":"x"}`;
@@ -179,7 +179,7 @@ for (const [name, status, rest] of SMUGGLING) {
     }));
 }
 
-Deno.test("a head larger than the limit is refused with 431 before its end", () =>
+Deno.test("an oversized head is rejected with 431 before it ends", () =>
   withServer(
     async ({ connect, metrics }) => {
       const client = await connect();
@@ -194,7 +194,7 @@ Deno.test("a head larger than the limit is refused with 431 before its end", () 
     { headBytesMax: 1024 },
   ));
 
-Deno.test("a body announced too large is refused with 413 before it is sent", () =>
+Deno.test("a body declared too large is rejected with 413 before it is sent", () =>
   withServer(async ({ connect, node }) => {
     const client = await connect();
     await client.send(post("").replace("content-length: 0", "content-length: 99999999999"));
@@ -206,7 +206,7 @@ Deno.test("a body announced too large is refused with 413 before it is sent", ()
     assert.deepEqual(node.writes, []);
   }));
 
-Deno.test("a client that sends all of a body that is too large, and reads then, gets the answer", () =>
+Deno.test("a client that sends a whole oversized body before reading still gets the response", () =>
   withServer(async ({ connect }) => {
     const client = await connect();
     const body = new Uint8Array(3 * LIMITS.requestBodyBytesMax);
@@ -217,7 +217,7 @@ Deno.test("a client that sends all of a body that is too large, and reads then, 
     await expectClosed(client);
   }));
 
-Deno.test("a head that does not arrive in time: 408, the connection closed", () =>
+Deno.test("a slow head gets 408 and the connection is closed", () =>
   withServer(
     async ({ connect, clock }) => {
       const client = await connect();
@@ -234,7 +234,7 @@ Deno.test("a head that does not arrive in time: 408, the connection closed", () 
     { headMsMax: 10_000, idleMsMax: 1e12 },
   ));
 
-Deno.test("the head deadline runs from its first byte: dripping does not extend it", () =>
+Deno.test("the head timeout starts at the first byte, and trickling does not extend it", () =>
   withServer(
     async ({ connect, clock }) => {
       const client = await connect();
@@ -258,7 +258,7 @@ Deno.test("the head deadline runs from its first byte: dripping does not extend 
     { headMsMax: 10_000, idleMsMax: 1e12 },
   ));
 
-Deno.test("a body that stalls: 408 naming the limit, the connection closed", () =>
+Deno.test("a stalled body gets a 408 that names the limit, and the connection is closed", () =>
   withServer(async ({ connect, clock, node }) => {
     const client = await connect();
     await client.send(post(`{"sql":"x"}`).slice(0, -1));
@@ -272,7 +272,7 @@ Deno.test("a body that stalls: 408 naming the limit, the connection closed", () 
     assert.deepEqual(node.writes, []);
   }));
 
-Deno.test("a connection without a request is closed after the idle time, without a word", () =>
+Deno.test("an idle connection is closed without a response after the idle timeout", () =>
   withServer(async ({ connect, clock, metrics }) => {
     const fresh = await connect();
     const used = await connect();
@@ -288,7 +288,7 @@ Deno.test("a connection without a request is closed after the idle time, without
     await expectClosed(used);
   }));
 
-Deno.test("connections over the limit get 503 and are closed; a place that becomes free is used", () =>
+Deno.test("connections over the limit get 503 until a slot is free", () =>
   withServer(
     async ({ connect, metrics }) => {
       const first = await connect();
@@ -312,7 +312,7 @@ Deno.test("connections over the limit get 503 and are closed; a place that becom
     { connectionCountMax: 1 },
   ));
 
-Deno.test("at the limit a client takes the place of the oldest connection that has shown no token", () =>
+Deno.test("at the limit, a new client evicts the oldest unauthenticated connection", () =>
   withServer(
     async ({ connect, metrics }) => {
       const client = await connect();
@@ -342,7 +342,7 @@ Deno.test("at the limit a client takes the place of the oldest connection that h
 /** A body larger than the socket buffers of both sides. */
 const LARGE = new Uint8Array(32 * 1024 * 1024).fill(0x61);
 
-Deno.test("a client that does not read its answer is cut off after the write deadline", () =>
+Deno.test("a client that does not read its response is disconnected after the write timeout", () =>
   withServer(async ({ connect, clock, metrics }) => {
     const client = await connect();
     await client.send(GET);
@@ -351,7 +351,7 @@ Deno.test("a client that does not read its answer is cut off after the write dea
     assert.equal(metrics.responses.bytes, 0);
   }, () => Promise.resolve({ status: 200, headers: [], body: [LARGE] })));
 
-Deno.test("while slow clients hold too many bytes of answers, new requests are refused", () =>
+Deno.test("new requests are rejected while slow clients hold too many response bytes", () =>
   withServer(
     async ({ connect, metrics }) => {
       metrics.responses.bytes = LIMITS.responsesBytesMax - 1;
@@ -398,7 +398,7 @@ Deno.test("a stream waits for a slow reader, and is released when the reader lea
   }, handler);
 });
 
-Deno.test("a stream that waits for events hears when its client leaves", async () => {
+Deno.test("an event stream is aborted when its client disconnects", async () => {
   let hasLeft = false;
   const events: HttpHandler = ({ signal }) => {
     async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -421,7 +421,7 @@ Deno.test("a stream that waits for events hears when its client leaves", async (
   }, events);
 });
 
-Deno.test("streams: with length, without, and broken ones are cut visibly", async () => {
+Deno.test("streams work with or without a length, and a failed stream closes the connection", async () => {
   const bytes = (text: string) => new TextEncoder().encode(text);
   const sources: Record<string, () => AsyncGenerator<Uint8Array>> = {
     async *"/ok"() {
@@ -466,7 +466,7 @@ Deno.test("streams: with length, without, and broken ones are cut visibly", asyn
   }, handler);
 });
 
-Deno.test("HTTP/1.0: the connection closes unless asked to stay, and ends a stream of unknown length", async () => {
+Deno.test("HTTP/1.0 closes without keep-alive, and after a stream of unknown length", async () => {
   const handler: HttpHandler = (request) => {
     if (request.path === "/text") return echo(request);
     async function* chunks() {
@@ -514,7 +514,7 @@ Deno.test("a query is stopped when its client disconnects", async () => {
   });
 });
 
-Deno.test("a handler that fails answers 500 and is reported", () =>
+Deno.test("a failing handler returns 500 and is logged", () =>
   withServer(
     async ({ connect, failures }) => {
       const client = await connect();
@@ -527,7 +527,7 @@ Deno.test("a handler that fails answers 500 and is reported", () =>
     () => Promise.reject(new Error("broken handler")),
   ));
 
-Deno.test("stop: idle connections close, a request under way is finished and told to close", async () => {
+Deno.test("stop closes idle connections and lets a request in progress finish", async () => {
   let finish: (() => void) | undefined;
   const handler: HttpHandler = async (request) => {
     if (request.path === "/slow") await new Promise<void>((resolve) => finish = resolve);
@@ -553,7 +553,7 @@ Deno.test("stop: idle connections close, a request under way is finished and tol
   await close();
 });
 
-Deno.test("stop closes what is left after its deadline and aborts its request", async () => {
+Deno.test("stop closes remaining connections at its deadline and aborts their requests", async () => {
   let seen: HttpRequest | undefined;
   const { server, connect, clock, close } = serverFixture((request) => {
     seen = request;

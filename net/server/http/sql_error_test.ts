@@ -3,7 +3,7 @@ import { appFixture, bodyText, request } from "../../../tests/support/http_fixtu
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 
-Deno.test("an error of SQL names its place in characters, in queries, writes and batches", async () => {
+Deno.test("a SQL error reports its character offset in queries, writes and batches", async () => {
   const cluster = await NodeCluster.start(2);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (name TEXT)"));
   const { clock } = cluster.network;

@@ -3,7 +3,7 @@ import { appFixture, errorOf, send } from "../../../tests/support/http_fixture.t
 
 const EXECUTE = "/v1/databases/main/execute";
 
-Deno.test("with guard, a write that means every row does not reach the node", async () => {
+Deno.test("with guard, a write without WHERE does not reach the node", async () => {
   const fixture = appFixture();
   const guarded = (body: object) => JSON.stringify({ ...body, guard: true });
   const statements = ["DELETE FROM t WHERE id = 1", "DELETE FROM t"];
@@ -17,7 +17,7 @@ Deno.test("with guard, a write that means every row does not reach the node", as
   assert.equal(fixture.node.writes.length, 1);
 });
 
-Deno.test("a dry run reaches the node as one, and its answer says so", async () => {
+Deno.test("a dry run is passed to the node and flagged in the response", async () => {
   const fixture = appFixture();
   for (
     const [path, body] of [[EXECUTE, { sql: "x" }], [EXECUTE.replace("execute", "batch"), {

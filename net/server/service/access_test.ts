@@ -40,7 +40,7 @@ async function admit(access: Access, token: string): Promise<Principal> {
   return await access.admit(token);
 }
 
-Deno.test("a token works on every node from its first moment, and ends on all of them when it is revoked", async () => {
+Deno.test("a token works on every node immediately and stops working on all of them when revoked", async () => {
   const cluster = await NodeCluster.start(3);
   const { clock } = cluster.network;
   const accesses = cluster.members.map(({ node }) => openAccess(node, clock, "first"));
@@ -68,7 +68,7 @@ Deno.test("a token works on every node from its first moment, and ends on all of
   await cluster.close();
 });
 
-Deno.test("a user with a password is known on every node, and ends on all of them when it is revoked", async () => {
+Deno.test("a password account is visible on every node until it is revoked", async () => {
   const cluster = await NodeCluster.start(3);
   const { clock } = cluster.network;
   const accesses = cluster.members.map(({ node }) => openAccess(node, clock, "first"));
@@ -91,7 +91,7 @@ Deno.test("a user with a password is known on every node, and ends on all of the
   await cluster.close();
 });
 
-Deno.test("a token ends when it expires, and what the cluster keeps of it does not open anything", async () => {
+Deno.test("a token expires, and its stored digest cannot be used to authenticate", async () => {
   const cluster = await NodeCluster.start(1);
   const { clock } = cluster.network;
   const access = openAccess(cluster.node(1), clock, "first");
@@ -108,7 +108,7 @@ Deno.test("a token ends when it expires, and what the cluster keeps of it does n
   await cluster.close();
 });
 
-Deno.test("a table of tokens that a user has made is left alone, and the error says what to do", async () => {
+Deno.test("a user-created tokens table is left alone, and the error suggests a fix", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const access = openAccess(node, cluster.network.clock, "first");
@@ -132,7 +132,7 @@ Deno.test("a table of tokens that a user has made is left alone, and the error s
   await cluster.close();
 });
 
-Deno.test("what cannot be the id of a token costs no query", async () => {
+Deno.test("a malformed token ID causes no query", async () => {
   const node = new FakeNodeService();
   node.queryFields = `"rows":[]`;
   const access = openAccess(node, new ManualClock(), "first");
@@ -142,7 +142,7 @@ Deno.test("what cannot be the id of a token costs no query", async () => {
   equal(node.queries.length, 2);
 });
 
-Deno.test("tokens that others sign open what libSQL's server would open", async () => {
+Deno.test("signed tokens grant the same access as on a libSQL server", async () => {
   const cluster = await NodeCluster.start(1);
   const { clock } = cluster.network;
   const random = new SeededRandom(1);
@@ -288,7 +288,7 @@ const CLIENTS: readonly { readonly may: readonly Need[]; readonly principal: Omi
   },
 ];
 
-Deno.test("every call of a node is refused to whom it is not granted, whatever protocol it comes by", async () => {
+Deno.test("every NodeService method rejects callers without the required access", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   for (const { may, principal } of CLIENTS) {
@@ -306,7 +306,7 @@ Deno.test("every call of a node is refused to whom it is not granted, whatever p
   await cluster.close();
 });
 
-Deno.test("what a node can do beside what clients may be granted cannot be asked for", () => {
+Deno.test("a restricted node exposes only the members of NodeService", () => {
   const node = Object.assign(new FakeNodeService(), { stop: () => {} });
   const principal = { id: "x", role: "admin", grants: [] } as const;
   const granted = openAccess(node, new ManualClock(), "first").nodeFor(principal);
@@ -324,7 +324,7 @@ async function codeOf(cluster: NodeCluster, call: () => Promise<unknown>): Promi
   }
 }
 
-Deno.test("a client makes no database of one that it may not read, and compares none with it", async () => {
+Deno.test("a client cannot copy or diff a database that it may not read", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "blog" }));
@@ -345,7 +345,7 @@ Deno.test("a client makes no database of one that it may not read, and compares 
   await cluster.close();
 });
 
-Deno.test("clients see the traffic of the databases they may read, and none of members", async () => {
+Deno.test("clients see traffic only for databases that they may read, and none for nodes", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   for (const database of ["shop", "blog"]) {
@@ -362,7 +362,7 @@ Deno.test("clients see the traffic of the databases they may read, and none of m
   await cluster.close();
 });
 
-Deno.test("who may write rows cannot change the schema, and who reads cannot write, in transactions too", async () => {
+Deno.test("writers cannot change the schema and readers cannot write, even in transactions", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
@@ -420,7 +420,7 @@ Deno.test("who may write rows cannot change the schema, and who reads cannot wri
   await cluster.close();
 });
 
-Deno.test("operators see whose statement holds up others", async () => {
+Deno.test("activity shows which token's statement blocks others", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
@@ -441,7 +441,7 @@ Deno.test("operators see whose statement holds up others", async () => {
   await cluster.close();
 });
 
-Deno.test("nobody but admins sees the database of the tokens", async () => {
+Deno.test("only admins can see the database that stores tokens", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.finish(access.tokens.create(WISH));

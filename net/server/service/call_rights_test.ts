@@ -92,7 +92,7 @@ const CLIENTS: { readonly [client: string]: Omit<Grant, "database"> } = {
   schema: { right: "schema" },
 };
 
-Deno.test("whoever may only call procedures can do nothing else, on any member", async () => {
+Deno.test("call permission allows only procedure calls, on every node", async () => {
   const { cluster, run } = await shop();
   for (const [text, outcomes] of CASES) {
     for (const [client, expected] of Object.entries(outcomes)) {
@@ -102,7 +102,7 @@ Deno.test("whoever may only call procedures can do nothing else, on any member",
   await cluster.close();
 });
 
-Deno.test("each module that every database has says which right its procedures need", () => {
+Deno.test("every built-in module declares the permission that its procedures require", () => {
   assert.deepEqual(Object.keys(BUILT_IN).filter((name) => !BUILT_IN_PERMISSIONS.has(name)), []);
   assert.equal(parseCall("CALL jobs.add(?)")?.module, "jobs");
 });

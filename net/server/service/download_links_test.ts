@@ -14,7 +14,7 @@ async function withLinks(body: (cluster: NodeCluster, links: DownloadLinks[]) =>
   await cluster.close();
 }
 
-Deno.test("a link works once, on every member; to look at it does not use it up", async () => {
+Deno.test("a link works once on any node, and HEAD does not consume it", async () => {
   await withLinks(async (cluster, [own, other]) => {
     const id = own!.make(DOWNLOAD);
     match(id, /^1-[\w-]{32}$/);
@@ -32,7 +32,7 @@ Deno.test("a link works once, on every member; to look at it does not use it up"
   });
 });
 
-Deno.test("one token leaves links for other tokens and for the admin", async () => {
+Deno.test("one token cannot use up the links of other tokens or the admin", async () => {
   await withLinks(async (_, [links]) => {
     for (const [at, id] of ["0123456789ab", undefined].entries()) {
       const principal = { id, role: "client", grants: [{ database: "shop", right: "read" }] } as const;
@@ -45,7 +45,7 @@ Deno.test("one token leaves links for other tokens and for the admin", async () 
   });
 });
 
-Deno.test("a link ends after a minute, and there are so many at most", async () => {
+Deno.test("links expire after a minute and are limited in number", async () => {
   await withLinks(async (cluster, [links]) => {
     const [first = ""] = Array.from({ length: LIMITS.downloadLinksMax }, () => links!.make(DOWNLOAD));
     throws(() => links!.make(DOWNLOAD), { code: "queue_full" });

@@ -9,14 +9,14 @@ import { type Grant, may } from "../../common/principal.ts";
 const grantsOf = (patterns: readonly string[]): Grant[] =>
   patterns.map((database) => ({ database, right: "read" }));
 
-Deno.test("grantedRanges() looks at one database for a name, and at one page for a beginning", () => {
+Deno.test("grantedRanges() scans one database for an exact name and one page for a prefix", () => {
   assert.deepEqual(grantedRanges(grantsOf(["shop", "s-*", "blog"]), { prefix: "s", limit: 10 }), [
     { prefix: "shop", after: undefined, limit: 1 },
     { prefix: "s-", after: undefined, limit: 11 },
   ]);
 });
 
-Deno.test("A token's pages of databases are full, and have none but its own", async () => {
+Deno.test("a token's database pages are full and contain only its own databases", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const all = ["A", SETTINGS_DATABASE, "a", "a-1", "a-2", "a-2x", "ab", "b-x", "c"].map((name) => ({ name }));

@@ -40,7 +40,7 @@ class Bench {
   }
 }
 
-Deno.test("as many calls go on as there are jobs, and nobody looks while nothing changes", async () => {
+Deno.test("one call wakes per job, and an unchanged database is not polled", async () => {
   const bench = new Bench();
   for (const who of ["a", "b", "c"]) bench.wait(who);
   await bench.pass(1_000);
@@ -54,7 +54,7 @@ Deno.test("as many calls go on as there are jobs, and nobody looks while nothing
   assert.deepEqual(bench.ended, ["a", "b", "c"]);
 });
 
-Deno.test("a job wakes calls when its time comes", async () => {
+Deno.test("a job wakes calls when it becomes due", async () => {
   const bench = new Bench();
   bench.nextMs = 500;
   bench.wait("a");
@@ -65,7 +65,7 @@ Deno.test("a job wakes calls when its time comes", async () => {
   assert.deepEqual(bench.ended, ["a"]);
 });
 
-Deno.test("a look that took long holds up the next one for a moment only", async () => {
+Deno.test("a slow poll delays the next one only briefly", async () => {
   const bench = new Bench();
   bench.lookMs = 2_000;
   bench.wait("a");
@@ -77,7 +77,7 @@ Deno.test("a look that took long holds up the next one for a moment only", async
   assert.deepEqual(bench.ended, ["a"]);
 });
 
-Deno.test("a database that changes all the time is looked at each 20 ms, once for all who wait for the same", async () => {
+Deno.test("a busy database is polled every 20 ms, once for all waiters with the same names", async () => {
   const bench = new Bench();
   for (let i = 0; i < 100; i++) bench.wait(`${i}`);
   for (let passed = 0; passed < 1_000; passed += 10) {
@@ -87,7 +87,7 @@ Deno.test("a database that changes all the time is looked at each 20 ms, once fo
   assert.ok(bench.looks.length <= 50, `${bench.looks.length} looks`);
 });
 
-Deno.test("a wait ends with its connection, and there are so many at most", async () => {
+Deno.test("waits end with their connection and are limited in number", async () => {
   const bench = new Bench();
   const connection = new AbortController();
   for (let i = 0; i < LIMITS.jobWaitsMax; i++) bench.wait("a", "mail", 10_000, connection.signal);
@@ -103,7 +103,7 @@ Deno.test("a wait ends with its connection, and there are so many at most", asyn
   assert.equal(bench.ended.at(-1), "c");
 });
 
-Deno.test("calls that come and go leave one clock running", async () => {
+Deno.test("short-lived waits share one timer", async () => {
   const bench = new Bench();
   bench.ready = 1;
   for (let i = 0; i < 50; i++) {
@@ -120,7 +120,7 @@ Deno.test("calls that come and go leave one clock running", async () => {
   assert.ok(asked <= 11, `${asked} timers`);
 });
 
-Deno.test("a node that stops lets all go on, and nobody waits there any more", async () => {
+Deno.test("stop() ends all waits, and later ones return immediately", async () => {
   const bench = new Bench();
   bench.wait("a");
   await bench.pass(50);

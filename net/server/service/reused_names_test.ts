@@ -66,7 +66,7 @@ async function start() {
 
 const ALL = ["backup", "diff_from", "diff_to", "branch", "restore", "history"];
 
-Deno.test("a token does not reach a database that was dropped before it was created; older tokens and admins do", async () => {
+Deno.test("a token cannot access a database dropped before its creation, but older tokens and admins can", async () => {
   const { bench, index, issue, sign, succeeds, reached, reuse } = await start();
   const older = [await issue(), await sign()];
   await reuse();
@@ -124,7 +124,7 @@ Deno.test("a new token reads the history from before a rollback, until the name 
   await bench.cluster.close();
 });
 
-Deno.test("the tokens of one database leave archive fetches for others", async () => {
+Deno.test("one database's tokens cannot use up all archive fetches", async () => {
   const { bench, wallMs, issue, reuse } = await start();
   const client = await issue();
   await reuse();

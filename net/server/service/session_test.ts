@@ -59,7 +59,7 @@ async function withClients(test: (one: Client, other: Client) => Promise<void>):
 const sqliteCode = (code: number) => (error: unknown) =>
   error instanceof NodeError && error.details.sqlite_code === code;
 
-Deno.test("Session: PRAGMA foreign_keys holds for one client, inside of transactions too", () =>
+Deno.test("Session: PRAGMA foreign_keys applies per client, including in transactions", () =>
   withClients(async (one, other) => {
     await one.run(
       "CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)",
@@ -79,7 +79,7 @@ Deno.test("Session: PRAGMA foreign_keys holds for one client, inside of transact
     await rejects(one.run("INSERT INTO b VALUES (10)"), sqliteCode(787));
   }));
 
-Deno.test("Session: changes() and last_insert_rowid() are those of its client", () =>
+Deno.test("Session: changes() and last_insert_rowid() are per client", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE a (id INTEGER PRIMARY KEY, n)");
     await one.run("INSERT INTO a VALUES (7, 0), (8, 0)");
@@ -95,7 +95,7 @@ Deno.test("Session: changes() and last_insert_rowid() are those of its client", 
     deepStrictEqual(await one.run(asked), [[101, 4]]);
   }));
 
-Deno.test("Session: describe says what a statement takes and gives, and runs nothing", () =>
+Deno.test("Session: describe reports parameters and columns without running the statement", () =>
   withClients(async (one) => {
     await one.run("CREATE TABLE t (id INTEGER PRIMARY KEY, name VARCHAR(10))");
     deepStrictEqual(await one.describe("SELECT id, name, 1 AS n FROM t WHERE id = ?3 OR name = :name"), {
@@ -117,7 +117,7 @@ Deno.test("Session: describe says what a statement takes and gives, and runs not
     deepStrictEqual(await one.run("SELECT count(*) FROM t"), [[0]]);
   }));
 
-Deno.test("Session: a transaction that was lost refuses statements until the client has ended it", () =>
+Deno.test("Session: a lost transaction rejects statements until the client ends it", () =>
   withClients(async (one) => {
     await one.run("CREATE TABLE t (a UNIQUE); INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2)");
     strictEqual(one.session.isAutocommit, false);
@@ -128,7 +128,7 @@ Deno.test("Session: a transaction that was lost refuses statements until the cli
     deepStrictEqual(await one.run("SELECT a FROM t"), [[1], [4]]);
   }));
 
-Deno.test("Session: plain BEGIN holds nobody up before its first write", () =>
+Deno.test("Session: a plain BEGIN blocks no writer before its first write", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE t (a); INSERT INTO t VALUES (1); BEGIN");
     deepStrictEqual(await one.run("SELECT a FROM t"), [[1]]);
@@ -142,7 +142,7 @@ Deno.test("Session: plain BEGIN holds nobody up before its first write", () =>
     await one.run("BEGIN; SELECT a FROM t; COMMIT");
   }));
 
-Deno.test("Session: what a transaction could not compare, or only the writer can say, takes the writer at once", () =>
+Deno.test("Session: nondeterministic and connection-state statements take the write lock immediately", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE t (a INTEGER PRIMARY KEY); INSERT INTO t VALUES (7)");
     for (const sql of ["SELECT random()", "SELECT changes()", "PRAGMA foreign_keys", "SAVEPOINT s"]) {
@@ -155,7 +155,7 @@ Deno.test("Session: what a transaction could not compare, or only the writer can
     await one.run("ROLLBACK");
   }));
 
-Deno.test("Session: a transaction that only reads refuses writes, and takes all else", () =>
+Deno.test("Session: a read-only transaction rejects writes and accepts everything else", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE t (a); INSERT INTO t VALUES (1)");
     for (
@@ -173,7 +173,7 @@ Deno.test("Session: a transaction that only reads refuses writes, and takes all 
     deepStrictEqual(await one.run("SELECT a FROM t"), [[1]]);
   }));
 
-Deno.test("Session: texts, comments and names of columns are no calls of functions", () =>
+Deno.test("Session: strings, comments and column names are not mistaken for function calls", () =>
   withClients(async (one, other) => {
     await one.run("CREATE TABLE t (a INTEGER PRIMARY KEY, changes); INSERT INTO t VALUES (7, 1)");
     const texts = [
@@ -201,7 +201,7 @@ function only(sql: string): StatementText {
   return mustHave(statementsOf(sql).next().value, "statement");
 }
 
-Deno.test("Session: what waits for the writer of the database is stopped from any member", async () => {
+Deno.test("Session: a statement waiting for the write lock can be canceled from any node", async () => {
   const cluster = await NodeCluster.start(3);
   const { node, id } = mustHave(cluster.leader, "leader");
   const follower = cluster.node(id === 1 ? 2 : 1);
@@ -241,7 +241,7 @@ const NOTES = `
   add: (text) => { ask("INSERT INTO note VALUES (?)", text); return ask("SELECT count(*) AS n FROM note")[0].n; },
   count: () => ask("SELECT count(*) AS n FROM note")[0].n`;
 
-Deno.test("Session: a CALL goes to a reader or to the writer, by itself and in transactions", () =>
+Deno.test("Session: a CALL is routed to a reader or the writer, inside and outside transactions", () =>
   withClients(async (one, other) => {
     const result = async (client: Client, sql: string, parameters?: SqlParameters) =>
       JSON.parse(((await client.run(sql, parameters)) as string[][])[0]![0]!);

@@ -5,7 +5,7 @@ import { StatementTable } from "./statement_table.ts";
 
 const statement = (text: string): { text: string } => ({ text });
 
-Deno.test("StatementTable gives the lowest free id, and room back", () => {
+Deno.test("StatementTable assigns the lowest free ID and reuses removed ones", () => {
   const table = new StatementTable(new Kept(new ClientMemory()));
   deepStrictEqual(["a", "b", "c"].map((text) => table.add(statement(text))), [0, 1, 2]);
   table.remove(1);
@@ -15,7 +15,7 @@ Deno.test("StatementTable gives the lowest free id, and room back", () => {
   strictEqual(table.get(1)?.text, "d");
 });
 
-Deno.test("StatementTable has a bound on statements and on their texts", () => {
+Deno.test("StatementTable limits the number and total length of statements", () => {
   const many = new StatementTable(new Kept(new ClientMemory()));
   for (let id = 0; id < LIMITS.preparedStatementsMax; id++) many.add(statement("s"));
   throws(() => many.add(statement("s")), /finalize some/);
@@ -26,7 +26,7 @@ Deno.test("StatementTable has a bound on statements and on their texts", () => {
   strictEqual(large.add(statement("s")), 0);
 });
 
-Deno.test("statements of all connections together have a bound, and room comes back when one ends", () => {
+Deno.test("all connections share one memory limit, and closing a connection frees its share", () => {
   const memory = new ClientMemory();
   const text = "x".repeat(LIMITS.preparedCharactersMax);
   const connections: Kept[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
-Deno.test("a procedure that writes is tried as a query once in a thousand calls, however many run at once, any other each time", async () => {
+Deno.test("a writing procedure is tried as a query once per thousand calls, and a read-only one every time", async () => {
   const calls = new WritingCalls();
   const ways: string[] = [];
   const run = (procedure: string, writes: boolean) =>
@@ -18,7 +18,7 @@ Deno.test("a procedure that writes is tried as a query once in a thousand calls,
   assert.deepEqual(ways, ["query", "query", "query"]);
 });
 
-Deno.test("an error that is no refusal to write is the answer of the call", async () => {
+Deno.test("an error other than read_only fails the call without a write attempt", async () => {
   const failed = new NodeError("procedure_failed", "shop.stock failed: no");
   const write = () => Promise.reject(new Error("must not run"));
   await assert.rejects(

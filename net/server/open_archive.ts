@@ -38,7 +38,7 @@ export async function openArchive(
           sites: new LocalSites(dataDirectory),
         },
       },
-      close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node stops`)),
+      close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node is stopping`)),
     };
   } catch (cause) {
     throw asUsageError(cause);
@@ -55,7 +55,7 @@ export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string
     throw asUsageError(cause);
   }
   throw new UsageError(
-    `Cannot use "${url}" as an archive: it would be lost with the data folder ${dataDirectory}; choose a folder outside it`,
+    `Cannot use "${url}" as an archive: it would be lost with the data directory ${dataDirectory}; choose a directory outside it`,
   );
 }
 

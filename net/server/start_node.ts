@@ -383,7 +383,7 @@ function loadProtocols(
     const load = PROTOCOLS.get(listener.protocol);
     if (load !== undefined) return { ...listener, Server: await load() };
     const known = [...PROTOCOLS.keys()].join(", ");
-    throw new UsageError(`Cannot listen for ${listener.protocol}: the protocols of --listen are ${known}`);
+    throw new UsageError(`Cannot listen for ${listener.protocol}: --listen supports ${known}`);
   }));
 }
 
@@ -399,7 +399,7 @@ const ALIVE: HttpResponse = { status: 200, headers: ["content-type: text/plain"]
 
 /** Returns the response used until the node has read its Raft log and joined a cluster. */
 function starting(waitsFor: string): HttpResponse {
-  const reason = waitsFor === "" ? "" : ` and belongs to no cluster yet: ${waitsFor}`;
+  const reason = waitsFor === "" ? "" : ` and has not joined a cluster yet: ${waitsFor}`;
   return errorResponse(new NodeError("no_leader", `The node is starting${reason}; try again`), "json");
 }
 

@@ -21,9 +21,13 @@ export class BodySpace {
   /** Throws NodeError queue_full. */
   take(request: HttpRequest, bytes: number): void {
     if (this.#budget.bytes + bytes > this.#budget.bytesMax) {
-      throw new NodeError("queue_full", "Cannot take the body: too many large requests are under way", {
-        limit: { name: "request_bodies_bytes", value: this.#budget.bytesMax },
-      });
+      throw new NodeError(
+        "queue_full",
+        "Cannot accept the body: too many large requests are in progress; try again later",
+        {
+          limit: { name: "request_bodies_bytes", value: this.#budget.bytesMax },
+        },
+      );
     }
     this.#budget.bytes += bytes;
     this.#held.set(request, (this.#held.get(request) ?? 0) + bytes);
@@ -100,7 +104,7 @@ function isGzip({ headers }: HttpRequest): boolean {
   if (encoding === "gzip" || encoding === "x-gzip") return true;
   throw new NodeError(
     "unsupported_media_type",
-    `Cannot read a body in ${encoding.slice(0, 100)}: send it in gzip, or without content-encoding`,
+    `Cannot read a body with content-encoding ${encoding.slice(0, 100)}: use gzip or no encoding`,
   );
 }
 
@@ -137,7 +141,7 @@ async function unzip(
     }
   } catch (error) {
     if (error instanceof NodeError) throw error;
-    throw new NodeError("bad_request", "Cannot read the body: it is not in gzip, or ends too early");
+    throw new NodeError("bad_request", "Cannot read the body: the gzip data is invalid or truncated");
   }
   return Buffer.concat(unzipped);
 }
@@ -193,7 +197,7 @@ export async function* readChunks(
 }
 
 function tooLarge(bytesMax: number): NodeError {
-  return new NodeError("body_too_large", `Cannot take the body: it is larger than ${bytesMax} bytes`, {
+  return new NodeError("body_too_large", `Cannot accept the body: it is larger than ${bytesMax} bytes`, {
     limit: { name: "request_body_bytes", value: bytesMax },
   });
 }

@@ -154,11 +154,11 @@ async function writeExactly(io: ConnectionIo, body: StreamBody, length: number):
     const chunk = await nextChunk(io, body);
     if (chunk === undefined) break;
     remaining -= chunk.length;
-    if (remaining < 0) throw new StreamFailed(`The stream has more than the ${length} bytes announced`);
+    if (remaining < 0) throw new StreamFailed(`The stream is longer than its declared ${length} bytes`);
     await io.write(chunk);
   }
   if (remaining > 0) {
-    throw new StreamFailed(`The stream ended ${remaining} bytes before its announced length`);
+    throw new StreamFailed(`The stream ended ${remaining} bytes before its declared length`);
   }
 }
 

@@ -110,7 +110,7 @@ export class HttpServer implements HttpConnectionDeps {
   #rejectOneTooMany(stream: ByteStream): ServedConnection | undefined {
     this.metrics.connectionsRejected++;
     const limit = { name: "connections", value: this.limits.connectionCountMax };
-    const message = "Cannot serve the connection: the node has too many";
+    const message = "Cannot accept the connection: the node has too many connections";
     return this.#rejected(stream, new NodeError("too_many_connections", message, { limit }));
   }
 
@@ -143,6 +143,6 @@ export class HttpServer implements HttpConnectionDeps {
 function needsTls(): NodeError {
   return new NodeError(
     "bad_request",
-    "Cannot serve the request: this port speaks TLS; use https:// in the URL",
+    "Cannot serve the request: this port requires TLS; use https:// in the URL",
   );
 }

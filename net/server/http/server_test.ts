@@ -69,7 +69,7 @@ Deno.test("a connection serves several requests and closes when asked", () =>
     await client.send(GET.replace("\r\n\r\n", "\r\nConnection: close\r\n\r\n"));
     assert.equal((await client.response()).headers.get("connection"), "close");
     await expectClosed(client);
-    await until(() => metrics.connections === 0, "the connection to be forgotten");
+    await until(() => metrics.connections === 0, "the connection to close");
   }));
 
 Deno.test("pipelined requests are served in order, even with bodies and empty lines between them", () =>
@@ -161,7 +161,7 @@ const SMUGGLING: readonly (readonly [string, number, string])[] = [
 ];
 
 for (const [name, status, rest] of SMUGGLING) {
-  Deno.test(`smuggling: ${name} is refused, and what follows is not served`, () =>
+  Deno.test(`smuggling: ${name} is rejected, and the next request is not served`, () =>
     withServer(async ({ connect, node }) => {
       const client = await connect();
       await client.send(
@@ -224,7 +224,7 @@ Deno.test("a slow head gets 408 and the connection is closed", () =>
       await client.send(GET.slice(0, -1));
       let response: RawResponse | undefined;
       const responded = client.response().then((each) => response = each);
-      await until(() => response !== undefined, "the refusal", () => clock.advance(1_000));
+      await until(() => response !== undefined, "the rejection", () => clock.advance(1_000));
       assert.equal((await responded).status, 408);
       assert.equal(errorOf(await responded).code, "request_timeout");
       await client.endWriting();
@@ -252,7 +252,7 @@ Deno.test("the head timeout starts at the first byte, and trickling does not ext
         await new Promise((resolve) => setTimeout(resolve, 0));
       }
       assert.equal((await responded).status, 408);
-      assert(drips < 100, `refused after ${drips} drips`);
+      assert(drips < 100, `rejected after ${drips} drips`);
     },
     undefined,
     { headMsMax: 10_000, idleMsMax: 1e12 },
@@ -264,7 +264,7 @@ Deno.test("a stalled body gets a 408 that names the limit, and the connection is
     await client.send(post(`{"sql":"x"}`).slice(0, -1));
     let response: RawResponse | undefined;
     const responded = client.response().then((each) => response = each);
-    await until(() => response !== undefined, "the refusal", () => clock.advance(5_000));
+    await until(() => response !== undefined, "the rejection", () => clock.advance(5_000));
     assert.equal((await responded).status, 408);
     assert.deepEqual(errorOf(await responded).limit, { name: "request_body_ms", value: 60_000 });
     await client.endWriting();
@@ -303,7 +303,7 @@ Deno.test("connections over the limit get 503 until a slot is free", () =>
       await expectClosed(second);
       assert.deepEqual([metrics.connections, metrics.connectionsRejected], [1, 1]);
       first.close();
-      await until(() => metrics.connections === 0, "the first one to be forgotten");
+      await until(() => metrics.connections === 0, "the first connection to close");
       const third = await connect();
       await third.send(GET);
       assert.equal((await third.response()).status, 200);
@@ -328,7 +328,7 @@ Deno.test("at the limit, a new client evicts the oldest unauthenticated connecti
       assert.equal((await next.response()).status, 200);
       await expectClosed(unresponsive);
       await client.send(GET);
-      assert.equal((await client.response()).status, 200, "the client keeps its place");
+      assert.equal((await client.response()).status, 200, "the authenticated client stays connected");
       const last = await connect();
       await last.send(GET);
       assert.equal((await last.response()).status, 200);
@@ -346,7 +346,7 @@ Deno.test("a client that does not read its response is disconnected after the wr
   withServer(async ({ connect, clock, metrics }) => {
     const client = await connect();
     await client.send(GET);
-    await until(() => metrics.responses.bytes === LARGE.length, "the answer to be under way");
+    await until(() => metrics.responses.bytes === LARGE.length, "the response to start");
     await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(5_000));
     assert.equal(metrics.responses.bytes, 0);
   }, () => Promise.resolve({ status: 200, headers: [], body: [LARGE] })));
@@ -357,7 +357,7 @@ Deno.test("new requests are rejected while slow clients hold too many response b
       metrics.responses.bytes = LIMITS.responsesBytesMax - 1;
       const slow = await connect();
       await slow.send(GET);
-      await until(() => metrics.responses.bytes > LIMITS.responsesBytesMax, "the answer to be under way");
+      await until(() => metrics.responses.bytes > LIMITS.responsesBytesMax, "the response to start");
       const other = await connect();
       await other.send(GET);
       const rejected = await other.response();
@@ -417,7 +417,7 @@ Deno.test("an event stream is aborted when its client disconnects", async () => 
     await client.send(GET);
     while (!client.pending.includes("data: first")) await client.read();
     client.close();
-    await until(() => hasLeft, "the source to hear of it");
+    await until(() => hasLeft, "the source to be aborted");
   }, events);
 });
 
@@ -592,7 +592,11 @@ Deno.test("a write is timed from its head to the write path, and from the commit
     node.commit = () => undefined;
     await client.send(request);
     assert.equal((await client.response()).status, 200);
-    assert.deepEqual([metrics.writeParseMs, metrics.writeResponseMs], [5, 7], "another member led");
+    assert.deepEqual(
+      [metrics.writeParseMs, metrics.writeResponseMs],
+      [5, 7],
+      "forwarded writes are not timed",
+    );
     const text = metrics.render([]);
     assert.match(text, /\nwalraft_write_parse_seconds_total 0.005\n/);
     assert.match(text, /\nwalraft_write_answer_seconds_total 0.007\n/);

@@ -34,7 +34,7 @@ export class Kept {
     if (this.#budget.bytes + bytes > bytesMax) {
       throw new NodeError(
         "queue_full",
-        "Cannot keep the statement or its values: prepared statements of all connections together are too large now; close some",
+        "Cannot store the statement or its values: the prepared statements of all connections together use too much memory; close some",
         { limit: { name: "keptBytesMax", value: bytesMax } },
       );
     }

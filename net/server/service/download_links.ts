@@ -109,6 +109,6 @@ export class DownloadLinks {
 }
 
 function unknownLink(cause?: unknown): NodeError {
-  const message = "Cannot use this link: it works once, within a minute; ask for a new one";
+  const message = "Cannot use this link: links work only once and expire after a minute; ask for a new one";
   return new NodeError("not_found", message, {}, { cause });
 }

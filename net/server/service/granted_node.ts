@@ -73,15 +73,15 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   rollback: "schema",
   // Raw pages can change anything, including the schema.
   openPageWriter: "schema",
-  metrics: ["monitor", "show the metrics"],
-  checkpoint: ["admin", "bring a file up to date"],
+  metrics: ["monitor", "read the metrics"],
+  checkpoint: ["admin", "run a checkpoint"],
   addMember: ["admin", "add a member"],
   removeMember: ["admin", "remove a member"],
   changeMember: ["admin", "change a member"],
-  transferLeadership: ["admin", "hand leadership over"],
-  takeOverArchive: ["admin", "take an archive over"],
-  forward: ["member", "pass a message on"],
-  handleForwarded: ["member", "answer other members"],
+  transferLeadership: ["admin", "transfer leadership"],
+  takeOverArchive: ["admin", "take over an archive"],
+  forward: ["member", "forward a message"],
+  handleForwarded: ["member", "handle forwarded messages"],
 };
 
 /**
@@ -180,8 +180,8 @@ const WAYS: {
     const { node, principal } = client;
     const { keepAs, target } = options;
     if (!may(principal, "schema", keepAs)) {
-      const way = "name a database that it may create, or restore with replace, which keeps nothing";
-      throw forbidden(`keep what is undone as database ${keepAs}`, `the right to schema there; ${way}`);
+      const way = "choose a name that it may create, or restore with replace, which keeps no copy";
+      throw forbidden(`keep the current state as database ${keepAs}`, `the right to schema there; ${way}`);
     }
     if ("database" in target) requirePermission(principal, "schema", target.database);
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
@@ -274,9 +274,9 @@ class Client {
       return;
     }
     const [role, action] = need;
-    if (role === "member") throw forbidden(action, "the right to it");
-    if (role === "monitor" && principal.role === "client") throw forbidden(action, "the right to monitor");
-    if (role === "admin" && principal.role !== "admin") throw forbidden(action, "the rights of an admin");
+    if (role === "member") throw forbidden(action, "permission to do so");
+    if (role === "monitor" && principal.role === "client") throw forbidden(action, "the monitor role");
+    if (role === "admin" && principal.role !== "admin") throw forbidden(action, "the admin role");
   }
 
   /** Databases that were dropped up to this time are hidden from the client, because their names may have been reused. */
@@ -351,11 +351,11 @@ class Client {
       return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);
     }
     const name = `${call.module}.${call.procedure} in ${database}`;
-    if (!mayCall(principal, call.module, database)) throw forbidden(`call ${name}`, "the right to call it");
+    if (!mayCall(principal, call.module, database)) throw forbidden(`call ${name}`, "permission to call it");
     if (may(principal, "read", database) || PLAIN_INPUT.test(call.argument)) return;
     throw forbidden(
       `call ${name} with an expression`,
-      "the right to read; send the input as a text or a parameter",
+      "read permission; pass the input as a string or a parameter",
     );
   }
 }

@@ -75,7 +75,7 @@ export class JobWaits {
     if (this.#count >= LIMITS.jobWaitsMax) {
       const limit = { name: "job_waits", value: LIMITS.jobWaitsMax };
       const message =
-        `Cannot wait for jobs: ${limit.value} calls do so on this node; ask another one, or later`;
+        `Cannot wait for jobs: ${limit.value} calls are already waiting on this node; try another node or try again later`;
       throw new NodeError("queue_full", message, { limit });
     }
     const names = namesOf(input);

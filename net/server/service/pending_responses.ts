@@ -24,8 +24,12 @@ export class PendingResponses {
 
   #rejectionOf(bytes: number, bytesMax: number): NodeError | undefined {
     if (this.bytes + bytes <= bytesMax) return undefined;
-    return new NodeError("queue_full", "Cannot serve the request: too many answers wait for slow clients", {
-      limit: { name: "responses_bytes", value: bytesMax },
-    });
+    return new NodeError(
+      "queue_full",
+      "Cannot serve the request: too many responses are waiting for slow clients",
+      {
+        limit: { name: "responses_bytes", value: bytesMax },
+      },
+    );
   }
 }

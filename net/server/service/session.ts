@@ -139,7 +139,7 @@ export class Session {
         return this.#rollback();
       case "savepoint":
         if (this.#state.kind === "none") {
-          return Promise.reject(rejection("SAVEPOINT needs a transaction: say BEGIN first"));
+          return Promise.reject(rejection("SAVEPOINT needs a transaction: run BEGIN first"));
         }
         // A read-only transaction has nothing to roll back, so savepoints are no-ops.
         if (this.onlyReads) return undefined;
@@ -386,7 +386,7 @@ function rejection(message: string): NodeError {
 function transactionLost(): NodeError {
   return new NodeError(
     "sql_error",
-    "Cannot run the statement: the transaction was rolled back by the server; nothing of it was committed: begin again",
+    "Cannot run the statement: the transaction was rolled back by the server and nothing was committed; start a new one",
     { sqlite_code: SQLITE_ABORT_ROLLBACK },
   );
 }

@@ -255,7 +255,7 @@ Deno.test("Session: a CALL is routed to a reader or the writer, inside and outsi
       [":text"],
       ["result", "printed"],
     ]);
-    strictEqual(await result(other, "CALL notes.count()"), 1, "to describe a call runs nothing");
+    strictEqual(await result(other, "CALL notes.count()"), 1, "describing a call does not run it");
 
     await one.run("BEGIN; SELECT 1");
     strictEqual(await result(one, "CALL notes.add(json_quote(?))", ["b"]), 2);

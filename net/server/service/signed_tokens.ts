@@ -64,7 +64,7 @@ export class SignedTokens {
     }
     throw new NodeError(
       "unauthorized",
-      "Cannot use the signed token: no key of --jwt-key-file has signed it",
+      "Cannot use the signed token: its signature does not match any key in --jwt-key-file",
     );
   }
 }
@@ -79,7 +79,7 @@ export function readKeys(text: string): KeyObject[] {
     [createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x: text.trim() } })];
   const other = keys.find(({ asymmetricKeyType }) => asymmetricKeyType !== "ed25519");
   if (other === undefined) return keys;
-  throw new Error(`it is a key for ${other.asymmetricKeyType}, not for Ed25519`);
+  throw new Error(`the key type is ${other.asymmetricKeyType}, not Ed25519`);
 }
 
 /** @throws Error if the token is intended for another service */
@@ -98,7 +98,7 @@ function toPrincipal({ aud, exp, iat, id, a, p }: z.output<typeof Claims>): Prin
 }
 
 class OtherAudience extends Error {
-  override message = `its "aud" names other services; to be used here it has to have "${AUDIENCE}"`;
+  override message = `its "aud" claim names other services and must include "${AUDIENCE}"`;
 }
 
 /**
@@ -113,5 +113,7 @@ function grantsOf(right: Right, ...scopes: readonly z.output<typeof Databases>[]
 function reasonOf(error: unknown): string {
   if (error instanceof errors.JWTExpired) return "it has expired";
   if (error instanceof OtherAudience) return error.message;
-  return error instanceof errors.JOSEError ? error.message : "its claims are not those of libSQL's tokens";
+  return error instanceof errors.JOSEError
+    ? error.message
+    : "its claims do not match the libSQL token format";
 }

@@ -27,7 +27,8 @@ export class StatementTable<T extends { readonly text: string }> {
     const { preparedStatementsMax, preparedCharactersMax } = LIMITS;
     if (id >= preparedStatementsMax || characters > preparedCharactersMax) {
       const limit = { name: "preparedStatementsMax", value: preparedStatementsMax };
-      const text = `Cannot prepare the statement: the connection holds ${id} already; finalize some`;
+      const text =
+        `Cannot prepare the statement: the connection already has ${id} prepared statements; finalize some`;
       throw new NodeError("queue_full", text, { limit });
     }
     this.#kept.take(statement.text.length + STATEMENT_BYTES);

@@ -132,7 +132,9 @@ export class Tokens {
 
   /** Creates an account, or replaces the account with the same ID. */
   async keepAccount({ id, digest, role, grants, note }: Omit<KeptToken, "createdMs">): Promise<void> {
-    if (!ACCOUNT.test(id)) throw new NodeError("bad_request", `Cannot keep ${id}: the name is too long`);
+    if (!ACCOUNT.test(id)) {
+      throw new NodeError("bad_request", `Cannot create account ${id}: the name is too long`);
+    }
     const row = [id, digest.toHex(), role, JSON.stringify(grants), note, this.#clock.wallMs()];
     await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
     await this.#write([
@@ -172,7 +174,7 @@ export class Tokens {
     if (await this.#read(id, "linearizable") === undefined) {
       throw new NodeError(
         "not_found",
-        `There is no token ${id}; "walraft token list" shows those that there are`,
+        `There is no token ${id}; run "walraft token list" to see existing tokens`,
       );
     }
     await this.#write([{ sql: "DELETE FROM tokens WHERE id = ?", parameters: [id] }]);

@@ -34,7 +34,7 @@ Deno.test("TcpTransport connects nodes that share a CA or a secret", async () =>
   const two = await memberTls(authority, "two");
   const stranger = await memberTls(other, "stranger");
   equal(await connect({ tls: one }, { tls: two }), "connected");
-  match(await connect({ tls: one }, { tls: stranger }), /stranger is signed by .* and one trusts/);
+  match(await connect({ tls: one }, { tls: stranger }), /stranger is signed by .* but one trusts/);
 
   // Nodes have both credentials while a cluster migrates from a secret to certificates.
   const both = { tls: one, secrets: SECRETS };
@@ -43,12 +43,15 @@ Deno.test("TcpTransport connects nodes that share a CA or a secret", async () =>
   equal(await connect(both, { secrets: SECRETS }), "connected");
   equal(await connect({ secrets: SECRETS }, both), "connected");
 
-  match(await connect({}, { tls: two }), /one side shows none; start all members with --raft-tls/);
-  match(await connect({ secrets: SECRETS }, { tls: two }), /one side shows none/);
-  match(await connect({ tls: two }, { secrets: SECRETS }), /Cannot speak TLS with the other side/);
-  match(await connect({}, both), /Cannot open without a cluster secret/);
+  match(
+    await connect({}, { tls: two }),
+    /one side presented no certificate; start all nodes with --raft-tls/,
+  );
+  match(await connect({ secrets: SECRETS }, { tls: two }), /one side presented no certificate/);
+  match(await connect({ tls: two }, { secrets: SECRETS }), /Cannot connect with TLS/);
+  match(await connect({}, both), /Cannot connect without a cluster secret/);
   // The listener logs the reason too.
-  match(await connect({ tls: two }, {}, ["access_refused"]), /this member was started without --raft-tls/);
+  match(await connect({ tls: two }, {}, ["access_refused"]), /this node was started without --raft-tls/);
 });
 
 Deno.test("TcpTransport connects nodes with different CAs during a CA rotation", async () => {
@@ -85,7 +88,7 @@ Deno.test("TcpTransport passes the caller's certificate name to the handler", as
 
 Deno.test("MemberTls rejects a client certificate from the same CA", async () => {
   using authority = await TestAuthority.create();
-  const reason = /alice is the certificate of a client, not of a node/;
+  const reason = /alice is a client certificate, not a node certificate/;
   await rejects(memberTls(authority, "alice", "client"), reason);
   const tls = await memberTls(authority, "one");
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
@@ -140,7 +143,7 @@ Deno.test("MemberTls keeps its certificate when the files are replaced with anot
     clock.advance(1_000);
     tls.leftMs();
   }
-  match(events[0] ?? "", /certificate_unusable .* it is that of two, and this node is one/);
-  match(events[1] ?? "", /certificate_unusable .* it is that of alice, and this node is one/);
+  match(events[0] ?? "", /certificate_unusable .* it belongs to two, but this node is one/);
+  match(events[1] ?? "", /certificate_unusable .* it belongs to alice, but this node is one/);
   equal(await connect({ tls }, { tls: await memberTls(authority, "three") }), "connected");
 });

@@ -92,7 +92,7 @@ Deno.test("TcpTransport uses the address that a version 3 peer introduced while 
 });
 
 for (const allowOldMembers of [false, true]) {
-  const verb = allowOldMembers ? "accepts" : "refuses";
+  const verb = allowOldMembers ? "accepts" : "rejects";
   Deno.test(`TcpTransport with a secret ${verb} a peer that cannot encrypt if allowOldMembers is ${allowOldMembers}`, async () => {
     const secret = "a secret of the cluster";
     const harness = new TcpHarness({ secrets: [secret], allowOldMembers });

@@ -18,9 +18,9 @@ Deno.test("announcedAddresses() picks the local --join entry for a wildcard list
   // After a power failure, the node may start before the network is up. The exit code must let systemd retry.
   assert.throws(() => announced("a:7001 c:7001", "b"), (error) => {
     assert.ok(!(error instanceof UsageError) && error instanceof Error);
-    return /none of a:7001, c:7001 is here. Start it again when the network is up/.test(error.message);
+    return /none of a:7001, c:7001 is local; restart the node when the network is up/.test(error.message);
   });
-  assert.throws(() => announced("a:7001 b:7001", "a", "b"), /a:7001 and b:7001 are both here/);
+  assert.throws(() => announced("a:7001 b:7001", "a", "b"), /a:7001 and b:7001 are both local/);
   assert.throws(() => announced("b:7001", "b"), /Cannot join through b:7001: that is this node/);
   const three = options(SERVE, `${line} a:7001 b:7001 c:7001`);
   const again = (own: string[], last: string) =>

@@ -25,7 +25,7 @@ Deno.test("serve rejects an invalid archive URL and an archive inside the data d
     message: /must be s3:\/\/BUCKET\/PREFIX or a directory/,
   });
   for (const inside of ["d", "./d/archive"]) {
-    assert.throws(read(inside), { message: /lost with the data folder d/ });
+    assert.throws(read(inside), { message: /lost with the data directory d/ });
   }
   read("d-archive")();
 });

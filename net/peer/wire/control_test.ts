@@ -18,15 +18,15 @@ Deno.test("ControlReader reads fields in order and names a missing field", () =>
 });
 
 Deno.test("ControlReader rejects values of the wrong type or size", () => {
-  throws(() => read([-1]).unsigned("term"), /term must be a whole number from 0 to \d+, not -1/);
+  throws(() => read([-1]).unsigned("term"), /term must be an integer from 0 to \d+, not -1/);
   throws(() => read([1.5]).unsigned("term"), WireError);
   throws(() => read([2 ** 53]).unsigned("term"), WireError);
   throws(() => read([3]).unsigned("type", 2), /from 0 to 2, not 3/);
-  throws(() => read(["1"]).unsigned("term"), /not a text of 1 characters/);
+  throws(() => read(["1"]).unsigned("term"), /not a string of 1 characters/);
   throws(() => read([1]).boolean("flag"), /flag must be true or false/);
   throws(() => read(["12345"]).text("name", 4), /at most 4 characters/);
   throws(() => read([new Uint8Array(3)]).bytes("nonce", 2), /at most 2 bytes, not 3 bytes/);
-  throws(() => read([1, 2]).end(), /2 fields after its last one/);
+  throws(() => read([1, 2]).end(), /2 extra fields/);
 });
 
 Deno.test("ControlReader rejects anything but one flat array", () => {
@@ -40,11 +40,11 @@ Deno.test("ControlReader rejects anything but one flat array", () => {
 Deno.test("ControlReader checks the declared field count", () => {
   throws(
     () => new ControlReader(new Uint8Array([0x92, 1]), "sample"),
-    /1 fields where its array announces 2/,
+    /1 fields, but its array header declares 2/,
   );
   throws(
     () => new ControlReader(new Uint8Array([0x91, 1, 2]), "sample"),
-    /2 fields where its array announces 1/,
+    /2 fields, but its array header declares 1/,
   );
 });
 

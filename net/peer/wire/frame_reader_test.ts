@@ -67,7 +67,7 @@ Deno.test("FrameReader rejects a length over the limit before allocating", () =>
   new DataView(head.buffer).setUint32(0, 101, true);
   throws(() => readFrames(head, 100), WireError);
   new DataView(head.buffer).setUint32(0, 4, true);
-  throws(() => readFrames(head, 100), /the shortest has 5/);
+  throws(() => readFrames(head, 100), /the minimum is 5/);
 });
 
 Deno.test("FrameReader rejects a control part longer than its frame", () => {

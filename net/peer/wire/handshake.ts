@@ -1,14 +1,14 @@
 /**
- * How a connection opens, as two state machines without a socket: frames in, frames out.
+ * The connection handshake, as two state machines that consume and produce frames and do no I/O.
  *
- *     dialler                         listener
- *     hello (key, who, to whom)  ──►
- *                                ◄── challenge (version, key)
- *     proof (dialler)            ──►
- *                                ◄── accept (who, proof of the listener)
+ *     dialer                           listener
+ *     hello (key, ID, target ID)  ──►
+ *                                 ◄──  challenge (version, key)
+ *     proof                       ──►
+ *                                 ◄──  accept (ID, proof)
  *
- * The dialler proves first, so that a stranger gets nothing from a member that it could test guesses of the secret
- * against, and learns no ids.
+ * The dialer sends its proof first, so that an unauthenticated peer learns no IDs and gets nothing that it could use to guess
+ * the secret offline.
  */
 import { assert } from "../../../core/base/assert.ts";
 import type { NodeId } from "../../../core/base/ids.ts";

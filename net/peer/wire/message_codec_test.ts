@@ -83,7 +83,7 @@ Deno.test("version 1 decodes heartbeats and their replies with a lease of 0", ()
     ok(frame !== undefined);
     deepEqual(decodeMessage(frame, 1), { ...message, leaseMs: 0 });
     throws(() => decodeMessage(frame, 2), /leaseMs is missing/);
-    throws(() => decodeMessage(receive(message), 1), /1 fields after its last one/);
+    throws(() => decodeMessage(receive(message), 1), /1 extra fields/);
   }
 });
 
@@ -118,7 +118,7 @@ Deno.test("decodeMessage() rejects inconsistent frames", () => {
   );
   throws(() => decodeMessage(appendFrame([1, 2, 3, 0, 0, 0, 0, 1, 3, 3, 0, 3])), /entry type must be/);
   throws(() => decodeMessage(appendFrame([1, 2, 3, 0, 0, 0, 0, 2, 3, 2, 0, 3])), /entryCount must be/);
-  throws(() => decodeMessage(appendFrame([1, 2, 3, 0, 0, 0, 0, 0, 9])), /1 fields after its last one/);
+  throws(() => decodeMessage(appendFrame([1, 2, 3, 0, 0, 0, 0, 0, 9])), /1 extra fields/);
   const last = Number.MAX_SAFE_INTEGER;
   throws(() => decodeMessage(appendFrame([1, 2, 3, last, 0, 0, 0, 1, 3, 2, 0, 3])), /is above 2\^53/);
   const heartbeat = encodeControl([1, 2, 3, 4, 5, 6]);

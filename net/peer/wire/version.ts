@@ -1,13 +1,13 @@
 /**
- * Versions of the protocol between members. Add a line for each new one:
+ * A range of peer protocol versions. Add a line for each new version:
  *
- * - 1: first. Frames, hello with proof, the ten Raft messages, calls.
- * - 2: heartbeat and heartbeat_reply have a field more, for leader leases.
- * - 3: the nonces of the opening are public keys; with a cluster secret everything after it is sealed.
- *   Such a member finds idempotency keys under both names of their table (core/sql/writer/key_table.ts).
- * - 4: hello says where the dialler is reached. Members of older versions say so by a call (`introduce`).
- * - 5: such a member runs procedures, and knows the tables that they are stored in (core/group/system_tables/README.md).
- * - 6: such a member reads the entries of rollbacks and branches (core/group/members/README.md).
+ * - 1: Frames, the handshake, the ten Raft messages and calls.
+ * - 2: heartbeat and heartbeat_reply have an extra field for leader leases.
+ * - 3: The handshake nonces are public keys, and a cluster secret encrypts everything after the handshake. The node also finds
+ *   idempotency keys under both names of their table (core/sql/writer/key_table.ts).
+ * - 4: hello includes the dialer's address. Older nodes send it in an `introduce` call.
+ * - 5: The node runs procedures and supports the system tables that store them.
+ * - 6: The node can read rollback and branch log entries.
  */
 export interface VersionRange {
   /** The oldest supported version. */

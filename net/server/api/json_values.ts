@@ -1,13 +1,12 @@
 /**
- * SQL values in JSON. Most are JSON's own; what JSON cannot hold exactly is a tagged object with one key:
+ * The JSON encoding of SQL values. A value that JSON cannot represent exactly is a tagged object with one key:
  *
  * - integers outside ±(2^53−1): `{"int64":"-9223372036854775808"}`
  * - blobs: `{"base64":"AAEC"}` (RFC 4648 section 4, with padding)
  * - infinities: `{"real":"Infinity"}`, `{"real":"-Infinity"}` (SQLite stores NaN as NULL)
  *
- * A REAL with an integral value is written with a fraction (`3.0`, `-0.0`), so a reader that keeps number literals
- * apart can tell it from an INTEGER. The same forms are accepted as parameters, and `{"real":3}` for writers that
- * cannot choose the literal.
+ * An integral REAL is written with a fraction (`3.0`, `-0.0`), so that a parser that preserves number literals can distinguish it
+ * from an INTEGER. Parameters accept the same forms, and also `{"real":3}` for encoders that cannot control the literal.
  */
 
 export const INT64_MIN = -(2n ** 63n);

@@ -47,7 +47,7 @@ function operation(route: Route): Json {
     ...requestBodyOf(route),
     responses: {
       [route.status]: {
-        description: "Done",
+        description: "Success",
         ...(hasIndexHeader(route) ? { headers: INDEX_HEADER } : {}),
         content: handleContent(route),
       },

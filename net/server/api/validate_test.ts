@@ -253,7 +253,7 @@ Deno.test("as_of conflicts with other levels, index and max_age_ms", () => {
   );
   assert.match(
     rejection(query, { sql: "x", as_of: "yesterday" }).message,
-    /log index or a time with its zone/,
+    /log index or a timestamp with a time zone/,
   );
   assert.match(rejection(query, parse(`{"sql":"x","as_of":9007199254740993}`)).message, /beyond 2\^53$/);
 });

@@ -263,7 +263,7 @@ Deno.test("backup streams with its length and index", async () => {
     `backup(main, 30000, linearizable, {"wallMs":${Date.UTC(2026, 10, 21, 9)}})`,
   ]);
   const rejected = await errorOf(fixture, { target: "/v1/databases/main/backup?as_of=yesterday" });
-  assert.match(rejected.message, /must be a log index or a time with its zone/);
+  assert.match(rejected.message, /must be a log index or a timestamp with a time zone/);
 });
 
 Deno.test("a checkpoint is passive by default and reports its progress", async () => {

@@ -125,13 +125,17 @@ export class HttpMetrics {
     const { buckets, count, sumMs, longestMs } = this.#timerDelays;
     const name = "timer_delay_seconds";
     const bucket = (bound: string, atMost: number) => `walraft_${name}_bucket{le="${bound}"} ${atMost}\n`;
-    return family(name, "histogram", "How late timers were: so long the main thread was busy with others") +
+    return family(
+      name,
+      "histogram",
+      "Event loop delay: how late timers fired because the main thread was busy",
+    ) +
       buckets.map((each) => bucket(String(each.boundMs / 1_000), each.count)).join("") +
       bucket("+Inf", count) + `walraft_${name}_sum ${sumMs / 1_000}\nwalraft_${name}_count ${count}\n` +
       single(
         "timer_delay_longest_seconds",
         "gauge",
-        "The longest of them since the start",
+        "Longest event loop delay since the node started",
         longestMs / 1_000,
       );
   }

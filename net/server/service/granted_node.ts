@@ -21,13 +21,13 @@ import { keywordOf } from "../../common/sql_text.ts";
 export type CheckToken = () => void | Promise<void>;
 
 /**
- * What a client needs for a call:
- * - `nothing`: whoever reaches the node may know it
- * - `token`: any token that is still valid
- * - `name`: to see the database that the call names, or to call procedures there
- * - `statement`: what each statement needs: `Client` knows
- * - `state`: to be a monitor, or the right to read the database that the call names
- * - a right to that database, or a role
+ * The access that a method requires:
+ * - `nothing`: none
+ * - `token`: any valid token
+ * - `name`: `state` access to the named database, or permission to call its procedures
+ * - `statement`: depends on the statement, which `Client` checks
+ * - `state`: the monitor role, or read permission on the named database
+ * - otherwise, a permission on the named database or a role
  */
 type Need = "nothing" | "token" | "name" | "statement" | "state" | Right | RoleNeed;
 

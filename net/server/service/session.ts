@@ -16,9 +16,10 @@ import type { WritingCalls } from "./writing_calls.ts";
 import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
 
 /**
- * - `none`: each statement is a transaction of its own.
- * - `lost`: it was rolled back without the client's doing. Statements are refused until the client says ROLLBACK, COMMIT or
- *   BEGIN: what it meant to be part of a whole must not be committed alone.
+ * The state of a session's transaction:
+ * - `none`: each statement runs in its own transaction.
+ * - `lost`: the server rolled the transaction back. Statements are rejected until the client sends ROLLBACK, COMMIT or BEGIN, so
+ *   that part of a transaction is never committed alone.
  */
 type TransactionState =
   | { readonly kind: "none" }

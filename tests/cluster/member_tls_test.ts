@@ -44,7 +44,7 @@ Deno.test("a cluster goes over from its secret to certificates, and keeps others
     stranger.start();
     const { code, output } = await stranger.ended();
     strictEqual(code, 1);
-    match(output, /Cannot join .*node-1 is signed by "walraft authority .*, and stranger trusts/);
+    match(output, /Cannot join .*node-1 is signed by "walraft authority .*, but stranger trusts/);
   });
 
   await test.step("a member that was removed", async () => {
@@ -64,5 +64,5 @@ Deno.test("a cluster goes over from its secret to certificates, and keeps others
   });
 
   await one.stop();
-  match(await one.printed, /access_refused .*node-1 is signed by .* and stranger trusts/);
+  match(await one.printed, /access_refused .*node-1 is signed by .* but stranger trusts/);
 });

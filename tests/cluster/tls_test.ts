@@ -107,7 +107,7 @@ async function useCommands(url: string, authority: TestAuthority, other: TestAut
     equal(code, 1);
     match(stderr, /Cannot trust https:\/\/127.*UnknownIssuer; name the authority of the nodes with --tls-ca/);
   }
-  match((await ask(url.replace("https:", "http:"), {})).stderr, /this port speaks TLS; use https:\/\//);
+  match((await ask(url.replace("https:", "http:"), {})).stderr, /this port requires TLS; use https:\/\//);
 }
 
 Deno.test("every protocol speaks TLS, and a certificate is changed while clients are served", async () => {

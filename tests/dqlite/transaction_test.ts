@@ -40,7 +40,7 @@ Deno.test("ROLLBACK undoes, and a statement that fails leaves the transaction op
   await first.run("ROLLBACK");
   deepStrictEqual(await first.values("SELECT a FROM t"), []);
   deepStrictEqual(await first.failure("ROLLBACK"), [1, "cannot rollback - no transaction is active"]);
-  match((await first.failure("SAVEPOINT s"))[1], /say BEGIN first/);
+  match((await first.failure("SAVEPOINT s"))[1], /run BEGIN first/);
 });
 
 Deno.test("a connection that drops rolls back, and whoever waits goes on", async () => {

@@ -48,5 +48,5 @@ Deno.test("One member of a lost cluster becomes a new one, which the old members
   const seen = await first.query("SELECT count(*) FROM t WHERE n = 9", { level: "stale" });
   deepStrictEqual(seen.body.rows, [[0]]);
   await first.kill();
-  match(await first.printed, /peer_refused.*made with walraft recover/);
+  match(await first.printed, /peer_refused.*created by walraft recover/);
 });

@@ -181,7 +181,7 @@ const WAYS: {
     const { keepAs, target } = options;
     if (!may(principal, "schema", keepAs)) {
       const way = "choose a name that it may create, or restore with replace, which keeps no copy";
-      throw forbidden(`keep the current state as database ${keepAs}`, `the right to schema there; ${way}`);
+      throw forbidden(`keep the current state as database ${keepAs}`, `schema permission on that name; ${way}`);
     }
     if ("database" in target) requirePermission(principal, "schema", target.database);
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });

@@ -387,7 +387,7 @@ function rejection(message: string): NodeError {
 function transactionLost(): NodeError {
   return new NodeError(
     "sql_error",
-    "Cannot run the statement: the transaction was rolled back by the server; nothing of it was committed: begin again",
+    "Cannot run the statement: the transaction was rolled back by the server; nothing was committed; begin again",
     { sqlite_code: SQLITE_ABORT_ROLLBACK },
   );
 }

@@ -62,7 +62,7 @@ export class CallServer {
       return encodeFailure(id, toErrorRecord(error));
     }
     if (response.byteLength > CALL_BODY_BYTES_MAX) {
-      return encodeFailure(id, handleTooLarge(method, response.byteLength));
+      return encodeFailure(id, responseTooLarge(method, response.byteLength));
     }
     return encodeResponse(id, response);
   }
@@ -73,7 +73,7 @@ export class CallServer {
 }
 
 /** The call has already taken effect, so the error must not use a code that implies that nothing happened. */
-function handleTooLarge(method: string, bytes: number): ErrorRecord {
+function responseTooLarge(method: string, bytes: number): ErrorRecord {
   return {
     code: "commit_unknown",
     message:

@@ -54,12 +54,12 @@ export class Connection {
   readonly #gatherer = new Gatherer();
   #isClosed = false;
   #isWriting = false;
-  #cancelLook: (() => void) | undefined;
+  #cancelCheck: (() => void) | undefined;
   /** Whether the peer is suspected dead. Liveness checks run more often until a byte arrives. */
   #isDoubted = false;
   /** The number of liveness checks since the last received byte, and since the current incomplete frame began. */
-  #unresponsiveLooks = 0;
-  #unfinishedLooks = 0;
+  #unresponsiveChecks = 0;
+  #unfinishedChecks = 0;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -70,7 +70,7 @@ export class Connection {
       this.#sealer = new Sealer(own);
       this.#reader = new SealedReader(other, LIMITS.peerFrameBytesMax);
     }
-    this.#scheduleLook();
+    this.#scheduleCheck();
     void this.#readLoop();
     this.flush();
   }
@@ -105,14 +105,14 @@ export class Connection {
   doubt(): void {
     if (this.#isClosed || this.#isDoubted) return;
     this.#isDoubted = true;
-    this.#cancelLook?.();
-    this.#look();
+    this.#cancelCheck?.();
+    this.#checkLiveness();
   }
 
   close(reason: CloseReason = { kind: "closed" }): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
     closeSocket(this.#options.socket);
     this.#options.queue.clear();
     this.#options.onClosed(reason);
@@ -154,12 +154,12 @@ export class Connection {
 
   #onBytes(count: number): void {
     if (this.#isClosed) return;
-    this.#unresponsiveLooks = 0;
+    this.#unresponsiveChecks = 0;
     this.#isDoubted = false;
     this.#options.traffic.receivedBytes += count;
     try {
       for (const frame of this.#reader.received(count)) {
-        this.#unfinishedLooks = 0;
+        this.#unfinishedChecks = 0;
         this.#onFrame(frame);
         if (this.#isClosed) return;
       }
@@ -175,27 +175,30 @@ export class Connection {
     else if (frame.kind !== FrameKind.pong) this.#options.onFrame(frame);
   }
 
-  #scheduleLook(): void {
+  #scheduleCheck(): void {
     const { clock, timing } = this.#options;
-    this.#cancelLook = clock.after(this.#isDoubted ? timing.doubtMs : timing.pingMs, () => this.#look());
+    this.#cancelCheck = clock.after(
+      this.#isDoubted ? timing.doubtMs : timing.pingMs,
+      () => this.#checkLiveness(),
+    );
   }
 
-  #look(): void {
+  #checkLiveness(): void {
     if (this.#isClosed) return;
     const { isDialler, timing } = this.#options;
-    this.#unresponsiveLooks += 1;
-    this.#unfinishedLooks = this.#reader.isMidFrame ? this.#unfinishedLooks + 1 : 0;
-    if (this.#unresponsiveLooks > timing.unresponsiveLooksMax) {
+    this.#unresponsiveChecks += 1;
+    this.#unfinishedChecks = this.#reader.isMidFrame ? this.#unfinishedChecks + 1 : 0;
+    if (this.#unresponsiveChecks > timing.unresponsiveChecksMax) {
       this.close({
         kind: "silent",
-        text: `Nothing was received during ${this.#unresponsiveLooks} liveness checks`,
+        text: `Nothing was received during ${this.#unresponsiveChecks} liveness checks`,
       });
-    } else if (this.#unfinishedLooks > timing.unfinishedLooksMax) {
-      const text = `A frame was not finished in ${timing.unfinishedLooksMax * timing.pingMs} ms`;
+    } else if (this.#unfinishedChecks > timing.unfinishedChecksMax) {
+      const text = `A frame was not finished in ${timing.unfinishedChecksMax * timing.pingMs} ms`;
       this.close({ kind: "violation", text });
     } else {
       if (isDialler) this.send(PING, "urgent", "ping");
-      this.#scheduleLook();
+      this.#scheduleCheck();
     }
   }
 }

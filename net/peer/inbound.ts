@@ -103,7 +103,7 @@ export class Inbound {
     const { bounds } = this.#context;
     const server = new CallServer({
       serve: (method, body) => {
-        mustBeLetIn(opening, method);
+        requireValidCertificate(opening, method);
         const { member, serveBefore } = this.#context;
         const { peer, version, channel } = opening;
         const caller = {
@@ -163,7 +163,7 @@ export class Inbound {
 }
 
 /** Checks the certificate on every call, because the caller may have been removed since it connected. */
-function mustBeLetIn({ peer, certificate }: Opening, method: string): void {
+function requireValidCertificate({ peer, certificate }: Opening, method: string): void {
   // A removed member may still ask whether it was removed.
   const problem = method === "standing" ? undefined : certificate?.problem(peer.nodeId);
   if (problem !== undefined) throw new NodeError("unauthorized", `Cannot serve ${method}: ${problem}`);

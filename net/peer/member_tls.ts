@@ -8,7 +8,7 @@ import { rejectionOf, shakeHands } from "../common/tcp/server_tls.ts";
 import { EncryptedSocket, TlsStream } from "../common/tcp/tls_stream.ts";
 import { HandshakeRejected, type ListenerOptions, type ShownCertificate } from "./wire/handshake.ts";
 import { CertificateOwners } from "./certificate_owners.ts";
-import { isOfServer } from "./server_usage.ts";
+import { allowsServerAuth } from "./server_usage.ts";
 import { BEGIN_BYTES, beginsTls } from "./socket.ts";
 
 const DAY_MS = 86_400_000;
@@ -154,7 +154,7 @@ function problemWith(name: string, der: Uint8Array): string | undefined {
   if (name === "") {
     return "its common name must have 1 to 64 printable ASCII characters; create one with `walraft certs`";
   }
-  return isOfServer(der) ? undefined : `${name} is a client certificate, not a node certificate`;
+  return allowsServerAuth(der) ? undefined : `${name} is a client certificate, not a node certificate`;
 }
 
 function nameOf(subject: PeerCertificate["subject"] | undefined): string {

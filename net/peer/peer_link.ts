@@ -112,9 +112,9 @@ export class PeerLink {
   #channel(
     channel: Channel,
     queue: SendQueue,
-    heard: Pick<DialledChannelOptions, "onFrame" | "onUp" | "onDown">,
+    callbacks: Pick<DialledChannelOptions, "onFrame" | "onUp" | "onDown">,
   ): DialledChannel {
-    return new DialledChannel({ ...this.#context, peer: this.address, channel, queue, ...heard });
+    return new DialledChannel({ ...this.#context, peer: this.address, channel, queue, ...callbacks });
   }
 
   /** Reports in a microtask, because the Raft core may be in the middle of sending and is not reentrant. */

@@ -23,7 +23,7 @@ export interface QueuedFrame {
 export class SendQueue {
   readonly #bytesMax: number;
   readonly #reserveBytes: number;
-  readonly #lanes: Record<Lane, Lines> = { urgent: new Lines(), bulk: new Lines() };
+  readonly #lanes: Record<Lane, LaneQueue> = { urgent: new LaneQueue(), bulk: new LaneQueue() };
   #waitingBytes = 0;
   #takenBytes = 0;
 
@@ -90,8 +90,8 @@ export class SendQueue {
 
   /** Discards all frames after the connection is lost. */
   clear(): void {
-    this.#lanes.urgent = new Lines();
-    this.#lanes.bulk = new Lines();
+    this.#lanes.urgent = new LaneQueue();
+    this.#lanes.bulk = new LaneQueue();
     this.#waitingBytes = 0;
     this.#takenBytes = 0;
   }
@@ -101,7 +101,7 @@ export class SendQueue {
  * An array-backed FIFO queue. `shift()` advances a cursor, and the array is compacted once half of it is
  * consumed.
  */
-class Lines {
+class LaneQueue {
   #items: (QueuedFrame | undefined)[] = [];
   #head = 0;
   /** The position of each slot. Positions are absolute, so they survive compaction. */

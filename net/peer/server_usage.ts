@@ -15,7 +15,7 @@ interface Field {
 }
 
 /** @param der a certificate with a verified CA signature, so that its structure can be trusted */
-export function isOfServer(der: Uint8Array): boolean {
+export function allowsServerAuth(der: Uint8Array): boolean {
   const [certificate] = fieldsOf(der);
   const [signed] = fieldsOf(certificate?.content);
   const extensions = fieldsOf(signed?.content).find(({ tag }) => tag === EXTENSIONS);

@@ -45,7 +45,7 @@ export interface TcpTransportOptions {
 }
 
 /** The identity of a node that is not a member yet. Connections meant for a member are rejected. */
-const NOBODY: Identity = { clusterId: "", nodeId: 0 };
+const NO_IDENTITY: Identity = { clusterId: "", nodeId: 0 };
 
 /**
  * Carries Raft messages and calls between nodes over TCP. Each node opens two outgoing connections to every
@@ -63,7 +63,7 @@ export class TcpTransport implements Transport {
 
   /** @throws NodeError bad_request if a secret is empty */
   constructor(options: TcpTransportOptions) {
-    const { identity = NOBODY, secrets = [], tls, allowOldMembers = false } = options;
+    const { identity = NO_IDENTITY, secrets = [], tls, allowOldMembers = false } = options;
     const { clock, random, events, serveBefore } = options;
     checkSecrets(secrets);
     const timing = { ...PEER_TIMING, ...options.timing };

@@ -12,12 +12,12 @@ export interface PeerTiming {
    * The number of consecutive liveness checks without data after which a connection is dead. Counting checks
    * instead of time means that a local process pause counts only once against the peer.
    */
-  readonly unresponsiveLooksMax: number;
+  readonly unresponsiveChecksMax: number;
   /**
    * The number of consecutive checks for which a frame may stay incomplete. This catches corrupt lengths and
    * stalling peers.
    */
-  readonly unfinishedLooksMax: number;
+  readonly unfinishedChecksMax: number;
   /** The initial and maximum delay between connection attempts. */
   readonly backoffMsMin: Milliseconds;
   readonly backoffMsMax: Milliseconds;
@@ -33,8 +33,8 @@ export const PEER_TIMING: PeerTiming = {
   openMs: 5_000,
   pingMs: 1_000,
   doubtMs: 150,
-  unresponsiveLooksMax: 5,
-  unfinishedLooksMax: 60,
+  unresponsiveChecksMax: 5,
+  unfinishedChecksMax: 60,
   backoffMsMin: 50,
   backoffMsMax: 2_000,
   stableMs: 5_000,

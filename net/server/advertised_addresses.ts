@@ -12,7 +12,7 @@ import type { ServeOptions } from "./serve_options.ts";
  * @param lastRaftAddress the previously advertised address, used if zero or several entries are local
  * @throws NodeError if no entry is local yet; UsageError if a retry would not help
  */
-export function announcedAddresses(
+export function advertisedAddresses(
   { http, raft, advertiseHttp, advertiseRaft, join, bootstrap }: ServeOptions,
   isOwnHost: (host: string) => boolean,
   lastRaftAddress?: string,

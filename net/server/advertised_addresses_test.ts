@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { options } from "../../tests/support/parsed_line.ts";
 import { UsageError } from "../common/usage_error.ts";
-import { announcedAddresses, isOwnAddress } from "./advertised_addresses.ts";
+import { advertisedAddresses, isOwnAddress } from "./advertised_addresses.ts";
 import { SERVE } from "../cli/node/serve.ts";
 
 const SECRET = "s".repeat(32);
 
-Deno.test("announcedAddresses() picks the local --join entry for a wildcard listener", () => {
+Deno.test("advertisedAddresses() picks the local --join entry for a wildcard listener", () => {
   const line =
     `serve --data d --http 0.0.0.0:4001 --insecure http --token t --cluster-secret ${SECRET} --raft 0.0.0.0:7001 --join`;
   const announced = (rest: string, ...own: string[]) =>
-    announcedAddresses(options(SERVE, `${line} ${rest}`), (host) => own.includes(host));
+    advertisedAddresses(options(SERVE, `${line} ${rest}`), (host) => own.includes(host));
   assert.deepEqual(announced("a:7001 b:7001 c:7001", "b"), { raftAddress: "b:7001", httpAddress: "b:4001" });
   // Another node runs on the same machine.
   assert.equal(announced("b:7002 b:7001 [::2]:7001", "b").raftAddress, "b:7001");
@@ -24,7 +24,7 @@ Deno.test("announcedAddresses() picks the local --join entry for a wildcard list
   assert.throws(() => announced("b:7001", "b"), /Cannot join through b:7001: that is this node/);
   const three = options(SERVE, `${line} a:7001 b:7001 c:7001`);
   const again = (own: string[], last: string) =>
-    announcedAddresses(three, (host) => own.includes(host), last).raftAddress;
+    advertisedAddresses(three, (host) => own.includes(host), last).raftAddress;
   // The previous address is only a fallback, because machines may swap addresses.
   assert.deepEqual([again([], "b:7001"), again(["a", "b"], "b:7001"), again(["a"], "b:7001")], [
     "b:7001",

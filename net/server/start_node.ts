@@ -23,7 +23,7 @@ import { executorCountMax } from "../../core/executor/pool.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
-import { announcedAddresses, isOwnAddress } from "./advertised_addresses.ts";
+import { advertisedAddresses, isOwnAddress } from "./advertised_addresses.ts";
 import { openArchive } from "./open_archive.ts";
 import {
   OLDER_DIRECTORY_MARK,
@@ -403,9 +403,9 @@ function starting(waitsFor: string): HttpResponse {
   return errorResponse(new NodeError("no_leader", `The node is starting${reason}; try again`), "json");
 }
 
-function announce(options: ServeOptions): ReturnType<typeof announcedAddresses> {
+function announce(options: ServeOptions): ReturnType<typeof advertisedAddresses> {
   const last = readNodeIdentity(new DenoDisk(options.dataDirectory))?.raftAddress;
-  return announcedAddresses(options, isOwnHost, last);
+  return advertisedAddresses(options, isOwnHost, last);
 }
 
 /**

@@ -313,7 +313,7 @@ function checkExposed(
   }
 }
 
-/** Whether `announcedAddresses` can determine this node's reachable address automatically. */
+/** Whether `advertisedAddresses` can determine this node's reachable address automatically. */
 function isFoundByOthers({ raft, join }: ServeOptions, name: "http" | "raft"): boolean {
   return name === "raft" ? join.length > 0 : !isLoopback(raft.host);
 }

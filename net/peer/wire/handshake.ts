@@ -124,7 +124,7 @@ export class DiallerHandshake implements Handshake {
   readonly #options: DiallerOptions;
   readonly #versions: VersionRange;
   readonly #exchange = new KeyExchange();
-  readonly #said: Uint8Array[] = [];
+  readonly #transcript: Uint8Array[] = [];
   #challenged: Challenged | undefined;
 
   constructor(options: DiallerOptions) {
@@ -143,7 +143,7 @@ export class DiallerHandshake implements Handshake {
       hasSecret: secret !== undefined,
       nonce: this.#exchange.publicKey,
     });
-    this.#said.push(controlOf(send));
+    this.#transcript.push(controlOf(send));
     return { send };
   }
 
@@ -176,8 +176,8 @@ export class DiallerHandshake implements Handshake {
       );
     }
     checkSecretPresence(secret !== undefined, challenge.hasSecret);
-    this.#said.push(frame.control);
-    const proof = makeProof(secret, "dialler", this.#said);
+    this.#transcript.push(frame.control);
+    const proof = makeProof(secret, "dialler", this.#transcript);
     this.#challenged = { challenge, proof };
     return { send: encodeProof({ proof }) };
   }
@@ -185,8 +185,8 @@ export class DiallerHandshake implements Handshake {
   #onAccept(frame: Frame, { challenge, proof: ownProof }: Challenged): HandshakeStep {
     const { clusterId, nodeId, proof } = decodeAccept(frame);
     const { identity, targetId, channel, secret } = this.#options;
-    const said = [...this.#said, identityBytes({ clusterId, nodeId })];
-    if (!proofsEqual(proof, makeProof(secret, "listener", said))) throw otherSecret();
+    const transcript = [...this.#transcript, identityBytes({ clusterId, nodeId })];
+    if (!proofsEqual(proof, makeProof(secret, "listener", transcript))) throw otherSecret();
     if (channel !== "join") {
       checkIdentity({ clusterId, nodeId }, { clusterId: identity.clusterId, nodeId: targetId });
     }
@@ -199,7 +199,7 @@ export class DiallerHandshake implements Handshake {
 export class ListenerHandshake implements Handshake {
   readonly #options: ListenerOptions;
   readonly #exchange = new KeyExchange();
-  readonly #said: Uint8Array[] = [];
+  readonly #transcript: Uint8Array[] = [];
   #hello: Hello | undefined;
   #version = 0;
 
@@ -246,7 +246,7 @@ export class ListenerHandshake implements Handshake {
     this.#version = version;
     const nonce = this.#exchange.publicKey;
     const send = encodeChallenge({ version, hasSecret, nonce });
-    this.#said.push(frame.control, controlOf(send));
+    this.#transcript.push(frame.control, controlOf(send));
     return { send };
   }
 
@@ -273,7 +273,7 @@ export class ListenerHandshake implements Handshake {
         throw rejection("target", `Cannot accept node id ${nodeId}: it does not identify another member`);
       }
     }
-    const proof = makeProof(secret, "listener", [...this.#said, identityBytes(identity)]);
+    const proof = makeProof(secret, "listener", [...this.#transcript, identityBytes(identity)]);
     const version = this.#version;
     const keys = agreeOnKeys(version, secret, this.#exchange, nonce, shown);
     return {
@@ -292,7 +292,9 @@ export class ListenerHandshake implements Handshake {
   #secretOf(proof: Uint8Array): string | undefined {
     const { secrets } = this.#options;
     const candidates = secrets.length === 0 ? [undefined] : secrets;
-    const at = candidates.findIndex((secret) => proofsEqual(proof, makeProof(secret, "dialler", this.#said)));
+    const at = candidates.findIndex((secret) =>
+      proofsEqual(proof, makeProof(secret, "dialler", this.#transcript))
+    );
     if (at < 0) throw otherSecret();
     return candidates[at];
   }

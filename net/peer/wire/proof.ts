@@ -10,18 +10,18 @@ const NO_PROOF = new Uint8Array(0);
 
 /**
  * Computes an HMAC-SHA256 (RFC 2104), keyed with the secret, over the purpose, the role and the transcript.
- * `said` holds the control parts of the frames so far. They include both nonces, the IDs, the channel and the
+ * `transcript` holds the control parts of the frames so far. They include both nonces, the IDs, the channel and the
  * versions, so a proof is valid for only one handshake, direction and pair of nodes. Returns an empty proof
  * if there is no secret.
  */
 export function makeProof(
   secret: string | undefined,
   role: "dialler" | "listener",
-  said: readonly Uint8Array[],
+  transcript: readonly Uint8Array[],
 ): Uint8Array {
   if (secret === undefined) return NO_PROOF;
   const writer = new ByteWriter(512).text(PURPOSE).text(role);
-  for (const part of said) writer.bytesWithLength(part);
+  for (const part of transcript) writer.bytesWithLength(part);
   return new Uint8Array(createHmac("sha256", secret).update(writer.finish()).digest());
 }
 

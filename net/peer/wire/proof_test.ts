@@ -1,15 +1,15 @@
 import { equal, notDeepEqual } from "node:assert/strict";
 import { makeProof, proofsEqual } from "./proof.ts";
 
-const said = [new Uint8Array([1, 2]), new Uint8Array([3])];
+const transcript = [new Uint8Array([1, 2]), new Uint8Array([3])];
 
 Deno.test("makeProof() depends on the secret, the role and every byte of the transcript", () => {
-  const proof = makeProof("secret", "dialler", said);
+  const proof = makeProof("secret", "dialler", transcript);
   equal(proof.byteLength, 32);
-  equal(proofsEqual(proof, makeProof("secret", "dialler", said)), true);
+  equal(proofsEqual(proof, makeProof("secret", "dialler", transcript)), true);
   const others = [
-    makeProof("Secret", "dialler", said),
-    makeProof("secret", "listener", said),
+    makeProof("Secret", "dialler", transcript),
+    makeProof("secret", "listener", transcript),
     makeProof("secret", "dialler", [new Uint8Array([1, 2]), new Uint8Array([4])]),
     // The same bytes, split differently.
     makeProof("secret", "dialler", [new Uint8Array([1]), new Uint8Array([2, 3])]),
@@ -22,9 +22,9 @@ Deno.test("makeProof() depends on the secret, the role and every byte of the tra
 });
 
 Deno.test("proofsEqual() accepts an empty proof only if there is no secret", () => {
-  const none = makeProof(undefined, "dialler", said);
+  const none = makeProof(undefined, "dialler", transcript);
   equal(none.byteLength, 0);
-  equal(proofsEqual(none, makeProof(undefined, "listener", said)), true);
-  equal(proofsEqual(none, makeProof("secret", "dialler", said)), false);
+  equal(proofsEqual(none, makeProof(undefined, "listener", transcript)), true);
+  equal(proofsEqual(none, makeProof("secret", "dialler", transcript)), false);
   equal(proofsEqual(new Uint8Array(5), new Uint8Array(5)), false);
 });

@@ -49,7 +49,7 @@ function operation(route: Route): Json {
       [route.status]: {
         description: "Success",
         ...(hasIndexHeader(route) ? { headers: INDEX_HEADER } : {}),
-        content: handleContent(route),
+        content: responseContent(route),
       },
       ...(route.mayQueue
         ? {
@@ -153,7 +153,7 @@ function requestBodyOf(route: Route): { readonly requestBody?: Json } {
   return { requestBody: { required: isRequired, content: bothTypes(route.request) } };
 }
 
-function handleContent(route: Route): Json {
+function responseContent(route: Route): Json {
   if (route.answer.includes("/")) return { [route.answer]: {} };
   if (route.answer === "object") return { [JSON_TYPE]: { schema: { type: "object" } } };
   return bothTypes(route.answer);

@@ -79,10 +79,14 @@ interface ExtensionMatch {
 type Admitted = ClientMatch | ExtensionMatch;
 
 /** The principal for health checks and download links. It has no permissions. */
-const NOBODY: Principal = { id: undefined, role: "client", grants: [] };
+const ANONYMOUS: Principal = { id: undefined, role: "client", grants: [] };
 
 /** The response to `OPTIONS *`, which asks about the server as a whole (RFC 9110, 9.3.7). */
-const OF_SERVER: HttpResponse = { status: 204, headers: ["allow: GET, HEAD, POST, PUT, DELETE"], body: [] };
+const SERVER_OPTIONS: HttpResponse = {
+  status: 204,
+  headers: ["allow: GET, HEAD, POST, PUT, DELETE"],
+  body: [],
+};
 
 type Handler = (exchange: Exchange) => HttpResponse | Promise<HttpResponse>;
 
@@ -169,7 +173,7 @@ class App {
     let response: HttpResponse;
     metrics.inFlight++;
     try {
-      const preflight = request.path === "*" ? OF_SERVER : this.#crossOrigin.preflight(request);
+      const preflight = request.path === "*" ? SERVER_OPTIONS : this.#crossOrigin.preflight(request);
       if (preflight !== undefined) {
         response = preflight;
       } else {
@@ -204,9 +208,9 @@ class App {
       rejection = error;
     }
     if (match?.route.needs === "nothing" || match?.route.needs === "link") {
-      return { ...match, principal: NOBODY };
+      return { ...match, principal: ANONYMOUS };
     }
-    const open = this.#serveExtension(request, NOBODY, true);
+    const open = this.#serveExtension(request, ANONYMOUS, true);
     if (open !== undefined) return open;
     const upgrade = this.#upgrade(request);
     if (upgrade !== undefined) return upgrade;

@@ -128,7 +128,7 @@ export class Exchange {
   }
 
   /** @throws NodeError forbidden */
-  mustBeAdmin(action: string): void {
+  requireAdmin(action: string): void {
     if (this.principal.role !== "admin") throw forbidden(action, "the admin role");
   }
 

@@ -13,14 +13,14 @@ abstract class ConnectionBody implements BodyReader {
   protected readonly io: ConnectionIo;
   readonly #bodyMsMax: Milliseconds;
   readonly #onComplete: () => void;
-  #mustInvite: boolean;
+  #expectsContinue: boolean;
   #isComplete = false;
 
-  /** @param mustInvite whether the client waits for `100 Continue` before sending the body */
-  constructor(io: ConnectionIo, bodyMsMax: Milliseconds, mustInvite: boolean, onComplete: () => void) {
+  /** @param expectsContinue whether the client waits for `100 Continue` before sending the body */
+  constructor(io: ConnectionIo, bodyMsMax: Milliseconds, expectsContinue: boolean, onComplete: () => void) {
     this.io = io;
     this.#bodyMsMax = bodyMsMax;
-    this.#mustInvite = mustInvite;
+    this.#expectsContinue = expectsContinue;
     this.#onComplete = onComplete;
   }
 
@@ -35,8 +35,8 @@ abstract class ConnectionBody implements BodyReader {
   async read(): Promise<Uint8Array | null> {
     if (this.#isComplete) return null;
     try {
-      if (this.#mustInvite && this.io.start === this.io.end) await this.io.write(CONTINUE);
-      this.#mustInvite = false;
+      if (this.#expectsContinue && this.io.start === this.io.end) await this.io.write(CONTINUE);
+      this.#expectsContinue = false;
       const chunk = await this.next();
       if (chunk === null) this.complete();
       return chunk;
@@ -70,10 +70,10 @@ export class LengthBody extends ConnectionBody {
     io: ConnectionIo,
     length: number,
     bodyMsMax: Milliseconds,
-    mustInvite: boolean,
+    expectsContinue: boolean,
     onComplete: () => void,
   ) {
-    super(io, bodyMsMax, mustInvite, onComplete);
+    super(io, bodyMsMax, expectsContinue, onComplete);
     this.length = length;
     this.#remaining = length;
   }

@@ -17,7 +17,7 @@ import { readKeys, SignedTokens } from "./signed_tokens.ts";
 import { statementsOf } from "../../common/sql_text.ts";
 import type { TokenRequest } from "./tokens.ts";
 
-const WISH: TokenRequest = {
+const TOKEN_REQUEST: TokenRequest = {
   role: "client",
   grants: [{ database: "shop", right: "schema" }],
   expiresMs: undefined,
@@ -47,12 +47,18 @@ Deno.test("a token works on every node immediately and stops working on all of t
   const [first] = accesses as [Access, ...Access[]];
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
 
-  const { id, token } = await cluster.finish(first.tokens.create(WISH));
+  const { id, token } = await cluster.finish(first.tokens.create(TOKEN_REQUEST));
   const nodes: NodeService[] = [];
   for (const access of accesses) {
     const principal = await cluster.finish(admit(access, token));
     const { createdMs } = principal;
-    deepStrictEqual(principal, { id, role: "client", grants: WISH.grants, expiresMs: undefined, createdMs });
+    deepStrictEqual(principal, {
+      id,
+      role: "client",
+      grants: TOKEN_REQUEST.grants,
+      expiresMs: undefined,
+      createdMs,
+    });
     nodes.push(access.nodeFor(principal));
   }
   await cluster.advance(500);
@@ -73,7 +79,7 @@ Deno.test("a password account is visible on every node until it is revoked", asy
   const { clock } = cluster.network;
   const accesses = cluster.members.map(({ node }) => openAccess(node, clock, "first"));
   const [first] = accesses as [Access, ...Access[]];
-  const account = { id: "wp@localhost", digest: new Uint8Array(32).fill(7), ...WISH };
+  const account = { id: "wp@localhost", digest: new Uint8Array(32).fill(7), ...TOKEN_REQUEST };
   await cluster.finish(first.tokens.keepAccount(account));
   for (const access of accesses) {
     const found = await cluster.finish(access.tokens.accountsOf("wp", "linearizable"));
@@ -96,7 +102,7 @@ Deno.test("a token expires, and its stored digest cannot be used to authenticate
   const { clock } = cluster.network;
   const access = openAccess(cluster.node(1), clock, "first");
   const expiresMs = clock.wallMs() + 10_000;
-  const { id, token } = await cluster.finish(access.tokens.create({ ...WISH, expiresMs }));
+  const { id, token } = await cluster.finish(access.tokens.create({ ...TOKEN_REQUEST, expiresMs }));
   await cluster.finish(admit(access, token));
   const kept = mustHave(await cluster.finish(access.passwordOf(id)), "password");
   for (const stolen of [kept.digest.toHex(), kept.digest.toBase64(), `wr_${id}_${"A".repeat(43)}`]) {
@@ -125,9 +131,12 @@ Deno.test("a user-created tokens table is left alone, and the error suggests a f
   };
   await write("CREATE TABLE tokens (word TEXT)");
   deepStrictEqual(await cluster.finish(access.tokens.list()), []);
-  await rejects(cluster.finish(access.tokens.create(WISH)), /ALTER TABLE tokens RENAME TO my_tokens/);
+  await rejects(
+    cluster.finish(access.tokens.create(TOKEN_REQUEST)),
+    /ALTER TABLE tokens RENAME TO my_tokens/,
+  );
   await write("ALTER TABLE tokens RENAME TO my_tokens");
-  const { token } = await cluster.finish(access.tokens.create(WISH));
+  const { token } = await cluster.finish(access.tokens.create(TOKEN_REQUEST));
   await cluster.finish(admit(access, token));
   await cluster.close();
 });
@@ -424,7 +433,9 @@ Deno.test("activity shows which token's statement blocks others", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
-  const { id, token } = await cluster.finish(access.tokens.create({ ...WISH, expiresMs: undefined }));
+  const { id, token } = await cluster.finish(
+    access.tokens.create({ ...TOKEN_REQUEST, expiresMs: undefined }),
+  );
   const client = access.nodeFor(await cluster.finish(admit(access, token)));
   const transaction = await cluster.finish(
     client.beginTransaction("shop", { access: "write", timeoutMs: 1_000 }),
@@ -444,7 +455,7 @@ Deno.test("activity shows which token's statement blocks others", async () => {
 Deno.test("only admins can see the database that stores tokens", async () => {
   const cluster = await NodeCluster.start(1);
   const access = openAccess(cluster.node(1), cluster.network.clock, "first");
-  await cluster.finish(access.tokens.create(WISH));
+  await cluster.finish(access.tokens.create(TOKEN_REQUEST));
   const node = access.nodeFor({
     id: undefined,
     role: "client",

@@ -88,7 +88,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
  * Overrides for methods that need further checks or filtered results. They run after the check in `NEEDS`
  * passes.
  */
-const WAYS: {
+const OVERRIDES: {
   readonly [K in keyof NodeService]?: NodeService[K] extends (...given: infer G) => infer A
     ? (client: Client, ...given: G) => A
     : never;
@@ -122,7 +122,7 @@ const WAYS: {
     return { ...report, members: client.principal.role === "client" ? [] : members, databases: seen };
   },
   query(client, request) {
-    client.mustRead(request, request.database);
+    client.authorizeRead(request, request.database);
     const { asOf } = request;
     return client.node.query({
       ...request,
@@ -138,8 +138,8 @@ const WAYS: {
   async write(client, request) {
     const { database, statements } = request;
     if (!statements.some(({ sql }) => isCall(sql))) requirePermission(client.principal, "write", database);
-    for (const statement of statements) client.mustWrite(statement, database);
-    await client.mustNotCreate(database);
+    for (const statement of statements) client.authorizeWrite(statement, database);
+    await client.preventImplicitCreate(database);
     return await client.node.write({ ...request, tokenId: client.principal.id });
   },
   async beginTransaction(client, database, options) {
@@ -147,13 +147,13 @@ const WAYS: {
     const mayCalls = mayCallSome(principal, database);
     if (!mayCalls) requirePermission(principal, "read", database);
     const access = mayCalls || may(principal, "write", database) ? options.access : "read";
-    if (access !== "read") await client.mustNotCreate(database);
+    if (access !== "read") await client.preventImplicitCreate(database);
     const own = { ...options, access, tokenId: principal.id };
     const transaction = await node.beginTransaction(database, own);
     return replacing(transaction, {
       async run(statement, options) {
         await checkToken();
-        client.mustRunInside(statement, database, access);
+        client.authorizeInTransaction(statement, database, access);
         return await transaction.run(statement, options);
       },
       async commit(timeoutMs) {
@@ -181,7 +181,10 @@ const WAYS: {
     const { keepAs, target } = options;
     if (!may(principal, "schema", keepAs)) {
       const way = "choose a name that it may create, or restore with replace, which keeps no copy";
-      throw forbidden(`keep the current state as database ${keepAs}`, `schema permission on that name; ${way}`);
+      throw forbidden(
+        `keep the current state as database ${keepAs}`,
+        `schema permission on that name; ${way}`,
+      );
     }
     if ("database" in target) requirePermission(principal, "schema", target.database);
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
@@ -247,7 +250,7 @@ class Client {
   call(name: keyof NodeService, need: Need, given: readonly unknown[]): unknown {
     if (need === "nothing") return this.#run(name, given);
     try {
-      this.#mustHave(need, given[0]);
+      this.#authorize(need, given[0]);
       const checked = this.checkToken();
       return checked === undefined ? this.#run(name, given) : checked.then(() => this.#run(name, given));
     } catch (error) {
@@ -256,13 +259,13 @@ class Client {
   }
 
   #run(name: keyof NodeService, given: readonly unknown[]): unknown {
-    const way = WAYS[name] as ((client: Client, ...given: readonly unknown[]) => unknown) | undefined;
+    const way = OVERRIDES[name] as ((client: Client, ...given: readonly unknown[]) => unknown) | undefined;
     if (way !== undefined) return way(this, ...given);
     return (this.node[name] as (...given: readonly unknown[]) => unknown)(...given);
   }
 
   /** @param subject the database name or a request that contains it, used only if `need` concerns a database */
-  #mustHave(need: Exclude<Need, "nothing">, subject: unknown): void {
+  #authorize(need: Exclude<Need, "nothing">, subject: unknown): void {
     if (need === "token" || need === "statement") return;
     const { principal } = this;
     if (typeof need === "string") {
@@ -306,15 +309,15 @@ class Client {
    *
    * @throws NodeError database_not_found
    */
-  async mustNotCreate(database: string): Promise<void> {
+  async preventImplicitCreate(database: string): Promise<void> {
     if (may(this.principal, "schema", database) || await this.node.changeIndex(database) > 0) return;
     await this.node.describeDatabase(database);
   }
 
   /** Read permission also allows read-only procedures. No other procedure can run as a query. */
-  mustRead(statement: Pick<Statement, "sql">, database: string): void {
+  authorizeRead(statement: Pick<Statement, "sql">, database: string): void {
     if (may(this.principal, "read", database)) return;
-    if (isCall(statement.sql)) this.#mustCall(statement, database);
+    if (isCall(statement.sql)) this.#authorizeCall(statement, database);
     else requirePermission(this.principal, "read", database);
   }
 
@@ -323,26 +326,30 @@ class Client {
    * schema permission. Checking the first keyword is enough, because multi-statement strings are rejected
    * later.
    */
-  mustWrite(statement: Pick<Statement, "sql">, database: string): void {
-    if (isCall(statement.sql)) return this.#mustCall(statement, database);
+  authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
+    if (isCall(statement.sql)) return this.#authorizeCall(statement, database);
     requirePermission(this.principal, "write", database);
     if (!CHANGES_ROWS.test(keywordOf(statement.sql))) requirePermission(this.principal, "schema", database);
   }
 
-  mustRunInside(statement: Pick<Statement, "sql">, database: string, access: TransactionAccess): void {
-    if (access === "read") return this.mustRead(statement, database);
+  authorizeInTransaction(
+    statement: Pick<Statement, "sql">,
+    database: string,
+    access: TransactionAccess,
+  ): void {
+    if (access === "read") return this.authorizeRead(statement, database);
     const keyword = keywordOf(statement.sql);
     if (CHANGES_NOTHING.test(keyword)) return;
     // A client with only read or call permission may hold the write lock for its procedure calls.
-    if (READS_ONLY.test(keyword)) this.mustRead(statement, database);
-    else this.mustWrite(statement, database);
+    if (READS_ONLY.test(keyword)) this.authorizeRead(statement, database);
+    else this.authorizeWrite(statement, database);
   }
 
   /**
    * A procedure's own statements are not checked against the caller's permissions. Its input is, because it
    * is a SQL expression.
    */
-  #mustCall({ sql }: Pick<Statement, "sql">, database: string): void {
+  #authorizeCall({ sql }: Pick<Statement, "sql">, database: string): void {
     const { principal } = this;
     const call = parseCall(sql);
     // A malformed CALL never runs. Let it through for clients that may call, so that they get the syntax

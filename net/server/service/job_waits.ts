@@ -25,7 +25,7 @@ interface WatchedDatabase {
   dueMs: Milliseconds;
   /** The earliest time of the next poll. */
   pauseUntilMs: Milliseconds;
-  isLooking: boolean;
+  isPolling: boolean;
 }
 
 /** The interval for checking timeouts and change indexes, which is cheap. */
@@ -34,12 +34,12 @@ const TICK_MS = 10;
  * The pause between polls of one database is this multiple of the last poll's duration, clamped to the two
  * bounds below.
  */
-const LOOK_PAUSE_FACTOR = 20;
-const LOOK_PAUSE_MS = 20;
-const LOOK_PAUSE_MS_MAX = 200;
+const POLL_PAUSE_FACTOR = 20;
+const POLL_PAUSE_MS = 20;
+const POLL_PAUSE_MS_MAX = 200;
 /** The poll interval when this node has no copy of the database, as on a spare, and must query the leader. */
-const ELSEWHERE_MS = 1_000;
-const LOOK_MS_MAX = 10_000;
+const REMOTE_POLL_MS = 1_000;
+const POLL_MS_MAX = 10_000;
 /** The maximum input length, which is enough for sixteen patterns. */
 const INPUT_LENGTH_MAX = 10_000;
 const UTF8 = new TextDecoder();
@@ -84,7 +84,7 @@ export class JobWaits {
     this.#watch();
     await new Promise<void>((resolve) => {
       const watched = this.#databases.get(database) ??
-        { waiters: new Set(), index: -1, dueMs: 0, pauseUntilMs: 0, isLooking: false };
+        { waiters: new Set(), index: -1, dueMs: 0, pauseUntilMs: 0, isPolling: false };
       this.#databases.set(database, watched);
       const end = () => {
         if (!watched.waiters.delete(waiter)) return;
@@ -112,35 +112,35 @@ export class JobWaits {
     this.#isWatching = true;
     this.#clock.after(TICK_MS, () => {
       this.#isWatching = false;
-      for (const [name, watched] of this.#databases) void this.#sweep(name, watched);
+      for (const [name, watched] of this.#databases) void this.#tick(name, watched);
       if (this.#count > 0) this.#watch();
     });
   }
 
-  async #sweep(name: string, watched: WatchedDatabase): Promise<void> {
+  async #tick(name: string, watched: WatchedDatabase): Promise<void> {
     const nowMs = this.#clock.nowMs();
     for (const { untilMs, end } of watched.waiters) if (untilMs <= nowMs) end();
     const [waiter] = watched.waiters;
-    if (waiter === undefined || watched.isLooking || nowMs < watched.pauseUntilMs) return;
-    watched.isLooking = true;
+    if (waiter === undefined || watched.isPolling || nowMs < watched.pauseUntilMs) return;
+    watched.isPolling = true;
     const index = await waiter.node.changeIndex(name);
     if (index !== watched.index || watched.dueMs <= nowMs) {
       watched.index = index;
-      watched.dueMs = index === 0 ? nowMs + ELSEWHERE_MS : Infinity;
-      await this.#look(name, watched);
+      watched.dueMs = index === 0 ? nowMs + REMOTE_POLL_MS : Infinity;
+      await this.#poll(name, watched);
       const afterMs = this.#clock.nowMs();
-      const pauseMs = Math.min(LOOK_PAUSE_FACTOR * (afterMs - nowMs), LOOK_PAUSE_MS_MAX);
-      watched.pauseUntilMs = afterMs + Math.max(LOOK_PAUSE_MS, pauseMs);
+      const pauseMs = Math.min(POLL_PAUSE_FACTOR * (afterMs - nowMs), POLL_PAUSE_MS_MAX);
+      watched.pauseUntilMs = afterMs + Math.max(POLL_PAUSE_MS, pauseMs);
     }
-    watched.isLooking = false;
+    watched.isPolling = false;
   }
 
   /** Runs one query for each group of waiters with the same job names. */
-  async #look(database: string, watched: WatchedDatabase): Promise<void> {
+  async #poll(database: string, watched: WatchedDatabase): Promise<void> {
     for (const [names, waiters] of Map.groupBy(watched.waiters, ({ names }) => names)) {
       const count = Math.min(waiters.length, LIMITS.jobsTakenMax);
       try {
-        const { ready, next_ms: nextMs } = await askNext(
+        const { ready, next_ms: nextMs } = await queryNext(
           waiters[0]!.node,
           database,
           `{"names":${names},"count":${count}}`,
@@ -155,7 +155,7 @@ export class JobWaits {
   }
 }
 
-async function askNext(
+async function queryNext(
   node: JobNode,
   database: string,
   input: string,
@@ -165,7 +165,7 @@ async function askNext(
     sql: callText("jobs", "next"),
     parameters: [input],
     level: "stale",
-    timeoutMs: LOOK_MS_MAX,
+    timeoutMs: POLL_MS_MAX,
     format: "json",
     rowShape: "arrays",
   });

@@ -79,7 +79,7 @@ export class Session {
    * The index that the last statement read or wrote. It is 0 if unknown, because none has run or the last one
    * failed, and undefined if each statement is a separate request.
    */
-  #shownIndex: LogIndex | undefined;
+  #observedIndex: LogIndex | undefined;
   /** The log index of the last transaction committed with COMMIT. */
   committedIndex: LogIndex | undefined;
 
@@ -110,7 +110,7 @@ export class Session {
    * linearizable read, because the rest need not see what other clients commit after the request arrived.
    */
   beginRequest(): void {
-    this.#shownIndex = 0;
+    this.#observedIndex = 0;
   }
 
   /**
@@ -161,7 +161,7 @@ export class Session {
           () => this.#write(text, parameters),
         );
       case "write":
-        return this.#noting(
+        return this.#recordChanges(
           keyword,
           this.#state.kind === "none"
             ? this.#write(text, parameters)
@@ -224,7 +224,7 @@ export class Session {
     return true;
   }
 
-  /** Whether the statement reads connection state that differs from that of a new connection. */
+  /** Whether the statement reads connection state that this session has changed. */
   #asksForState(text: string): boolean {
     const { foreignKeys, changes, lastInsertRowid } = this.#client;
     if (ASKS_FOR_FOREIGN_KEYS.test(text)) return foreignKeys !== FRESH.foreignKeys;
@@ -238,7 +238,7 @@ export class Session {
   }
 
   /** Records the values that `changes()` and `last_insert_rowid()` must return next. */
-  async #noting(keyword: string, response: Promise<EncodedFields>): Promise<EncodedFields> {
+  async #recordChanges(keyword: string, response: Promise<EncodedFields>): Promise<EncodedFields> {
     const fields = await response;
     if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
       const { changes, lastInsertRowid } = fields.outcome;
@@ -283,19 +283,19 @@ export class Session {
   }
 
   readonly #fieldsOf = ({ fields, index }: Pick<QueryAnswer, "fields" | "index">): EncodedFields => {
-    this.#shows(index);
+    this.#observeIndex(index);
     return fields;
   };
 
-  #shows(index: LogIndex): void {
-    if (this.#shownIndex !== undefined) this.#shownIndex = index;
+  #observeIndex(index: LogIndex): void {
+    if (this.#observedIndex !== undefined) this.#observedIndex = index;
   }
 
   #queryOf(sql: string, parameters: SqlParameters, signal?: CancelSignal): QueryRequest {
     const { rowShape, timeoutMs } = RESPONSE;
     const own = { database: this.#database, format: this.format, mayBeMissing: this.#options.mayBeMissing };
-    const index = this.#shownIndex;
-    this.#shows(0);
+    const index = this.#observedIndex;
+    this.#observeIndex(0);
     const level = index === undefined || index === 0 ? "linearizable" : "index";
     return { ...own, sql, parameters, level, index, timeoutMs, rowShape, signal };
   }
@@ -303,7 +303,7 @@ export class Session {
   async #write(sql: string, parameters: SqlParameters): Promise<EncodedFields> {
     const own = { client: this.#client, activityId: this.#options.activityId };
     const request = { ...RESPONSE, ...own, format: this.format, database: this.#database };
-    this.#shows(0);
+    this.#observeIndex(0);
     return this.#fieldsOf(
       await this.#node.write({ ...request, kind: "execute", statements: [{ sql, parameters }] }),
     );
@@ -315,7 +315,7 @@ export class Session {
     const { activityId, mayBeMissing } = this.#options;
     const { timeoutMs } = RESPONSE;
     const options = { access, timeoutMs, client: this.#client, activityId, mayBeMissing, signal };
-    this.#shows(0);
+    this.#observeIndex(0);
     const transaction = await this.#node.beginTransaction(this.#database, options);
     if (this.#isClosed) {
       await transaction.rollback();
@@ -359,7 +359,7 @@ export class Session {
     }
     try {
       this.committedIndex = (await state.transaction.commit(RESPONSE.timeoutMs)).index;
-      this.#shows(this.committedIndex);
+      this.#observeIndex(this.committedIndex);
     } finally {
       // As in SQLite, a deferred foreign key violation leaves the transaction open. Any other outcome ends
       // it.

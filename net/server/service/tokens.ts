@@ -191,14 +191,14 @@ export class Tokens {
       this.#known.clear();
       this.#knownIndex = index;
     }
-    return this.#known.has(id) ? this.#unlessExpired(this.#known.get(id)) : this.#look(id, index);
+    return this.#known.has(id) ? this.#unlessExpired(this.#known.get(id)) : this.#load(id, index);
   }
 
   /**
    * Reads a token locally and falls back to a linearizable read, so that a new token works on every node
    * immediately.
    */
-  async #look(id: string, index: LogIndex): Promise<KeptToken | undefined> {
+  async #load(id: string, index: LogIndex): Promise<KeptToken | undefined> {
     // Unauthenticated clients can send any string as a user name, so malformed IDs are neither queried nor
     // cached.
     if (!isTokenId(id)) return undefined;

@@ -15,7 +15,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
   const { timeout_ms: timeoutMs, wait_ms: waitMs, dry_run, level, index, max_age_ms: maxAgeMs, as_of, json } =
     exchange.query(CallQuery);
   const sql = callText(module, procedure, json);
-  if (json === "plain") mustUseJson(exchange);
+  if (json === "plain") requireJson(exchange);
   if (parseCall(sql) === undefined) {
     const message =
       `Cannot call ${module}.${procedure}: names may contain only letters, digits and _, and must not start with a digit`;
@@ -44,7 +44,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
 }
 
 /** MessagePack has its own types for bytes and integers, so it needs no mode. */
-function mustUseJson({ format, request }: Exchange): void {
+function requireJson({ format, request }: Exchange): void {
   if (format === "json" && !/msgpack/i.test(request.headers.get("content-type") ?? "")) return;
   const message =
     "Cannot combine json=plain with MessagePack; use JSON for both the request and the response, or remove json=plain";

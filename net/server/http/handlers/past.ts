@@ -25,7 +25,7 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
     idempotencyKey: exchange.idempotencyKey,
     timeoutMs,
   };
-  return handleMade(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
+  return restoredResponse(exchange, 200, await exchange.node.restoreAsOf(exchange.database, options));
 }
 
 /** `POST /v1/databases/{database}/branches` */
@@ -33,10 +33,10 @@ export async function branch(exchange: Exchange): Promise<HttpResponse> {
   const { name, as_of: pointInTime, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
   const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
   const options = { name, asOf, idempotencyKey: exchange.idempotencyKey, timeoutMs };
-  return handleMade(exchange, 201, await exchange.node.branch(exchange.database, options));
+  return restoredResponse(exchange, 201, await exchange.node.branch(exchange.database, options));
 }
 
-function handleMade(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnswer): HttpResponse {
+function restoredResponse(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnswer): HttpResponse {
   const { index, pages, pageSize, shows } = made;
   const response: ResponseBody<"RestoreAsOfAnswer"> = {
     index,

@@ -13,7 +13,7 @@ import type { HttpResponse } from "../http_message.ts";
 
 /** `GET /v1/quotas` */
 export async function listQuotas(exchange: Exchange): Promise<HttpResponse> {
-  exchange.mustBeAdmin("list quotas");
+  exchange.requireAdmin("list quotas");
   const quotas = (await readQuotas(exchange)).map(
     ([database, size_bytes, writes_per_second, executor_percent]) => ({
       database,
@@ -37,7 +37,7 @@ async function readQuotas({ node, timeoutMs }: Exchange): Promise<QuotaRow[]> {
 
 /** `POST /v1/quotas` */
 export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
-  exchange.mustBeAdmin("set a quota");
+  exchange.requireAdmin("set a quota");
   const { database, timeout_ms: timeoutMs, ...limits } = await exchange.body(SetQuotaRequestBody);
   await exchange.node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
   const changes = Object.entries(limits).map(([column, limit]) => ({

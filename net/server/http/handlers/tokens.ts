@@ -23,7 +23,7 @@ export function me(exchange: Exchange): HttpResponse {
 
 /** `POST /v1/tokens` */
 export async function createToken(exchange: Exchange): Promise<HttpResponse> {
-  exchange.mustBeAdmin("create a token");
+  exchange.requireAdmin("create a token");
   const { role, grants, note, lifetime_ms: lifetimeMs } = await exchange.body(CreateTokenRequestBody);
   const expiresMs = lifetimeMs === undefined ? undefined : exchange.deps.clock.wallMs() + lifetimeMs;
   const { tokens, keys } = exchange.deps.access;
@@ -40,7 +40,7 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
 
 /** `GET /v1/tokens` */
 export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
-  exchange.mustBeAdmin("list tokens");
+  exchange.requireAdmin("list tokens");
   const tokens = await exchange.deps.access.tokens.list();
   const body = tokens.map(({ createdMs, expiresMs, grants, ...rest }) => ({
     ...rest,
@@ -53,7 +53,7 @@ export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
 
 /** `DELETE /v1/tokens/{token}` */
 export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
-  exchange.mustBeAdmin("revoke a token");
+  exchange.requireAdmin("revoke a token");
   const id = exchange.token;
   await exchange.once(["revoke_token", id], LIMITS.requestMsDefault, async () => {
     await exchange.deps.access.tokens.revoke(id);

@@ -102,25 +102,25 @@ Deno.test('"parseCommandLine() rejects unprotected listeners unless --insecure a
   const tls = "--tls-cert a --tls-key b";
   assert.deepEqual(listeners(`--listen line=10.0.0.1:8888 --token t ${tls}`), [line]);
   const rejected: [RegExp, string][] = [
-    [/line=10\.0\.0\.1:8888: .*give `serve` a --token,/, `--listen line=10.0.0.1:8888 ${tls}`],
+    [/line=10\.0\.0\.1:8888: .*set --token,/, `--listen line=10.0.0.1:8888 ${tls}`],
     [
-      /line=10\.0\.0\.1:8888: .*read on the way; .*--tls-cert and --tls-key /,
+      /line=10\.0\.0\.1:8888: .*would be unencrypted; .*--tls-cert and --tls-key /,
       "--listen line=10.0.0.1:8888 --token t",
     ],
-    [/dqlite=10\.0\.0\.1:9001: .*could do everything/, "--listen dqlite=10.0.0.1:9001"],
+    [/dqlite=10\.0\.0\.1:9001: .*would have full access/, "--listen dqlite=10.0.0.1:9001"],
     [
-      /could do everything; .*or accept it with --insecure dqlite/,
+      /would have full access; .*or accept it with --insecure dqlite/,
       "--listen dqlite=127.0.0.1:9001 --token t",
     ],
     [
-      /could do everything; .* with --tls-ca,/,
+      /would have full access; set --tls-ca,/,
       "--listen dqlite=127.0.0.1:9001 --token t --tls-cert a --tls-key b",
     ],
-    [/--insecure for mysql: no --listen/, "--insecure mysql"],
+    [/--insecure for mysql: there is no --listen/, "--insecure mysql"],
     [/with --insecure b/, "--listen a=10.0.0.1:1 b=10.0.0.1:2 --insecure a"],
-    [/tell clients 0\.0\.0\.0:9001: .*--advertise dqlite=/, "--listen dqlite=0.0.0.0:9001 --insecure dqlite"],
-    [/tell clients 127\.0\.0\.1:0: /, "--listen dqlite=127.0.0.1:0"],
-    [/for mysql: no --listen opens it/, "--listen dqlite=127.0.0.1:9001 --advertise mysql=db.example:9001"],
+    [/advertise 0\.0\.0\.0:9001 for .*--advertise dqlite=/, "--listen dqlite=0.0.0.0:9001 --insecure dqlite"],
+    [/advertise 127\.0\.0\.1:0 for /, "--listen dqlite=127.0.0.1:0"],
+    [/for mysql: there is no --listen/, "--listen dqlite=127.0.0.1:9001 --advertise mysql=db.example:9001"],
     [/must be PROTOCOL=HOST:PORT/, "--listen 127.0.0.1:9001"],
     [/once for each protocol/, "--listen dqlite=127.0.0.1:9001 dqlite=127.0.0.1:9002"],
   ];
@@ -135,7 +135,7 @@ Deno.test('"parseCommandLine() checks the --listen port range of a development c
   const rejected: [RegExp, string][] = [
     [/--raft-port 7001 with --listen dqlite 7003: the ports of 3 nodes overlap/, "dqlite=127.0.0.1:7003"],
     [/65534 for --listen: 3 nodes need ports up to 65536/, "dqlite=127.0.0.1:65534"],
-    [/serves this machine only/, "dqlite=0.0.0.0:9001"],
+    [/is local only/, "dqlite=0.0.0.0:9001"],
     [/with --insecure dqlite/, "dqlite=127.0.0.1:9001 --token t"],
   ];
   for (const [message, listen] of rejected) mustReject(message, `cluster --data d --listen ${listen}`);
@@ -203,12 +203,12 @@ Deno.test('"parseCommandLine() reads secrets from files and never echoes them"',
   );
   assert.equal(options(STATUS, "status --token-file t", {}, files).token, "from-file");
   mustReject(
-    /--token with --token-file: give the secret once/,
+    /--token with --token-file: specify only one/,
     "serve --data d --token x --token-file t",
     {},
     files,
   );
-  mustReject(/empty for --token-file: it must hold/, "serve --data d --token-file empty", {}, files);
+  mustReject(/empty for --token-file: it must contain/, "serve --data d --token-file empty", {}, files);
   mustReject(
     /Cannot read none for --cluster-secret-file/,
     "serve --data d --cluster-secret-file none",
@@ -246,12 +246,12 @@ Deno.test('"parseCommandLine() rejects a public address without a secret or an a
     "serve --data d --http [::]:4001 --token t",
   );
   mustReject(
-    /"0.0.0.0:1" for --advertise-raft: nobody can connect/,
+    /"0.0.0.0:1" for --advertise-raft: a wildcard address .* is not reachable/,
     "serve --data d --advertise-raft 0.0.0.0:1",
   );
   const open = "serve --data d --http 0.0.0.0:4001 --advertise-http db1:4001 --token t";
   mustReject(
-    /http=0\.0\.0\.0:4001: .*--tls-key \(see `walraft certs --help`\), or accept it with --insecure http/,
+    /http=0\.0\.0\.0:4001: .*--tls-key \(see walraft certs --help\), or accept it with --insecure http/,
     open,
   );
   assert.equal(options(SERVE, `${open} --insecure http`).advertiseHttp, "db1:4001");
@@ -264,7 +264,7 @@ Deno.test('"parseCommandLine() allows public listeners with TLS and authenticati
   assert.deepEqual(options(SERVE, `${open} --tls-ca a`, {}, { a: "" }).tls, tls);
   mustReject(/Cannot read certs\/ca\.pem for WALRAFT_TLS_CA/, open, { WALRAFT_TLS_CA: "certs/ca.pem" });
   mustReject(
-    /dqlite=10\.0\.0\.1:9001: .*everything; give `serve` the authority of its clients with --tls-ca,/,
+    /dqlite=10\.0\.0\.1:9001: .*full access; set --tls-ca,/,
     open,
   );
   mustReject(/without --token/, `serve --data d --http 10.0.0.1:4001 ${files}`);
@@ -304,7 +304,7 @@ Deno.test('"parseCommandLine() validates option values"', () => {
     "serve --data d --create-databases maybe",
   );
   mustReject(/at least twice the heartbeat/, "serve --data d --heartbeat-ms 600");
-  mustReject(/half of the timeout at most/, "serve --data d --lease-ms 400 --election-timeout-ms 700");
+  mustReject(/at most half the timeout/, "serve --data d --lease-ms 400 --election-timeout-ms 700");
   mustReject(/501/, "cluster --data d --lease-ms 501");
   mustReject(/ports of 3 nodes overlap/, "cluster --data d --raft-port 4002");
   mustReject(/need ports up to 65537/, "cluster --data d --http-port 65535");
@@ -320,7 +320,7 @@ Deno.test('"parseCommandLine() reads durations and sizes from flags, variables a
   );
   assert.deepEqual(found.flags, ["--retain=7d", "--log-bytes=128MiB", "--checkpoint-age=90m"]);
   mustReject(
-    /^Cannot use "24" for --retain: it must be a duration from 0 to 3650d with its unit \(ms, s, m, h, d\), such as 30s or 24h$/,
+    /^Cannot use "24" for --retain: it must be a duration from 0 to 3650d with a unit \(ms, s, m, h, d\), such as 30s or 24h$/,
     "serve --data d --retain 24",
   );
   mustReject(
@@ -334,7 +334,7 @@ Deno.test('"parseCommandLine() reads durations and sizes from flags, variables a
     "serve --data d --checkpoint-age 500ms",
   );
   mustReject(
-    /^Cannot use "1GB" for --log-bytes: it must be a size from 16MiB to 1TiB, in bytes or with its unit \(KiB, MiB, GiB, TiB\), such as 256MiB$/,
+    /^Cannot use "1GB" for --log-bytes: it must be a size from 16MiB to 1TiB, in bytes or with a binary unit \(KiB, MiB, GiB, TiB\), such as 256MiB$/,
     "serve --data d --log-bytes 1GB",
   );
   mustReject(/"15MiB" for WALRAFT_LOG_BYTES/, "serve --data d", { WALRAFT_LOG_BYTES: "15MiB" });
@@ -404,7 +404,7 @@ Deno.test("parseCommandLine() prints help and version", () => {
     assert.match(help, /Exit codes: 0 done, 1 failed/);
     for (const line of help.split("\n")) assert.ok(line.length <= 120, `${name}: ${line}`);
   }
-  assert.match(print("help load"), /told apart by content/);
+  assert.match(print("help load"), /detected from the/);
   assert.match(print("serve --help"), /--heartbeat-ms <MS>\s+.*\(default 100\)/);
 });
 
@@ -412,8 +412,8 @@ Deno.test('"parseCommandLine() explains usage errors"', () => {
   mustReject(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
   mustReject(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
   mustReject(/missing required argument 'file': walraft load \[url\] <database> <file>$/, "load a:1 b");
-  mustReject(/a workbook: call it x\.csv and add --spreadsheet/, "export shop x.xlsx --table t");
-  mustReject(/a SQLite file: walraft backup shop x\.db makes one/, "export shop x.db");
+  mustReject(/a workbook; export to x\.csv with --spreadsheet/, "export shop x.xlsx --table t");
+  mustReject(/a SQLite file; use walraft backup shop x\.db/, "export shop x.db");
   mustReject(/too many arguments: "b" is not expected/, "status a:1 b");
   mustReject(/^Usage: walraft/, "");
   mustReject(/option '--data <DIR>' argument missing/, "serve --data");
@@ -463,6 +463,6 @@ Deno.test('"parseCommandLine() requires an ID and a change for member"', () => {
   mustReject(/Nothing to do for member 3/, "member 3");
   mustReject(/Cannot use --remove with --role/, "member 3 --remove --weight 1");
   for (const id of ["0", "x", "1.5", "9999999999999999"]) {
-    mustReject(/a member is named by its number/, `member ${id} --weight 1`);
+    mustReject(/specify the numeric node ID/, `member ${id} --weight 1`);
   }
 });

@@ -65,7 +65,7 @@ Deno.test('"selfCommand() runs the source unless WALRAFT_SELF_COMMAND is set"', 
   for (const wrong of ["a", "[]", "[1]", '{"a":1}']) {
     assert.throws(
       () => selfCommand({ WALRAFT_SELF_COMMAND: wrong }, "d", "file:///x"),
-      /JSON array of texts/,
+      /JSON array of strings/,
     );
   }
 });

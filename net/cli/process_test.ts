@@ -70,7 +70,7 @@ Deno.test('"databases can be piped in and out under the program\'s normal permis
     await cut.stdout.cancel();
     assert.match(
       await new Response(cut.stderr).text(),
-      /^walraft backup: Broken pipe: nobody reads standard output/,
+      /^walraft backup: Broken pipe: standard output was closed/,
     );
     assert.equal((await cut.status).code, 1);
 

@@ -48,7 +48,7 @@ async function checkImport({ url, replica, environment }: Place): Promise<void> 
   deepStrictEqual(await namesIn(store), objects);
 
   const { out, err } = await run("--all", url, "--skip", "deeper");
-  match(out, /The cluster continues the archive/, err);
+  match(out, /The cluster now archives to/, err);
   deepStrictEqual(await items(client, "shop.db"), ["first", "second"]);
   const { rows } = await client.database("blog").query("SELECT name FROM sqlite_schema");
   deepStrictEqual(rows, [{ name: "item" }]);

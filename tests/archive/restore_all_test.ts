@@ -69,7 +69,7 @@ Deno.test({
     deepStrictEqual([code, err], [0, ""]);
     match(
       out,
-      /^Databases: [1-5] restored, [2-6] there already\nTokens: 1, quotas: 1\nThe cluster continues the archive/m,
+      /^Databases: [1-5] restored, [2-6] already present\nTokens: 1, quotas: 1\nThe cluster now archives to/m,
     );
 
     const client = clientOf(cluster, token);
@@ -131,15 +131,19 @@ Deno.test("restore from the folder of an archive", async (test) => {
     await client.database("single").execute("CALL shop.greet()");
 
     const tooEarly = await restore(copy, ["--all", url, "--as-of", "2020-01-01"]);
-    match(tooEarly.err, /Nothing to restore: .* begins after/);
+    match(tooEarly.err, /Nothing to restore: .* starts after/);
     const past = await restore(copy, ["--all", url, "--as-of", earlier]);
-    match(past.out, /Databases: 3 restored, 1 made later\n.*\n.* is left as it is; .* another one/, past.err);
+    match(
+      past.out,
+      /Databases: 3 restored, 1 created later\n.*\n.* is unchanged; this cluster archives to/,
+      past.err,
+    );
     for (const name of ["a", "b", "gone"]) deepStrictEqual(await items(client, name), ["first"]);
     deepStrictEqual(await client.tokens(), [], "a revoked token stays revoked");
 
     const rejected = await restore(copy, ["--all", url]);
     strictEqual(rejected.code, 1);
-    match(rejected.err, /a: Cannot restore a: it exists[^]*Not restored: a, b\./);
+    match(rejected.err, /a: Cannot restore a: it already exists[^]*Not restored: a, b\./);
     deepStrictEqual(await items(client, "a"), ["first"]);
     await client.dropDatabase("late");
     await addItem(client, "late", "by an application");
@@ -172,14 +176,14 @@ Deno.test("restore from the folder of an archive", async (test) => {
     deepStrictEqual(await namesIn(store), corrupt);
 
     const { code, out, err } = await restore(cluster, ["--all", url, "--skip", "late"]);
-    match(out, /b: restored .* later changes are missing[^]*The cluster continues the archive/);
-    match(err, /damage has cost the last changes of b$/m);
+    match(out, /b: restored .* later changes are missing[^]*The cluster now archives to/);
+    match(err, /the latest changes to b were lost to corruption$/m);
     strictEqual(code, 1);
     deepStrictEqual(await items(client, "b"), ["first"]);
     await addItem(client, "late", "anew");
     await archived(client, store);
     const last = await restore(cluster, ["--all", url]);
-    match(last.out, /Databases: 0 restored, 3 there already, 1 dropped/, last.err);
+    match(last.out, /Databases: 0 restored, 3 already present, 1 dropped/, last.err);
   });
 });
 

@@ -59,11 +59,14 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
     for await (const text of terminal.stdout.pipeThrough(new TextDecoderStream())) printed += text;
   })();
   const keys = terminal.stdin.getWriter();
-  await until(() => /^Keys: k kills the leader/m.test(printed), () => printed);
-  const [, page = ""] = /^Open this page: (\S+)/m.exec(printed) ?? [];
+  await until(() => /^Press k to kill the leader/m.test(printed), () => printed);
+  const [, page = ""] = /^Web console: (\S+)/m.exec(printed) ?? [];
   assert.match(await (await fetch(page)).text(), /<script/);
   await keys.write(new TextEncoder().encode("k"));
-  await until(() => /is killed; the next write took \d+ ms[^]* is back/.test(printed), () => printed);
+  await until(
+    () => /Killed the leader, .*; the next write took \d+ ms[^]* is back/.test(printed),
+    () => printed,
+  );
   await keys.write(new TextEncoder().encode("\x03"));
   await reading;
   assert.match(printed, /^code 0\r$[^]* icanon [^]* echo /m);
@@ -83,10 +86,10 @@ async function rejections(user: NewUser, walraft: string): Promise<void> {
     const [change, sentence] of [
       [
         "",
-        /^walraft: Cannot get Deno [\d.]+ from npm: the first start needs the network; try again when .*\)$/,
+        /^walraft: Cannot download Deno [\d.]+ from npm: the first run needs network access; retry when .*\)$/,
       ],
-      [windows, /^walraft: Cannot run on Windows itself yet: install it in WSL/],
-      [alpine, /^walraft: Cannot run on this Linux: Deno needs glibc/],
+      [windows, /^walraft: Cannot run natively on Windows yet; install walraft in WSL/],
+      [alpine, /^walraft: Cannot run on this Linux system: Deno needs glibc/],
     ] as const
   ) {
     const args = ["--import", `data:text/javascript,${encodeURIComponent(change)}`, walraft, "--version"];

@@ -61,7 +61,7 @@ Deno.test("who holds up others is found and cancelled from any node, and nothing
   const runner = /^(\S+) .* query +running +- +WITH RECURSIVE/m.exec(await activity(first))?.[1] ?? "none";
   strictEqual(await activity(first, "--cancel", runner), `${runner} is being stopped\n`);
   await stopped;
-  strictEqual(await activity(second), "nothing runs or waits\n");
+  strictEqual(await activity(second), "no running or waiting statements\n");
   const { code, stderr } = await walraft(["activity", first.url, "main", "--cancel", runner]);
   strictEqual(code, 1);
   match(stderr, /it has already finished or never existed/);

@@ -95,9 +95,9 @@ Deno.test("deploy refuses a file that cannot work, and says why", async () => {
     "files.ts": [
       `import { readFileSync } from "node:fs"; import { gone } from "left-pad";
       import { procedures } from "walraft/procedures"; export default procedures({ a: () => [readFileSync, gone].length });`,
-      /files\.ts:1 imports "left-pad", which is not there; is it installed\?\n.*"node:fs", which a database has not\n.*no files, network/,
+      /files\.ts:1 imports "left-pad", which was not found; is it installed\?\n.*"node:fs", which is not available in procedures\n.*cannot access files, the network/,
     ],
-    "none.ts": ["export const a = 1;", /it has no module; write export default procedures/],
+    "none.ts": ["export const a = 1;", /it has no default export; add export default procedures/],
     "syntax.ts": ["export default procedures({", /syntax\.ts:1:27/],
   } as const;
   try {
@@ -113,7 +113,7 @@ Deno.test("deploy refuses a file that cannot work, and says why", async () => {
       assert.equal(code, 1);
       assert.match(err, words);
     }
-    assert.match((await runCommand("deploy", ORDERS)).err, /say to which database, such as --database shop/);
+    assert.match((await runCommand("deploy", ORDERS)).err, /specify the databases, such as --database shop/);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

@@ -215,7 +215,7 @@ Deno.test("a script is read in UTF-8 and UTF-16, and refused in any other encodi
   }
   for await (const { way, code, printed } of scene.ways(Uint8Array.from(sql, (each) => each.charCodeAt(0)))) {
     strictEqual(code, 1, way);
-    match(printed, /not UTF-8 text, as line 2 shows; .*iconv/);
+    match(printed, /not UTF-8 text \(line 2\); .*iconv/);
   }
 });
 

@@ -135,7 +135,7 @@ Deno.test("rows of more than one answer come out whole, and a file is there whol
   strictEqual(code, 0, stderr);
   strictEqual((await Deno.stat(file)).size, 8 + 70 * 1_000_002 + 70 + 61);
   const again = await walraft(["export", scene.url, "big", file, "--table", "t"]);
-  match(again.stderr, /t\.csv: it exists; --replace overwrites it/);
+  match(again.stderr, /t\.csv: it already exists; use --replace/);
   const missing = await walraft(["export", scene.url, "big", `${scene.folder}/none.csv`, "--table", "none"]);
   match(missing.stderr, /no such table: none/);
   deepStrictEqual([...Deno.readDirSync(scene.folder)].filter(({ name }) => /none|partial/.test(name)), []);

@@ -105,7 +105,7 @@ async function useCommands(url: string, authority: TestAuthority, other: TestAut
   for (const env of [{}, { WALRAFT_TLS_CA: other.file }]) {
     const { code, stderr } = await ask(url, env);
     equal(code, 1);
-    match(stderr, /Cannot trust https:\/\/127.*UnknownIssuer; name the authority of the nodes with --tls-ca/);
+    match(stderr, /Cannot trust https:\/\/127.*UnknownIssuer; pass the nodes' CA certificate with --tls-ca/);
   }
   match((await ask(url.replace("https:", "http:"), {})).stderr, /this port requires TLS; use https:\/\//);
 }

@@ -37,9 +37,9 @@ export function formatStatus(
   const leader = cluster.leaderId === undefined ? "none" : `node ${cluster.leaderId}`;
   const head = `cluster ${cluster.clusterId}  leader ${leader}  term ${cluster.term}  ` +
     `committed ${cluster.commitIndex}  tip ${cluster.tip}${
-      cluster.changing ? "  (members are changing)" : ""
+      cluster.changing ? "  (membership change in progress)" : ""
     }\n` +
-    `answered by node ${cluster.nodeId} (${cluster.role})\n${formatArchive(cluster.archive)}\n${
+    `reported by node ${cluster.nodeId} (${cluster.role})\n${formatArchive(cluster.archive)}\n${
       trouble.map((line) => `trouble: ${line}\n`).join("")
     }${trouble.length === 0 ? "" : "\n"}`;
   const members = alignTable(
@@ -71,7 +71,7 @@ function formatArchive(archive: ArchiveInfo | undefined): string {
   const { url, behindMs, waitingDatabases, everyMs, intervalMs, provenAt, problem } = archive;
   const lag = behindMs === 0 ? "up to date" : `${roughDuration(behindMs)} behind`;
   const behind = problem === undefined ? lag : `not archiving${behindMs === 0 ? "" : `, ${lag}`}`;
-  const verified = provenAt === undefined ? "not verified yet" : `proven ${timeText(provenAt.getTime())}`;
+  const verified = provenAt === undefined ? "not verified yet" : `verified ${timeText(provenAt.getTime())}`;
   const stretched =
     `  each database is uploaded every ${roughDuration(intervalMs)} instead of every ${
       roughDuration(everyMs)

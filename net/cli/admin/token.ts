@@ -116,7 +116,12 @@ token. Revoking a token takes effect immediately, including on open connections.
 
 const namesIn = (text: string): string[] => text.split(",").map((name) => name.trim());
 
-const PERMISSIONS = { call: "call", read: "read", write: "change rows of", schema: "do all in" } as const;
+const PERMISSIONS = {
+  call: "call",
+  read: "read",
+  write: "change rows in",
+  schema: "do anything in",
+} as const;
 
 function toRow({ id, role, grants, expires, created, note }: TokenInfo): string[] {
   const permissions = grants.map(({ database, right, modules }) =>

@@ -13,6 +13,9 @@ Deno.test('"token create warns if the cluster accepts requests without a token"'
     const context = capturedContext();
     assert.equal(await TOKEN.run(options(TOKEN, line), context), 0);
     assert.equal(context.output.out, "wr_5e43_x\n");
-    assert.equal(/keeps nobody out until its nodes have --token-file/.test(context.output.err), isOpen);
+    assert.equal(
+      /accepts requests without a token; start its nodes with --token-file/.test(context.output.err),
+      isOpen,
+    );
   }
 });

@@ -81,7 +81,7 @@ Deno.test('"backup saves one or all databases and overwrites only with --replace
     );
     assert.equal((await run("backup URL --all DIR/of/today")).code, 0);
     assert.deepEqual(files("of/today"), ["main.db", "stock.db"]);
-    assert.match((await run("backup URL nope DIR/b.db")).err, /There is no database nope/);
+    assert.match((await run("backup URL nope DIR/b.db")).err, /Database nope does not exist/);
     assert.deepEqual(files(), ["a.db", "of"]);
   });
 });
@@ -122,7 +122,7 @@ Deno.test('"backup follows symlinks, and rejects non-files and paths with a left
     program.close();
     assert.match(
       (await run("backup URL main DIR/c.db")).err,
-      /c\.db-wal is left from another file.*remove it/,
+      /c\.db-wal is left over from another database.*remove it/,
     );
     assert.equal((await run("backup URL main DIR/b.db --replace")).code, 0);
 
@@ -168,7 +168,7 @@ Deno.test('"backup continues after a failure, reports it, and leaves no partial 
       assert.deepEqual([code, out], [1, "stock: saved as DIR/stock.db, 8.0 KiB\n"]);
       assert.match(
         err,
-        /^main: Cannot write DIR\/main\.db: it .*(is cut off|not a SQLite database)\nwalraft backup: 1 of 2 databases failed: main\n$/,
+        /^main: Cannot write DIR\/main\.db: it .*(is truncated: .*|not a SQLite database)\nwalraft backup: 1 of 2 databases failed: main\n$/,
       );
       assert.deepEqual(files(), ["main.db", "stock.db"]);
       assert.deepEqual(await Deno.readFile(`${folder}/main.db`), before);
@@ -186,7 +186,7 @@ Deno.test('"backup rejects unsafe database names and fails if there is nothing t
     assert.equal(code, 1);
     assert.match(
       err,
-      /^\.\.\/up: This cannot be the name of a database\n.*2 of 3 databases failed: \.\.\/up, \/up\n$/s,
+      /^\.\.\/up: Invalid database name\n.*2 of 3 databases failed: \.\.\/up, \/up\n$/s,
     );
     assert.deepEqual([files(), files("in")], [["in"], ["stock.db"]]);
     node.script = (request, self) =>
@@ -220,7 +220,7 @@ Deno.test('"restore overwrites a database only with --replace and reports what i
     assert.match(out, /^stock: restored from DIR\/stock\.db, 2 pages, 8\.0 KiB, index \d+\n$/);
     assert.match(
       err,
-      /^main: Cannot restore main: it exists.*\nwalraft restore: 1 of 2 databases failed: main\n$/,
+      /^main: Cannot restore main: it already exists.*\nwalraft restore: 1 of 2 databases failed: main\n$/,
     );
   });
 });
@@ -236,7 +236,7 @@ Deno.test('"restore uploads only SQLite databases"', async () => {
     assert.match((await run("restore URL main DIR/none --replace")).err, /none: it is not a file/);
     assert.match(
       (await run("restore URL --all DIR/none")).err,
-      /Nothing to restore: DIR\/none has no file NAME\.db/,
+      /Nothing to restore: DIR\/none has no NAME\.db files/,
     );
     assert.equal(node.requests.length, 0);
   });

@@ -105,10 +105,10 @@ Deno.test('"load rejects invalid database files before uploading"', async () => 
     odd.set([0x12, 0x34], 16);
     await assert.rejects(
       load("short.db", bytes.slice(0, 5_000)),
-      /short\.db: its 5000 bytes are not a whole number of pages/,
+      /short\.db: it is truncated: its 5000 bytes are not a whole number of 4096-byte pages/,
     );
-    await assert.rejects(load("tiny.db", bytes.slice(0, 50)), /less than the header/);
-    await assert.rejects(load("odd.db", odd), /page size 4660 is not allowed/);
+    await assert.rejects(load("tiny.db", bytes.slice(0, 50)), /less than a database header/);
+    await assert.rejects(load("odd.db", odd), /page size 4660 is invalid/);
     await assert.rejects(load("text.sqlite", "SELECT 1"), /not a SQLite database/);
     await assert.rejects(load("empty.sql", ""), /it is empty/);
     await assert.rejects(load("none.sql", undefined), /Cannot load .*none\.sql: /);
@@ -166,7 +166,7 @@ Deno.test('"load explains how to unpack compressed files and archives"', async (
       const bytes = await Deno.readFile(`${folder}/dump.sql.gz`);
       await assert.rejects(load(name, bytes), /: it is compressed; .*: zcat FILE \| walraft load … -$/);
     }
-    await assert.rejects(load("a.dump", "PGDMP\x01"), /an archive of PostgreSQL; .*pg_restore -f - FILE/);
+    await assert.rejects(load("a.dump", "PGDMP\x01"), /a PostgreSQL archive; .*pg_restore -f - FILE/);
     await assert.rejects(load("a.db", new Uint8Array(4_096).fill(77)), /not a SQLite database/);
     assert.equal(node.requests.length, 0);
   });
@@ -204,7 +204,7 @@ Deno.test('"load changes nothing if the file is modified during the upload"', as
     };
     await assert.rejects(
       upload(connect(node.url), "main", changing, { timeoutMs: 5_000, ifUnchangedSince: undefined }, context),
-      /Cannot load \S+a\.db: a program wrote to it meanwhile/,
+      /Cannot load \S+a\.db: it was modified while it was being read/,
     );
     assert.equal(node.databases.size, 0);
     await load("a.db", undefined);
@@ -220,7 +220,7 @@ Deno.test('"load replaces tables only with --replace, and suggests commands to r
       const command = `walraft load ${node.url} main`;
       assert.equal(
         error.message,
-        `Cannot load ${folder}/a b.db: main has tables already (12.0 KiB). To replace all of it: ${command} ` +
+        `Cannot load ${folder}/a b.db: main already has tables (12.0 KiB). To replace the database: ${command} ` +
           `'${folder}/a b.db' --replace. To add to it: sqlite3 FILE .dump | ${command} -`,
       );
       return true;
@@ -247,7 +247,7 @@ Deno.test('"load does not replace tables that another client creates while the s
   const options = { urls: [node.url], token: undefined, timeoutMs: 5_000, database: "main", file: "-" };
   await assert.rejects(
     LOAD.run({ ...options, replace: false, batchStatements: 3 }, { ...context, input }),
-    /Cannot replace main: others have made tables there in the meantime/,
+    /Cannot replace main: another client created tables in it/,
   );
   assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema"), [{ name: "other" }]);
 });
@@ -270,10 +270,10 @@ Deno.test("load reads a database or a script from standard input and from other 
       await load(name, "CREATE TABLE s (b);\nINSERT INTO s VALUES ('é')");
       assert.deepEqual(node.rows("main", "SELECT b FROM s"), [{ b: "é" }]);
     }
-    await assert.rejects(load("-", bytes.slice(0, 5_000)), /standard input: its 5000 bytes .* it is cut off/);
+    await assert.rejects(load("-", bytes.slice(0, 5_000)), /standard input: it is truncated: its 5000 bytes/);
     await assert.rejects(
       load("-", bytes.slice(0, 4_096)),
-      /standard input: it has 1 of its 2 pages: it is cut off/,
+      /standard input: it is truncated: it has 1 of its 2 pages/,
     );
     await assert.rejects(load("-", ""), /Cannot load standard input: it is empty/);
     await assert.rejects(load("-", "CREATE TABLE t (a);\nNOPE;"), /standard input:2: near "NOPE"/);
@@ -409,17 +409,17 @@ Deno.test('"load suggests disabling foreign keys when rows precede their parents
 Deno.test('"load rejects scripts that are not SQLite SQL, with advice, and skips no lines"', async () => {
   await withScene(async ({ node, load }) => {
     const rejected: [string, RegExp][] = [
-      [".headers on\nSELECT 1;", /:1: "\.headers on" is a command for a shell.*remove the line/],
-      ["CREATE TABLE u (a);\r\n.mode csv\r\n", /:2: "\.mode csv" is a command/],
-      ["CREATE TABLE u (a);\n\0\nINSERT INTO u VALUES (1);", /:2: it has a NUL character/],
+      [".headers on\nSELECT 1;", /:1: "\.headers on" is a shell command.*remove the line/],
+      ["CREATE TABLE u (a);\r\n.mode csv\r\n", /:2: "\.mode csv" is a shell command/],
+      ["CREATE TABLE u (a);\n\0\nINSERT INTO u VALUES (1);", /:2: it contains a NUL character/],
       [
         "-- MySQL dump 10.13  Distrib 8.0\n\nSET NAMES utf8mb4;",
-        /:3: near "SET".*dump of MySQL.*--listen mysql=/,
+        /:3: near "SET".*MySQL or MariaDB dump.*--listen mysql=/,
       ],
-      ["--\n-- PostgreSQL database dump\n--\nSET x = 0;", /:4: near "SET".*dump of PostgreSQL.*db-to-sqlite/],
+      ["--\n-- PostgreSQL database dump\n--\nSET x = 0;", /:4: near "SET".*PostgreSQL dump.*db-to-sqlite/],
       [
         "CREATE TABLE u (a);\nVACUUM INTO 'copy.db';",
-        /:2: VACUUM cannot be loaded: a script works on one database/,
+        /:2: VACUUM cannot be loaded: a script may access only one database/,
       ],
     ];
     for (const state of ["new", "with tables"]) {
@@ -444,7 +444,7 @@ Deno.test('"load rejects scripts that access other files or are truncated"', asy
       /page\.sql:1: unrecognized token: "#" at offset 0$/,
     );
     await assert.rejects(load("attach.sql", "ATTACH 'x.db' AS x;"), /attach\.sql:1: ATTACH cannot be loaded/);
-    await assert.rejects(load("open.sql", "SELECT 'x"), /it ends within a string/);
+    await assert.rejects(load("open.sql", "SELECT 'x"), /it ends inside an unclosed string/);
     await assert.rejects(load("begin.sql", "BEGIN; CREATE TABLE t (a);"), /last transaction has no COMMIT/);
     await assert.rejects(
       load("latin.sql", new Uint8Array([0x2d, 0x2d, 0xe9, 0x0a])),

@@ -46,12 +46,12 @@ Deno.test('"restore --as-of overwrites only with --replace, and suggests an alte
   assert.equal(rejected.code, 1);
   assert.match(
     rejected.err,
-    /it exists; --replace replaces it, and walraft restore shop-before --from shop --as-of … leaves it/,
+    /it already exists; use --replace .* walraft restore shop-before --from shop --as-of …/,
   );
   const other = await run(["shop-before", "--from", "shop", "--as-of", "7"], ["shop/0000/x.ltx"]);
   assert.equal(other.code, 0);
   assert.deepEqual(other.asked[0]?.body, { as_of: 7, from: "shop", replace: false, timeout_ms: 600_000 });
-  assert.match(other.err, /^Note: files of the archive were damaged or gone.*: shop\/0000\/x\.ltx\n$/);
+  assert.match(other.err, /^Note: later changes may be missing .* corrupt or missing: shop\/0000\/x\.ltx\n$/);
 });
 
 Deno.test("restore takes a time or a file, not both", async () => {

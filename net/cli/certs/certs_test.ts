@@ -61,7 +61,7 @@ Deno.test('"certs never replaces a CA that is missing one of its files"', async 
     const options = { folder, name: "node-1", hosts: ["localhost"], days: 10 };
     await CERTS.run(options, CONTEXT);
     Deno.removeSync(`${folder}/ca-key.pem`);
-    await assert.rejects(() => CERTS.run(options, CONTEXT), /there is .*ca\.pem, but not .*ca-key\.pem/);
+    await assert.rejects(() => CERTS.run(options, CONTEXT), /ca\.pem exists, but .*ca-key\.pem is missing/);
   });
 });
 

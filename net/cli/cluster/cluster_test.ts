@@ -156,7 +156,7 @@ Deno.test('"cluster reports a node that dies, and restarts it only with --restar
   await withCluster({}, async ({ context }) => {
     await context.output.printed(/^ready /m);
     Deno.kill(pidOf(context, "node-2"), "SIGKILL");
-    await context.output.printed(/^node-2 \(pid \d+\) ended with SIGKILL; it is not started again/m);
+    await context.output.printed(/^node-2 \(pid \d+\) exited with SIGKILL; use --restart/m);
   });
   await withCluster({ nodes: 1, restart: true }, async ({ context }) => {
     await context.output.printed(/^ready /m);
@@ -170,7 +170,7 @@ Deno.test('"cluster reports a node that dies, and restarts it only with --restar
 
 Deno.test('"cluster fails and stops all nodes if one cannot start"', async () => {
   await withCluster({ environment: { FAKE_BROKEN: "2" } }, async ({ context, ended }) => {
-    await assert.rejects(ended, /node-2 \(pid \d+\) ended with code 1 while the cluster was starting/);
+    await assert.rejects(ended, /node-2 \(pid \d+\) exited with code 1 while the cluster was starting/);
     assert.match(context.output.err, /^node-2 \| Cannot open the disk$/m);
     assert.throws(() => Deno.kill(pidOf(context, "node-1"), "SIGCONT"), Deno.errors.NotFound);
   });
@@ -214,7 +214,7 @@ Deno.test('"DevelopmentCluster kills and restarts a node without reporting its e
     await assert.rejects(cluster.kill(name), /it is not running/);
     await cluster.startAgain(name);
     assert.match(context.output.err, /^node-2 \| started join[\s\S]*^node-2 \| started join/m);
-    assert.doesNotMatch(context.output.err, /ended/);
+    assert.doesNotMatch(context.output.err, /exited/);
     assert.throws(() => cluster.nameOf("127.0.0.1:1"), /no node 127\.0\.0\.1:1/);
   } finally {
     await cluster.stop();

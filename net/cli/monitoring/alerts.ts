@@ -203,7 +203,7 @@ export function prometheusAlerts(): string {
           description: ${JSON.stringify(whatToDo)}
 `
   );
-  return `# Needs a scrape job "walraft" with all nodes as targets, and their token where there is one.
+  return `# Requires a scrape job named "walraft" that targets every node, with a token if the cluster uses them.
 groups:
   - name: walraft
     rules:

@@ -105,15 +105,15 @@ export function checkListeners(
         "traffic would be unencrypted",
       );
     }
-    if (knowsTokens && token === undefined) missing.set("a --token", everybody);
+    if (knowsTokens && token === undefined) missing.set("--token", everybody);
     if (!knowsTokens && tls?.authority === undefined) {
       missing.set("--tls-ca", everybody);
     }
     if (missing.size === 0) continue;
-    const [gifts, reasons] = [missing.keys(), missing.values()].map((texts) => [...texts].join(", and "));
+    const [flags, reasons] = [missing.keys(), missing.values()].map((texts) => [...texts].join(", and "));
     const advice = tls === undefined ? " (see walraft certs --help)" : "";
     throw new UsageError(
-      `Cannot listen on ${protocol}=${formatHostPort(address)}: ${reasons}; set ${gifts}${advice}, ` +
+      `Cannot listen on ${protocol}=${formatHostPort(address)}: ${reasons}; set ${flags}${advice}, ` +
         `or accept it with --insecure ${protocol}`,
     );
   }

@@ -8,7 +8,7 @@ export const VERIFY = command({
   args: [],
   options: [
     { kind: "text", name: "data", value: "DIR", default: "data", help: "data directory" },
-    { kind: "boolean", name: "json", default: false, help: "print JSON" },
+    { kind: "boolean", name: "json", default: false, help: "print the result as JSON" },
     CONFIG,
   ],
   notes:

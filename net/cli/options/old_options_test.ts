@@ -106,7 +106,7 @@ Deno.test('"parseCommandLine() accepts the --wire options and reports their new 
 Deno.test('"parseCommandLine() accepts unsafe options only for a version 0.1 data directory"', () => {
   const lines = [
     [`--http 10.0.0.1:4001 --token t`, /--tls-cert and --tls-key, or accept it with --insecure http/],
-    ["--cluster-secret short", /at least 32 random ones/],
+    ["--cluster-secret short", /at least 32 random characters/],
   ] as const;
   for (const [line, reason] of lines) {
     mustReject(/Cannot/, `serve --data d ${line}`);

@@ -209,7 +209,7 @@ Deno.test('"stub.sh rejects a corrupt or truncated file"', async () => {
       await machine.install("", broken);
       const run = await machine.run({ XDG_CACHE_HOME: `${machine.folder}/cache` });
       assert.equal(run.code, 70);
-      assert.match(run.error, /^walraft: Cannot unpack .*\/walraft: it is damaged .*; copy it again$/);
+      assert.match(run.error, /^walraft: Cannot unpack .*\/walraft: it is corrupt .*; copy it again$/);
     }
   });
 });
@@ -257,7 +257,7 @@ Deno.test('"stub.sh gives advice if no directory is writable"', async () => {
     await Deno.writeTextFile(`${machine.folder}/file`, "");
     const run = await machine.run({ TMPDIR: `${machine.folder}/file` });
     assert.equal(run.code, 70);
-    assert.match(run.error, /^walraft: Cannot unpack into .*; set XDG_CACHE_HOME to a folder/);
+    assert.match(run.error, /^walraft: Cannot unpack into .*; set XDG_CACHE_HOME to a directory/);
   });
 });
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# walraft: this text, then a compressed archive of the Deno runtime, the program and the files it reads.
-# The first run unpacks it; later runs start what is there. Needs sh, uname, tail, gzip, tar, cksum, sync, mktemp, mkdir, ln,
+# walraft: this script is followed by a compressed archive of the Deno runtime, the program and its assets.
+# The first run unpacks it; later runs reuse the files. Needs sh, uname, tail, gzip, tar, cksum, sync, mktemp, mkdir, ln,
 # mv, rm; id for TMPDIR, sed for a path with quotes.
 set -u
 target=@TARGET@
@@ -14,7 +14,7 @@ payload_checksum="@PAYLOAD_CHECKSUM@"
 case $0 in
   /*) self=$0 ;;
   */*) self=$PWD/$0 ;;
-  # Without a slash: a shell was given the name, and looked here before it looked in PATH.
+  # A name without a slash was passed to a shell, which searches the working directory before PATH.
   *) self=$PWD/$0
      [ -f "$self" ] || self=$(command -v -- "$0") || self=$0 ;;
 esac
@@ -24,7 +24,7 @@ fail() {
   exit 70
 }
 
-# Every file gets its name when its bytes are complete and synced, so a name that exists is good.
+# Files are moved into place only when complete and synced, so any file that exists is valid.
 is_unpacked() {
   [ -x "$1/deno" ] || return 1
   for file in $program $assets; do [ -s "$1/$file" ] || return 1; done
@@ -39,7 +39,7 @@ verify_machine() {
   machine=$(uname -s)/$(uname -m)
   case $target:$machine in
     linux-x64:Linux/x86_64 | linux-arm64:Linux/aarch64 | macos-arm64:Darwin/arm64) ;;
-    # Macs with another processor translate it.
+    # Apple silicon runs it through Rosetta.
     macos-x64:Darwin/*) ;;
     *) fail "Cannot run $self on $machine: it was built for $target" ;;
   esac
@@ -49,17 +49,17 @@ verify_payload() {
   [ -r "$self" ] || fail "Cannot read $self to unpack it"
   found=$(tail -c "+$payload_offset" "$self" | cksum)
   [ "$found" = "$payload_checksum" ] ||
-    fail "Cannot unpack $self: it is damaged (checksum $found, expected $payload_checksum); copy it again"
+    fail "Cannot unpack $self: it is corrupt (checksum $found, expected $payload_checksum); copy it again"
 }
 
-# A file that is there is never replaced: a process that runs it could not start others any more. A link is made by one of
-# several first runs only; some file systems have none.
+# An existing file is never replaced, because a running node starts its executors from it. Only one of several concurrent
+# first runs can create the link. mv is the fallback for file systems without hard links.
 put() {
   [ ! -e "$2" ] || [ -s "$2" ] || rm -f "$2"
   ln "$1" "$2" || [ -s "$2" ] || mv -f "$1" "$2"
 }
 
-# Files of equal content are put in place one by one: any number of first runs may do this at once.
+# Every run installs identical files one at a time, so concurrent first runs are safe.
 unpack() {
   (
     umask 077
@@ -70,7 +70,7 @@ unpack() {
     trap 'exit 1' HUP INT TERM
     printf 'walraft: Unpacking %s into %s, once for this version\n' "$size" "$1/$hash" >&3
     tail -c "+$payload_offset" "$self" | gzip -dc | tar -xof - -C "$temporary" || exit 1
-    # Names must not survive a power failure that the bytes do not survive.
+    # Sync before linking, so that a power failure cannot leave an incomplete file under its final name.
     sync "$temporary"/* || sync
     for file in $program $assets deno; do
       put "$temporary/$file" "$1/$hash/$file" || exit 1
@@ -85,9 +85,9 @@ start() {
     *[\"\\]*) escaped=$(printf '%s' "$self" | sed 's/["\\]/\\&/g') ;;
     *) escaped=$self ;;
   esac
-  # Read by the program when it starts further processes of itself.
+  # The program uses this to start more copies of itself.
   export WALRAFT_SELF_COMMAND="[\"$escaped\"]"
-  # Where the packages of a project lie that `walraft deploy` bundles.
+  # The user's Deno cache, which holds the packages of projects that `walraft deploy` bundles.
   export WALRAFT_USER_DENO_DIR="${DENO_DIR-}"
   export DENO_DIR="$home/deno_dir" DENO_NO_UPDATE_CHECK=1
   exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces --v8-flags=--max-semi-space-size=2 --no-prompt --no-config --no-lock --no-remote --no-npm "$home/$program" "$@"
@@ -105,4 +105,4 @@ try() {
 case ${XDG_CACHE_HOME-} in /*) try "$XDG_CACHE_HOME/walraft" "$@" ;; esac
 case ${HOME-} in /*) if [ -d "$HOME" ]; then try "$HOME/.cache/walraft" "$@"; fi ;; esac
 try "${TMPDIR:-/tmp}/walraft-$(id -u)" "$@"
-fail "Cannot unpack into XDG_CACHE_HOME, HOME/.cache or TMPDIR: each is missing, full, not writable, not owned by this user or mounted noexec; set XDG_CACHE_HOME to a folder with $size free"
+fail "Cannot unpack into XDG_CACHE_HOME, HOME/.cache or TMPDIR: each is missing, full, not writable, not owned by this user or mounted noexec; set XDG_CACHE_HOME to a directory with $size free"

@@ -38,6 +38,6 @@ Deno.test('"tarArchive() is deterministic"', () => {
 Deno.test('"tarArchive() rejects a name that does not fit in the header"', () => {
   const file = (name: string) => [{ name, bytes: bytesOf("b"), executable: false }];
   assert.equal(tarArchive(file("n".repeat(100))).length, 4 * 512);
-  assert.throws(() => tarArchive(file("n".repeat(101))), /names have 1 to 100 bytes/);
+  assert.throws(() => tarArchive(file("n".repeat(101))), /names must be 1 to 100 bytes/);
   assert.throws(() => tarArchive(file("")), RangeError);
 });

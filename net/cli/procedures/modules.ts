@@ -85,5 +85,5 @@ function describe(module: StoredModule, columns: number | undefined): string {
   ]);
   const deployed = new Date(deployed_ms).toISOString();
   return `${name}, ${formatBytes(module.length)}, deployed ${deployed}, hash ${hash}\n\n` +
-    alignTable(["procedure", "does", "runs by itself"], rows, [], columns);
+    alignTable(["procedure", "access", "timer"], rows, [], columns);
 }

@@ -33,15 +33,15 @@ Deno.test('"decodeScript() rejects other encodings and explains how to convert t
   const cases: [Uint8Array, RegExp][] = [
     [
       latin1("CREATE TABLE t(a);\n\nINSERT INTO t VALUES ('caf\xe9');"),
-      /not UTF-8 text, as line 3 shows; .*Windows-1252.*iconv/,
+      /not UTF-8 text \(line 3\); .*Windows-1252.*iconv/,
     ],
     [latin1("\xe9"), /Windows-1252/],
-    [new TextEncoder().encode("SELECT 'é").subarray(0, -1), /not UTF-8 text, as line 1/],
+    [new TextEncoder().encode("SELECT 'é").subarray(0, -1), /not UTF-8 text \(line 1\)/],
     [utf16("\uFEFFSELECT 1", true).subarray(0, -1), /not UTF-16 \(little-endian\) text/],
     [utf16("SELECT '\uD800x'", false), /not UTF-16 \(big-endian\) text/],
     [
       latin1("-- MySQL dump 10.13\nINSERT INTO t VALUES (_binary '\xff\xd8');"),
-      /dump of MySQL.*--listen mysql=/,
+      /MySQL or MariaDB dump.*--listen mysql=/,
     ],
     [Uint8Array.fromHex("fffe000053000000"), /UTF-32.*iconv/],
     [Uint8Array.fromHex("1f8b080000000000"), /compressed.*zcat/],

@@ -11,16 +11,16 @@ export function containerfile({ flags, archive }: ServiceOptions): string {
   const ports = flags.filter(({ name }) => name === "http")
     .map(({ value }) => value.replace(/.*:/, "")).map((port) => ` --publish ${port}:${port}`);
   const { words, note } = archiveOf(archive);
-  return `# Save as Containerfile beside the one-file executable walraft for Linux. Then:
+  return `# Save as Containerfile next to the single-file walraft executable for Linux. Then run:
 #   docker build --tag walraft --file Containerfile .
 #   docker run --volume walraft:/data${[...mounts, words, ...ports].join("")} walraft
-# User ${CONTAINER_USER} must be able to read the files named there.
+# User ${CONTAINER_USER} must be able to read the mounted files.
 ${note}FROM debian:trixie-slim
 COPY --chmod=755 walraft /usr/local/bin/walraft
 RUN useradd --uid ${CONTAINER_USER} --create-home walraft && install -d -o walraft -m 700 /data
 USER ${CONTAINER_USER}
 ENV XDG_CACHE_HOME=/home/walraft/.cache
-# The program unpacks itself here, and not at each start of a container.
+# Unpack the program at build time rather than on every container start.
 RUN walraft --version
 VOLUME /data
 ENTRYPOINT ["walraft"]

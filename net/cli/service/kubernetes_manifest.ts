@@ -39,7 +39,7 @@ export function kubernetesManifest(options: ServiceOptions): string {
   const hasTls = options.flags.some(({ name }) => name === "tls-cert");
   const hasArchive = options.archive !== undefined;
   return [
-    "# Save as walraft.yaml. Then:",
+    "# Save as walraft.yaml. Then run:",
     ...secrets.map(({ name, files }) =>
       `#   kubectl create secret generic ${name} ${
         files.map(({ key, source }) => `--from-file=${shellWord(`${key}=${source}`)}`).join(" ")
@@ -109,7 +109,7 @@ metadata:
   labels: { app: walraft }
 spec:
   clusterIP: None
-  # The nodes need each other's names to found the cluster, before any of them is ready.
+  # The nodes must resolve each other to bootstrap the cluster, before any of them is ready.
   publishNotReadyAddresses: true
   selector: { app: walraft }
   ports:
@@ -145,7 +145,7 @@ metadata:
 spec:
   serviceName: walraft
   replicas: 3
-  # All at once: the first one alone would wait for the others.
+  # Start the pods together, because the first one cannot become ready without the others.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: walraft }
@@ -153,10 +153,10 @@ spec:
     metadata:
       labels: { app: walraft }
     spec:
-      # Requests end, and a leader hands over.
+      # Allows requests to finish and a leader to transfer leadership.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
-      # Its variables could pass for options.
+      # The WALRAFT_* variables of service links would be read as options.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true

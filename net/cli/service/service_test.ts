@@ -71,7 +71,7 @@ Deno.test('"service --kubernetes requires protected ports"', async () => {
     (await print(["--kubernetes", ...secrets])).error,
     /--tls-cert and --tls-key .* or accept it with --insecure http/,
   );
-  match((await print(["--kubernetes", "--container"])).error, /one after the other/);
+  match((await print(["--kubernetes", "--container"])).error, /once for each/);
 });
 
 const SAFE_PODS = [

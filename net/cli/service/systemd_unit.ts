@@ -19,7 +19,7 @@ export function systemdUnit(
     ...(archive !== undefined && "folder" in archive ? [archive.folder] : []),
   ];
   const needsKeys = archive !== undefined && "bucket" in archive;
-  return `# Save as /etc/systemd/system/walraft.service. Then, once:
+  return `# Save as /etc/systemd/system/walraft.service. Then run once:
 #   useradd --system walraft
 #   install -d -o walraft -m 700 ${directories.map(shellWord).join(" ")}
 #   systemctl enable --now walraft
@@ -34,16 +34,20 @@ User=walraft
 ExecStart=${
     [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quote).join(" ")
   }
-${needsKeys ? `EnvironmentFile=${KEYS_FILE}\n` : ""}# The program unpacks itself there at its first start.
+${
+    needsKeys
+      ? `EnvironmentFile=${KEYS_FILE}\n`
+      : ""
+  }# The program unpacks itself into this directory on first start.
 CacheDirectory=walraft
 Environment=XDG_CACHE_HOME=%C/walraft
 Restart=on-failure
 RestartSec=2
-# A command line that is not understood does not get better.
+# Exit code 2 is a usage error, which a restart cannot fix.
 RestartPreventExitStatus=2
-# A statement that needs more memory than there is ends with its own process; the node goes on.
+# A statement that runs out of memory kills only its executor; the node keeps running.
 OOMPolicy=continue
-# The node ends its own processes, after their last statements.
+# The node stops its own executors after their statements finish.
 KillMode=mixed
 TimeoutStopSec=30
 LimitNOFILE=65536

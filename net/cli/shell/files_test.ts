@@ -66,12 +66,12 @@ Deno.test('".import creates a table from the header, and appends by position as 
     await Deno.writeTextFile(file, "id,name\n1,Zoë\n2,Ann\n");
     assert.equal((await shell(`.import --csv ${file} people`)).code, 0);
     const rejected = await shell(`.import ${file} people`);
-    assert.match(rejected.err, /line 1 has "id".*when the first row has names, say \.import --skip 1/);
+    assert.match(rejected.err, /line 1 has "id".*if the first row is a header, use \.import --skip 1/);
     await Deno.writeTextFile(file, "nr,called\n3,Bo\n");
     const added = await shell(`.import --csv --skip 1 ${file} people\nSELECT * FROM people;`);
     assert.deepEqual(added, { code: 0, out: "id|name\n1|Zoë\n2|Ann\n3|Bo\n", err: "" });
     await Deno.writeTextFile(file, "day\n01/02/2024\n");
-    assert.match((await shell(`.import ${file} days`)).err, /say --dates dmy/);
+    assert.match((await shell(`.import ${file} days`)).err, /use --dates dmy/);
     assert.equal(
       (await shell(`.import --dates mdy ${file} days\nSELECT * FROM days;`)).out,
       "day\n2024-01-02\n",
@@ -86,7 +86,7 @@ Deno.test('"scripts continue after .bail off, set exit codes, and report unsuppo
     const result = await shell(script);
     assert.equal(result.code, 1);
     assert.equal(result.out, "changes: 2   total_changes: 2\n");
-    assert.match(result.err, /no such column: nope[^]*\.excel is not there: use \.mode spreadsheet/);
+    assert.match(result.err, /no such column: nope[^]*\.excel is not supported: use \.mode spreadsheet/);
     assert.equal((await shell(".exit 3\nSELECT nope;")).code, 3);
   });
 });

@@ -34,7 +34,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
   }],
   ["schema", {
     usage: ".schema [TABLE]",
-    help: "CREATE statements, all or those of one table",
+    help: "show CREATE statements, optionally for one table",
     run: list("sql", "sql IS NOT NULL", "tbl_name"),
   }],
   ["databases", {

@@ -72,7 +72,7 @@ export const SETTING_COMMANDS: DotCommands = [
   }],
   ["print", {
     usage: ".print [TEXT…]",
-    help: "print a text",
+    help: "print text",
     run: (session, args) => session.results.write(`${args.join(" ")}\n`),
   }],
   ["show", {

@@ -273,7 +273,7 @@ Deno.test('"dot commands show and change settings"', async () => {
     assert.equal(code, 0, err);
     assert.match(
       out,
-      /^a\nb\nCREATE TABLE a \(x\);\n1\.5\n\nf = from file\ng = 2\nlevel stale\nc\nh\n3\ntime [\d.]+ ms, of it 0\.5 ms in the node, index \d+\n$/,
+      /^a\nb\nCREATE TABLE a \(x\);\n1\.5\n\nf = from file\ng = 2\nlevel stale\nc\nh\n3\ntime [\d.]+ ms \(0\.5 ms on the node\), index \d+\n$/,
     );
     assert.equal(node.requests.filter((request) => request.json?.level === "stale").length, 2);
     const { DatabaseSync } = await import("node:sqlite");
@@ -310,9 +310,13 @@ Deno.test('"the shell reads earlier states and rejects writes to them"', async (
   const writes = ["DELETE FROM t;", "BEGIN;", "WITH n AS (SELECT 1) DELETE FROM t;"];
   for (const write of writes) {
     const rejected = await shell(node, `.asof 12\n${write}`);
-    assert.deepEqual([rejected.code, /Cannot write in the past/.test(rejected.err)], [1, true], write);
+    assert.deepEqual(
+      [rejected.code, /Cannot write to an earlier state/.test(rejected.err)],
+      [1, true],
+      write,
+    );
   }
-  assert.match((await shell(node, "BEGIN;\n.asof 12")).err, /Cannot change the moment in a transaction/);
+  assert.match((await shell(node, "BEGIN;\n.asof 12")).err, /Cannot change \.asof in a transaction/);
   assert.deepEqual(node.rows("main", "SELECT a FROM t"), [{ a: 1 }]);
 });
 
@@ -337,9 +341,9 @@ Deno.test('"dot commands explain invalid arguments"', async () => {
   const errors: [string, RegExp][] = [
     [".nope", /Unknown command \.nope/],
     [".mode tabel", /"tabel" for \.mode: choose table, csv/],
-    [".asof yesterday", /"yesterday" for \.asof: give a log index, a time such as/],
-    [".asof 10:00Z", /for \.asof: give/],
-    [".asof 2026-11-21T99:00:00Z", /for \.asof: give/],
+    [".asof yesterday", /"yesterday" for \.asof: specify a log index, a time such as/],
+    [".asof 10:00Z", /for \.asof: specify/],
+    [".asof 2026-11-21T99:00:00Z", /for \.asof: specify/],
     [".checkpoint fast", /Unknown mode "fast": \.checkpoint \[full\]/],
     [".open", /Missing argument: \.open NAME/],
     [".tables a b", /Too many arguments/],
@@ -461,8 +465,8 @@ Deno.test('"the interactive shell continues after errors, and the prompt shows t
     "main> ",
     "main@12> ",
   ]);
-  assert.match(context.output.out, /^0 rows changed\.\n1 row changed\.\na\nx\ny\nStatements are gathered/);
-  assert.match(context.output.out, /1 gathered\.\n1 statement committed, 1 row changed\.\n$/);
+  assert.match(context.output.out, /^0 rows changed\.\n1 row changed\.\na\nx\ny\nStatements are buffered/);
+  assert.match(context.output.out, /1 buffered\.\n1 statement committed, 1 row changed\.\n$/);
   assert.equal(
     context.output.err,
     "Error: no such column: nope [sql_error]\n  SELECT nope FROM t\n         ^\n",
@@ -486,6 +490,6 @@ Deno.test('"Ctrl-C cancels the running statement, or otherwise discards the inpu
     yield "SELECT 'after' AS a;";
   });
   await converse(conversation(node, context), keyboard, context.signal);
-  assert.match(context.output.out, /\n\nCtrl-D or \.quit leaves\.\na\nafter\n\n$/);
+  assert.match(context.output.out, /\n\nPress Ctrl-D or type \.quit to exit\.\na\nafter\n\n$/);
   assert.match(context.output.err, /\[cancelled\]/);
 });

@@ -182,7 +182,7 @@ export class StatementRunner implements Disposable {
     if (isLarge && this.#large === undefined) await this.#becomeLarge(transaction, signal);
     if (this.#large === undefined) transaction.push(statement);
     else this.#large.add(statement);
-    return noted(`${this.#large?.count ?? transaction.length} gathered.`);
+    return noted(`${this.#large?.count ?? transaction.length} buffered.`);
   }
 
   async #becomeLarge(transaction: SqlStatement[], signal: AbortSignal): Promise<void> {

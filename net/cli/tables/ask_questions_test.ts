@@ -34,6 +34,6 @@ Deno.test('"askQuestions() accepts numbers and values, and asks again after inva
 Deno.test('"askQuestions() lists the options if there is no terminal"', async () => {
   await assert.rejects(
     askQuestions(QUESTIONS, "a.csv", typed("", false)),
-    /^Error: Cannot load a\.csv: line 2 has "01\/02\/2024"; say --dates dmy \(day first\) or --dates mdy \(month first\)\nAlso: row 1/,
+    /^Error: Cannot load a\.csv: line 2 has "01\/02\/2024"; use --dates dmy \(day first\) or --dates mdy \(month first\)\nAlso: row 1/,
   );
 });

@@ -11,12 +11,12 @@ Deno.test('"export overwrites only regular files, and only with --replace"', asy
     runCommand("export", node.url, "shop", `${directory}/${name}`, "--table", "t", ...options);
   try {
     equal((await write("t.csv")).code, 0);
-    match((await write("t.csv")).err, /it exists; --replace overwrites it/);
+    match((await write("t.csv")).err, /it already exists; use --replace/);
     equal((await write("t.csv", "--replace", "--spreadsheet")).code, 0);
     deepEqual(await Deno.readFile(`${directory}/t.csv`), new TextEncoder().encode("\ufeffa\nä\n"));
     // The FIFO stands in for a device such as /dev/null, which root could otherwise replace.
     await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
-    match((await write("pipe", "--replace")).err, /it is not a file; for a pipe use -/);
+    match((await write("pipe", "--replace")).err, /it is not a file; use - to write/);
     equal((await Deno.stat(`${directory}/pipe`)).isFifo, true);
   } finally {
     await Deno.remove(directory, { recursive: true });

@@ -17,6 +17,11 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  */
 export function describeError(error: unknown): string {
   if (!isWalraftError(error)) return visibleLines(messageOf(error));
+  // A node's advice to send a header is for HTTP clients.
+  const message = error.message.replace(
+    /send the header authorization: Bearer TOKEN/i,
+    "pass --token-file or set WALRAFT_TOKEN",
+  );
   const advice = ADVICE.find(([reason]) => reason.test(error.message))?.[1];
-  return `${visibleLines(error.message)}${advice === undefined ? "" : `; ${advice}`} [${error.code}]`;
+  return `${visibleLines(message)}${advice === undefined ? "" : `; ${advice}`} [${error.code}]`;
 }

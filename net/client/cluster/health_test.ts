@@ -123,7 +123,7 @@ Deno.test("status reports the archive's lag and problems", async () => {
   match(head, /^archive memory {2}\d+ s behind {2}proven /);
   match(
     stretched,
-    /^ {2}each database is written every \d s, not every 1 s: \d+ wait for their turn; --archive-requests allows more$/,
+    /^ {2}each database is uploaded every \d s instead of every 1 s: \d+ are waiting; raise --archive-requests$/,
   );
 
   store.beforePut = () => failStore("it is full");

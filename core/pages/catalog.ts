@@ -3,7 +3,10 @@ import type { Disk } from "../base/ports.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 
-/** Which databases there are at a log index. Stands for the entries that created them, once those are gone. */
+/**
+ * The databases that exist at a log index. The catalog replaces the entries that created them once those are
+ * compacted.
+ */
 export interface Catalog {
   readonly index: LogIndex;
   readonly databases: readonly CatalogDatabase[];
@@ -13,26 +16,29 @@ export interface CatalogDatabase {
   readonly id: DatabaseId;
   readonly name: string;
   readonly pageSize: number;
-  /** Undefined: staged, an upload that is not complete. */
+  /**
+   * The index at which the database became visible, or undefined while it is staged, as in an incomplete
+   * upload.
+   */
   readonly visibleFrom: LogIndex | undefined;
-  /** Where a rollback has renamed it: the names that its history has, the present one last. */
+  /** The database's name history, oldest first. Set only if a rollback renamed it. */
   readonly names?: readonly Naming[] | undefined;
 }
 
-/** The name of a database from an index on. */
+/** A database name and the index at which it took effect. */
 export interface Naming {
   readonly name: string;
   readonly from: LogIndex;
-  /** A rollback has put another database in its place. */
+  /** Whether a rollback replaced this database with another. */
   readonly isUndone?: true;
 }
 
-/** What the catalog says of a database, without further fields that the value may have. */
+/** Copies only the catalog's fields from a database. */
 export function toCatalog({ id, name, pageSize, visibleFrom, names }: CatalogDatabase): CatalogDatabase {
   return { id, name, pageSize, visibleFrom, ...names && { names } };
 }
 
-/** Version of the file; see core/pages/README.md. */
+/** The file format version. See core/pages/README.md. */
 export const CATALOG_VERSION = 1;
 export const CATALOG_PATH = "db/catalog";
 
@@ -40,7 +46,7 @@ export function encodeCatalog({ index, databases }: Catalog): Uint8Array {
   return encodeCheckedJson({ version: CATALOG_VERSION, index, databases });
 }
 
-/** @throws Error when it is damaged or of a newer version */
+/** @throws Error if the catalog is corrupt or from a newer version */
 export function decodeCatalog(bytes: Uint8Array): Catalog {
   const { version, index, databases } = decodeCheckedJson(bytes) as {
     version: number;
@@ -53,7 +59,7 @@ export function decodeCatalog(bytes: Uint8Array): Catalog {
   return { index, databases: databases.map(toCatalog) };
 }
 
-/** Undefined while the log still begins with entry 1. */
+/** Reads the catalog. There is none until the log is first compacted. */
 export function readCatalog(disk: Disk): Catalog | undefined {
   try {
     const bytes = readWholeFile(disk, CATALOG_PATH);
@@ -64,7 +70,7 @@ export function readCatalog(disk: Disk): Catalog | undefined {
   }
 }
 
-/** Durable when it resolves. */
+/** Writes the catalog, and resolves when it is durable. */
 export async function writeCatalog(disk: Disk, catalog: Catalog): Promise<void> {
   await replaceFile(disk, CATALOG_PATH, encodeCatalog(catalog));
 }

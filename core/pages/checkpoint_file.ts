@@ -19,45 +19,49 @@ export interface LogBytes {
 
 export interface CheckpointCopy {
   readonly databaseId: DatabaseId;
-  /** What the copy is the state at. */
+  /** The log index that the file reflects after the copy. */
   readonly index: LogIndex;
   readonly file: string;
   readonly pageSize: number;
   /** Size of the file afterwards, in pages. */
   readonly pageCount: number;
-  /** What the file holds beyond so many pages is void. */
+  /** The number of leading pages of the existing file that remain valid. */
   readonly keepPageCount: number;
-  /** Ascending. */
+  /** The pages to copy, in ascending order. */
   readonly pageNumbers: ArrayLike<PageNumber>;
   readonly positions: ArrayLike<LogPosition>;
   readonly checksums: ArrayLike<number>;
   /**
-   * What the record beside the file says: how many of its pages count (more may be there after a crash), and whether they
-   * have checksums; if not, these are computed from the file. Undefined: there is no record, and no page counts.
+   * The file's current checkpoint record. It gives the number of valid pages, which the file may exceed after
+   * a crash, and whether they have checksums. Missing checksums are computed from the file. Without a record,
+   * no page is valid.
    */
   readonly record: CheckpointMeta | undefined;
 }
 
 /**
- * Copies page versions from the log into the `.db` file, their checksums into the file beside it, and makes both durable.
- * Safe to repeat after a crash or an error at any point: the same bytes go to the same places, and the log keeps them
- * until the index is recorded (promise 3). Runs on an executor. Other errors than these are fatal to the process.
+ * Copies page versions from the log into the `.db` file and their checksums into the `.sum` file, and makes
+ * both durable. It runs in an executor. It is safe to retry after a crash or error at any point, because it
+ * is idempotent and the log keeps the pages until the checkpoint is recorded (promise 3). Errors other than
+ * those below are fatal to the process.
  *
- * @throws PageDamageError for a damaged page of the log: nothing may be recorded, the copy is repeated after the repair
- * @throws NodeError `disk_full`: nothing may be recorded, the copy is repeated when there is room
+ * @throws PageCorruptionError if a page in the log is corrupt; do not record the checkpoint, and retry after
+ * the repair
+ * @throws NodeError `disk_full`; do not record the checkpoint, and retry when there is space
  */
 export async function copyPages(disk: Disk, log: LogBytes, copy: CheckpointCopy): Promise<void> {
   const name = nameOfDatabaseFile(copy.file);
   if (copy.record !== undefined) {
-    // Before the first page changes: after a crash nothing older may be shown from the file.
+    // Record this before any page changes, so that the file is never used for an older view after a crash.
     await writeCheckpointMeta(disk, name, { ...copy.record, copiedThrough: copy.index });
   }
   await writePages(disk, log, copy, name);
 }
 
 /**
- * The same into new files, which begin as a copy of the `.db` file. That file is not read here, so that both may share their blocks: a
- * damaged page comes along with the checksum that it should have, and is found and repaired as in any other file.
+ * Like `copyPages`, but writes to new files that start as a copy of the `.db` file. The source is not read or
+ * verified, so the files can share blocks. A corrupt page is copied along with its expected checksum, and is
+ * detected and repaired later as usual.
  */
 export async function copyBranch(
   disk: Disk,
@@ -87,16 +91,16 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
   await disk.syncDirectory("db");
 }
 
-/** Room that an unfinished copy has taken is needed for better: for the log, and for what makes databases smaller. */
+/** Releases the space used by an incomplete copy, for the log and for writes that shrink databases. */
 function giveBack(file: DiskFile, { record, pageSize }: CheckpointCopy, sums: SumsCopy | undefined): void {
   const size = (record?.pageCount ?? 0) * pageSize;
   if (file.size() > size) file.truncate(size);
   sums?.writer.discard();
 }
 
-/** The checksums before and after. */
+/** The reader for the old checksums and the writer for the new ones. */
 class SumsCopy {
-  /** Of the file as it was; undefined: not known. */
+  /** The existing file's checksums, or undefined if it has none. */
   readonly kept: PageSumReader | undefined;
   readonly writer: PageSumWriter;
 
@@ -119,7 +123,7 @@ class PageCopy {
   readonly #page: Uint8Array;
   readonly #zeros: Uint8Array;
   readonly #zeroSum: number;
-  /** Pages of the file that stay as they are unless they are copied. */
+  /** The number of existing pages that are kept unless the copy overwrites them. */
   readonly #keepPageCount: number;
 
   constructor(file: DiskFile, log: LogBytes, copy: CheckpointCopy, sums: SumsCopy) {
@@ -130,7 +134,7 @@ class PageCopy {
     this.#page = new Uint8Array(copy.pageSize);
     this.#zeros = new Uint8Array(copy.pageSize);
     this.#zeroSum = crc32(this.#zeros);
-    // What an unfinished copy appended counts as never written.
+    // Ignore any pages that an incomplete copy appended.
     this.#keepPageCount = Math.min(copy.keepPageCount, copy.record?.pageCount ?? 0);
   }
 
@@ -160,7 +164,10 @@ class PageCopy {
     this.#file.writeAt(page, (pageNumber - 1) * this.#copy.pageSize);
   }
 
-  /** The pages from `from` up to `end` are not copied: they stay, or no entry carried them, and they read as zeros. */
+  /**
+   * Handles the pages in `[from, end)`, which are not in the log. Each is either kept or, if it was never
+   * written, filled with zeros.
+   */
   #leave(from: PageNumber, end: PageNumber): void {
     for (let pageNumber = from; pageNumber < end; pageNumber++) {
       if (pageNumber > this.#keepPageCount) {
@@ -173,7 +180,7 @@ class PageCopy {
   }
 
   #keptSum(pageNumber: PageNumber): number {
-    // A checksum that is lost stays wrong: the next read of the page finds it.
+    // A missing checksum is not recomputed, so the next read of the page detects the corruption.
     if (this.#sums.kept !== undefined) return this.#sums.kept.get(pageNumber) ?? 0;
     const read = this.#file.readAt(this.#page, (pageNumber - 1) * this.#copy.pageSize);
     this.#page.fill(0, read);

@@ -12,13 +12,16 @@ import { PageCorruptionError } from "./page_corruption.ts";
 import { encodeSumsHeader, PageSumReader, sumFile } from "./page_sums.ts";
 
 const PAGE = 512;
-/** Page N of the log at position N holds N in every byte. */
+/** A fake log in which the page at position N is filled with the byte N. */
 const LOG = { readAt: (position: number, into: Uint8Array) => void into.fill(position) };
 const INDEX = 9;
 
 const sumOf = (value: number) => crc32(new Uint8Array(PAGE).fill(value));
 
-/** A checkpoint at index 5 with pages that hold these values, when there are any. */
+/**
+ * Returns a disk with a checkpoint at index 5 whose pages are filled with these values, or an empty disk if
+ * there are none.
+ */
 function openDisk(pages: readonly number[] = [], hasSums = true): SimDisk {
   const disk = new SimDisk({ seed: 1 });
   disk.makeDirectory("db");
@@ -38,13 +41,13 @@ function recordOf(pageCount: number, hasSums: boolean): CheckpointMeta {
   return { databaseId: 1, pageSize: PAGE, pageCount, index: 5, hasSums };
 }
 
-/** First byte of each page. */
+/** Returns the first byte of each page. */
 function shown(disk: SimDisk): number[] {
   const bytes = disk.contentOf("db/main.db");
   return Array.from({ length: bytes.length / PAGE }, (_, i) => bytes[i * PAGE]!);
 }
 
-/** Every page has its checksum, and the file of checksums ends with the last one. */
+/** Checks that the `.sum` file has exactly one correct checksum per page. */
 function checkSums(disk: SimDisk, message?: string): void {
   const values = shown(disk);
   const sums = new PageSumReader(disk, "main");
@@ -57,7 +60,7 @@ interface Wanted {
   readonly pages: readonly number[];
   readonly pageCount: number;
   readonly keep: number;
-  /** What the record says that the file has; undefined: no record. */
+  /** The file's checkpoint record, if any. */
   readonly record?: CheckpointMeta;
 }
 
@@ -100,7 +103,7 @@ Deno.test("copyPages() keeps nothing of a file that has no record", async () => 
 
 Deno.test("copyPages() computes the checksums of a file whose record is of version 1", async () => {
   const disk = openDisk([1, 2, 3, 4], false);
-  // What another database of that name left.
+  // A stale file from an earlier database with the same name.
   disk.putFile(sumFile("main"), new Uint8Array(4_000).fill(9));
   await copyPages(disk, LOG, copyOf({ pages: [2], pageCount: 5, keep: 3, record: recordOf(4, false) }));
   deepStrictEqual(shown(disk), [1, 102, 3, 0, 0]);
@@ -172,7 +175,7 @@ for (const hasSums of [true, false]) {
   });
 }
 
-/** Pages 2 and 3 are neither copied nor void: nothing but the file has them, before, during and after. */
+/** Checks that pages 2 and 3, which exist only in the file, are intact. */
 function checkKept(disk: SimDisk, hasSums: boolean): void {
   deepStrictEqual(shown(disk).slice(1, 3), [2, 3]);
   if (!hasSums) return;

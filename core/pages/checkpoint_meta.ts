@@ -4,29 +4,29 @@ import type { Disk } from "../base/ports.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 
-/** The record beside a `.db` file: what the file is a checkpoint of. Written after the file is durable. */
+/** The checkpoint record, which describes the state in a `.db` file. It is written after that file is durable. */
 export interface CheckpointMeta {
   readonly databaseId: DatabaseId;
   readonly pageSize: number;
   readonly pageCount: number;
   readonly index: LogIndex;
-  /** The file of page checksums beside the `.db` file is right. */
+  /** Whether the `.sum` file holds valid checksums for the `.db` file. */
   readonly hasSums?: boolean;
   /**
-   * A copy up to here has begun: pages of the `.db` file may be as new as this. Views before it cannot be shown any more,
-   * later ones find those pages in the log. `index` where it is left out.
+   * The target index of the latest copy that was started, by default `index`. The `.db` file may contain
+   * pages this new, so older views are unavailable. Later views read those pages from the log.
    */
   readonly copiedThrough?: LogIndex;
 }
 
-/** Version of the record; see core/pages/README.md. Version 1 knows neither checksums nor `copiedThrough`. */
+/** The record's format version. Version 1 has neither checksums nor `copiedThrough`. See core/pages/README.md. */
 export const CHECKPOINT_META_VERSION = 2;
 
 export function databaseFile(name: string): string {
   return `db/${name}.db`;
 }
 
-/** @param databaseFile a path that `databaseFile` made */
+/** @param databaseFile a path returned by `databaseFile` */
 export function nameOfDatabaseFile(databaseFile: string): string {
   assert(
     databaseFile.startsWith("db/") && databaseFile.endsWith(".db"),
@@ -35,7 +35,7 @@ export function nameOfDatabaseFile(databaseFile: string): string {
   return databaseFile.slice("db/".length, -".db".length);
 }
 
-/** The name of a database in that of its files, which is `NAME` or `NAME~ID`. */
+/** Extracts the database name from a file name of the form `NAME` or `NAME~ID`. */
 export function nameInFile(fileName: string): string {
   return fileName.replace(/~.*/, "");
 }
@@ -48,7 +48,7 @@ export function encodeCheckpointMeta(meta: CheckpointMeta): Uint8Array {
   return encodeCheckedJson({ version: CHECKPOINT_META_VERSION, ...complete(meta) });
 }
 
-/** @throws Error when the record is damaged or of a newer version */
+/** @throws Error if the record is corrupt or from a newer version */
 export function decodeCheckpointMeta(bytes: Uint8Array): Required<CheckpointMeta> {
   const { version, ...meta } = decodeCheckedJson(bytes) as CheckpointMeta & { version: number };
   if (version !== 1 && version !== CHECKPOINT_META_VERSION) {

@@ -4,26 +4,26 @@ import { type CheckpointMeta, databaseFile } from "./checkpoint_meta.ts";
 import type { Database } from "./database.ts";
 import { PageIndex } from "./page_index.ts";
 
-/** Asks for the `.db` file of a database to be brought to the state at `index`. */
+/** A request to update a database's `.db` file to its state at `index`. */
 export interface CheckpointOrder {
   readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
   readonly index: LogIndex;
   readonly file: string;
   readonly pageSize: number;
-  /** What it says beside the file; undefined when nothing was checkpointed. */
+  /** The current checkpoint record, or undefined before the first checkpoint. */
   readonly record: CheckpointMeta | undefined;
-  /** All since then, up to `index`, as the feed of the database has them. */
+  /** All page versions from the last checkpoint through `index`, in feed format. */
   readonly versions: readonly Float64Array[];
 }
 
-/** Asks for the same in new files, which leave those of the database as they are. */
+/** A request to write that state to new files, leaving the database's own files unchanged. */
 export interface BranchOrder extends CheckpointOrder {
-  /** Name of the new files. */
+  /** The base name of the new files. */
   readonly into: string;
 }
 
-/** @param index not above the published index, nor above what any view may still be opened at */
+/** @param index must not exceed the published index or the oldest index at which a view can still be opened */
 export function orderCheckpoint(database: Database, index: LogIndex): CheckpointOrder {
   const { groupId, id: databaseId, fileName, pageSize, checkpoint, feed } = database;
   return {
@@ -37,7 +37,10 @@ export function orderCheckpoint(database: Database, index: LogIndex): Checkpoint
   };
 }
 
-/** Finds the newest version of each page. Its time grows with their number: not for the main thread. */
+/**
+ * Finds the latest version of each page. The cost grows with the number of versions, so do not call it on the
+ * main thread.
+ */
 export function planCheckpoint({ versions, ...order }: CheckpointOrder): CheckpointCopy {
   const { index, record } = order;
   const pages = new PageIndex(record?.index, record?.pageCount);
@@ -46,7 +49,8 @@ export function planCheckpoint({ versions, ...order }: CheckpointOrder): Checkpo
   return {
     ...order,
     pageCount,
-    // A file without a record is what a dropped database or an unfinished first copy left: nothing of it counts.
+    // A file without a record is left over from a dropped database or an incomplete first copy, so none of it
+    // is kept.
     keepPageCount: record === undefined ? 0 : Math.min(pages.smallestPageCount(index), pageCount),
     ...pages.newestAt(index),
   };

@@ -1,6 +1,6 @@
 /**
- * The first bytes of page 1 (https://sqlite.org/fileformat2.html#the_database_header), as far as a VFS must know them.
- * Numbers are big-endian.
+ * The parts of the SQLite database header on page 1 that a VFS needs
+ * (https://sqlite.org/fileformat2.html#the_database_header). Numbers are big-endian.
  */
 export const HEADER_BYTES = 100;
 const MAGIC = "SQLite format 3\0";
@@ -14,10 +14,13 @@ const VERSION_VALID_FOR_OFFSET = 92;
 const SQLITE_VERSION_OFFSET = 96;
 const ROLLBACK_JOURNAL = 1;
 const WAL = 2;
-/** SQLITE_VERSION_NUMBER noted in the databases made here; SQLite writes its own with the next change of page 1. */
+/**
+ * The SQLITE_VERSION_NUMBER written to new databases. SQLite replaces it with its own when it next changes
+ * page 1.
+ */
 const SQLITE_VERSION_NUMBER = 3_053_000;
 
-/** Page 1 of a database without tables, in WAL mode, UTF-8: what SQLite writes when it creates a database. */
+/** Returns page 1 of an empty UTF-8 database in WAL mode, as SQLite would create it. */
 export function emptyDatabasePage(pageSize: number): Uint8Array {
   const page = new Uint8Array(pageSize);
   page.set(new TextEncoder().encode(MAGIC));
@@ -37,7 +40,7 @@ export function emptyDatabasePage(pageSize: number): Uint8Array {
   return page;
 }
 
-/** Page size of a SQLite file by its first 100 bytes; undefined when it is not one. */
+/** Reads the page size from a file's first 100 bytes. Returns undefined if it is not an SQLite database. */
 export function pageSizeOf(header: Uint8Array): number | undefined {
   if (header.length < HEADER_BYTES) return undefined;
   for (let i = 0; i < MAGIC.length; i++) if (header[i] !== MAGIC.charCodeAt(i)) return undefined;
@@ -47,30 +50,36 @@ export function pageSizeOf(header: Uint8Array): number | undefined {
   return pageSize >= 512 && isPowerOfTwo ? pageSize : undefined;
 }
 
-/** Whether its texts are stored as UTF-16, which is fixed when a database is made. */
+/** Whether the database's text encoding, which is fixed at creation, is UTF-16. */
 export function isUtf16(header: Uint8Array): boolean {
   return new DataView(header.buffer, header.byteOffset).getUint32(ENCODING_OFFSET) > UTF_8;
 }
 
-/** Version of the SQLite that has changed page 1 last, as 3053004 for 3.53.4. */
+/** Returns the version of SQLite that last changed page 1, such as 3053004 for 3.53.4. */
 export function sqliteVersionOf(header: Uint8Array): number {
   return new DataView(header.buffer, header.byteOffset).getUint32(SQLITE_VERSION_OFFSET);
 }
 
-/** SQLite names itself in page 1 with each change: indexes of the version before would pass for its own. */
+/**
+ * Restores the previous SQLite version in page 1. SQLite overwrites it on every change, which would hide that
+ * another version built the indexes.
+ */
 export function keepSqliteVersion(page: Uint8Array, before: Uint8Array): void {
   page.set(before.subarray(SQLITE_VERSION_OFFSET, HEADER_BYTES), SQLITE_VERSION_OFFSET);
 }
 
-/** The writer must find WAL mode, also in a database that was loaded from a file in another mode. */
+/**
+ * Marks the header as WAL mode, which the writer requires even if the database was loaded from a file in
+ * another mode.
+ */
 export function presentAsWal(page: Uint8Array): void {
   page[WRITE_VERSION_OFFSET] = WAL;
   page[READ_VERSION_OFFSET] = WAL;
 }
 
 /**
- * Old programs changed a database without its page count in the header. Then the two change counters differ, and what counts is the
- * size of the file; from here on the header says so.
+ * Makes the header's page count valid. Old SQLite versions did not maintain it, in which case the two change
+ * counters differ and the file size is authoritative.
  */
 export function settlePageCount(page: Uint8Array, pageCount: number): void {
   const view = new DataView(page.buffer, page.byteOffset, HEADER_BYTES);
@@ -81,8 +90,9 @@ export function settlePageCount(page: Uint8Array, pageCount: number): void {
 }
 
 /**
- * A view is a plain file without a journal. Its change counter is the view's index, so SQLite drops what it
- * cached exactly when the view moves; the second copy makes SQLite believe the page count in the header.
+ * Marks the header as a plain file in rollback journal mode. The change counter is set to the view's index,
+ * so SQLite drops its cache exactly when the view moves. The matching version-valid-for field makes SQLite
+ * trust the header's page count.
  */
 export function presentAsView(page: Uint8Array, index: number, pageCount: number): void {
   settlePageCount(page, pageCount);

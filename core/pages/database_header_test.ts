@@ -2,7 +2,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { pageSizeOf, presentAsView, presentAsWal } from "./database_header.ts";
 
-/** A real file of native SQLite. */
+/** Returns a database file written by native SQLite. */
 function nativeFile(pageSize: number): Uint8Array {
   const path = Deno.makeTempFileSync();
   try {

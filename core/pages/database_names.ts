@@ -2,20 +2,23 @@ import { SortedMap } from "../base/sorted_map.ts";
 import { nameInFile } from "./checkpoint_meta.ts";
 import type { Database } from "./database.ts";
 
-/** Databases by name. Uploads, drops and rollbacks let several have one name at different indexes, and a database several names. */
+/**
+ * An index of databases by name. Through uploads, drops and rollbacks, a name can refer to several databases
+ * over time, and a database can have several names.
+ */
 export class DatabaseNames {
   readonly #byName = new SortedMap<Database[]>();
   /** The names in `#byName` that contain uppercase letters, by their lowercase form. */
   readonly #spellings = new Map<string, Set<string>>();
-  /** Databases whose files may have a name that is not theirs. */
+  /** The databases whose file name may differ from their current name. */
   readonly #renamed = new Set<Database>();
 
-  /** All that have the name, had it, or are to get it. */
+  /** Returns all databases with this past, current or pending name. */
   get(name: string): readonly Database[] | undefined {
     return this.#byName.get(name);
   }
 
-  /** In their order, from this one on. */
+  /** Returns the names in sorted order, starting at `name`. */
   from(name: string): Iterable<string> {
     return this.#byName.keysFrom(name);
   }
@@ -30,7 +33,7 @@ export class DatabaseNames {
     this.#unlist(database);
   }
 
-  /** Runs what gives the database a name, or takes one back. */
+  /** Runs a function that changes the database's names, and updates the index. */
   change(database: Database, changeNames: () => void): void {
     this.#unlist(database);
     changeNames();
@@ -38,7 +41,7 @@ export class DatabaseNames {
     this.#renamed.add(database);
   }
 
-  /** Databases whose files have a name that a rollback has taken from them. */
+  /** The databases whose files still have their name from before a rollback. */
   get misnamed(): Database[] {
     return [...this.#renamed].filter(({ name, fileName, checkpoint }) =>
       checkpoint.index > 0 && nameInFile(fileName) !== name

@@ -1,12 +1,12 @@
 /**
- * What a data entry of the log means to the page store. The Raft core and the log treat these bytes as opaque.
- * Byte tables: core/pages/README.md. All integers are little-endian.
+ * The encoding of data entries, which are opaque to Raft and the log. All integers are little-endian.
+ * core/pages/README.md has the byte layouts.
  */
 import { assert } from "../base/assert.ts";
 import type { DatabaseId, LogPosition, Milliseconds, PageNumber } from "../base/ids.ts";
 import { crc32 } from "../codec/crc32.ts";
 
-/** Version of the layouts below; a reader refuses newer ones. */
+/** The format version. Readers reject newer versions. */
 export const ENTRY_BODY_VERSION = 1;
 
 const Kind = { create: 1, drop: 2, pages: 3, activate: 4, rollback: 5, branch: 6 } as const;
@@ -21,7 +21,7 @@ const FLAG_LAST = 2;
 const FLAG_STAGED = 1;
 const FLAG_UNDONE = 1;
 
-/** Creates a database; its id is the index of this entry. A staged one stays invisible until it is activated. */
+/** Creates a database whose ID is this entry's index. A staged database is invisible until it is activated. */
 export interface CreateBody {
   readonly kind: "create";
   readonly wallMs: Milliseconds;
@@ -36,7 +36,7 @@ export interface DropBody {
   readonly databaseId: DatabaseId;
 }
 
-/** Makes a staged database visible; one that had its name is dropped in the same step. */
+/** Makes a staged database visible, and atomically drops any database with the same name. */
 export interface ActivateBody {
   readonly kind: "activate";
   readonly wallMs: Milliseconds;
@@ -45,7 +45,7 @@ export interface ActivateBody {
   readonly isUndone?: true | undefined;
 }
 
-/** Gives a name to a database, staged or visible. The one that had the name lives on as `keepAs`. */
+/** Gives `name` to a staged or visible database. The database that had the name is renamed to `keepAs`. */
 export interface RollbackBody {
   readonly kind: "rollback";
   readonly wallMs: Milliseconds;
@@ -54,7 +54,7 @@ export interface RollbackBody {
   readonly keepAs: string;
 }
 
-/** Creates a staged database with the pages that another one has at this entry; its id is the index of this entry. */
+/** Creates a staged copy of another database as of this entry. The copy's ID is this entry's index. */
 export interface BranchBody {
   readonly kind: "branch";
   readonly wallMs: Milliseconds;
@@ -62,21 +62,24 @@ export interface BranchBody {
   readonly sourceId: DatabaseId;
   readonly pageSize: number;
   readonly pageCount: number;
-  /** Tells a repetition of the request from another one for the same name. */
+  /** Distinguishes a retry from a different request for the same name. */
   readonly key: string;
 }
 
-/** Page versions. A transaction too large for one entry spans several; it takes effect with the last one. */
+/**
+ * Page versions of a transaction. A large transaction spans several entries and takes effect with the last
+ * one.
+ */
 export interface PagesBody {
   readonly kind: "pages";
-  /** When the leader made it: lets a reader ask for the state at a time. */
+  /** The leader's wall clock time when it created the entry, used for point-in-time reads. */
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
   readonly pageSize: number;
-  /** Begins a transaction: unfinished parts of an earlier one, left by a leader that died, are void. */
+  /** Whether this entry starts a transaction, which aborts any incomplete one that a failed leader left. */
   readonly first: boolean;
   readonly last: boolean;
-  /** Size of the database in pages once the transaction is in effect; 0 unless `last`. */
+  /** The database's page count after the transaction. It is 0 unless `last` is set. */
   readonly pageCount: number;
   readonly pageNumbers: Uint32Array;
   /** Offset of each page's bytes within the body. */
@@ -87,13 +90,13 @@ export interface PagesBody {
 
 export type EntryBody = CreateBody | DropBody | ActivateBody | RollbackBody | PagesBody | BranchBody;
 
-/** One page version on its way into an entry. */
+/** A page version to be encoded in an entry. */
 export interface Frame {
   readonly pageNumber: PageNumber;
   readonly bytes: Uint8Array;
 }
 
-/** The entry is not one this version of walraft can have written: damage, or a newer version. */
+/** Thrown for an entry that is corrupt or was written by a newer version. */
 export class EntryBodyError extends Error {
   override name = "EntryBodyError";
 }
@@ -154,11 +157,11 @@ export interface PagesBodyOptions {
   readonly databaseId: DatabaseId;
   readonly pageSize: number;
   readonly pageCount: number;
-  /** Bytes of one entry; a transaction above it is cut into several, each with at least one page. */
+  /** The maximum entry size. A larger transaction is split into several entries, each with at least one page. */
   readonly entryBytesMax: number;
 }
 
-/** Cuts the frames of one transaction (or of several, coalesced) into as few entries as fit. */
+/** Encodes the frames of a transaction, or of several coalesced ones, in as few entries as possible. */
 export function encodePages(frames: readonly Frame[], options: PagesBodyOptions): Uint8Array[] {
   assert(frames.length > 0, "An entry without pages");
   const frameBytes = FRAME_HEADER_BYTES + options.pageSize;
@@ -204,9 +207,9 @@ function encodePart(
 }
 
 /**
- * Reads the header and the page table; page bytes are not touched.
+ * Decodes the header and the page table without reading the pages.
  *
- * @throws EntryBodyError for a version or kind this program does not know, or sizes that do not add up
+ * @throws EntryBodyError for an unknown version or kind, or inconsistent sizes
  */
 export function decodeEntryBody(bytes: Uint8Array): EntryBody {
   if (bytes.length < COMMON_BYTES) throw new EntryBodyError(`Cannot read entry body: ${bytes.length} bytes`);
@@ -313,7 +316,7 @@ function decodePages(bytes: Uint8Array, view: DataView, flags: number, wallMs: n
   };
 }
 
-/** Where each page lies in the log, given where the body of its entry lies. */
+/** Returns the log position of each page, given the position of the entry's body. */
 export function framePositions(body: PagesBody, bodyPosition: LogPosition): Float64Array {
   return body.offsets.map((offset) => bodyPosition + offset);
 }

@@ -2,13 +2,16 @@ import type { DatabaseId, LogIndex, LogPosition, PageNumber } from "../base/ids.
 import type { Database } from "./database.ts";
 
 /**
- * What each page version is, as numbers one after the other: the entry that puts it in effect, the size of the database in pages
- * from there on, the number of the page, where its bytes lie in the log, their CRC-32.
+ * The offsets of a page version's fields in a flat array: the index at which it takes effect, the database's
+ * page count from then on, the page number, the page's log position and its CRC-32.
  */
 export const Field = { index: 0, pageCount: 1, pageNumber: 2, position: 3, checksum: 4 } as const;
 export const FIELDS = 5;
 
-/** Versions kept together, and told at once: some milliseconds for whoever follows. */
+/**
+ * Maximum number of versions per chunk. A chunk is sent as one update and takes its consumer a few
+ * milliseconds.
+ */
 const CHUNK_VERSIONS_MAX = 4_096;
 const CHUNK_VERSIONS_MIN = 8;
 
@@ -20,19 +23,19 @@ export interface PageVersions {
 }
 
 /**
- * The page versions of one database since its last checkpoint, in the order of the log. Everything that reads or writes the
- * database follows it with a cursor: what is not here any more is in the `.db` file.
+ * The page versions of one database since its last checkpoint, in log order. Readers and the writer consume
+ * it through cursors. Older versions are in the `.db` file.
  */
 export class Feed {
-  /** All but the last are full. */
+  /** The stored versions. All chunks except the last are full. */
   #chunks: Float64Array[] = [];
-  /** Versions are numbered; this is the first one of the first piece. */
+  /** Versions are numbered sequentially. This is the number of the first version in the first chunk. */
   #first = 0;
   #begin = 0;
   #publishedEnd = 0;
   #end = 0;
 
-  /** Number of the first version that is not in the file. */
+  /** The number of the first version that is not checkpointed. */
   get begin(): number {
     return this.#begin;
   }
@@ -42,7 +45,7 @@ export class Feed {
     return this.#publishedEnd;
   }
 
-  /** Number of the next version to come. */
+  /** The number of the next version to be appended. */
   get end(): number {
     return this.#end;
   }
@@ -61,7 +64,7 @@ export class Feed {
     }
   }
 
-  /** Small databases have small pieces. */
+  /** Returns the chunk for `offset`. Chunks grow on demand, so small databases use little memory. */
   #chunkFor(offset: number): Float64Array {
     const at = Math.floor(offset / CHUNK_VERSIONS_MAX);
     const chunk = this.#chunks[at];
@@ -78,13 +81,13 @@ export class Feed {
     this.#publishedEnd = Math.max(this.#publishedEnd, this.#endOf(commitIndex));
   }
 
-  /** Another leader's log does not have what came from `index` on. Nobody but the writer has read it. */
+  /** Removes the versions from `index` onward after a log truncation. Only the writer has read them. */
   dropFrom(index: LogIndex): void {
     this.#end = Math.max(this.#publishedEnd, this.#endOf(index - 1));
     this.#chunks.length = Math.ceil((this.#end - this.#first) / CHUNK_VERSIONS_MAX);
   }
 
-  /** The `.db` file holds everything up to `index`. */
+  /** Removes the versions through `index`, which the `.db` file now contains. */
   checkpointed(index: LogIndex): void {
     this.#begin = this.#endOf(index);
     this.#publishedEnd = Math.max(this.#publishedEnd, this.#begin);
@@ -96,7 +99,7 @@ export class Feed {
     this.#first = isEmpty ? this.#end : this.#first + chunks * CHUNK_VERSIONS_MAX;
   }
 
-  /** Versions that lie together, from number `from` on and before `end`; none when there are no such. */
+  /** Returns the versions in `[from, end)`, stopping at the end of a chunk. The result may be empty. */
   read(from: number, end: number): Float64Array {
     const offset = from - this.#first;
     const chunk = this.#chunks[Math.floor(offset / CHUNK_VERSIONS_MAX)];
@@ -105,7 +108,7 @@ export class Feed {
     return chunk?.subarray(start * FIELDS, (start + count) * FIELDS) ?? new Float64Array(0);
   }
 
-  /** Everything up to `index`. */
+  /** Returns all versions through `index`. */
   through(index: LogIndex): Float64Array[] {
     const end = this.#endOf(index);
     const chunks: Float64Array[] = [];
@@ -117,30 +120,36 @@ export class Feed {
     return chunks;
   }
 
-  /** The oldest bytes that are not in the file, in the log. */
+  /** The log position of the oldest version that is not checkpointed. */
   get oldestPosition(): LogPosition | undefined {
     return this.#begin < this.#end ? this.#field(this.#begin, Field.position) : undefined;
   }
 
-  /** The entry that published last; undefined when the file has everything that is published. */
+  /** The index of the last published entry, or undefined if all published entries are checkpointed. */
   get published(): LogIndex | undefined {
     return this.#begin < this.#publishedEnd ? this.#field(this.#publishedEnd - 1, Field.index) : undefined;
   }
 
-  /** The last entry at or before `index`, and how many versions there are up to its end; undefined: the file has all of them. */
+  /**
+   * Returns the last entry at or before `index` and the number of versions through it, or undefined if all
+   * are checkpointed.
+   */
   lastChange(index: LogIndex): { readonly index: LogIndex; readonly versionCount: number } | undefined {
     const end = this.#endOf(index);
     if (this.#begin === end) return undefined;
     return { index: this.#field(end - 1, Field.index), versionCount: end - this.#begin };
   }
 
-  /** Size of the database at `index`; undefined: that of the file. */
+  /** Returns the page count at `index`, or undefined if the `.db` file's page count applies. */
   pageCountAt(index: LogIndex): number | undefined {
     const end = this.#endOf(index);
     return this.#begin < end ? this.#field(end - 1, Field.pageCount) : undefined;
   }
 
-  /** Whether the page of the file counts no more: a version is newer, or the database had ended before it. Looks at all of them: for what is rare. */
+  /**
+   * Whether the file's copy of the page is superseded by a newer version or by the database shrinking. It
+   * scans all versions, so use it sparingly.
+   */
   replaces(pageNumber: PageNumber): boolean {
     for (let number = this.#begin; number < this.#end; number++) {
       if (this.#field(number, Field.pageNumber) === pageNumber) return true;
@@ -149,7 +158,7 @@ export class Feed {
     return false;
   }
 
-  /** Number of the first version behind the entry. */
+  /** Returns the number of the first version after entry `index`. */
   #endOf(index: LogIndex): number {
     let low = this.#begin;
     let high = this.#end;
@@ -168,31 +177,31 @@ export class Feed {
   }
 }
 
-/** The `.db` file of a database, for whoever reads it. */
+/** Describes a database's `.db` file to its readers. */
 export interface DatabaseFile {
-  /** Undefined when nothing was checkpointed. */
+  /** The file's path, or undefined before the first checkpoint. */
   readonly path: string | undefined;
   readonly pageSize: number;
-  /** Everything up to this entry is in it. */
+  /** The last index whose changes the file contains. */
   readonly index: LogIndex;
-  /** What lies beyond is not read. */
+  /** The number of valid pages. Any further pages in the file are ignored. */
   readonly pageCount: number;
-  /** A file of page checksums lies beside it; without it the `.db` file is read unchecked. */
+  /** Whether there is a `.sum` file of page checksums. Without one, pages are not verified. */
   readonly hasSums: boolean;
 }
 
-/** What a follower has to know of a database before it looks at it. */
+/** The changes that a feed consumer must apply before it reads the database. */
 export interface FeedUpdate {
   readonly databaseId: DatabaseId;
-  /** Present when there is a new one, and the first time: older versions than those in it count no more. */
+  /** Set in the first update and after each checkpoint. It supersedes all versions through its index. */
   readonly file?: DatabaseFile;
-  /** New ones, in the order of the log. */
+  /** The new page versions, in log order. */
   readonly versions: Float64Array;
-  /** Nobody will look at an older state: versions that only such need may go. */
+  /** The oldest index that can still be read. Versions needed only for older states can be discarded. */
   readonly keepFrom: LogIndex;
 }
 
-/** How far somebody has followed a database: up to what is published, or, to write, up to the tip. */
+/** A consumer's position in a feed. Readers follow it to the published index, and the writer to the tip. */
 export class FeedCursor {
   readonly #database: Database;
   readonly #reads: "published" | "tip";
@@ -209,23 +218,23 @@ export class FeedCursor {
     return this.#reads === "tip" ? feed.end : feed.publishedEnd;
   }
 
-  /** There is nothing new. */
+  /** Whether the consumer has received all updates. */
   get isCurrent(): boolean {
     return this.#next >= this.#end && this.#fileIndex === this.#database.checkpoint.index;
   }
 
-  /** All that is new. */
+  /** Returns all pending updates. */
   readAll(): FeedUpdate[] {
     const updates = [this.read()];
     while (!this.isCurrent) updates.push(this.read());
     return updates;
   }
 
-  /** The next piece of what is new: until `isCurrent`, nothing may be looked at. */
+  /** Returns the next pending update. The consumer must not read the database until `isCurrent` is true. */
   read(): FeedUpdate {
     const database = this.#database;
     const { id: databaseId, feed, checkpoint } = database;
-    // What was missed before a checkpoint is in the file now.
+    // Skip versions that were checkpointed in the meantime.
     const from = Math.max(this.#next, feed.begin);
     const versions = feed.read(from, this.#end);
     this.#next = from + versions.length / FIELDS;

@@ -7,7 +7,7 @@ import { PageIndex } from "./page_index.ts";
 
 const PAGE = 512;
 
-/** A database whose entries each carry the pages given. */
+/** A database to which tests append one entry per transaction. */
 class Bench {
   readonly database = new Database(1, "main", PAGE, true);
   index = 1;
@@ -33,7 +33,7 @@ class Bench {
   }
 }
 
-/** One who reads the database, told by a cursor. */
+/** A feed consumer that maintains a page index. */
 class Follower {
   readonly pages = new PageIndex();
   readonly #cursor: FeedCursor;
@@ -128,7 +128,7 @@ Deno.test("whoever follows a database, from whenever and however seldom, finds e
             break;
           case "lose":
             database.dropFrom(database.published + 1);
-            // Another leader's entry has the place.
+            // Another leader's entry takes this index.
             bench.index = database.published + 1;
             break;
           case "join":

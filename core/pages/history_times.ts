@@ -1,13 +1,13 @@
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 
-/** Finest distance of two remembered moments. */
+/** The minimum interval between two samples. */
 const STEP_MS_MIN = 10;
 
 /**
- * Which log index belonged to which time. The time of an entry is the latest wall clock of any leader up to it, so it
- * never goes back when leaders' clocks differ, and every node that holds the same log answers alike. Thinned out to a
- * bounded number of moments.
+ * Maps wall clock times to log indexes, using a bounded number of samples. An entry's time is the latest
+ * leader timestamp up to that entry. It therefore never decreases, even if leaders' clocks differ, and all
+ * nodes with the same log agree on it.
  */
 export class HistoryTimes {
   readonly #indexes: LogIndex[] = [];
@@ -17,14 +17,14 @@ export class HistoryTimes {
   readonly #countMax: number;
   #stepMs = STEP_MS_MIN;
   #latestMs = 0;
-  /** Appended, not yet published. */
+  /** Entries that are appended but not yet published. */
   #pending: { readonly index: LogIndex; readonly wallMs: Milliseconds }[] = [];
 
   constructor(countMax: number = LIMITS.historyTimesMax) {
     this.#countMax = countMax;
   }
 
-  /** Of all that is published; 0 while nothing is known. */
+  /** The time of the latest published entry, or 0 if none is known. */
   get latestMs(): Milliseconds {
     return this.#latestMs;
   }
@@ -68,10 +68,10 @@ export class HistoryTimes {
     if (this.#indexes.length > this.#countMax) this.#thinOut();
   }
 
-  /** Moments before `index` are not asked for any more. */
+  /** Discards the samples that are needed only for entries before `index`. */
   forgetBefore(index: LogIndex): void {
     let count = 0;
-    // One moment before stays: it tells that the ones after it are later.
+    // Keep one earlier sample as a lower bound for the entries that follow it.
     while (count + 1 < this.#indexes.length && (this.#indexes[count + 1] as LogIndex) <= index) count++;
     this.#indexes.splice(0, count);
     this.#times.splice(0, count);
@@ -79,8 +79,9 @@ export class HistoryTimes {
   }
 
   /**
-   * Where to look for the last entry whose time is at most `wallMs`: `from` has such a time, what follows `to` has not.
-   * Undefined when even the first remembered moment is later. Without `to`, all that is published may qualify.
+   * Returns the index range to search for the last entry whose time is at most `wallMs`. Entry `from`
+   * qualifies, and no entry after `to` does. Without `to`, the range extends to the published index. Returns
+   * undefined if `wallMs` precedes all samples.
    */
   around(wallMs: Milliseconds): { readonly from: LogIndex; readonly to: LogIndex | undefined } | undefined {
     const at = countWhere(this.#times, (each) => each <= wallMs);
@@ -88,7 +89,7 @@ export class HistoryTimes {
     return from === undefined ? undefined : { from, to: this.#indexes[at] };
   }
 
-  /** A time whose last change is the entry at `index` or a later one; undefined while none is known. */
+  /** Returns a time at which the latest change is entry `index` or a later one, or undefined if none is known. */
   notBefore(index: LogIndex): Milliseconds | undefined {
     const at = countWhere(this.#indexes, (each) => each <= index) - 1;
     return at < 0 || this.#indexes[at] === index ? this.#times[Math.max(at, 0)] : this.#endTimes[at];
@@ -111,7 +112,7 @@ export class HistoryTimes {
   }
 }
 
-/** How many values of an ascending list are below a border, which `isBelow` tells. */
+/** Returns the number of leading values in a sorted list that satisfy `isBelow`. */
 function countWhere(values: readonly number[], isBelow: (value: number) => boolean): number {
   let low = 0;
   let high = values.length;

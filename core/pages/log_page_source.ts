@@ -9,8 +9,8 @@ import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 import { PageSumReader } from "./page_sums.ts";
 
 /**
- * The pages of one database at one index: from the log, else from the `.db` file. Follows the feed of the database, reads files
- * itself and asks nobody. Every page is compared with its checksum.
+ * Reads the pages of one database at one index, from the log or else from the `.db` file. It consumes the
+ * database's feed and reads the files directly. Pages are verified against their checksums.
  */
 export class LogPageSource {
   readonly #disk: Disk;
@@ -20,10 +20,10 @@ export class LogPageSource {
   readonly #onCorruption: (corruption: PageCorruption) => void;
   #file: DiskFile | undefined;
   #sums: PageSumReader | undefined;
-  /** Views set it; a writer stays at the tip. */
+  /** The index to read at. Views set it, and the writer leaves it at the tip. */
   at: LogIndex = Infinity;
 
-  /** @param onCorruption hears of each damaged page before `readPage` throws */
+  /** @param onCorruption called for each corrupt page before `readPage` throws */
   constructor(
     disk: Disk,
     segments: SegmentReader,
@@ -54,9 +54,10 @@ export class LogPageSource {
   }
 
   /**
-   * Fills `into` with the whole page; false when the database has no such page at this index.
+   * Reads a whole page into `into`. Returns false if the page is beyond the end of the database at this
+   * index.
    *
-   * @throws PageDamageError when the bytes found are not those that were written
+   * @throws PageCorruptionError if the page fails its checksum
    */
   readPage(pageNumber: PageNumber, into: Uint8Array): boolean {
     if (pageNumber > this.pageCount()) return false;
@@ -77,7 +78,10 @@ export class LogPageSource {
     this.#closeFile();
   }
 
-  /** A page that no entry ever carried (SQLite leaves out freed pages) reads as zeros. */
+  /**
+   * Reads a page from the `.db` file. A page that was never written, such as a freed page that SQLite
+   * skipped, reads as zeros.
+   */
   #readFile(pageNumber: PageNumber, into: Uint8Array): void {
     const { path, pageCount, hasSums } = this.#database;
     if (path === undefined || pageNumber > pageCount) {
@@ -91,7 +95,7 @@ export class LogPageSource {
     const sum = crc32(into);
     const sums = this.#sums ??= new PageSumReader(this.#disk, nameOfDatabaseFile(path));
     if (sums.get(pageNumber) === sum) return;
-    // What is kept of the checksums may be older than a repair.
+    // The cached checksum may predate a repair, so reload it.
     sums.close();
     const expected = sums.get(pageNumber);
     if (expected !== sum) this.#corrupt(pageNumber, expected, { place: "file", path });

@@ -20,9 +20,9 @@ interface Written {
   readonly checksums: Uint32Array;
 }
 
-/** One database whose entries lie in a real log. */
+/** A database whose entries are stored in a real log. */
 class Bench {
-  /** A file of three pages is its checkpoint. */
+  /** The database starts from a three-page checkpoint. */
   readonly database = new Database(1, "main", PAGE, true, { index: 1, pageCount: 3 });
   readonly segments: SegmentReader;
   readonly damage: PageCorruption[] = [];
@@ -40,7 +40,7 @@ class Bench {
     return new Bench(disk, log);
   }
 
-  /** Writes pages that hold `value`. */
+  /** Writes pages filled with `value`. */
   append(value: number, pageNumbers: readonly number[], pageCount: number): Written {
     const frames = pageNumbers.map((pageNumber) => ({ pageNumber, bytes: new Uint8Array(PAGE).fill(value) }));
     const [data] = encodePages(frames, {
@@ -82,26 +82,26 @@ class Bench {
     return source;
   }
 
-  /** The database ends where its checkpoint did, whatever the file has. */
+  /** Describes the `.db` file with the checkpoint's page count, regardless of the file's real size. */
   file(pageCount: number, hasSums: boolean): DatabaseFile {
     return { ...this.database.file, path: pageCount === 0 ? undefined : "db/main.db", hasSums };
   }
 
-  /** @param file in place of the one that the feed tells of */
+  /** @param file overrides the file that the feed reports */
   follow(source: LogPageSource, file?: DatabaseFile): void {
     for (const update of this.cursor.readAll()) {
       source.update(file === undefined ? update : { ...update, file });
     }
   }
 
-  /** The file and the offset in it of a byte of the log. */
+  /** Returns the file and offset of a log position. */
   placeOf(position: number): [path: string, offset: number] {
     const segment = this.log.segments().list.findLast(({ startPosition }) => startPosition <= position)!;
     return [segment.path, position - segment.startPosition];
   }
 }
 
-/** What each page holds; undefined where the database has ended. */
+/** Returns each page's fill value, or undefined beyond the end of the database. */
 function shown(source: LogPageSource, count: number): (number | undefined)[] {
   return Array.from({ length: count }, (_, i) => {
     const page = new Uint8Array(PAGE).fill(255);
@@ -153,7 +153,7 @@ Deno.test("LogPageSource never makes up a page that the log has lost", async () 
   throws(() => shown(source, 1), /no segment holds this position/);
 });
 
-/** Reads every page; a damaged one shows as "damaged". */
+/** Reads every page, and returns "damaged" for corrupt ones. */
 function found(source: LogPageSource, count: number): unknown[] {
   return Array.from({ length: count }, (_, i) => {
     try {
@@ -186,7 +186,7 @@ Deno.test("LogPageSource finds a bit that changed in the .db file or in its chec
     const source = bench.source([1, 2, 3], true);
     deepStrictEqual(found(source, 1), [1]);
     bench.disk.flipBit(path, offset, 0);
-    // Of the checksums a block was read before the damage.
+    // Drop the block of checksums that was cached before the corruption.
     bench.follow(source, bench.file(3, true));
     source.at = 7;
     deepStrictEqual(found(source, 3), [1, "damaged", 3], path);

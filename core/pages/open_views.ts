@@ -3,16 +3,16 @@ import { NodeError } from "../base/errors.ts";
 import type { LogIndex, LogPosition } from "../base/ids.ts";
 import type { Database, LogHold, View } from "./database.ts";
 
-/** The open views of one database, by the index that they show. Each holds the log until it is closed or expired. */
+/** The open views of one database, grouped by index. Each holds the log until it is closed or expires. */
 export class OpenViews {
   readonly #byIndex = new Map<LogIndex, Set<OpenView>>();
 
-  /** Indexes that are looked at. */
+  /** The number of distinct indexes that have open views. */
   get count(): number {
     return this.#byIndex.size;
   }
 
-  /** Infinity: no view is open. */
+  /** The oldest index with an open view, or Infinity. */
   get oldest(): LogIndex {
     let oldest = Infinity;
     for (const index of this.#byIndex.keys()) oldest = Math.min(oldest, index);
@@ -27,7 +27,7 @@ export class OpenViews {
     return view;
   }
 
-  /** Returns how many views were given up. */
+  /** Expires the matching views and returns their number. */
   expire(isInTheWay: (view: View & LogHold) => boolean): number {
     const expired = [...this.#byIndex.values()].flatMap((views) => [...views]).filter(isInTheWay);
     for (const view of expired) {

@@ -2,19 +2,22 @@ import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Database } from "./database.ts";
 import type { PagesBody } from "./entry_body.ts";
 
-/** Hears what changes, in the order of the log: for an archive. */
+/** Receives database changes in log order, for the archive. */
 export interface PageChanges {
-  /** At the start of a node: changes that the `.db` file has. */
+  /** Called at startup for logged changes that the `.db` file already contains. */
   read(id: DatabaseId, index: LogIndex, body: PagesBody): void;
   /**
-   * @param before everything up to here was told before, or was not read at the start
-   * @param timeMs of the last change
+   * @param before changes through this index were already reported, or were not read at startup
+   * @param timeMs the time of the last change
    */
   published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: Float64Array): void;
-  /** It was dropped or replaced. */
+  /** Called when a database is dropped or replaced. */
   dropped(database: Database): void;
-  /** A drop or a rollback has taken a name from its database, and has given it to no other one. */
+  /** Called when a drop or rollback leaves a name without a database. */
   freed(drop: { readonly name: string; readonly index: LogIndex; readonly timeMs: Milliseconds }): void;
-  /** The databases are those of a catalog or a snapshot at the index: what was told before is void. */
+  /**
+   * Called when the databases are loaded from a catalog or snapshot at `index`. It invalidates all earlier
+   * reports.
+   */
   beginAt(index: LogIndex): void;
 }

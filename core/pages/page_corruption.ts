@@ -1,23 +1,26 @@
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
 
-/** Where the bytes lie that are not what was written. */
+/** The location of corrupt data. */
 export type CorruptPlace =
-  /** A version of the page in the log: where its bytes begin. */
+  /** A page version in the log, starting at `position`. */
   | { readonly place: "log"; readonly position: LogPosition }
-  /** The page in the `.db` file, or its checksum beside it: which of the two cannot be told. */
+  /** The page in the `.db` file or its checksum in the `.sum` file. It is impossible to tell which is wrong. */
   | { readonly place: "file"; readonly path: string };
 
-/** A page that did not have its checksum when it was read. Plain data: it crosses from executor to main thread. */
+/** A page that failed its checksum. It is plain data so that an executor can send it to the main thread. */
 export type PageCorruption = CorruptPlace & {
   readonly pageNumber: PageNumber;
-  /** The index the page was read as of; Infinity: the tip. */
+  /** The index at which the page was read, or Infinity for the tip. */
   readonly at: LogIndex;
-  /** CRC-32 the page must have; undefined when that is what is lost. */
+  /** The expected CRC-32, or undefined if the checksum itself is missing. */
   readonly expected: number | undefined;
 };
 
-/** Met a damaged page. Reading goes on elsewhere; the page has to come from another node. */
+/**
+ * Thrown when a read finds a corrupt page, which must be fetched from another node. Other pages remain
+ * readable.
+ */
 export class PageCorruptionError extends NodeError {
   override name = "PageDamageError";
 

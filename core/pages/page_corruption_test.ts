@@ -1,4 +1,7 @@
-/** Random histories of one database on a real log: whatever is read is what was written, or is found damaged. */
+/**
+ * Runs random histories of one database on a real log. Every read must return what was written or report
+ * corruption.
+ */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { pageIndexOf } from "../../tests/support/page_index_of.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
@@ -27,7 +30,7 @@ class History {
   #log!: Log;
   #database!: Database;
   #segments!: SegmentReader;
-  /** What the database holds, page by page. */
+  /** The expected contents of each page. */
   #model: Uint8Array[] = [];
   crashes = 0;
 
@@ -50,7 +53,7 @@ class History {
     await this.#log.close();
   }
 
-  /** As a node that starts: the record, then the log. */
+  /** Loads the checkpoint record and then the log, as a node does at startup. */
   async #open(): Promise<void> {
     const record = this.#disk.exists(metaFile("main")) ? readCheckpointMeta(this.#disk, "main") : undefined;
     const database = this.#database = new Database(1, "main", PAGE, true, record);
@@ -104,7 +107,7 @@ class History {
     database.checkpointed(state);
   }
 
-  /** The power fails at an operation of a checkpoint, mostly before its end. */
+  /** Cuts the power at a random operation, usually before the checkpoint completes. */
   async #crashInCheckpoint(): Promise<void> {
     if (this.#database.published <= this.#database.checkpoint.index) return;
     const disk = this.#disk;
@@ -135,7 +138,7 @@ class History {
     source.close();
   }
 
-  /** Flips bits wherever pages and checksums lie; each page that needs them is found, and no other. */
+  /** Flips bits in random pages and checksums, and checks that exactly the affected pages are reported. */
   #corruptionAndCheck(): void {
     const random = this.#random;
     const corrupt = new Set<number>();
@@ -148,7 +151,7 @@ class History {
     this.#checkAll(corrupt);
   }
 
-  /** False when nothing on the disk says what the page holds. */
+  /** Flips a bit in the page or its checksum. Returns false if the page is not stored on disk. */
   #flip(pageNumber: number): boolean {
     const random = this.#random;
     const { checkpoint } = this.#database;

@@ -2,39 +2,43 @@ import { assert } from "../base/assert.ts";
 import type { LogIndex, LogPosition, PageNumber } from "../base/ids.ts";
 import { Field, FIELDS } from "./feed.ts";
 
-/** Where one version of a page lies, and the CRC-32 its bytes must have. */
+/** The log position and expected CRC-32 of a page version. */
 export interface PageVersion {
   readonly position: LogPosition;
   readonly checksum: number;
 }
 
-/** Position of a version that lies nowhere: the page has never been written since the database last shrank below it; it reads as zeros. */
+/**
+ * The position of a page that reads as zeros, because it has not been written since the database last shrank
+ * below it.
+ */
 export const ZERO_PAGE = -1;
 const ZEROS: PageVersion = { position: ZERO_PAGE, checksum: 0 };
 
-/** Numbers of one version: index, position, checksum. */
+/** Each version is stored as three numbers: index, position and checksum. */
 const VERSION_LENGTH = 3;
-/** Pages looked at for each version that is added: what the file has long had goes little by little. */
+/** Pages examined per added version, which removes checkpointed pages incrementally. */
 const CLEANED_PER_VERSION = 2;
 
 /**
- * Where the versions of each page of one database lie in the log. A page that is not listed, or only with newer versions, is read
- * from the `.db` file. Whoever reads pages makes one from the database's feed.
+ * Maps the pages of one database to their versions in the log. A page without a version at the requested
+ * index is read from the `.db` file. Each reader builds its own index from the database's feed.
  */
 export class PageIndex {
-  /** Page number to (index, position, checksum) of each version, one after the other, ascending by index. */
+  /** Maps each page number to flattened (index, position, checksum) triples in index order. */
   readonly #versions = new Map<PageNumber, number[]>();
-  /** Alternating (index, page count), ascending; never empty. */
+  /** Flattened (index, page count) pairs in index order. Never empty. */
   #sizes: number[];
   /**
-   * Alternating (index, page count) of entries that made the database smaller. SQLite does not write a page that is
-   * allocated and freed in one transaction; beyond the old end such a page must read as zeros on every node,
-   * whether or not a checkpoint cut the file in between (promise 4).
+   * Flattened (index, page count) pairs for the entries that shrank the database. SQLite does not write a
+   * page that is allocated and freed in one transaction. If such a page is beyond an earlier end of the
+   * database, it must read as zeros on every node, whether or not a checkpoint truncated the file in between
+   * (promise 4).
    */
   #shrinks: number[] = [];
-  /** Versions at or below it count no more: the `.db` file has them. */
+  /** The checkpoint index. Versions through it are ignored, because the `.db` file has them. */
   #fileIndex: LogIndex;
-  /** Goes round and round. */
+  /** A cursor that cycles through the pages for incremental cleanup. */
   #cleaning = this.#versions.entries();
 
   /** @param pageCount size of the `.db` file in pages, in effect from `index` on */
@@ -44,9 +48,10 @@ export class PageIndex {
   }
 
   /**
-   * Adds versions as a feed tells them. Those of one transaction may come in several calls.
+   * Adds versions from a feed. A transaction may be split across calls.
    *
-   * @param keepFrom no state below this index will be looked at: versions that only such need go
+   * @param keepFrom the oldest index that can still be read; versions needed only for older states are
+   * discarded
    */
   add(versions: Float64Array, keepFrom: LogIndex): void {
     for (let at = 0; at < versions.length; at += FIELDS) {
@@ -61,7 +66,7 @@ export class PageIndex {
     while (sizes.length > 2 && (sizes[2] as number) <= keepFrom) sizes.splice(0, 2);
   }
 
-  /** The `.db` file has everything up to `index`, and nobody looks at an older state. */
+  /** Records a checkpoint at `index`. Older states can no longer be read. */
   checkpointed(index: LogIndex, pageCount: number): void {
     this.#fileIndex = index;
     dropThrough(this.#shrinks, index);
@@ -69,12 +74,15 @@ export class PageIndex {
     this.#sizes.unshift(index, pageCount);
   }
 
-  /** Position of the newest version at or below `at`; undefined: the `.db` file has the page; or ZERO_PAGE. */
+  /** Like `find`, but returns only the position. */
   locate(pageNumber: PageNumber, at: LogIndex): LogPosition | undefined {
     return this.find(pageNumber, at)?.position;
   }
 
-  /** The newest version at or below `at`; undefined: the `.db` file has the page. Its position may be ZERO_PAGE. */
+  /**
+   * Returns the latest version at or before `at`, whose position may be ZERO_PAGE, or undefined if the page
+   * is in the `.db` file.
+   */
   find(pageNumber: PageNumber, at: LogIndex): PageVersion | undefined {
     const versions = this.#versions.get(pageNumber) ?? [];
     for (let i = versions.length - VERSION_LENGTH; i >= 0; i -= VERSION_LENGTH) {
@@ -87,7 +95,10 @@ export class PageIndex {
     return this.#shrankBelow(pageNumber, 0, at) ? ZEROS : undefined;
   }
 
-  /** Smallest page count of the entries in (0, at]; pages of the `.db` file above it are void at `at`. */
+  /**
+   * Returns the smallest page count to which the database shrank through `at`, or Infinity. File pages above
+   * it are stale.
+   */
   smallestPageCount(at: LogIndex): number {
     let smallest = Infinity;
     for (let i = 0; i < this.#shrinks.length; i += 2) {
@@ -104,7 +115,7 @@ export class PageIndex {
     return 0;
   }
 
-  /** Newest version at or below `at` of every page inside the database at that index, ascending by page number. */
+  /** Returns the latest logged version of each page that exists at `at`, in page order. */
   newestAt(
     at: LogIndex,
   ): { pageNumbers: Uint32Array; positions: Float64Array; checksums: Uint32Array } {
@@ -122,7 +133,7 @@ export class PageIndex {
     };
   }
 
-  /** Pages that are listed, also those whose versions count no more. */
+  /** The number of indexed pages, including checkpointed ones that await cleanup. */
   get size(): number {
     return this.#versions.size;
   }
@@ -157,7 +168,7 @@ export class PageIndex {
     const newest = versions.at(-VERSION_LENGTH) as number;
     assert(newest < index, () => `Page ${pageNumber} has a version at ${newest}, cannot add one at ${index}`);
     versions.push(index, position, checksum);
-    // The newest one at or below `keepFrom` stays, and all above.
+    // Keep the latest version at or before `keepFrom`, and all later ones.
     let count = 0;
     while (
       count + VERSION_LENGTH < versions.length && (versions[count + VERSION_LENGTH] as number) <= keepFrom
@@ -165,7 +176,7 @@ export class PageIndex {
     if (count > 0) versions.splice(0, count);
   }
 
-  /** A page whose versions are all in the file need not be listed. */
+  /** Examines the next page, and removes it if all of its versions are checkpointed. */
   #cleanOne(): void {
     const { done, value } = this.#cleaning.next();
     if (done) this.#cleaning = this.#versions.entries();
@@ -173,7 +184,7 @@ export class PageIndex {
   }
 }
 
-/** @param pairs alternating index and something */
+/** @param pairs flattened (index, value) pairs */
 function dropThrough(pairs: number[], index: LogIndex): void {
   while (pairs.length > 0 && (pairs[0] as number) <= index) pairs.splice(0, 2);
 }

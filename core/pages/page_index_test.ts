@@ -3,12 +3,12 @@ import fc from "fast-check";
 import { Feed } from "./feed.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 
-/** Any number that tells the versions apart. */
+/** Returns an arbitrary checksum that is distinct for each position. */
 function checksumOf(position: number): number {
   return 0xffff_ffff - position;
 }
 
-/** One transaction: the position of each page. */
+/** Returns the versions of one transaction. `pages` maps page numbers to positions. */
 function versionsOf(index: number, pageCount: number, pages: Record<number, number>): Float64Array {
   const feed = new Feed();
   feed.append(index, pageCount, {
@@ -70,7 +70,7 @@ Deno.test("PageIndex does not grow with the life of a database", () => {
   ok(largest <= 300, `${largest} pages were listed, of which 100 counted`);
 });
 
-/** A slow, obvious twin: every version of every page, kept for ever. */
+/** An entry in the reference model, which keeps every version of every page. */
 interface Entry {
   readonly index: number;
   readonly size: number;

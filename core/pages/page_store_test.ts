@@ -5,7 +5,7 @@ import { PageStore } from "./page_store.ts";
 
 const PAGE_SIZE = 512;
 
-/** A log of bodies: entry i lies at position i * 100,000. */
+/** A fake log in which entry i is at position i * 100,000. */
 class Bench {
   readonly store: PageStore;
   index = 0;
@@ -191,7 +191,7 @@ Deno.test("PageStore.dropFrom() gives back a begun transaction although its data
   bench.store.publish(bench.append(parts[1]!));
   strictEqual(bench.store.find("a")?.pageCount, 2);
   strictEqual(bench.store.snapshotIndex, bench.index);
-  // Its leader could not finish this one: it does not go on behind the entry of another database.
+  // An entry for another database follows this part, so its transaction was abandoned.
   bench.append(parts[0]!);
   bench.store.publish(bench.create("b"));
   strictEqual(bench.store.snapshotIndex, bench.index);
@@ -239,7 +239,7 @@ Deno.test("PageStore: the log may begin inside a transaction of a database whose
   bench.store.publish(dropped);
   strictEqual(bench.store.find("a"), undefined);
 
-  // One that is only empty must have all of it.
+  // Once a transaction has started in the log, later ones must be complete.
   const other = new Bench(new PageStore([], catalog));
   other.index = 3;
   other.append(first);

@@ -1,6 +1,6 @@
 /**
- * `db/NAME.sum`: the CRC-32 of each page of `db/NAME.db`. Byte table: README.md. A checkpoint writes both files, every read
- * of the `.db` compares them.
+ * `db/NAME.sum` holds the CRC-32 of each page of `db/NAME.db`. Checkpoints write both files, and every read
+ * of the `.db` file is verified against it. README.md has the byte layout.
  */
 import type { PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
@@ -10,22 +10,25 @@ import { crc32 } from "../codec/crc32.ts";
 
 /** "WSUM", read as a little-endian number. */
 const MAGIC = 0x4d55_5357;
-/** Version of the layout. Records of version 2 say whether a file of this version is there. */
+/** The file format version. A version 2 checkpoint record says whether such a file exists. */
 export const PAGE_SUMS_VERSION = 1;
 export const SUMS_HEADER_BYTES = 16;
 const SUM_BYTES = 4;
 const CRC_OFFSET = 12;
 
-/** Sums read or written at once: 4 KiB, for 4 MiB of pages of 4 KiB. */
+/** Checksums per block, the unit of I/O. A 4 KiB block covers 4 MiB of 4 KiB pages. */
 const BLOCK_SUMS = 1_024;
 const BLOCK_BYTES = BLOCK_SUMS * SUM_BYTES;
-/** Blocks a reader keeps: 256 KiB for 256 MiB of pages; each database an executor has open may have as many. */
+/**
+ * Maximum blocks cached per reader, which is 256 KiB for 256 MiB of pages. An executor has one reader per
+ * open database.
+ */
 const BLOCKS_KEPT_MAX = 64;
 
 interface Block {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly sums: DataView;
-  /** Sums that the file holds of it. */
+  /** The number of checksums in the block. */
   readonly count: number;
 }
 
@@ -41,10 +44,10 @@ export function encodeSumsHeader(pageSize: number): Uint8Array {
 }
 
 /**
- * The page size. Pages are checked without it: a header that is damaged makes no page unreadable, and the next checkpoint
- * writes it anew.
+ * Returns the page size from the header. Page reads do not use the header, so its corruption is harmless and
+ * the next checkpoint rewrites it.
  *
- * @throws Error when the header is damaged or of a newer version
+ * @throws Error if the header is corrupt or from a newer version
  */
 export function decodeSumsHeader(bytes: Uint8Array): number {
   const reader = new ByteReader(bytes);
@@ -62,14 +65,14 @@ export function decodeSumsHeader(bytes: Uint8Array): number {
 }
 
 /**
- * The sums as a reader of the `.db` file needs them: some blocks are kept in memory, until `close`. A checkpoint that puts
- * another file in the place of this one goes unnoticed until then; pages it changed are read from the log so long.
+ * Reads page checksums, and caches blocks until `close`. Until then, it does not notice if a checkpoint
+ * replaces the file. That is safe because the changed pages are still read from the log.
  */
 export class PageSumReader {
   readonly #disk: Disk;
   readonly #path: string;
   #file: DiskFile | undefined;
-  /** By number of the block, least recently loaded first. */
+  /** Cached blocks by block number, oldest first. */
   readonly #blocks = new Map<number, Block>();
 
   constructor(disk: Disk, name: string) {
@@ -77,7 +80,7 @@ export class PageSumReader {
     this.#path = sumFile(name);
   }
 
-  /** The checksum the page must have; undefined when the file does not hold it. */
+  /** Returns the page's expected checksum, or undefined if the file does not have it. */
   get(pageNumber: PageNumber): number | undefined {
     const number = Math.floor((pageNumber - 1) / BLOCK_SUMS);
     const block = this.#blocks.get(number) ?? this.#load(number);
@@ -95,7 +98,10 @@ export class PageSumReader {
     return block;
   }
 
-  /** The memory of the oldest block when there are enough: making new costs as much as reading. */
+  /**
+   * Returns a block buffer. A full cache reuses its oldest buffer, because allocating one costs as much as
+   * reading it.
+   */
   #takeSpace(): Uint8Array<ArrayBuffer> {
     const [oldest] = this.#blocks;
     if (this.#blocks.size < BLOCKS_KEPT_MAX || oldest === undefined) return new Uint8Array(BLOCK_BYTES);
@@ -103,7 +109,7 @@ export class PageSumReader {
     return oldest[1].bytes;
   }
 
-  /** The next `get` opens the file again. */
+  /** Closes the file and clears the cache. The next `get` reopens it. */
   close(): void {
     this.#file?.close();
     this.#file = undefined;
@@ -112,15 +118,15 @@ export class PageSumReader {
 }
 
 /**
- * Writes all sums anew, page after page from 1 on, and puts them in the place of the old file. In place nothing is ever
- * changed: a power failure in mid-write could take the sums of pages that stay with it, and they exist nowhere else.
+ * Writes all checksums to a new file in page order, and then replaces the old file. An in-place update is
+ * unsafe, because a torn write could destroy the only copy of the checksums of unchanged pages.
  */
 export class PageSumWriter {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #file: DiskFile;
   readonly #block = new DataView(new ArrayBuffer(BLOCK_BYTES));
-  /** Sums in the block; `#pageCount` counts those in the file as well. */
+  /** The number of buffered checksums. `#pageCount` also includes those already written. */
   #count = 0;
   #pageCount = 0;
 
@@ -137,12 +143,12 @@ export class PageSumWriter {
     }
   }
 
-  /** Gives the room of an unfinished file back. */
+  /** Releases the space used by an incomplete file. */
   discard(): void {
     this.#file.truncate(0);
   }
 
-  /** The sum of the next page. */
+  /** Adds the checksum of the next page. */
   add(sum: number): void {
     this.#block.setUint32(this.#count * SUM_BYTES, sum, true);
     this.#count++;
@@ -150,7 +156,7 @@ export class PageSumWriter {
     if (this.#count === BLOCK_SUMS) this.#flush();
   }
 
-  /** Replaces the old file. The caller makes the folder durable. */
+  /** Syncs the new file and renames it over the old one. The caller must sync the directory. */
   async finish(): Promise<void> {
     this.#flush();
     await this.#file.sync();

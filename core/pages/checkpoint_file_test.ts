@@ -80,28 +80,28 @@ function copyOf({ pages, pageCount, keep, record }: Wanted): CheckpointCopy {
   };
 }
 
-Deno.test("copyPages() puts each page in its place and leaves the others, and so with the checksums", async () => {
+Deno.test("copyPages() updates the copied pages and their checksums, and keeps the others", async () => {
   const disk = openDisk([1, 2, 3]);
   await copyPages(disk, LOG, copyOf({ pages: [2, 5], pageCount: 5, keep: 5, record: recordOf(3, true) }));
   deepStrictEqual(shown(disk), [1, 102, 3, 0, 105]);
   checkSums(disk);
 });
 
-Deno.test("copyPages() voids what lies beyond the smallest size the database had meanwhile (promise 4)", async () => {
+Deno.test("copyPages() zeroes pages beyond the smallest size since the last checkpoint (promise 4)", async () => {
   const disk = openDisk([1, 2, 3, 4]);
   await copyPages(disk, LOG, copyOf({ pages: [2], pageCount: 4, keep: 1, record: recordOf(4, true) }));
   deepStrictEqual(shown(disk), [1, 102, 0, 0]);
   checkSums(disk);
 });
 
-Deno.test("copyPages() keeps nothing of a file that has no record", async () => {
+Deno.test("copyPages() discards the contents of a file that has no record", async () => {
   const disk = openDisk([7, 7, 7, 7, 7]);
   await copyPages(disk, LOG, copyOf({ pages: [1, 3], pageCount: 3, keep: 0 }));
   deepStrictEqual(shown(disk), [101, 0, 103]);
   checkSums(disk);
 });
 
-Deno.test("copyPages() computes the checksums of a file whose record is of version 1", async () => {
+Deno.test("copyPages() computes checksums for a file with a version 1 record", async () => {
   const disk = openDisk([1, 2, 3, 4], false);
   // A stale file from an earlier database with the same name.
   disk.putFile(sumFile("main"), new Uint8Array(4_000).fill(9));
@@ -110,7 +110,7 @@ Deno.test("copyPages() computes the checksums of a file whose record is of versi
   checkSums(disk);
 });
 
-Deno.test("copyPages() is durable when it ends, the names of new files included (promise 3)", async () => {
+Deno.test("copyPages() makes the files and their directory entries durable (promise 3)", async () => {
   const disk = openDisk();
   await copyPages(disk, LOG, copyOf({ pages: [1, 2], pageCount: 2, keep: 0 }));
   disk.crash();
@@ -118,7 +118,7 @@ Deno.test("copyPages() is durable when it ends, the names of new files included 
   checkSums(disk);
 });
 
-Deno.test("copyPages() notes how far it will come, for good, before it changes a page", async () => {
+Deno.test("copyPages() durably records its target index before it changes a page", async () => {
   const disk = openDisk([1, 2, 3]);
   disk.onOperation = ({ kind, path }) => {
     if (path !== "db/main.db" || kind === "sync" || kind === "sync_done") return;
@@ -129,7 +129,7 @@ Deno.test("copyPages() notes how far it will come, for good, before it changes a
   await copyPages(disk, LOG, copyOf({ pages: [2], pageCount: 3, keep: 3, record: recordOf(3, true) }));
 });
 
-Deno.test("copyPages() refuses a page that is not what was written, and copies all when it has come right", async () => {
+Deno.test("copyPages() rejects a corrupt page, and succeeds after it is repaired", async () => {
   const disk = openDisk([1, 2, 3]);
   const copy = copyOf({ pages: [1, 2, 4], pageCount: 4, keep: 4, record: recordOf(3, true) });
   const flipped = {

@@ -4,7 +4,7 @@ import { decodeCheckpointMeta, encodeCheckpointMeta } from "./checkpoint_meta.ts
 
 const META = { databaseId: 3, pageSize: 512, pageCount: 4, index: 99, hasSums: true, copiedThrough: 120 };
 
-Deno.test("decodeCheckpointMeta() refuses a record with any byte changed", () => {
+Deno.test("decodeCheckpointMeta() rejects a record with any byte changed", () => {
   const intact = encodeCheckpointMeta(META);
   deepStrictEqual(decodeCheckpointMeta(intact), META);
   for (let at = 0; at < intact.length - 1; at++) {
@@ -14,7 +14,7 @@ Deno.test("decodeCheckpointMeta() refuses a record with any byte changed", () =>
   }
 });
 
-Deno.test("decodeCheckpointMeta() names a newer version", () => {
+Deno.test("decodeCheckpointMeta() reports a newer version", () => {
   const [line = ""] = new TextDecoder().decode(encodeCheckpointMeta(META)).split("\n");
   const newer = line.replace('"version":2', '"version":3');
   const sum = crc32(new TextEncoder().encode(newer)).toString(16).padStart(8, "0");
@@ -24,7 +24,7 @@ Deno.test("decodeCheckpointMeta() names a newer version", () => {
   );
 });
 
-Deno.test("a record of version 1 has no checksums beside it, and no copy is known to have begun", () => {
+Deno.test("a version 1 record implies no checksums and no copy in progress", () => {
   const { hasSums: _, copiedThrough: __, ...facts } = META;
   const line = JSON.stringify({ version: 1, ...facts });
   const sum = crc32(new TextEncoder().encode(line)).toString(16).padStart(8, "0");

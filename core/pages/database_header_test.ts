@@ -15,7 +15,7 @@ function nativeFile(pageSize: number): Uint8Array {
   }
 }
 
-Deno.test("pageSizeOf() reads what SQLite wrote, the largest page size included, and refuses the rest", () => {
+Deno.test("pageSizeOf() reads small, default and maximum page sizes, and rejects invalid headers", () => {
   for (const pageSize of [512, 4_096, 65_536]) strictEqual(pageSizeOf(nativeFile(pageSize)), pageSize);
   const file = nativeFile(4_096);
   strictEqual(pageSizeOf(file.subarray(0, 99)), undefined);

@@ -22,7 +22,7 @@ function append(database: Database, index: number, pageNumbers = [1], pageCount 
   database.append(index, body(pageNumbers, pageCount), index * 1_000);
 }
 
-Deno.test("Database: what a checkpoint could not copy, because of an open view, still asks for the next one", () => {
+Deno.test("Database: changes that an open view kept out of a checkpoint count toward the next one", () => {
   const database = new Database(1, "main", PAGE, true);
   append(database, 2, [1, 2], 2);
   database.publish(2);
@@ -38,7 +38,7 @@ Deno.test("Database: what a checkpoint could not copy, because of an open view, 
   strictEqual(database.bytesSinceCheckpoint, 0);
 });
 
-Deno.test("Database refuses a checkpoint that goes back, and a view that is closed twice", () => {
+Deno.test("Database rejects an older checkpoint, and closing a view twice", () => {
   const database = new Database(1, "main", PAGE, true);
   append(database, 2);
   database.publish(2);
@@ -49,7 +49,7 @@ Deno.test("Database refuses a checkpoint that goes back, and a view that is clos
   throws(() => view.close(), /View of main closed twice/);
 });
 
-Deno.test("Database keeps the past that is retained, and refuses what is gone", () => {
+Deno.test("Database serves retained history and rejects older views", () => {
   const shared = { groupId: 0, historyFrom: 3, held: new Set<Database>(), uncopied: new Map() };
   const database = new Database(1, "main", PAGE, true, undefined, shared);
   for (let index = 2; index <= 6; index++) append(database, index);
@@ -64,7 +64,7 @@ Deno.test("Database keeps the past that is retained, and refuses what is gone", 
   throws(() => database.openView(4), (error) => error instanceof NodeError && error.code === "view_expired");
 });
 
-Deno.test("Database: a view holds the log it may still read, also when a checkpoint has copied it (promise 3)", () => {
+Deno.test("Database: a view holds the log even after a checkpoint has copied its pages (promise 3)", () => {
   const database = new Database(1, "main", PAGE, true);
   append(database, 2);
   database.publish(2);
@@ -77,7 +77,7 @@ Deno.test("Database: a view holds the log it may still read, also when a checkpo
   strictEqual(database.neededPosition, Infinity);
 });
 
-Deno.test("Database: views that hold too much of the log are given up, and the next one shows the same", () => {
+Deno.test("Database: views that hold too much of the log expire, and a new view shows the same state", () => {
   const database = new Database(1, "main", PAGE, true);
   append(database, 2);
   database.publish(2);
@@ -93,7 +93,7 @@ Deno.test("Database: views that hold too much of the log are given up, and the n
   strictEqual(database.openView(2).index, 2);
 });
 
-Deno.test("Database: the log may begin in the middle of a transaction that is in the file", () => {
+Deno.test("Database: the log may begin in the middle of a checkpointed transaction", () => {
   const database = new Database(1, "main", PAGE, true, { index: 5, pageCount: 2 });
   const continued = { ...body([1], 0), first: false, last: false };
   database.append(4, continued, 400);
@@ -104,7 +104,7 @@ Deno.test("Database: the log may begin in the middle of a transaction that is in
   throws(() => database.append(7, { ...continued, last: true }, 700), /whose beginning is missing/);
 });
 
-Deno.test("Database: a checkpoint between the entries of a large transaction takes none of them away", () => {
+Deno.test("Database: a checkpoint in the middle of a multi-entry transaction loses none of its pages", () => {
   const database = new Database(1, "main", PAGE, true, { index: 5, pageCount: 1 });
   const parts = encodePages([1, 2].map((pageNumber) => ({ pageNumber, bytes: new Uint8Array(PAGE) })), {
     wallMs: 0,
@@ -121,7 +121,7 @@ Deno.test("Database: a checkpoint between the entries of a large transaction tak
   deepStrictEqual([4, 5, 6].map((index) => database.transactionAt(index)), [undefined, 5, undefined]);
 });
 
-Deno.test("Database: a lost tail gives back the begun transaction that it had ended, replaced or made void", () => {
+Deno.test("Database: truncation restores a transaction that the lost entries completed, replaced or aborted", () => {
   const [first, last] = encodePages(
     [1, 2].map((pageNumber) => ({ pageNumber, bytes: new Uint8Array(PAGE) })),
     { wallMs: 0, databaseId: 1, pageSize: PAGE, pageCount: 2, entryBytesMax: 1 },

@@ -31,7 +31,7 @@ function decodePages(bytes: Uint8Array): PagesBody {
   return body;
 }
 
-Deno.test("encodeCreate(), encodeDrop(), encodeActivate() come back as they were", () => {
+Deno.test("create, drop and activate entries survive a round trip", () => {
   const create = { wallMs: 5, name: "größe", staged: true, pageSize: 65_536 };
   deepStrictEqual(decodeEntryBody(encodeCreate(create)), { kind: "create", ...create });
   const reference = { wallMs: 2 ** 42, databaseId: 2 ** 53 - 1 };
@@ -51,7 +51,7 @@ Deno.test("encodePages() puts a small transaction into one entry, with a checksu
   strictEqual(body.checksums[1], crc32(frame(1, 2).bytes));
 });
 
-Deno.test("encodePages() cuts a large transaction; only its ends are marked and only the last part has the size", () => {
+Deno.test("encodePages() splits a large transaction, flags its ends, and puts the page count in the last part", () => {
   const frames = Array.from({ length: 20 }, (_, i) => frame(i + 1, i));
   const parts = encodePages(frames, options).map(decodePages);
   strictEqual(parts.length, 3);
@@ -63,13 +63,13 @@ Deno.test("encodePages() cuts a large transaction; only its ends are marked and 
   deepStrictEqual(parts.flatMap((part) => [...part.pageNumbers]), frames.map((each) => each.pageNumber));
 });
 
-Deno.test("decodeEntryBody() refuses a newer version by name", () => {
+Deno.test("decodeEntryBody() rejects a newer version and reports its number", () => {
   const bytes = encodeDrop({ wallMs: 1, databaseId: 1 });
   bytes[2] = 2;
   throws(() => decodeEntryBody(bytes), /version 2/);
 });
 
-Deno.test("decodeEntryBody() gives a value or an EntryBodyError for any bytes", () => {
+Deno.test("decodeEntryBody() either succeeds or throws EntryBodyError for any input", () => {
   const [valid] = encodePages([frame(1, 1)], options);
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(79), (noise, at) => {

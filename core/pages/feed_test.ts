@@ -54,7 +54,7 @@ class Follower {
   }
 }
 
-Deno.test("a reader is told what is published and nothing else, a writer everything (promise 2)", () => {
+Deno.test("a reader receives only published versions, and a writer receives all (promise 2)", () => {
   const bench = new Bench();
   const [reader, writer] = [new Follower(bench.database, "published"), new Follower(bench.database, "tip")];
   bench.append([1], 1);
@@ -68,7 +68,7 @@ Deno.test("a reader is told what is published and nothing else, a writer everyth
   deepStrictEqual(reader.shown(Infinity), [3_000_001, 3_000_002]);
 });
 
-Deno.test("a transaction of any size is told in pieces", () => {
+Deno.test("a large transaction is delivered in chunks", () => {
   const bench = new Bench();
   const count = 10_000;
   bench.append(Array.from({ length: count }, (_, i) => i + 1), count);
@@ -83,7 +83,7 @@ Deno.test("a transaction of any size is told in pieces", () => {
   deepStrictEqual([follower.pages.locate(7, 2), follower.pages.locate(7, 3)], [undefined, 3_000_007]);
 });
 
-Deno.test("a feed is as long as what the .db file lacks", () => {
+Deno.test("a feed holds only the versions that are not checkpointed", () => {
   const bench = new Bench();
   for (let i = 0; i < 20_000; i++) bench.append([1 + i % 50], 50);
   bench.publish();
@@ -95,7 +95,7 @@ Deno.test("a feed is as long as what the .db file lacks", () => {
   deepStrictEqual([bench.database.oldestPosition, bench.database.pageCount], [undefined, 50]);
 });
 
-Deno.test("whoever follows a database, from whenever and however seldom, finds each page where it is (promises 2, 3, 4)", () => {
+Deno.test("a consumer locates every page, however late it joins and however rarely it updates (promises 2, 3, 4)", () => {
   const step = fc.oneof(
     {
       weight: 6,

@@ -124,7 +124,7 @@ Deno.test("LogPageSource takes the newest version at its index from the log, the
   view.close();
 });
 
-Deno.test("LogPageSource: pages that nobody ever wrote, and those beyond an old end, read as zeros (promise 4)", async () => {
+Deno.test("LogPageSource: unwritten pages and pages beyond an earlier shrink read as zeros (promise 4)", async () => {
   const bench = await Bench.open();
   bench.append(11, [1], 1);
   bench.append(12, [3], 4);
@@ -132,7 +132,7 @@ Deno.test("LogPageSource: pages that nobody ever wrote, and those beyond an old 
   deepStrictEqual(shown(bench.source(), 4), [11, 0, 12, 0]);
 });
 
-Deno.test("LogPageSource follows the feed of its database, over a checkpoint", async () => {
+Deno.test("LogPageSource follows the feed across a checkpoint", async () => {
   const bench = await Bench.open();
   bench.append(11, [1], 1);
   const source = bench.source();
@@ -145,7 +145,7 @@ Deno.test("LogPageSource follows the feed of its database, over a checkpoint", a
   deepStrictEqual(shown(source, 3), [12, 12, undefined]);
 });
 
-Deno.test("LogPageSource never makes up a page that the log has lost", async () => {
+Deno.test("LogPageSource throws if a page's segment is missing", async () => {
   const bench = await Bench.open();
   bench.append(11, [1], 1);
   const source = bench.source();
@@ -167,7 +167,7 @@ function found(source: LogPageSource, count: number): unknown[] {
   });
 }
 
-Deno.test("LogPageSource finds a bit that changed in the log, and reads on elsewhere", async () => {
+Deno.test("LogPageSource detects a flipped bit in the log and still reads other pages", async () => {
   const bench = await Bench.open();
   const { positions, checksums } = bench.append(11, [1, 2], 3);
   const source = bench.source([1, 2, 3], true);
@@ -180,7 +180,7 @@ Deno.test("LogPageSource finds a bit that changed in the log, and reads on elsew
   deepStrictEqual(found(source, 3), [11, 11, 3], "repaired");
 });
 
-Deno.test("LogPageSource finds a bit that changed in the .db file or in its checksum, until both are right again", async () => {
+Deno.test("LogPageSource detects a flipped bit in the .db or .sum file until it is repaired", async () => {
   for (const [path, offset] of [["db/main.db", 2 * PAGE - 1], ["db/main.sum", 16 + 4 + 2]] as const) {
     const bench = await Bench.open();
     const source = bench.source([1, 2, 3], true);
@@ -200,7 +200,7 @@ Deno.test("LogPageSource finds a bit that changed in the .db file or in its chec
   }
 });
 
-Deno.test("LogPageSource: a checksum that is missing counts as damage, and so does a .db file that is too short", async () => {
+Deno.test("LogPageSource reports a missing checksum or a truncated .db file as corruption", async () => {
   const bench = await Bench.open();
   bench.source([1, 2, 3], true).close();
   const { disk } = bench;

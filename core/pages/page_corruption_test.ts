@@ -184,7 +184,7 @@ function readCorrupt(source: LogPageSource, pageNumber: number): boolean {
   }
 }
 
-Deno.test("every page read is what was written, after checkpoints that end anywhere too, or is found damaged (promises 3, 4, 6)", async () => {
+Deno.test("every page read is correct or reported as corrupt, even after interrupted checkpoints (promises 3, 4, 6)", async () => {
   let crashes = 0;
   for (let seed = 1; seed <= 60; seed++) {
     const history = new History(seed);

@@ -48,7 +48,7 @@ Deno.test("PageIndex: a page beyond a shrink reads as zeros until it is written 
   });
 });
 
-Deno.test("PageIndex leaves what was checkpointed to the file, and forgets it little by little", () => {
+Deno.test("PageIndex reads checkpointed pages from the file and removes them incrementally", () => {
   const pages = new PageIndex();
   pages.add(versionsOf(2, 3, { 1: 10, 2: 20, 3: 30 }), 0);
   pages.add(versionsOf(5, 3, { 2: 25 }), 0);
@@ -59,7 +59,7 @@ Deno.test("PageIndex leaves what was checkpointed to the file, and forgets it li
   strictEqual(pages.size, 1);
 });
 
-Deno.test("PageIndex does not grow with the life of a database", () => {
+Deno.test("PageIndex stays bounded as a database ages", () => {
   const pages = new PageIndex();
   let largest = 0;
   for (let index = 1; index <= 20_000; index++) {

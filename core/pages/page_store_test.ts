@@ -37,7 +37,7 @@ class Bench {
   }
 }
 
-Deno.test("PageStore: nothing is seen before it is published (promise 2)", () => {
+Deno.test("PageStore: changes are invisible until they are published (promise 2)", () => {
   const bench = new Bench();
   const id = bench.create("a");
   strictEqual(bench.store.find("a"), undefined);
@@ -51,7 +51,7 @@ Deno.test("PageStore: nothing is seen before it is published (promise 2)", () =>
   strictEqual(database?.pageCount, 2);
 });
 
-Deno.test("PageStore: a view keeps its index while the database moves on (promise 3)", () => {
+Deno.test("PageStore: a view keeps its index while the database changes (promise 3)", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1], 1);
@@ -68,7 +68,7 @@ Deno.test("PageStore: a view keeps its index while the database moves on (promis
   throws(() => view.close(), /closed twice/);
 });
 
-Deno.test("PageStore.dropFrom() takes back writes, creations, drops and activations of a lost tail", () => {
+Deno.test("PageStore.dropFrom() reverts truncated writes, creations, drops and activations", () => {
   const bench = new Bench();
   const a = bench.create("a");
   const staged = bench.create("a", true);
@@ -89,7 +89,7 @@ Deno.test("PageStore.dropFrom() takes back writes, creations, drops and activati
   strictEqual(bench.store.find("a")?.pageCount, 3);
 });
 
-Deno.test("PageStore.dropFrom() refuses to touch what is published (promise 2)", () => {
+Deno.test("PageStore.dropFrom() rejects a published index (promise 2)", () => {
   const bench = new Bench();
   bench.store.publish(bench.create("a"));
   throws(() => bench.dropFrom(1), /published up to 1/);
@@ -108,7 +108,7 @@ Deno.test("PageStore: a transaction of several entries takes effect with its las
   deepStrictEqual([...pageIndexOf(database!).newestAt(last).pageNumbers], [1, 2, 3, 4]);
 });
 
-Deno.test("PageStore: parts of a transaction whose leader died are void once the next one begins", () => {
+Deno.test("PageStore: an incomplete transaction is aborted when the next one begins", () => {
   const bench = new Bench();
   const id = bench.create("a");
   bench.pages(id, [1, 2, 3, 4], 4, 1_200);
@@ -176,7 +176,7 @@ Deno.test("PageStore: entries at or below a checkpoint are in the file and are n
   strictEqual(database?.pageCount, 2);
 });
 
-Deno.test("PageStore.dropFrom() gives back a begun transaction although its database was not written since", () => {
+Deno.test("PageStore.dropFrom() restores an incomplete transaction that only a new term had aborted", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const parts = encodePages(
@@ -197,7 +197,7 @@ Deno.test("PageStore.dropFrom() gives back a begun transaction although its data
   strictEqual(bench.store.snapshotIndex, bench.index);
 });
 
-Deno.test("PageStore: an idle database holds none of the log for what was lost, or never finished", () => {
+Deno.test("PageStore: truncated and abandoned transactions do not hold the log", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const { store } = bench;
@@ -227,7 +227,7 @@ Deno.test("PageStore: an idle database holds none of the log for what was lost, 
   strictEqual(store.neededPosition, (next + 1) * 100_000 + 56);
 });
 
-Deno.test("PageStore: the log may begin inside a transaction of a database whose file went with its drop", () => {
+Deno.test("PageStore: the log may begin inside a transaction of a dropped database that has no file", () => {
   const catalog = { index: 3, databases: [{ id: 1, name: "a", pageSize: PAGE_SIZE, visibleFrom: 1 }] };
   const bench = new Bench(new PageStore([], catalog));
   const frames = [1, 2].map((pageNumber) => ({ pageNumber, bytes: new Uint8Array(PAGE_SIZE) }));

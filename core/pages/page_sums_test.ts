@@ -20,7 +20,7 @@ async function write(disk: SimDisk, sums: Iterable<number>): Promise<void> {
   await disk.syncDirectory("db");
 }
 
-Deno.test("decodeSumsHeader() refuses a header with any bit changed, and names a newer version", () => {
+Deno.test("decodeSumsHeader() rejects a truncated header or one with any bit flipped", () => {
   const intact = encodeSumsHeader(65_536);
   strictEqual(decodeSumsHeader(intact), 65_536);
   for (let bit = 0; bit < intact.length * 8; bit++) {
@@ -31,7 +31,7 @@ Deno.test("decodeSumsHeader() refuses a header with any bit changed, and names a
   throws(() => decodeSumsHeader(intact.subarray(0, 15)));
 });
 
-Deno.test("PageSumReader gives what PageSumWriter was given, over many blocks, and nothing beyond the end", async () => {
+Deno.test("PageSumReader reads back PageSumWriter's checksums across many blocks", async () => {
   const disk = openDisk();
   await fc.assert(
     fc.asyncProperty(
@@ -53,7 +53,7 @@ Deno.test("PageSumReader gives what PageSumWriter was given, over many blocks, a
   );
 });
 
-Deno.test("PageSumReader: without a file no checksum is known; one that comes is found", async () => {
+Deno.test("PageSumReader has no checksums without a file, and finds a file that is created later", async () => {
   const disk = openDisk();
   const reader = new PageSumReader(disk, "main");
   strictEqual(reader.get(1), undefined);
@@ -65,7 +65,7 @@ Deno.test("PageSumReader: without a file no checksum is known; one that comes is
   strictEqual(reader.get(1), 8);
 });
 
-Deno.test("PageSumWriter: after a power failure the file is the old or the new one as a whole", async () => {
+Deno.test("PageSumWriter replaces the file atomically across a power failure", async () => {
   const OLD = [1, 2, 3, 4];
   const NEW = [1, 20, 3, 40, 50];
   const base = openDisk();
@@ -87,7 +87,7 @@ Deno.test("PageSumWriter: after a power failure the file is the old or the new o
   }
 });
 
-Deno.test("PageSumWriter leaves no file open when the disk is full: a checkpoint tries again every second", () => {
+Deno.test("PageSumWriter does not leak a file handle when the disk is full", () => {
   const disk = openDisk();
   disk.capacityBytes = 0;
   let count = 0;

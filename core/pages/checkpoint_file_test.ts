@@ -145,14 +145,14 @@ Deno.test("copyPages() rejects a corrupt page, and succeeds after it is repaired
     return true;
   });
   strictEqual(readCheckpointMeta(disk, "main").index, 5);
-  strictEqual(shown(disk)[1], 2, "the damaged page did not get into the file");
+  strictEqual(shown(disk)[1], 2, "the corrupt page was not copied");
   await copyPages(disk, LOG, copy);
   deepStrictEqual(shown(disk), [101, 102, 3, 104]);
   checkSums(disk);
 });
 
 for (const hasSums of [true, false]) {
-  Deno.test(`copyPages() that a power failure ends anywhere can be repeated to the same bytes (promise 3), checksums before: ${hasSums}`, async () => {
+  Deno.test(`copyPages() gives the same bytes when retried after a power failure at any point (promise 3), checksums before: ${hasSums}`, async () => {
     const job = copyOf({ pages: [1, 5, 6], pageCount: 8, keep: 3, record: recordOf(4, hasSums) });
     const whole = openDisk([1, 2, 3, 4], hasSums).clone(1);
     const operations: SimOperation[] = [];

@@ -30,5 +30,9 @@ Deno.test("a version 1 record implies no checksums and no copy in progress", () 
   const sum = crc32(new TextEncoder().encode(line)).toString(16).padStart(8, "0");
   const read = decodeCheckpointMeta(new TextEncoder().encode(`${line}\n${sum}\n`));
   deepStrictEqual(read, { ...facts, hasSums: false, copiedThrough: 99 });
-  deepStrictEqual(decodeCheckpointMeta(encodeCheckpointMeta(facts)), read, "what is left out");
+  deepStrictEqual(
+    decodeCheckpointMeta(encodeCheckpointMeta(facts)),
+    read,
+    "omitted fields get the same defaults",
+  );
 });

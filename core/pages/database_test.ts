@@ -141,7 +141,7 @@ Deno.test("Database: truncation restores a transaction that the lost entries com
     database.append(5, first!, 500);
     database.publish(5);
     tail(database);
-    strictEqual(database.transactionAt(5), 5, `${what}, and none of it is certain`);
+    strictEqual(database.transactionAt(5), 5, `${what}, but not committed`);
     database.dropFrom(6);
     database.append(6, last!, 650);
     const { positions } = pageIndexOf(database).newestAt(6);

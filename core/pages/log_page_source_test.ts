@@ -218,5 +218,5 @@ Deno.test("LogPageSource reports a missing checksum or a truncated .db file as c
   bench.follow(source, bench.file(3, true));
   deepStrictEqual(found(source, 3), ["damaged", "damaged", "damaged"]);
   bench.follow(source, { ...bench.file(3, false), pageCount: 2 });
-  deepStrictEqual(found(source, 3), [1, 2, 0], "a record of version 1 promises no checksums");
+  deepStrictEqual(found(source, 3), [1, 2, 0], "a version 1 record has no checksums");
 });

@@ -129,7 +129,7 @@ class History {
     const page = new Uint8Array(PAGE);
     this.#model.forEach((bytes, i) => {
       if (corrupt.has(i + 1)) {
-        strictEqual(readCorrupt(source, i + 1), true, `page ${i + 1} must be found damaged`);
+        strictEqual(readCorrupt(source, i + 1), true, `page ${i + 1} must be reported as corrupt`);
       } else {
         source.readPage(i + 1, page);
         deepStrictEqual(page, bytes, `page ${i + 1}`);
@@ -195,5 +195,5 @@ Deno.test("every page read is correct or reported as corrupt, even after interru
     }
     crashes += history.crashes;
   }
-  ok(crashes > 30, `Only ${crashes} checkpoints were cut short`);
+  ok(crashes > 30, `Only ${crashes} checkpoints were interrupted`);
 });

@@ -67,7 +67,7 @@ Deno.test("PageIndex stays bounded as a database ages", () => {
     if (index % 100 === 0) pages.checkpointed(index, 1_000_000);
     largest = Math.max(largest, pages.size);
   }
-  ok(largest <= 300, `${largest} pages were listed, of which 100 counted`);
+  ok(largest <= 300, `${largest} pages were indexed, but at most 100 were live`);
 });
 
 /** An entry in the reference model, which keeps every version of every page. */

@@ -99,7 +99,7 @@ Deno.test("PageStore: a transaction of several entries takes effect with its las
   const bench = new Bench();
   const id = bench.create("a");
   const last = bench.pages(id, [1, 2, 3, 4], 4, 1_200);
-  ok(last > id + 1, "the transaction was cut");
+  ok(last > id + 1, "the transaction was split");
   bench.store.publish(last - 1);
   strictEqual(bench.store.find("a")?.pageCount, 0);
   bench.store.publish(last);
@@ -186,7 +186,7 @@ Deno.test("PageStore.dropFrom() restores an incomplete transaction that only a n
   const begun = bench.append(parts[0]!);
   bench.store.publish(begun);
   bench.store.beginTerm(begun + 1);
-  strictEqual(bench.store.snapshotIndex, begun - 1, "the new term may be lost");
+  strictEqual(bench.store.snapshotIndex, begun - 1, "the new term's entry may still be truncated");
   bench.dropFrom(begun + 1);
   bench.store.publish(bench.append(parts[1]!));
   strictEqual(bench.store.find("a")?.pageCount, 2);
@@ -210,7 +210,7 @@ Deno.test("PageStore: truncated and abandoned transactions do not hold the log",
   const lost = bench.pages(id, [1], 1);
   ok(!isFree());
   bench.dropFrom(lost);
-  ok(isFree(), "a lost write");
+  ok(isFree(), "a truncated write");
 
   const next = bench.pages(id, [1, 2], 2, 1);
   bench.dropFrom(next);
@@ -218,7 +218,7 @@ Deno.test("PageStore: truncated and abandoned transactions do not hold the log",
   ok(!isFree(), "the next entry may end the transaction");
   store.beginTerm(next);
   store.publish(next - 1);
-  ok(!isFree(), "the new leader may be lost, too");
+  ok(!isFree(), "the new leader's entry may still be truncated");
   store.publish(next);
   ok(isFree(), "a transaction whose leader died");
 

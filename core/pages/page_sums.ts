@@ -56,7 +56,7 @@ export function decodeSumsHeader(bytes: Uint8Array): number {
   reader.u16("zero");
   const pageSize = reader.u32("page size");
   if (reader.u32("checksum") !== crc32(bytes.subarray(0, CRC_OFFSET)) || magic !== MAGIC) {
-    throw new Error("Cannot read page checksums: the header of the file is damaged");
+    throw new Error("Cannot read page checksums: the file header is corrupt");
   }
   if (version === PAGE_SUMS_VERSION) return pageSize;
   throw new Error(

@@ -60,7 +60,7 @@ Deno.test("PageSumReader has no checksums without a file, and finds a file that 
   await write(disk, [7]);
   strictEqual(reader.get(1), 7);
   await write(disk, [8]);
-  strictEqual(reader.get(1), 7, "the file it has open");
+  strictEqual(reader.get(1), 7, "it still reads the file that it has open");
   reader.close();
   strictEqual(reader.get(1), 8);
 });

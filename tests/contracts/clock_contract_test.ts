@@ -1,4 +1,4 @@
-/** One test body for every Clock and Random: the machine's and those of the tests. */
+/** Runs the same tests against the real and simulated implementations of Clock and Random. */
 import { deepStrictEqual, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import type { Clock, Random } from "../../core/base/ports.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
@@ -6,7 +6,7 @@ import { SystemRandom } from "../../core/host/system_random.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 
-/** @param pass lets the clock move on by at least `milliseconds` */
+/** @param pass advances the clock by at least `milliseconds` */
 function clockContract(name: string, clock: Clock, pass: (milliseconds: number) => Promise<void>): void {
   Deno.test(`${name} keeps the contract of Clock`, async () => {
     const startMs = clock.nowMs();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Disk } from "../../core/base/ports.ts";
 
-/** What the core may rely on, whichever disk it runs on. `open` gives an empty data folder. */
+/** Tests the behavior that the core requires of every Disk. `open` returns an empty data directory. */
 export function diskContract(
   name: string,
   open: () => { readonly disk: Disk; readonly close: () => void },
@@ -161,7 +161,7 @@ export function diskContract(
   });
 }
 
-/** What a disk without room does. `open` gives a disk on which writes to `path` find no room. */
+/** Tests the behavior of a full disk. `open` returns a disk on which writes to `path` run out of space. */
 export function fullDiskContract(
   name: string,
   open: () => { readonly disk: Disk; readonly path: string },

@@ -9,7 +9,7 @@ diskContract("DenoDisk", () => {
 
 diskContract("SimDisk", () => ({ disk: new SimDisk({ seed: 1 }), close: () => {} }));
 
-// Linux has a device that is always full; elsewhere only the simulated one is tried.
+// Only Linux has /dev/full. Other systems test only the simulated disk.
 if (Deno.build.os === "linux") {
   fullDiskContract("DenoDisk", () => ({ disk: new DenoDisk("/dev"), path: "full" }));
 }

@@ -4,7 +4,7 @@ import type { ObjectRange, ObjectStore } from "../../core/archive/object_store.t
 const TIME_MS = Date.parse("2026-03-04T05:06:07.890Z");
 const MIB = 1024 * 1024;
 
-/** What an archive may rely on, wherever it lies. `open` gives an empty store. */
+/** Tests the behavior that the archive requires of every object store. `open` returns an empty store. */
 export function objectStoreContract(
   name: string,
   open: () => Promise<{ readonly store: ObjectStore; readonly close: () => Promise<void> }>,

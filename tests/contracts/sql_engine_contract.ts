@@ -16,7 +16,7 @@ import { SeededRandom } from "../support/seeded_random.ts";
 
 const PAGE_BYTES = 4096;
 
-/** A file system that keeps what SQLite writes and notes what it does. */
+/** An in-memory file system that records SQLite's calls. */
 class RecordingFiles {
   readonly files = new Map<string, RecordedFile>();
   readonly calls: string[] = [];
@@ -127,7 +127,7 @@ async function openWriter(
   return { files, connection };
 }
 
-/** Rows of one statement, text decoded. */
+/** Runs one statement and returns its rows, with text decoded. */
 function run(connection: EngineConnection, sql: string): unknown[][] {
   const { statement } = connection.prepare(sql, false);
   if (statement === undefined) return [];
@@ -160,7 +160,7 @@ function sqliteError(call: () => unknown): SqliteError {
   throw new Error("The call succeeded");
 }
 
-/** What every engine behind `core/sql/engine.ts` must do. */
+/** Tests the behavior required of every implementation of `core/sql/engine.ts`. */
 export function sqlEngineContract(name: string, load: () => EngineModule): void {
   const test = (what: string, body: () => Promise<void>): void => Deno.test(`${name}: ${what}`, body);
 

@@ -8,7 +8,7 @@ import { MemoryPages } from "../support/memory_pages.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { batchJob, job, queryJson } from "../support/sql_database.ts";
 
-/** Nodes of one cluster may run different engines: each goes on with the pages of the other. */
+/** Nodes of one cluster may run different engines, so each engine must work with pages that the other wrote. */
 
 const ports = {
   clock: new ManualClock(),
@@ -157,7 +157,7 @@ for (const engine of ENGINE_NAMES) {
     const misspelt = /no such column: "nme"/;
     await assert.rejects(() => read(pages, engine, 'SELECT "nme" FROM t'), misspelt);
     for (const sql of ['DELETE FROM t WHERE "nme" = 1', 'INSERT INTO t(a) VALUES (1) RETURNING "nme"']) {
-      // Before and after the connection has met the trigger.
+      // Test both before and after the connection has compiled the trigger.
       await assert.rejects(() => say(sql), misspelt);
       await assert.rejects(() => say("INSERT INTO t(a) VALUES ('two')", sql), misspelt);
     }

@@ -1,31 +1,31 @@
-/** What every Transport does, whatever carries its bytes. Run over each implementation by `transport_contract_test.ts`. */
+/** The behavior required of every Transport. `transport_contract_test.ts` runs it against each implementation. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { NodeError } from "../../core/base/errors.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { Caller, Transport, TransportHandler } from "../../core/base/ports.ts";
 import type { AppendMessage, HeartbeatMessage, Message } from "../../core/raft/message.ts";
 
-/** Runs members on one implementation. Time moves only inside `until` and `pass`. */
+/** Runs nodes on one implementation. Time advances only inside `until` and `pass`. */
 export interface TransportHarness {
-  /** Starts a member, or starts it again; the others reach it at once or soon. */
+  /** Starts or restarts a node. It may take a short time to become reachable. */
   start(id: NodeId, handler: TransportHandler): Promise<Transport>;
-  /** Tells the member its peers. */
+  /** Sets a node's peers. */
   connect(id: NodeId, peers: readonly NodeId[]): void;
-  /** Lets things happen until the condition holds; fails after a bounded time. */
+  /** Runs until the condition holds, and fails after a timeout. */
   until(what: string, condition: () => boolean): Promise<void>;
-  /** Lets the time limits of calls pass. */
+  /** Advances time, so that calls can time out. */
   pass(ms: number): Promise<void>;
-  /** Closes everything and checks that nothing is left. */
+  /** Closes everything and checks for leaks. */
   close(): Promise<void>;
 }
 
-/** A handler that notes what it hears. */
+/** A handler that records its callbacks. */
 export class Recorder implements TransportHandler {
   readonly messages: Message[] = [];
   readonly unreachable: NodeId[] = [];
   readonly connected: NodeId[] = [];
   readonly disconnected: NodeId[] = [];
-  /** Serves calls; the default returns the body. */
+  /** The call handler, which echoes the body by default. */
   serve: (from: NodeId, method: string, body: Uint8Array) => Promise<Uint8Array> = (_from, _method, body) =>
     Promise.resolve(body);
 
@@ -98,7 +98,7 @@ function isAbout(bytes: number, bodies: number): void {
   ok(bytes >= bodies && bytes < bodies + 1_000, `${bytes} bytes counted for ${bodies}`);
 }
 
-/** An error of a call must say that nothing happened. */
+/** Asserts that an error is safe to retry. */
 function isSafe(error: unknown): true {
   ok(error instanceof NodeError, String(error));
   equal(error.retry, "safe", error.message);
@@ -125,7 +125,7 @@ const never = (): Promise<Uint8Array> => new Promise(() => {});
 
 /** Registers the tests of the contract for one implementation. */
 export function transportContract(name: string, newHarness: () => TransportHarness): void {
-  /** Two members that know and reach each other. */
+  /** Registers a test that starts with two connected nodes. */
   const withPair = (title: string, body: (pair: Pair) => Promise<void>) => {
     Deno.test(`${name}: ${title}`, async () => {
       const harness = newHarness();
@@ -153,7 +153,7 @@ export function transportContract(name: string, newHarness: () => TransportHarne
   lossContract(withPair);
 }
 
-/** Sends heartbeats until one arrives, then waits for all that are under way. */
+/** Sends heartbeats until one arrives, then waits for all that are in flight. */
 async function untilHeard(
   harness: TransportHarness,
   sender: Transport,
@@ -197,7 +197,7 @@ function messageContract(withPair: WithPair): void {
     one.send(append(1, 2, 0, 100_000));
     await harness.until("the append arrives", () => heardByTwo.messages.length === 1);
     await settle(harness, one.call(2, "echo", new Uint8Array(10_000), 1_000));
-    // The answer comes back; a little more than the bytes of the bodies makes them messages.
+    // The call's body is echoed back. Framing adds a small overhead to each count.
     isAbout(one.traffic.sentBytes - before.sent, 110_000);
     isAbout(two.traffic.receivedBytes - before.received, 110_000);
     isAbout(two.traffic.sentBytes, 10_000);
@@ -401,7 +401,7 @@ function lossContract(withPair: WithPair): void {
   });
 }
 
-/** Lets things happen until the promise is settled, and gives its outcome. */
+/** Runs the harness until the promise settles, and returns its outcome. */
 export async function settle<T>(harness: TransportHarness, promise: Promise<T>): Promise<T> {
   let isSettled = false;
   const note = () => {

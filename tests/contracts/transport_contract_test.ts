@@ -13,7 +13,7 @@ addEventListener("unload", () => authority[Symbol.dispose]());
 const tls = await memberTls(authority, "node");
 transportContract("TcpTransport with TLS", () => new TcpHarness({ tls }));
 
-/** Two members on a memory network, for what only its tests can do. */
+/** Returns two nodes on a memory network, for testing its fault injection. */
 function memoryPair() {
   const network = new MemoryNetwork();
   const heard = new Recorder();

@@ -1,11 +1,11 @@
-/** One text per behaviour: what of a node or a message can influence what happens later, and nothing else. */
+/** Serializes nodes and messages canonically, including only the state that can affect future behavior. */
 import { assert } from "../../core/base/assert.ts";
 import { OPENED } from "./core_copy.ts";
 
-/** At each node id the id it is renamed to; 0 stands for "none" and stays. */
+/** Maps each node ID to its new ID. ID 0 means "none" and maps to itself. */
 export type Renaming = readonly number[];
 
-/** All ways to rename three nodes that differ in nothing but their ids; the first one changes nothing. */
+/** All permutations of three node IDs, starting with the identity. */
 export const RENAMINGS: readonly Renaming[] = [
   [0, 1, 2, 3],
   [0, 1, 3, 2],
@@ -25,16 +25,16 @@ const NODE_IDS = named(
 );
 const NODE_KEYS = named(["votes"], ["progress"]);
 
-/** Ranges of the log, whose `from` and `to` are no nodes. */
+/** Log ranges, whose `from` and `to` fields are indexes rather than node IDs. */
 const INDEX_RANGES = named([], ["unsearched"]);
 
-/** The same in every state, a second way to the same object, a cache, or only there to be looked at. */
+/** Fields to omit: constants, duplicate references, caches and diagnostics. */
 const SKIPPED = named(
   ["options", "alive", "life", "lastContactTick", "answerCount"],
   ["random", "hooks", "options", "log", "state", "shared"],
 );
 
-/** Numbers of outputs: only their distance from the last durable one matters. */
+/** Output sequence numbers, which matter only relative to the last durable one. */
 const SEQUENCES = named(["sequence"], ["sequence", "persisted"]);
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -44,14 +44,15 @@ interface Frame {
   readonly sequence: number;
 }
 
-/** The text of a `RaftNode` of the opened copy. */
+/** Serializes a `RaftNode` from the instrumented copy of the core. */
 export function nodeText(node: unknown, renaming: Renaming): string {
   const { raft } = node as { readonly raft: Fields };
   const state = raft[`${OPENED}state`] as Fields;
   const durability = state["durability"] as Fields;
   const frame: Frame = { renaming, sequence: durability[`${OPENED}persisted`] as number };
   assert(Number.isInteger(frame.sequence), "The core counts its outputs elsewhere now");
-  // On its own: below the leader the same field leads back up.
+  // Serialize the state separately. Its field is skipped because the leader has a back-reference with the
+  // same name.
   return textOf(node, frame) + textOf(state, frame);
 }
 
@@ -101,9 +102,9 @@ function mustRename(id: number, renaming: Renaming): number {
   return renamed;
 }
 
-/** Objects of which only a part matters. */
+/** Serializes objects of which only some fields matter. */
 function specialText(object: Fields, frame: Frame): string | undefined {
-  // The running hash stands for data, type and all entries before.
+  // The running hash covers the data, the type and all earlier entries.
   if ("hash" in object && "type" in object) return `${object["index"]}/${object["term"]}/${object["hash"]}`;
   if ("votersOutgoing" in object) return membershipText(object, frame);
   if (`${OPENED}indexes` in object && `${OPENED}start` in object) return windowText(object);
@@ -123,8 +124,8 @@ function membershipText(membership: Fields, { renaming }: Frame): string {
 }
 
 /**
- * Of an output that waits for its sync; the rest was done when it was taken. In which order its messages leave makes no
- * difference on a network that reorders, but they are listed by node id, which renaming would turn round.
+ * Serializes the pending part of an output that awaits its sync. Its messages are sorted, because their order
+ * depends on node IDs and is irrelevant on a network that reorders.
  */
 function outstandingText(output: Fields, frame: Frame): string {
   const { sequence, hardState, entries, sendAfterSync, commitIndex } = output;
@@ -132,7 +133,7 @@ function outstandingText(output: Fields, frame: Frame): string {
   return `${objectText({ sequence, hardState, entries, commitIndex }, frame)}>${messages.join(",")}`;
 }
 
-/** A ring: where it begins says nothing. */
+/** Serializes a ring buffer independently of its start offset. */
 function windowText(window: Fields): string {
   const indexes = window[`${OPENED}indexes`] as readonly number[];
   const sizes = window[`${OPENED}sizes`] as readonly number[];

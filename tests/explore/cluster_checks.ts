@@ -1,4 +1,7 @@
-/** Invariants over the three nodes at one moment (paper, figure 3). Each returns what is wrong. */
+/**
+ * Invariants across the three nodes in one state (paper, figure 3). Each check returns a description of any
+ * violation.
+ */
 import type { Term } from "../../core/base/ids.ts";
 import type { EntryFacts, NodeFacts } from "./node_facts.ts";
 
@@ -10,7 +13,7 @@ export function checkCluster(nodes: readonly NodeFacts[], commits: readonly Comm
   return checkMajority(nodes, commits) ?? checkLeaders(nodes, commits) ?? checkLogs(nodes);
 }
 
-/** The hash covers all before it, so the last committed entry stands for all. */
+/** Checking the last committed entry is enough, because its hash covers all earlier ones. */
 function checkMajority(nodes: readonly NodeFacts[], commits: readonly Commit[]): string | undefined {
   const index = commits.length;
   const hash = commits[index - 1]?.hash;
@@ -44,7 +47,7 @@ function checkLogs(nodes: readonly NodeFacts[]): string | undefined {
   return undefined;
 }
 
-/** Equal index and term, other content at or before it. */
+/** Returns the first position at which both logs have the same term but different hashes. */
 function firstContradiction(one: readonly EntryFacts[], other: readonly EntryFacts[]): number | undefined {
   for (let at = 0; at < one.length && at < other.length; at++) {
     if (one[at]!.term === other[at]!.term && one[at]!.hash !== other[at]!.hash) return at;

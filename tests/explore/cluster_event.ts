@@ -1,4 +1,4 @@
-/** What can happen next in a state of the cluster. */
+/** The kinds of events that can occur in a cluster state. */
 import type { NodeId } from "../../core/base/ids.ts";
 import type { Budget } from "./scope.ts";
 
@@ -18,11 +18,11 @@ export type EventKind = (typeof EVENT_KINDS)[number];
 export interface ClusterEvent {
   readonly kind: EventKind;
   readonly node: NodeId;
-  /** Number of the message, of the value, of the read, of the crash point, or the node to hand over to. */
+  /** Depending on `kind`: the message ID, proposed value, read context, crash point or transfer target. */
   readonly argument: number;
 }
 
-/** What an event takes from the budget. */
+/** The budget that each kind of event consumes. */
 export const COST: Readonly<Partial<Record<EventKind, keyof Budget>>> = {
   duplicate: "duplicates",
   campaign: "campaigns",
@@ -33,7 +33,7 @@ export const COST: Readonly<Partial<Record<EventKind, keyof Budget>>> = {
   transfer: "transfers",
 };
 
-/** One number per event, to be kept with each state. */
+/** Packs an event into one number, which is stored with each state. */
 export function encodeEvent({ kind, node, argument }: ClusterEvent): number {
   return (argument * 4 + node) * EVENT_KINDS.length + EVENT_KINDS.indexOf(kind);
 }

@@ -1,13 +1,13 @@
-/** One state of the cluster: numbers of parts that are held elsewhere. */
+/** A cluster state, represented by the IDs of its interned parts. */
 import { type Budget, BUDGET_MAX, BUDGET_NAMES } from "./scope.ts";
 
 export interface ClusterState {
   /** Local states of nodes 1, 2 and 3. */
   readonly nodes: readonly [number, number, number];
   readonly history: number;
-  /** What of the budget is used up, packed. */
+  /** The consumed budget, packed into bit fields. */
   readonly used: number;
-  /** Numbers of the messages on the way, ascending; one that was sent twice is there twice. */
+  /** The sorted IDs of the messages in flight, including duplicates. */
   readonly messages: readonly number[];
 }
 
@@ -21,7 +21,7 @@ export function use(used: number, name: keyof Budget): number {
   return used + (1 << (BUDGET_NAMES.indexOf(name) * BITS));
 }
 
-/** Without one of the message at `removed` (-1: none), with those of `sent`. */
+/** Returns the messages with `sent` added, and without the one at position `removed` unless that is -1. */
 export function messagesAfter(
   messages: readonly number[],
   removed: number,

@@ -1,4 +1,4 @@
-/** The core under exploration: a copy whose private state can be read, and into which a bug can be planted. */
+/** Loads an instrumented copy of the Raft core, with readable private fields and optional planted bugs. */
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -7,10 +7,10 @@ import { assert } from "../../core/base/assert.ts";
 import { editedSource, type SourceEdit } from "../support/source_edit.ts";
 import { isTest } from "../tidy/import_rules.ts";
 
-/** The driver double and, through it, the core. Their types are those of the originals. */
+/** The test driver module, which imports the core. The copy has the same types as the original. */
 export type Core = typeof import("../support/raft_node.ts");
 
-/** What `#name` becomes. Nothing in the core begins with it. */
+/** The prefix that replaces `#` in private names. No name in the core starts with it. */
 export const OPENED = "opened_";
 
 const DRIVER = "tests/support/raft_node.ts";
@@ -18,9 +18,10 @@ const DIRECTORIES = ["core/base", "core/raft"];
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 /**
- * Loads core and driver double from a temporary copy in which `#name` reads `opened_name` and `edits` are made.
+ * Loads the core and test driver from a temporary copy in which `#name` becomes `opened_name` and `edits` are
+ * applied.
  *
- * @throws AssertionError when an edit does not fit the source any more
+ * @throws AssertionError if an edit no longer matches the source
  */
 export async function loadCore(edits: readonly SourceEdit[] = []): Promise<Core> {
   const directory = await mkdtemp(join(tmpdir(), "walraft-explore-"));

@@ -1,4 +1,4 @@
-/** `deno task explore`: explores scopes and prints states and depth. README.md says how to read it. */
+/** The `deno task explore` command, which explores scopes and prints state counts by depth. */
 import { parseArgs } from "node:util";
 import { loadCore } from "./core_copy.ts";
 import { type Exploration, Explorer } from "./explorer.ts";
@@ -6,7 +6,7 @@ import { reportLines } from "./path_report.ts";
 import { type Budget, BUDGET_MAX, BUDGET_NAMES, type Scope, SCOPES, TWO_TERMS } from "./scope.ts";
 import { World } from "./world.ts";
 
-/** Some seconds. */
+/** This depth takes a few seconds. */
 const DEPTH_DEFAULT = 20;
 
 const HELP = `Explores the Raft core breadth first and checks its invariants in every state.

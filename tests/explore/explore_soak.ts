@@ -7,10 +7,13 @@ import { type Scope, SCOPES } from "./scope.ts";
 import { StateHasher } from "./state_hash.ts";
 import { World } from "./world.ts";
 
-/** A scope that reaches it has outgrown the tests. */
+/** A scope with this many states is too large for the tests. */
 const STATES_MAX = 500_000;
 
-/** With the events that change most at a node; all would take twice as long. */
+/**
+ * The scopes whose canonical serialization is verified. They change nodes the most, and verifying all would
+ * take twice as long.
+ */
 const TEXTS_PROVED: ReadonlySet<string> = new Set(["divergence", "heartbeats", "duplicates", "transfer"]);
 
 function scopeNamed(name: string): Scope {
@@ -38,7 +41,8 @@ for (const { name, scope, budget, lost, depthMax, edit, finds } of PLANTED_BUGS)
     const bounds = { depthMax: depthMax ?? Infinity, statesMax: STATES_MAX };
     const { violation } = new Explorer(world, bounds).run();
     assert.match(violation?.text ?? world.spent.prove() ?? "nothing", finds);
-    // The path leads there when it is walked again: hashes and renamings have lost nothing on the way.
+    // Replaying the path must reproduce the violation, which shows that hashing and renaming lost no
+    // information.
     if (violation !== undefined) assert.ok(reportLines(world, violation).includes(violation.text));
   });
 }

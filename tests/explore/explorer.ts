@@ -1,4 +1,4 @@
-/** Breadth first: what is found is found on a shortest path. */
+/** A breadth-first search, so any violation is found on a shortest path. */
 import { type ClusterEvent, decodeEvent, encodeEvent } from "./cluster_event.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import { Frontier } from "./frontier.ts";
@@ -11,22 +11,22 @@ export interface DepthReport {
   /** States first reached at this depth. */
   readonly states: number;
   readonly statesTotal: number;
-  /** Events tried so far that change something. */
+  /** The number of state-changing events tried so far. */
   readonly transitions: number;
 }
 
 export interface Violation {
   readonly text: string;
-  /** From the start to the event that broke the invariant. */
+  /** The events from the initial state through the one that violated the invariant. */
   readonly path: readonly ClusterEvent[];
 }
 
 export interface Exploration {
   readonly states: number;
   readonly transitions: number;
-  /** Of the deepest state. */
+  /** The depth of the deepest state. */
   readonly depth: number;
-  /** Nothing that the scope allows was left out. */
+  /** Whether the scope was explored exhaustively. */
   readonly complete: boolean;
   readonly violation: Violation | undefined;
 }
@@ -34,7 +34,10 @@ export interface Exploration {
 export interface Bounds {
   readonly depthMax: number;
   readonly statesMax: number;
-  /** States that differ only in which node is which count once. Off to test that. */
+  /**
+   * Whether states that differ only by a permutation of node IDs count once. It is disabled only to test that
+   * reduction.
+   */
   readonly symmetric?: boolean;
   /** Called for each new state. */
   readonly onState?: (state: ClusterState) => void;
@@ -86,7 +89,7 @@ export class Explorer {
     return undefined;
   }
 
-  /** Returns what is wrong with the state when it is new. */
+  /** Records a state. If it is new, checks it and returns any violation. */
   #visit(state: ClusterState, parent: number, event: number): string | undefined {
     const { high, low } = this.#hasher.hashOf(state);
     const id = this.#seen.add(high, low, parent, event);

@@ -1,6 +1,6 @@
 import type { ClusterState } from "./cluster_state.ts";
 
-/** The states of one depth, packed: as objects they would take ten times the room. */
+/** The states at one depth, packed into a typed array. Objects would take ten times the memory. */
 export class Frontier {
   #values = new Int32Array(1 << 12);
   #end = 0;

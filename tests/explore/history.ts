@@ -1,4 +1,4 @@
-/** What has happened so far, as far as invariants ask for it: part of each state of the cluster. */
+/** The past events that the invariants depend on. A history is part of each cluster state. */
 import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import { RENAMINGS } from "./canonical_text.ts";
 import type { Transition } from "./local_states.ts";
@@ -8,16 +8,16 @@ import { PartHashes } from "./part_hashes.ts";
 interface Commit {
   readonly hash: number;
   readonly term: Term;
-  /** Term of whoever first knew it: later leaders must have the entry. */
+  /** The term of the first node that saw the commit. Leaders of later terms must have the entry. */
   readonly committedIn: Term;
 }
 
 interface History {
-  /** At each term its leader, 0 for none. */
+  /** The leader of each term, or 0 for none. */
   readonly leaders: readonly NodeId[];
-  /** From index 1. */
+  /** The committed entries, starting at index 1. */
   readonly commits: readonly Commit[];
-  /** At each open read what was committed when it began; -1 once it was answered. */
+  /** For each read, the commit index when it began, or -1 once it has completed. */
   readonly readFloors: readonly LogIndex[];
 }
 
@@ -26,7 +26,7 @@ export class Histories {
   readonly #list: History[] = [];
   readonly hashes = new PartHashes();
 
-  /** @param committed the log that all nodes begin with */
+  /** @param committed the initial log of all nodes */
   root(committed: readonly { readonly term: Term; readonly hash: number }[]): number {
     const commits = committed.map(({ term, hash }) => ({ term, hash, committedIn: term }));
     return this.#intern({ leaders: [], commits, readFloors: [] });
@@ -36,7 +36,7 @@ export class Histories {
     return this.#list[id]!.commits;
   }
 
-  /** A read of this context is about to begin. */
+  /** Records that the read with this context is about to begin. */
   readBegins(id: number, context: number): number {
     const history = this.#list[id]!;
     const readFloors = [...history.readFloors];
@@ -44,7 +44,10 @@ export class Histories {
     return this.#intern({ ...history, readFloors });
   }
 
-  /** One node has taken a step and is now as `facts` say. Returns the new history, or what is wrong. */
+  /**
+   * Records a node's step to the state in `facts`. Returns the new history's ID, or a description of a
+   * violation.
+   */
   observe(id: number, facts: NodeFacts, { responses }: Transition): number | string {
     const history = this.#list[id]!;
     const leaders = leadersAfter(history, facts);

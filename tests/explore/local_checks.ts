@@ -1,14 +1,14 @@
-/** Invariants that one node can break on its own. Each returns what is wrong. */
+/** Invariants of a single node. Each check returns a description of any violation. */
 import type { NodeId, Term } from "../../core/base/ids.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { Output } from "../../core/raft/output.ts";
 import type { RaftNode } from "../support/raft_node.ts";
 import type { NodeFacts } from "./node_facts.ts";
 
-/** Events that only a fault of the core explains: nothing damages logs or messages here. */
+/** Events that indicate a bug in the core, since the model never corrupts logs or messages. */
 const BAD_EVENTS: ReadonlySet<string> = new Set(["two_leaders", "append_malformed", "reply_malformed"]);
 
-/** At the moment a message leaves: is what it says on this disk? */
+/** Checks that whatever an outgoing message claims is durable on the sender's disk. */
 export function checkSent(node: RaftNode, message: Message): string | undefined {
   const { log } = node.disk;
   switch (message.kind) {
@@ -40,7 +40,7 @@ export function checkOutput(node: RaftNode, output: Output): string | undefined 
   return undefined;
 }
 
-/** Between two inputs. */
+/** Checks the invariants that must hold between inputs. */
 export function checkAtRest(facts: NodeFacts): string | undefined {
   const { id, publishedIndex, log, disk } = facts;
   if (log[facts.commitIndex - 1] === undefined) {

@@ -1,10 +1,10 @@
 import type { Message } from "../../core/raft/message.ts";
 import type { CrashPoint, RaftNode } from "../support/raft_node.ts";
 
-/** What can happen to one node. */
+/** An input to one node. */
 export type LocalInput =
   | { readonly kind: "deliver"; readonly message: Message }
-  /** The sync of the oldest output ends. */
+  /** The oldest pending sync completes. */
   | { readonly kind: "sync" }
   | { readonly kind: "campaign"; readonly preVote: boolean }
   | { readonly kind: "propose"; readonly value: number }
@@ -13,13 +13,13 @@ export type LocalInput =
   | { readonly kind: "crash"; readonly point: CrashPoint }
   | { readonly kind: "transfer"; readonly to: number };
 
-/** Gives the input to the core and carries out what comes of it, but for the syncs. */
+/** Applies an input to the core and processes the resulting outputs, but leaves their syncs pending. */
 export function applyInput(node: RaftNode, input: LocalInput): void {
   const { raft } = node;
   switch (input.kind) {
     case "deliver":
-      // The election timeout has passed here by the time a question for a vote arrives. When it has not, the node
-      // does not listen, and the question might as well have been lost.
+      // Assume that the election timeout has passed when a vote request arrives. Otherwise the node would
+      // ignore the request, which is equivalent to losing it.
       if (input.message.kind === "vote" && input.message.term >= raft.term) raft.forgetLeader();
       raft.step(input.message);
       break;
@@ -30,7 +30,7 @@ export function applyInput(node: RaftNode, input: LocalInput): void {
       campaign(node, input.preVote);
       break;
     case "propose":
-      // Two bytes, and room for one in a message: each entry travels alone.
+      // Two bytes exceed the one-byte message limit, so each entry is sent alone.
       raft.propose(Uint8Array.of(input.value, 0));
       break;
     case "read":
@@ -55,7 +55,10 @@ function campaign({ id, raft }: RaftNode, preVote: boolean): void {
   else raft.step({ kind: "timeout_now", from: id === 1 ? 2 : 1, to: id, term: raft.term });
 }
 
-/** Every way a crash can fall into the writes under way: each file keeps a beginning of what was written to it. */
+/**
+ * Returns all possible outcomes of a crash during pending writes. Each file keeps a prefix of what was
+ * written to it.
+ */
 export function crashPoints(node: RaftNode): CrashPoint[] {
   const hardStates = node.outstanding.filter((output) => output.hardState !== undefined).length;
   const appends = node.outstanding.filter((output) => output.entries.length > 0);

@@ -13,23 +13,23 @@ import { factsOf, type NodeFacts } from "./node_facts.ts";
 import { isLost, type LostKind } from "./scope.ts";
 import { PartHashes } from "./part_hashes.ts";
 
-/** What an input does to one node. */
+/** The effect of an input on one node. */
 export interface Transition {
   readonly input: LocalInput;
   readonly to: number;
-  /** Numbers of the messages sent, but for those that are lost at once. */
+  /** The IDs of the messages sent, excluding kinds that the scope always loses. */
   readonly sent: readonly number[];
   readonly responses: readonly ReadState[];
-  /** Neither the node nor the network noticed. */
+  /** Whether the input had no effect on the node or the network. */
   readonly isNothing: boolean;
-  /** What the core or the node did wrong. */
+  /** A description of any violated invariant. */
   readonly violation: string | undefined;
 }
 
 interface LocalState {
   readonly text: string;
   readonly path: Path | undefined;
-  /** Another way here. */
+  /** A second path to this state, used by `proveTexts`. */
   otherPath: Path | undefined;
   readonly root: NodeId;
   readonly facts: NodeFacts;
@@ -44,7 +44,7 @@ interface Path {
 }
 
 export interface LocalStart {
-  /** Terms of the entries behind the first one. */
+  /** The terms of the entries after the first. */
   readonly terms: readonly number[];
   readonly term: number;
   /** Kinds of messages that the network loses. */
@@ -62,7 +62,7 @@ const KINDS: readonly LocalInput["kind"][] = [
   "transfer",
 ];
 
-/** Small windows, so that a handful of entries reaches their ends. */
+/** The limits are small so that a few entries reach them. */
 const OPTIONS: Omit<RaftOptions, "id" | "chainHash"> = {
   electionTicks: 2,
   heartbeatTicks: 1,
@@ -73,8 +73,8 @@ const OPTIONS: Omit<RaftOptions, "id" | "chainHash"> = {
 };
 
 /**
- * Every state one node gets into, once, and what each input does to it. States of the cluster are made of them, so the
- * core runs once per pair of local state and input, however many states of the cluster that pair occurs in.
+ * Interns the states of individual nodes and memoizes their transitions. Cluster states are composed of
+ * these, so the core runs only once for each pair of local state and input.
  */
 export class LocalStates {
   readonly #core: Core;
@@ -93,7 +93,7 @@ export class LocalStates {
     this.#startOf = startOf;
   }
 
-  /** Number of the state a node starts in. */
+  /** Returns the ID of a node's initial state. */
   root(id: NodeId): number {
     return this.#intern(this.#newNode(id), id, undefined);
   }
@@ -110,12 +110,12 @@ export class LocalStates {
     return this.#states[id]!.crashPoints;
   }
 
-  /** What inputs have led to from here so far. */
+  /** Yields the known successors of a state. */
   *next(id: number): Iterable<number> {
     for (const { to } of this.#states[id]!.transitions.values()) yield to;
   }
 
-  /** @param argument which of all inputs of the kind it is: number of the message, value, context… */
+  /** @param argument identifies the input within its kind, such as a message ID, value or read context */
   step(id: number, kind: LocalInput["kind"], argument: number, inputOf: () => LocalInput): Transition {
     const state = this.#states[id]!;
     const key = KINDS.indexOf(kind) * MESSAGES_MAX + argument;
@@ -127,10 +127,10 @@ export class LocalStates {
   }
 
   /**
-   * Goes to each state by another way, if there is one, and repeats there what was tried on the first. Where the text
-   * that tells states apart lacks something that matters, the core does something else.
+   * Verifies the canonical serialization by reaching each state along a second path and repeating its
+   * transitions. If the serialization omits relevant state, the core behaves differently.
    *
-   * @returns what differs, undefined when nothing does
+   * @returns a description of the first difference, or undefined if there is none
    */
   proveTexts(): string | undefined {
     for (const [id, state] of this.#states.entries()) {
@@ -149,14 +149,14 @@ export class LocalStates {
 
   #run(id: number, state: Pick<LocalState, "root" | "path">, input: LocalInput): Transition {
     const node = this.#replay(state);
-    // The replay has sent everything once more.
+    // Discard the messages that the replay sent.
     this.#sent = [];
     this.#responses = [];
     this.#violation = undefined;
     try {
       applyInput(node, input);
     } catch (error) {
-      // The core's own assertions are invariants like any other.
+      // A failed assertion in the core counts as a violation.
       this.#violation ??= error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     }
     const isBroken = this.#violation !== undefined;
@@ -170,7 +170,7 @@ export class LocalStates {
     return { input, to, sent, responses, isNothing, violation };
   }
 
-  /** The core cannot be copied while it runs, but it repeats itself exactly. */
+  /** Recreates a state by replaying its inputs. The core cannot be cloned, but it is deterministic. */
   #replay(state: Pick<LocalState, "root" | "path">): RaftNode {
     const node = this.#newNode(state.root);
     const inputs: LocalInput[] = [];
@@ -201,7 +201,7 @@ export class LocalStates {
     const known = this.#ids.get(text);
     if (known !== undefined) {
       const state = this.#states[known]!;
-      // Not one that came from here by an input that does nothing.
+      // Ignore a path that only adds a no-op input to the first path.
       if (path?.before !== state.path) state.otherPath ??= path;
       return known;
     }

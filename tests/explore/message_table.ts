@@ -3,10 +3,13 @@ import type { Message } from "../../core/raft/message.ts";
 import { messageText, RENAMINGS } from "./canonical_text.ts";
 import { PartHashes } from "./part_hashes.ts";
 
-/** A bound on what one exploration can hold, far above what fits a machine: numbers of inputs are packed with it. */
+/**
+ * An upper bound on message IDs, used to pack input keys. An exploration runs out of memory long before
+ * reaching it.
+ */
 export const MESSAGES_MAX = 1 << 20;
 
-/** Every message ever sent, once; states name them by number. */
+/** Interns messages, so that states can refer to them by ID. */
 export class MessageTable {
   readonly #ids = new Map<string, number>();
   readonly #messages: Message[] = [];

@@ -2,19 +2,19 @@ import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import type { Role } from "../../core/raft/output.ts";
 import type { MemoryLog, RaftNode } from "../support/raft_node.ts";
 
-/** What the invariants ask of one node. */
+/** The state of one node that the invariants check. */
 export interface NodeFacts {
   readonly id: NodeId;
   readonly role: Role;
   readonly term: Term;
   readonly commitIndex: LogIndex;
   readonly publishedIndex: LogIndex;
-  /** From index 1: no log is compacted here. */
+  /** The entries starting at index 1. The model never compacts a log. */
   readonly log: readonly EntryFacts[];
   readonly disk: readonly EntryFacts[];
   readonly diskTerm: Term;
   readonly diskVote: NodeId;
-  /** Outputs that wait for their sync. */
+  /** The number of outputs with a pending sync. */
   readonly unsynced: number;
 }
 

@@ -1,11 +1,11 @@
 import { RENAMINGS } from "./canonical_text.ts";
 
-/** A 64-bit hash in two halves for each way to rename the nodes. */
+/** Each part has one 64-bit hash, stored as two halves, for each permutation of node IDs. */
 const WIDTH = 2 * RENAMINGS.length;
 
 /**
- * Hashes of numbered parts. The hash of a state is the sum of its parts' hashes: which order they come in does not
- * matter, and a node's own id is in its text, so neither does the place in which it stands.
+ * The hashes of interned parts. A state's hash is the sum of its parts' hashes, so their order is irrelevant.
+ * No information is lost, because a node's serialization includes its ID.
  */
 export class PartHashes {
   #values = new Int32Array(WIDTH * 64);

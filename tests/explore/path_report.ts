@@ -1,4 +1,4 @@
-/** A path of events in words, for people. */
+/** Formats a path of events for people to read. */
 import type { Message } from "../../core/raft/message.ts";
 import type { ClusterEvent } from "./cluster_event.ts";
 import type { ClusterState } from "./cluster_state.ts";
@@ -6,7 +6,10 @@ import type { Violation } from "./explorer.ts";
 import type { EntryFacts, NodeFacts } from "./node_facts.ts";
 import type { World } from "./world.ts";
 
-/** One line per event with what the node is afterwards, then what is wrong, then all nodes. */
+/**
+ * Lists each event with the node's resulting state, followed by the violation and the final state of all
+ * nodes.
+ */
 export function reportLines(world: World, { text, path }: Violation): string[] {
   const lines: string[] = [];
   let state = world.start();

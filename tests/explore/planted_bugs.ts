@@ -1,16 +1,16 @@
-/** Faults that the exploration has to find: each is an edit of the copy it runs on. */
+/** Bugs that the exploration must find. Each is an edit to the instrumented copy of the core. */
 import type { SourceEdit } from "../support/source_edit.ts";
 import type { Budget, LostKind } from "./scope.ts";
 
 export interface PlantedBug {
   readonly name: string;
   readonly scope: string;
-  /** Where the scope as it is does not show it, or not soon. */
+  /** Overrides for the scope, if it would otherwise find the bug slowly or not at all. */
   readonly budget?: Partial<Budget>;
   readonly lost?: readonly LostKind[];
   readonly depthMax?: number;
   readonly edit: SourceEdit;
-  /** What has to be said about it. */
+  /** The expected violation. */
   readonly finds: RegExp;
 }
 
@@ -133,7 +133,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "answers of older terms are counted",
     scope: "replication",
     budget: { crashes: 1 },
-    // It shows in the proof that late messages do nothing, at the end.
+    // The final check that discarded messages have no effect finds this bug.
     depthMax: 10,
     edit: {
       file: "core/raft/election.ts",

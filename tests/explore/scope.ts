@@ -1,21 +1,21 @@
-/** What is explored: where it starts and how often each thing may happen. */
+/** A scope defines an exploration's initial state and how often each event may occur. */
 import type { NodeId, Term } from "../../core/base/ids.ts";
 import type { Message } from "../../core/raft/message.ts";
 
-/** How often in all, over the three nodes. */
+/** The maximum number of events of each kind, across all three nodes. */
 export interface Budget {
-  /** A node hears no leader and campaigns. */
+  /** A node times out and campaigns. */
   readonly campaigns: number;
   readonly proposals: number;
   /** A linearizable read, at any node. */
   readonly reads: number;
-  /** A tick at a leader: heartbeats, the check of the quorum. */
+  /** A tick on a leader, which triggers heartbeats and the quorum check. */
   readonly ticks: number;
-  /** A crash at any moment of the writes under way, with the restart. */
+  /** A crash at any point in the pending writes, followed by a restart. */
   readonly crashes: number;
-  /** A message is delivered and stays on the way. */
+  /** A message is delivered and also stays in flight. */
   readonly duplicates: number;
-  /** Leadership is handed to another node. */
+  /** The leader starts a leadership transfer. */
   readonly transfers: number;
 }
 
@@ -42,17 +42,17 @@ export function isLost(message: Message, lost: readonly LostKind[]): boolean {
 
 export interface Scope {
   readonly name: string;
-  /** One line: what can happen. */
+  /** A one-line description of the scope. */
   readonly story: string;
   readonly start: {
-    /** Terms of the entries behind the first one, in the logs of nodes 1, 2 and 3. */
+    /** The terms of the entries after the first, for nodes 1, 2 and 3. */
     readonly logs: readonly (readonly Term[])[];
-    /** On every disk, without a vote. */
+    /** The term stored on every node, without a vote. */
     readonly term: Term;
-    /** Has been elected in the next term, and everything it sent has arrived; 0: nobody leads. */
+    /** A node that has won the next term and whose messages have all been delivered, or 0 for no leader. */
     readonly leader: NodeId;
   };
-  /** False: campaigns begin with the vote itself, as when leadership is handed over. */
+  /** Whether campaigns start with a pre-vote. If not, they behave as in a leadership transfer. */
   readonly preVote: boolean;
   /** The network loses every message of these kinds. */
   readonly lost: readonly LostKind[];
@@ -67,7 +67,7 @@ function upTo(budget: Partial<Budget>): Budget {
   return { ...none, ...budget };
 }
 
-/** Explored to their end in the tests. Each campaign raises the term by one at most. */
+/** The scopes that the tests explore exhaustively. Each campaign raises the term by at most one. */
 export const SCOPES: readonly Scope[] = [
   {
     name: "election",
@@ -135,7 +135,7 @@ export const SCOPES: readonly Scope[] = [
   },
 ];
 
-/** Too large to be explored to its end: the command gives it a depth. */
+/** This scope is too large to explore exhaustively, so the command limits its depth. */
 export const TWO_TERMS: Scope = {
   name: "two_terms",
   story: "two leaders one after the other or at once, from a cold start, one proposal",

@@ -5,14 +5,14 @@ import type { MessageTable } from "./message_table.ts";
 import type { NodeFacts } from "./node_facts.ts";
 
 /**
- * Messages that will not do anything at their receiver any more are taken off the network: two states that differ only
- * in such messages are one. That they never would is a guess from the receiver's term, which a fault of the core
- * could make wrong, so every guess is noted and proved afterwards on the core itself.
+ * Discards messages that can no longer affect their receiver, which merges states that differ only in such
+ * messages. The decision is a guess based on the receiver's term. A bug in the core could make it wrong, so
+ * every guess is recorded and verified against the core afterward.
  */
 export class SpentMessages {
   readonly #messages: MessageTable;
   readonly #locals: LocalStates;
-  /** By number of the message: the local states in which it was taken away. */
+  /** For each message ID, the receiver states in which the message was discarded. */
   readonly #guesses: Set<number>[] = [];
 
   constructor(messages: MessageTable, locals: LocalStates) {
@@ -20,7 +20,7 @@ export class SpentMessages {
     this.#locals = locals;
   }
 
-  /** @param local state of the receiver */
+  /** @param local the receiver's state */
   isSpent(message: number, local: number): boolean {
     if (!mayBeSpent(this.#messages.message(message), this.#locals.facts(local))) return false;
     (this.#guesses[message] ??= new Set()).add(local);
@@ -28,10 +28,10 @@ export class SpentMessages {
   }
 
   /**
-   * Steps each message in each state its receiver has come to after the message was taken away. Were there one in which
-   * it does something, the first such delivery would begin in a state that was explored, and would be found here.
+   * Delivers each discarded message in every state that its receiver reached afterward. If any delivery had
+   * an effect, the first such delivery would start from an explored state, so this check is complete.
    *
-   * @returns what is wrong, undefined when all guesses were right
+   * @returns a description of a wrong guess, or undefined if all were correct
    */
   prove(): string | undefined {
     for (const [id, locals] of this.#guesses.entries()) {
@@ -49,7 +49,7 @@ export class SpentMessages {
 
   #reachable(from: ReadonlySet<number>): ReadonlySet<number> {
     const reached = new Set(from);
-    // A set visits what is added to it meanwhile.
+    // Iterating over a Set also visits the items added during iteration.
     for (const local of reached) {
       for (const next of this.#locals.next(local)) reached.add(next);
     }
@@ -57,7 +57,10 @@ export class SpentMessages {
   }
 }
 
-/** Of an older term than the receiver's disk, or a vote that was decided. Appends and reads get an answer then. */
+/**
+ * Whether the message is older than the receiver's durable term, or is a vote in a decided election. Stale
+ * appends and reads are excluded because they still get a response.
+ */
 function mayBeSpent(message: Message, { term, diskTerm, role }: NodeFacts): boolean {
   switch (message.kind) {
     case "vote_reply": {

@@ -1,11 +1,11 @@
-/** The hash under which a state is remembered: the smallest over all ways to name the nodes. */
+/** A state's canonical hash, which is the smallest hash over all permutations of node IDs. */
 import { RENAMINGS } from "./canonical_text.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import { newSums } from "./part_hashes.ts";
 import type { World } from "./world.ts";
 
 export interface StateHash {
-  /** Unsigned halves. */
+  /** The upper 32 bits, unsigned. */
   readonly high: number;
   readonly low: number;
 }
@@ -15,7 +15,7 @@ export class StateHasher {
   readonly #renamings: number;
   readonly #sums = newSums();
 
-  /** @param symmetric states that differ only in which node is which have one hash */
+  /** @param symmetric whether states that differ only by a permutation of node IDs share a hash */
   constructor(world: World, symmetric: boolean) {
     this.#world = world;
     this.#renamings = symmetric ? RENAMINGS.length : 1;
@@ -35,7 +35,7 @@ export class StateHasher {
     return { high, low };
   }
 
-  /** How many different states this one stands for when renaming makes no difference. */
+  /** Returns the number of distinct states that this one represents under symmetry reduction. */
   orbitOf(state: ClusterState): number {
     const sums = this.#sumsOf(state);
     return new Set(RENAMINGS.map((_, at) => `${sums[2 * at]}/${sums[2 * at + 1]}`)).size;

@@ -1,18 +1,18 @@
 import { assert } from "../../core/base/assert.ts";
 
-/** At this many the tables below take some 3 GB. */
+/** At this many states, the tables take about 3 GB. */
 export const STATES_MAX = 1 << 27;
 
-/** Fill at which the table doubles. */
+/** The load factor at which the table doubles. */
 const FILL_MAX = 0.6;
 
 /**
- * The states seen, as 64-bit hashes, each with the state it was first reached from and by which event. Two states may
- * share a hash: among ten million the chance is below one in a hundred thousand.
+ * The visited states as 64-bit hashes, each with its parent state and the event that led to it. Among ten
+ * million states, the probability of a collision is below 1 in 100,000.
  */
 export class StateSet {
   #capacity = 1 << 16;
-  /** Number of the state plus one; 0 where free. */
+  /** Each slot holds a state ID plus one, or 0 if it is empty. */
   #slots = new Int32Array(this.#capacity);
   #high = new Uint32Array(1 << 16);
   #low = new Uint32Array(1 << 16);
@@ -20,7 +20,7 @@ export class StateSet {
   #events = new Uint32Array(1 << 16);
   size = 0;
 
-  /** Returns the number of the state, or -1 when it was seen before. */
+  /** Adds a state and returns its ID, or -1 if it was already visited. */
   add(high: number, low: number, parent: number, event: number): number {
     let slot = (low ^ Math.imul(high, 0x9e37_79b1)) & (this.#capacity - 1);
     for (let held = this.#slots[slot]!; held !== 0; held = this.#slots[slot]!) {

@@ -11,7 +11,7 @@ import { MessageTable } from "./message_table.ts";
 import type { Budget, Scope } from "./scope.ts";
 import { SpentMessages } from "./spent_messages.ts";
 
-/** What an event leads to: another state, nothing at all, or something that must not be. */
+/** The result of an event: a new state, no change, or an invariant violation. */
 export type Step =
   | { readonly kind: "state"; readonly state: ClusterState }
   | { readonly kind: "nothing" }
@@ -19,7 +19,7 @@ export type Step =
 
 const NOTHING: Step = { kind: "nothing" };
 
-/** The rules: which events are possible in a state of the cluster, and where each leads. */
+/** The model's transition rules: which events are possible in each cluster state, and their results. */
 export class World {
   readonly scope: Scope;
   readonly messages = new MessageTable();
@@ -44,7 +44,7 @@ export class World {
     return this.scope.start.leader === 0 ? state : this.#elect(state, this.scope.start.leader);
   }
 
-  /** One node campaigns, and all that follows from it happens in order. */
+  /** Elects a leader by running its campaign and processing all resulting events in order. */
   #elect(start: ClusterState, leader: NodeId): ClusterState {
     let state = this.#mustStep(start, { kind: "campaign", node: leader, argument: 0 });
     for (let event = this.#nextOrdered(state); event !== undefined; event = this.#nextOrdered(state)) {
@@ -69,7 +69,7 @@ export class World {
     return event.kind === "deliver" ? { ...state, messages: state.messages.slice(1) } : state;
   }
 
-  /** Every event that is possible here. Some of them may change nothing. */
+  /** Returns all possible events in this state. Some of them may have no effect. */
   events(state: ClusterState): ClusterEvent[] {
     const events: ClusterEvent[] = [];
     const { messages, used } = state;
@@ -114,8 +114,7 @@ export class World {
     const localKind = kind === "duplicate" ? "deliver" : kind;
     const transition = this.locals.step(from, localKind, argument, () => this.#inputOf(from, event));
     if (transition.violation !== undefined) return { kind: "violation", text: transition.violation };
-    // A message that does nothing where it arrives might as well have been lost, and one that is lost might as well
-    // never arrive.
+    // A message without effect is equivalent to a lost one, which is modeled by never delivering it.
     if (transition.isNothing) return NOTHING;
     const { to, sent } = transition;
     const before = kind === "read" ? this.histories.readBegins(state.history, argument) : state.history;
@@ -133,7 +132,7 @@ export class World {
     return messages.filter((id) => !this.spent.isSpent(id, nodes[this.messages.receiver(id) - 1]!));
   }
 
-  /** What is wrong with the nodes as they are to each other. */
+  /** Checks the invariants across nodes and returns any violation. */
   check({ nodes, history }: ClusterState): string | undefined {
     return checkCluster(nodes.map((local) => this.locals.facts(local)), this.histories.commits(history));
   }

@@ -1,6 +1,7 @@
 /**
- * The Raft paper (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version, 2014)
- * section by section, and the parts of Ongaro's thesis (2014) that the core builds on. Each test cites its sentence.
+ * Tests the core against the Raft paper (Ongaro and Ousterhout, "In Search of an Understandable Consensus
+ * Algorithm", extended version, 2014) and the relevant parts of Ongaro's thesis (2014). Each test name cites
+ * a section.
  */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { encodeMembership } from "../../core/raft/membership.ts";
@@ -24,7 +25,10 @@ const heartbeat = (from: number, term: number, commitIndex = 0): Message => ({
 const bytes = (text: string) => new TextEncoder().encode(text);
 const termsOf = (log: MemoryLog) => log.list.map(({ term }) => term);
 
-/** A follower in term 5 whose log has these terms behind the first entry, and its leader's log. */
+/**
+ * Returns a follower in term 5 and its leader's log. The arguments give the terms of the entries after the
+ * first.
+ */
 function followerAndLeader(ours: readonly number[], theirs: readonly number[]) {
   const bench = new RaftFixture({ terms: ours, term: 5 });
   return { bench, leaderLog: logOf(THREE, theirs) };
@@ -84,7 +88,7 @@ Deno.test("5.2: votes of a minority elect nobody; the candidate tries again with
   grant(4, 3, true);
   bench.sync();
   deepStrictEqual([bench.status.role, bench.status.term], ["candidate", 3]);
-  // A vote of the term before does not count.
+  // Votes from the previous term do not count.
   grant(5, 2, false);
   grant(4, 2, false);
   strictEqual(bench.status.role, "candidate");
@@ -138,7 +142,7 @@ Deno.test("5.3: only an entry that conflicts cuts the log (figure 2, AppendEntri
 
 Deno.test("5.3: what a follower commits is bounded by what the leader just proved equal (figure 2, 5)", () => {
   const { bench, leaderLog } = followerAndLeader([1, 1, 1, 2, 2], [1, 1, 1, 3, 3]);
-  // Entries 5 and 6 are of another leader; the message shows only that the logs agree up to 4.
+  // Entries 5 and 6 are from another leader. The message proves only that the logs match up to 4.
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 3, leaderLog.entries(4, 4, 99), 6));
   strictEqual(bench.raft.commitIndex, 4);
 });
@@ -426,7 +430,7 @@ Deno.test("Thesis, 10.2.1: proposals are refused above the bound of uncommitted 
     return "refused" in proposed ? proposed.refused : proposed.index;
   };
   deepStrictEqual([indexOf("123456"), indexOf("123456")], [3, "uncommitted_full"]);
-  // Entries that belong together get in together.
+  // The entries of one proposal are accepted or rejected together.
   deepStrictEqual([indexOf("12", "345"), indexOf("12", "34")], ["uncommitted_full", 5]);
   strictEqual(bench.raft.uncommittedBytes, 10);
   bench.sync();

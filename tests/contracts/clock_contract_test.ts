@@ -50,6 +50,6 @@ clockContract("SystemClock", new SystemClock(), async (milliseconds) => {
 randomContract("SeededRandom", () => new SeededRandom(1));
 randomContract("SystemRandom", () => new SystemRandom());
 
-Deno.test("SeededRandom draws the same again from the same seed", () => {
+Deno.test("SeededRandom produces the same values from the same seed", () => {
   deepStrictEqual(new SeededRandom(5).bytes(32), new SeededRandom(5).bytes(32));
 });

@@ -27,7 +27,7 @@ export function diskContract(
     assert.throws(() => disk.openFile("missing/a", "write"));
   });
 
-  test("reads what was written, short only at the end", (disk) => {
+  test("reads what was written, with short reads only at the end of the file", (disk) => {
     const file = disk.openFile("a", "write");
     file.writeAt(bytes(1, 2, 3, 4), 0);
     file.writeAt(bytes(9, 8), 3);
@@ -51,7 +51,7 @@ export function diskContract(
     file.close();
   });
 
-  test("writes megabytes at once, also from shared memory and from the middle of a buffer", (disk) => {
+  test("writes megabytes in one call, including from shared memory and from part of a buffer", (disk) => {
     const file = disk.openFile("a", "write");
     const shared = new Uint8Array(new SharedArrayBuffer(3 * 1024 * 1024));
     for (let i = 0; i < shared.length; i++) shared[i] = i * 7;
@@ -65,7 +65,7 @@ export function diskContract(
     file.close();
   });
 
-  test("shortens and lengthens files", (disk) => {
+  test("truncates and extends files", (disk) => {
     const file = disk.openFile("a", "write");
     file.writeAt(bytes(1, 2, 3, 4), 0);
     file.truncate(2);
@@ -77,7 +77,7 @@ export function diskContract(
     file.close();
   });
 
-  test("shows a write at once to every other handle", (disk) => {
+  test("makes a write visible to other handles immediately", (disk) => {
     const writer = disk.openFile("a", "write");
     const reader = disk.openFile("a", "read");
     writer.writeAt(bytes(5, 6), 0);
@@ -89,7 +89,7 @@ export function diskContract(
     reader.close();
   });
 
-  test("goes on reading and writing while a sync runs", async (disk) => {
+  test("allows reads and writes during a sync", async (disk) => {
     const file = disk.openFile("a", "write");
     file.writeAt(new Uint8Array(1024 * 1024).fill(3), 0);
     const syncs = [file.sync(), file.sync()];
@@ -102,7 +102,7 @@ export function diskContract(
     file.close();
   });
 
-  test("keeps an open file readable when its name is gone", async (disk) => {
+  test("keeps an open file readable after it is removed", async (disk) => {
     const file = disk.openFile("a", "write");
     file.writeAt(bytes(1), 0);
     disk.remove("a");
@@ -127,7 +127,7 @@ export function diskContract(
     assert.throws(() => disk.rename("missing", "c"));
   });
 
-  test("copies a file over a longer one, and the copy changes alone", (disk) => {
+  test("copies a file over a longer one, and the copy is independent", (disk) => {
     put(disk, "a", 1);
     const longer = disk.openFile("b", "write");
     longer.writeAt(bytes(2, 3), 0);
@@ -141,7 +141,7 @@ export function diskContract(
     assert.throws(() => disk.copyFile("missing", "c"));
   });
 
-  test("makes folders with their parents and lists names in order", async (disk) => {
+  test("creates directories with their parents and lists names in order", async (disk) => {
     assert.deepEqual(disk.list(""), []);
     assert.deepEqual(disk.list("x/y"), []);
     disk.makeDirectory("x/y");

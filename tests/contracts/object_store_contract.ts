@@ -24,7 +24,7 @@ export function objectStoreContract(
       },
     });
 
-  test("gives back what was put, whole and in parts", async (store) => {
+  test("returns a stored object, whole or by range", async (store) => {
     assert.equal(
       await store.put("shop/0000/a.ltx", [text("hello, "), text("wor"), text("ld")], TIME_MS),
       true,
@@ -40,13 +40,13 @@ export function objectStoreContract(
     assert.equal(await store.get("none/0000/b.ltx", { last: 5 }), undefined);
   });
 
-  test("keeps an object without bytes", async (store) => {
+  test("stores an empty object", async (store) => {
     assert.equal(await store.put("a/0000/empty", [], TIME_MS), true);
     assert.equal(await store.put("a/0000/empty", [text("late")], TIME_MS), false);
     assert.equal((await store.get("a/0000/empty"))?.length, 0);
   });
 
-  test("never replaces an object, however many write it at once", async (store) => {
+  test("never replaces an object, even with concurrent writers", async (store) => {
     const won = await Promise.all(
       Array.from({ length: 16 }, (_, writer) => store.put("a/0000/1", [text(`writer ${writer}`)], TIME_MS)),
     );
@@ -56,7 +56,7 @@ export function objectStoreContract(
     assert.equal(read(await store.get("a/0000/1")), `writer ${won.indexOf(true)}`);
   });
 
-  test("takes an object of many pieces, and only one such of a name", async (store) => {
+  test("stores a multipart object and never replaces it", async (store) => {
     const chunks = [5 * MIB, 8 * MIB, 100, 4 * MIB, 7].map((size, at) => new Uint8Array(size).fill(at + 1));
     const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
     assert.equal(await store.put("a/0009/1", stream(chunks), TIME_MS), true);
@@ -71,7 +71,7 @@ export function objectStoreContract(
     }
   });
 
-  test("keeps nothing of an object whose pieces end with an error", async (store) => {
+  test("stores nothing if the input stream fails", async (store) => {
     for (const length of [10, 9 * MIB]) {
       const broken = async function* () {
         yield new Uint8Array(length);
@@ -85,7 +85,7 @@ export function objectStoreContract(
     assert.equal(await store.put("a/0009/1", [text("whole")], TIME_MS), true);
   });
 
-  test("lists objects by their names, from any place on", async (store) => {
+  test("lists objects in name order from any starting point", async (store) => {
     const put = ["b/0000/2", "a/0001/1", "a/0000/1", "a/0000/2", "a/dropped/7", "a-b/0009/1", "a.b/0000/1"];
     const startMs = Date.now();
     for (const name of put) await store.put(name, [text(name)], startMs);
@@ -105,7 +105,7 @@ export function objectStoreContract(
     assert.deepEqual(await names(store.list("none/")), []);
   });
 
-  test("lists folders, each once", async (store) => {
+  test("lists each directory once", async (store) => {
     for (const name of ["b/0000/1", "b/0001/1", "b/dropped/1", "a-b/0000/1", "top"]) {
       await store.put(name, [text(name)], TIME_MS);
     }
@@ -114,7 +114,7 @@ export function objectStoreContract(
     assert.deepEqual(await all(store.listDirectories("none/")), []);
   });
 
-  test("removes objects, and folders with their last one", async (store) => {
+  test("removes objects, and a directory along with its last object", async (store) => {
     for (const name of ["a/0000/1", "a/0000/2", "b/0000/1"]) await store.put(name, [text(name)], TIME_MS);
     await store.remove(["a/0000/1", "none", "none/0000/1", "a/0000/2"]);
     await store.remove([]);

@@ -164,7 +164,7 @@ function sqliteError(call: () => unknown): SqliteError {
 export function sqlEngineContract(name: string, load: () => EngineModule): void {
   const test = (what: string, body: () => Promise<void>): void => Deno.test(`${name}: ${what}`, body);
 
-  test("64-bit integers, REAL, text with NUL, blobs and NULL come back as they were bound", async () => {
+  test("64-bit integers, REAL, text with NUL, blobs and NULL survive a round trip", async () => {
     const { connection } = await openWriter(load());
     const { statement } = connection.prepare("SELECT ?, ?, ?, ?, ?, ?, ?, ?, ?", false);
     assert.ok(statement !== undefined);
@@ -201,7 +201,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     connection.close();
   });
 
-  test("text and blobs larger than any buffer it keeps are bound whole", async () => {
+  test("text and blobs larger than the internal buffers are bound in full", async () => {
     const { connection } = await openWriter(load());
     const text = "€x".repeat(100_000);
     const { statement } = connection.prepare("SELECT length(?1), length(?2), ?1 = ?3", false);
@@ -225,7 +225,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "SELECT a FROM t"), [[1]]);
   });
 
-  test("prepare gives the rest of the text, and no statement for a comment", async () => {
+  test("prepare returns the remaining SQL, and no statement for a comment", async () => {
     const { connection } = await openWriter(load());
     assert.equal(connection.prepare("SELECT 'ä'; SELECT 2", false).rest, " SELECT 2");
     assert.equal(connection.prepare("-- nothing", false).statement, undefined);
@@ -246,7 +246,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(files.calls.filter((call) => call.endsWith("committed")), []);
   });
 
-  test("a file that throws is an I/O error, and the cause is kept", async () => {
+  test("an exception from a file becomes an I/O error, and its cause is kept", async () => {
     const { files, connection } = await openWriter(load());
     run(connection, "CREATE TABLE t(a)");
     connection.checkpointTruncate();
@@ -263,7 +263,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.equal(reader.failure, files.failWith);
   });
 
-  test("a file that is full fails the transaction and nothing else", async () => {
+  test("a full file fails only the current transaction", async () => {
     const { files, connection } = await openWriter(load());
     run(connection, "CREATE TABLE t(a)");
     files.files.get("wal")!.isFull = true;
@@ -305,7 +305,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.equal(looks, 5);
   });
 
-  test("changes, row ids and limits", async () => {
+  test("change counts, rowids, limits and options work", async () => {
     const { connection } = await openWriter(load());
     run(connection, "CREATE TABLE t(a INTEGER PRIMARY KEY)");
     run(connection, `INSERT INTO t VALUES (1), (${2n ** 62n})`);
@@ -323,7 +323,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.throws(() => run(connection, "DELETE FROM sqlite_schema"), /may not be modified/);
   });
 
-  test("changes() says what it is told until something is changed, and in triggers what SQLite says", async () => {
+  test("changes() returns the preset value until a write, and SQLite's own value in triggers", async () => {
     const { connection } = await openWriter(load());
     run(connection, "CREATE TABLE t(a)");
     run(connection, "CREATE TABLE log(a)");
@@ -337,7 +337,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "SELECT a FROM log"), [[1], [1], [2], [1], [3], [1]]);
   });
 
-  test("memory beyond the limit of the instance is refused, and the instance lives", async () => {
+  test("an allocation above the heap limit fails without killing the instance", async () => {
     const { connection } = await openWriter(load());
     assert.equal(
       sqliteError(() => run(connection, "SELECT randomblob(80000000)")).primaryCode,
@@ -346,7 +346,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "SELECT length(randomblob(1000000))"), [[1_000_000]]);
   });
 
-  test("FTS5, JSON, window functions, RETURNING, UPSERT and STRICT tables are there", async () => {
+  test("FTS5, JSON, window functions, RETURNING, UPSERT and STRICT tables are available", async () => {
     const { connection } = await openWriter(load());
     run(connection, "CREATE VIRTUAL TABLE f USING fts5(body)");
     run(connection, "INSERT INTO f VALUES ('the quick fox'), ('a slow snail')");
@@ -362,7 +362,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual([run(connection, upsert), run(connection, upsert)], [[[0]], [[1]]]);
   });
 
-  test("declared types and origins of columns are known as written, or not at all", async () => {
+  test("declared column types and origins are reported exactly, if the engine supports them", async () => {
     const module = load();
     const { connection } = await openWriter(module);
     run(connection, "CREATE TABLE t(a INTEGER PRIMARY KEY AUTOINCREMENT, b VarChar(20), c, d BOOL NOT NULL)");
@@ -386,7 +386,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     statement!.finalize();
   });
 
-  test("the depth of expressions is limited by the engine, where it can", async () => {
+  test("the expression depth is limited, if the engine supports that", async () => {
     const module = load();
     const { connection } = await openWriter(module);
     const known = module.limitsExpressionDepth;
@@ -397,7 +397,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     else assert.deepEqual(deep(), [[31]]);
   });
 
-  test("calls nested deeper than C's own stack of 512 KiB do not run into the data of the instance", async () => {
+  test("recursion beyond the 512 KiB C stack does not corrupt the instance's data", async () => {
     const { connection } = await openWriter(load());
     const levels = 850;
     run(connection, "BEGIN");
@@ -413,7 +413,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "PRAGMA integrity_check"), [["ok"]]);
   });
 
-  test("a statement that exhausts the stack costs its instance and no other (promise 7)", async () => {
+  test("a stack overflow affects only its own instance (promise 7)", async () => {
     const module = load();
     const { connection } = await openWriter(module);
     const { connection: other } = await openWriter(module);
@@ -426,7 +426,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(other, "SELECT 1"), [[1]]);
   });
 
-  test("large sorts go to temporary files, not to the memory of the instance", async () => {
+  test("large sorts spill to temporary files", async () => {
     const { files, connection } = await openWriter(load());
     run(connection, "PRAGMA cache_size = -64");
     const numbers = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000)";
@@ -436,7 +436,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "PRAGMA integrity_check"), [["ok"]]);
   });
 
-  test("a checkpoint moves all pages to the database and empties the WAL, whatever the authorizer says", async () => {
+  test("a checkpoint bypasses the authorizer, moves all pages to the database and empties the WAL", async () => {
     const { files, connection } = await openWriter(load());
     run(connection, "CREATE TABLE t(a)");
     run(connection, "INSERT INTO t VALUES (7)");
@@ -458,7 +458,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "SELECT a FROM t"), [[7], [8]]);
   });
 
-  test("pages beyond 4 GiB are read and written at their place", async () => {
+  test("pages beyond 4 GiB are read and written at the correct offset", async () => {
     const { files, connection } = await openWriter(load());
     run(connection, "CREATE TABLE t(a)");
     run(connection, "INSERT INTO t VALUES (7)");
@@ -477,7 +477,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(second, "SELECT a FROM t"), [[8]]);
   });
 
-  test("what was bound and what is read survive the growth of the memory in between", async () => {
+  test("bound values and results survive memory growth", async () => {
     const { connection } = await openWriter(load());
     const { statement } = connection.prepare("SELECT ?1, zeroblob(30000000) || ?2, ?1 || 'x'", false);
     statement!.bindText(0, "bound before");
@@ -491,7 +491,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "SELECT 1"), [[1]]);
   });
 
-  test("64-bit integers keep their halves, at every power of two", async () => {
+  test("64-bit integers are exact around every power of two", async () => {
     const { connection } = await openWriter(load());
     const { statement } = connection.prepare("SELECT ?1, ?1 - 1, typeof(?1)", false);
     for (let bit = 0n; bit < 63n; bit += 1n) {
@@ -507,7 +507,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     statement!.finalize();
   });
 
-  test("whether names in double quotes may be texts is told for queries and for schemas", async () => {
+  test("double-quoted strings can be enabled separately for queries and schemas", async () => {
     const { connection } = await openWriter(load());
     const query = 'SELECT "abc"';
     const schema = 'CREATE TABLE IF NOT EXISTS t(a CHECK (a <> "abc"))';
@@ -529,7 +529,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     }
   });
 
-  test("instr() answers like native SQLite, whatever it is given", async () => {
+  test("instr() matches native SQLite for all argument types", async () => {
     const { connection } = await openWriter(load());
     const native = new DatabaseSync(":memory:");
     const random = new SeededRandom(3);
@@ -557,13 +557,13 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     run(connection, "CREATE INDEX ti ON t(instr(a, 'z')) WHERE instr(a, 'w') = 0");
   });
 
-  test("instr() takes time by the sum of two lengths: by their product this would take a day", async () => {
+  test("instr() runs in linear time", async () => {
     const { connection } = await openWriter(load());
     const query = "SELECT instr(hex(zeroblob(3000000)), hex(zeroblob(1500000)) || '1')";
     assert.deepEqual(run(connection, query), [[0]]);
   });
 
-  test("added functions take and give every kind of value, and no schema can call them", async () => {
+  test("custom functions accept and return every value type, and a schema cannot call them", async () => {
     const { connection } = await openWriter(load());
     const add = (name: string, run: (values: readonly SqlValue[]) => SqlValue, more = {}): void =>
       connection.addFunction(name, { isDeterministic: true, run, ...more }, () => false);
@@ -589,7 +589,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.throws(() => run(connection, "SELECT * FROM v"), /unsafe use of same/);
   });
 
-  test("no table shows pages or statements of others", async () => {
+  test("virtual tables that expose pages or other statements are unavailable", async () => {
     const { connection } = await openWriter(load());
     for (const table of ["sqlite_dbpage", "sqlite_stmt", "bytecode('SELECT 1')", "tables_used('SELECT 1')"]) {
       assert.throws(() => run(connection, `SELECT * FROM ${table}`), /no such table/, table);

@@ -50,7 +50,7 @@ const QUERIES = [
   "SELECT id FROM item WHERE upper_kind = 'RED' ORDER BY n DESC, id",
 ];
 
-Deno.test("engines take turns at writing one database, and both read the same at every index", async () => {
+Deno.test("engines alternate writing one database and read the same data at every index", async () => {
   const pages = new MemoryPages();
   const random = new SeededRandom(7);
   await write(pages, "sqlite-wasm", [batchJob([
@@ -89,7 +89,7 @@ Deno.test("engines take turns at writing one database, and both read the same at
   assert.ok((await read(pages, "wa-sqlite", "SELECT * FROM item")).length > 100);
 });
 
-Deno.test("an idempotency key stored by one engine is known to the other", async () => {
+Deno.test("an idempotency key stored by one engine is recognized by the other", async () => {
   const pages = new MemoryPages();
   await write(pages, "sqlite-wasm", [job("CREATE TABLE t(a)")]);
   const insert = { ...job("INSERT INTO t VALUES (1) RETURNING a"), idempotencyKey: "once" };
@@ -107,7 +107,7 @@ Deno.test("an idempotency key stored by one engine is known to the other", async
   assert.deepEqual(await read(pages, "wa-sqlite", "SELECT count(*) FROM t"), [[1]]);
 });
 
-Deno.test("sqlite-wasm: R-Tree and mathematical functions are there; a node with wa-sqlite says what it lacks", async () => {
+Deno.test("sqlite-wasm has R-Tree and math functions, and wa-sqlite reports them as missing", async () => {
   const pages = new MemoryPages();
   await write(pages, "sqlite-wasm", [batchJob([
     "CREATE TABLE t(a)",
@@ -126,7 +126,7 @@ Deno.test("sqlite-wasm: R-Tree and mathematical functions are there; a node with
   assert.deepEqual(await read(pages, "wa-sqlite", "PRAGMA integrity_check"), [["ok"]]);
 });
 
-Deno.test("sqlite-wasm: local time is UTC, on every day of the calendar", async () => {
+Deno.test("sqlite-wasm: local time is UTC on every date", async () => {
   const pages = new MemoryPages();
   await write(pages, "sqlite-wasm", [job("CREATE TABLE t(a)")]);
   const differing = "WITH RECURSIVE day(s) AS (SELECT 0 UNION ALL SELECT s + 86399 FROM day LIMIT 24000) " +

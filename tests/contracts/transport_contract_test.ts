@@ -23,7 +23,7 @@ function memoryPair() {
   return { network, heard, one };
 }
 
-Deno.test("MemoryNetwork delays, drops and repeats what the test says", () => {
+Deno.test("MemoryNetwork delays, drops and duplicates messages as configured", () => {
   const { network, heard, one } = memoryPair();
   const link = network.link(1, 2);
   link.delayMs = 10;
@@ -40,7 +40,7 @@ Deno.test("MemoryNetwork delays, drops and repeats what the test says", () => {
   deepEqual(heard.messages.map((message) => message.kind), ["heartbeat", "heartbeat", "heartbeat"]);
 });
 
-Deno.test("MemoryNetwork loses what is under way on a cut link", async () => {
+Deno.test("MemoryNetwork loses messages in flight on a partitioned link", async () => {
   const { network, heard, one } = memoryPair();
   network.link(1, 2).delayMs = 5;
   one.send(heartbeat(1, 2, 1));
@@ -57,7 +57,7 @@ Deno.test("MemoryNetwork loses what is under way on a cut link", async () => {
   equal(heard.messages.length, 1);
 });
 
-Deno.test("settle() gives the outcome of a promise that needs the clock", async () => {
+Deno.test("settle() returns the outcome of a promise that depends on the clock", async () => {
   const harness = new MemoryHarness();
   const late = new Promise<number>((resolve) => harness.clock.after(50, () => resolve(5)));
   equal(await settle(harness, late), 5);

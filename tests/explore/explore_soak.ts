@@ -52,7 +52,7 @@ Deno.test("explore has a planted bug for every scope", () => {
   assert.deepEqual(SCOPES.filter(({ name }) => !shown.has(name)), []);
 });
 
-Deno.test("explore sees as many states with renamed nodes counted once as without", async () => {
+Deno.test("explore covers the same states with and without symmetry reduction", async () => {
   const core = await loadCore();
   const cold = scopeNamed("succession");
   const scope = {
@@ -73,7 +73,7 @@ Deno.test("explore sees as many states with renamed nodes counted once as withou
   assert.ok(folded.states * 4 < all.states, `${folded.states} for ${all.states}`);
 });
 
-Deno.test("explore: an edit that no longer fits the source is refused", async () => {
+Deno.test("explore rejects an edit that no longer matches the source", async () => {
   const edit = { file: "core/raft/raft.ts", find: "no such passage", replace: "" };
   await assert.rejects(loadCore([edit]), /"no such passage" is not there once/);
 });

@@ -34,7 +34,7 @@ function followerAndLeader(ours: readonly number[], theirs: readonly number[]) {
   return { bench, leaderLog: logOf(THREE, theirs) };
 }
 
-Deno.test("5.1: a server whose term is out of date takes the larger one and follows", () => {
+Deno.test("5.1: a server with a stale term adopts the higher term and becomes a follower", () => {
   for (const role of ["candidate", "leader"] as const) {
     const bench = new RaftFixture();
     if (role === "leader") bench.lead();
@@ -50,7 +50,7 @@ Deno.test("5.1: a request with a stale term changes nothing", () => {
   deepStrictEqual([bench.raft.lastIndex, bench.status.leader, bench.status.term], [2, 0, 5]);
 });
 
-Deno.test("5.2: a follower that hears nobody for an election timeout campaigns; a heartbeat puts it off", () => {
+Deno.test("5.2: a follower campaigns after an election timeout, which heartbeats reset", () => {
   const bench = new RaftFixture();
   bench.receive(heartbeat(2, 1));
   for (let round = 0; round < 5; round++) {
@@ -62,7 +62,7 @@ Deno.test("5.2: a follower that hears nobody for an election timeout campaigns; 
   strictEqual(bench.status.role, "pre_candidate");
 });
 
-Deno.test("5.2: a candidate votes for itself, asks all others, and leads with a majority", () => {
+Deno.test("5.2: a candidate votes for itself, requests votes, and wins with a majority", () => {
   const bench = new RaftFixture({ membership: FIVE });
   bench.lead();
   deepStrictEqual([bench.status.role, bench.status.term, bench.node.durableHardState], [
@@ -72,7 +72,7 @@ Deno.test("5.2: a candidate votes for itself, asks all others, and leads with a 
   ]);
 });
 
-Deno.test("5.2: votes of a minority elect nobody; the candidate tries again with a new term", () => {
+Deno.test("5.2: a candidate without a majority retries in a new term", () => {
   const bench = new RaftFixture({ membership: FIVE });
   const grant = (from: number, term: number, preVote: boolean) =>
     bench.receive({ kind: "vote_reply", from, to: 1, term, preVote, granted: true });
@@ -94,7 +94,7 @@ Deno.test("5.2: votes of a minority elect nobody; the candidate tries again with
   strictEqual(bench.status.role, "candidate");
 });
 
-Deno.test("5.2: a candidate that hears the leader of its own term follows it", () => {
+Deno.test("5.2: a candidate follows a leader of its own term", () => {
   const bench = new RaftFixture();
   bench.raft.campaign();
   bench.node.run();
@@ -106,7 +106,7 @@ Deno.test("5.2: a candidate that hears the leader of its own term follows it", (
   deepStrictEqual([bench.status.role, bench.status.leader], ["follower", 3]);
 });
 
-Deno.test("5.2: a new leader tells everybody at once, and again every heartbeat interval", () => {
+Deno.test("5.2: a new leader sends heartbeats immediately and then at every interval", () => {
   const bench = new RaftFixture();
   bench.lead();
   deepStrictEqual(bench.sent("heartbeat").map(({ to }) => to), [2, 3]);
@@ -114,7 +114,7 @@ Deno.test("5.2: a new leader tells everybody at once, and again every heartbeat 
   deepStrictEqual(bench.sent("heartbeat").map(({ to }) => to), [2, 3]);
 });
 
-Deno.test("5.3: an append is accepted only where the entry before it agrees (figure 2, AppendEntries 2)", () => {
+Deno.test("5.3: an append is accepted only if the preceding entry matches (figure 2, AppendEntries 2)", () => {
   const { bench, leaderLog } = followerAndLeader([1, 1, 2], [1, 1, 3, 3]);
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 4));
   bench.sync();
@@ -130,7 +130,7 @@ Deno.test("5.3: an append is accepted only where the entry before it agrees (fig
   ]);
 });
 
-Deno.test("5.3: only an entry that conflicts cuts the log (figure 2, AppendEntries 3 and 4)", () => {
+Deno.test("5.3: only a conflicting entry truncates the log (figure 2, AppendEntries 3 and 4)", () => {
   const { bench, leaderLog } = followerAndLeader([1, 1, 1], [1, 1, 1]);
   const late = appendFrom(leaderLog, 2, 1, 5, 1, leaderLog.entries(2, 2, 99));
   bench.receive(late);
@@ -140,14 +140,14 @@ Deno.test("5.3: only an entry that conflicts cuts the log (figure 2, AppendEntri
   strictEqual(bench.raft.lastIndex, 4);
 });
 
-Deno.test("5.3: what a follower commits is bounded by what the leader just proved equal (figure 2, 5)", () => {
+Deno.test("5.3: a follower commits only entries known to match the leader's (figure 2, 5)", () => {
   const { bench, leaderLog } = followerAndLeader([1, 1, 1, 2, 2], [1, 1, 1, 3, 3]);
   // Entries 5 and 6 are from another leader. The message proves only that the logs match up to 4.
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 3, leaderLog.entries(4, 4, 99), 6));
   strictEqual(bench.raft.commitIndex, 4);
 });
 
-Deno.test("5.3: a leader never changes its own log, and repairs a follower's from where they agree", () => {
+Deno.test("5.3: a leader never changes its own log, and repairs a follower's from the last match", () => {
   const bench = new RaftFixture({ terms: [1, 4, 4] });
   bench.lead();
   bench.forget();
@@ -167,7 +167,7 @@ Deno.test("5.3: a leader never changes its own log, and repairs a follower's fro
   deepStrictEqual(termsOf(bench.node.log), [1, 1, 4, 4, 5]);
 });
 
-Deno.test("5.3: an entry is committed when a majority has it durable, the leader like the others (promise 5)", () => {
+Deno.test("5.3: an entry commits when it is durable on a majority, counting the leader only after its sync (promise 5)", () => {
   const bench = new RaftFixture({ membership: FIVE });
   bench.lead();
   bench.raft.propose(bytes("a"));
@@ -178,7 +178,7 @@ Deno.test("5.3: an entry is committed when a majority has it durable, the leader
   strictEqual(bench.raft.commitIndex, 3);
 });
 
-Deno.test("5.3: entries committed by others may be published only when they are durable here (promise 1)", () => {
+Deno.test("5.3: a committed entry is published only when it is locally durable (promise 1)", () => {
   const bench = new RaftFixture();
   bench.lead();
   bench.raft.propose(bytes("a"));
@@ -189,7 +189,7 @@ Deno.test("5.3: entries committed by others may be published only when they are 
   strictEqual(bench.outputs.at(-1)?.commitIndex, 3);
 });
 
-Deno.test("5.3: an acknowledgement leaves when the entries are on disk, and in order (promise 1)", () => {
+Deno.test("5.3: acknowledgments are sent in order, after the entries are durable (promise 1)", () => {
   const { bench, leaderLog } = followerAndLeader([], [1, 1]);
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 1, leaderLog.entries(2, 2, 99)));
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 2, leaderLog.entries(3, 3, 99)));
@@ -211,7 +211,7 @@ Deno.test("5.4.2, figure 8: entries of earlier terms are not committed by counti
   strictEqual(bench.raft.commitIndex, 5);
 });
 
-Deno.test("5.5: requests may come twice", () => {
+Deno.test("5.5: duplicate requests are idempotent", () => {
   const { bench, leaderLog } = followerAndLeader([], [1, 2]);
   const append = appendFrom(leaderLog, 2, 1, 5, 1);
   for (let i = 0; i < 2; i++) {
@@ -222,7 +222,7 @@ Deno.test("5.5: requests may come twice", () => {
   deepStrictEqual(termsOf(bench.node.log), [1, 1, 2]);
 });
 
-Deno.test("5.5: old answers that come late take nothing back", () => {
+Deno.test("5.5: stale responses do not undo progress", () => {
   const bench = new RaftFixture();
   bench.lead();
   bench.raft.propose(bytes("a"));
@@ -233,7 +233,7 @@ Deno.test("5.5: old answers that come late take nothing back", () => {
   strictEqual(bench.raft.commitIndex, 3);
 });
 
-Deno.test("6: a membership is in force from the moment it is in the log", () => {
+Deno.test("6: a membership takes effect as soon as it is appended", () => {
   const bench = new RaftFixture();
   bench.lead();
   bench.acknowledge(2, 2);
@@ -242,7 +242,7 @@ Deno.test("6: a membership is in force from the moment it is in the log", () => 
   deepStrictEqual(bench.raft.membership.voters, [1, 2]);
 });
 
-Deno.test("6: a follower that drops a membership entry goes back to the one before", () => {
+Deno.test("6: truncating a membership entry restores the previous membership", () => {
   const { bench } = followerAndLeader([], []);
   const joined = membershipOf([1, 2, 3, 4]);
   const log = logOf(THREE, []);
@@ -259,7 +259,7 @@ Deno.test("6: a follower that drops a membership entry goes back to the one befo
   strictEqual(bench.outputs.at(-1)?.membership?.voters.length, 3);
 });
 
-Deno.test("6: a joint configuration commits with both majorities only, and is left by itself", () => {
+Deno.test("6: a joint configuration needs both majorities and ends automatically", () => {
   const bench = new RaftFixture({ membership: membershipOf([1, 2, 3], [4, 5]) });
   bench.lead();
   bench.acknowledge(2, 2);
@@ -277,7 +277,7 @@ Deno.test("6: a joint configuration commits with both majorities only, and is le
   deepStrictEqual([bench.raft.commitIndex, bench.raft.membership.votersOutgoing], [3, []]);
 });
 
-Deno.test("6 and Ongaro 2015: no change before an entry of the own term is committed, one at a time", () => {
+Deno.test("6 and Ongaro 2015: membership changes happen one at a time, after a commit in the current term", () => {
   const bench = new RaftFixture();
   bench.lead();
   const change = { kind: "remove", id: 3 } as const;
@@ -287,7 +287,7 @@ Deno.test("6 and Ongaro 2015: no change before an entry of the own term is commi
   strictEqual(bench.raft.proposeMembership({ kind: "remove", id: 2 }).refused, "change_pending");
 });
 
-Deno.test("7: a snapshot replaces a log that ends before it or contradicts it", () => {
+Deno.test("7: a snapshot replaces a log that ends before it or conflicts with it", () => {
   const { bench } = followerAndLeader([1, 1], []);
   const snapshot = { index: 9, term: 4, hash: 77, membership: encodeMembership(membershipOf([1, 2])) };
   bench.receive({ kind: "snapshot", from: 2, to: 1, term: 5, snapshot });
@@ -299,7 +299,7 @@ Deno.test("7: a snapshot replaces a log that ends before it or contradicts it", 
   strictEqual(bench.sent("append_reply").at(-1)?.index, 9);
 });
 
-Deno.test("7: entries behind a snapshot that the log agrees with are kept", () => {
+Deno.test("7: entries after a matching snapshot are kept", () => {
   const { bench } = followerAndLeader([1, 2, 2], []);
   const { log } = bench.node;
   const snapshot = { index: 3, term: 2, hash: log.hashAt(3)!, membership: encodeMembership(THREE) };
@@ -310,7 +310,7 @@ Deno.test("7: entries behind a snapshot that the log agrees with are kept", () =
   strictEqual(bench.sent("append_reply").at(-1)?.index, 3);
 });
 
-Deno.test("7: an old snapshot takes nothing back, and none lowers the term", () => {
+Deno.test("7: a stale snapshot changes neither the log nor the term", () => {
   const { bench } = followerAndLeader([1, 1], []);
   bench.receive(heartbeat(2, 5, 3));
   const snapshot = { index: 2, term: 1, hash: 0, membership: encodeMembership(THREE) };
@@ -319,7 +319,7 @@ Deno.test("7: an old snapshot takes nothing back, and none lowers the term", () 
   strictEqual(bench.sent("append_reply").at(-1)?.index, 3);
 });
 
-Deno.test("7: the entry a log begins after is known by term; below it nothing is", () => {
+Deno.test("7: a leader can append after its compaction point, and sends a snapshot for anything earlier", () => {
   const leader = new RaftFixture({ terms: [1, 1, 1], commitIndex: 4 });
   leader.node.compact(leader.node.baseAt(3, encodeMembership));
   leader.lead();
@@ -353,7 +353,7 @@ Deno.test("8: a read waits for an entry of the term and for a majority (thesis, 
   deepStrictEqual(bench.reads, [{ context: 1, index: 2, rejected: false }]);
 });
 
-Deno.test("Figure 2: term and vote are durable before a vote leaves, and survive a crash (promise 1)", () => {
+Deno.test("Figure 2: term and vote are durable before a vote is sent, and survive a crash (promise 1)", () => {
   const bench = new RaftFixture();
   bench.receive({
     kind: "vote",
@@ -373,7 +373,7 @@ Deno.test("Figure 2: term and vote are durable before a vote leaves, and survive
   deepStrictEqual([bench.status.term, bench.node.durableHardState.vote], [7, 2]);
 });
 
-Deno.test("Figure 2: entries that reached the disk before their term are proof of that term", () => {
+Deno.test("Figure 2: a node adopts the term of entries that became durable before its hard state", () => {
   const bench = new RaftFixture({ terms: [4], term: 2, vote: 3 });
   strictEqual(bench.status.term, 4);
   bench.sync();
@@ -389,7 +389,7 @@ Deno.test("Figure 3, log matching: a log that differs at an equal index and term
   deepStrictEqual([bench.sent("append_reply"), bench.raft.lastIndex], [[], 3]);
 });
 
-Deno.test("Figure 3, log matching: an entry whose hash does not follow from its data is not taken (promise 4)", () => {
+Deno.test("Figure 3, log matching: an entry whose hash does not match its data is rejected (promise 4)", () => {
   const { bench, leaderLog } = followerAndLeader([1], [1, 2]);
   const [entry] = leaderLog.entries(3, 3, 99);
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 2, [{ ...entry!, data: bytes("changed") }]));
@@ -404,14 +404,14 @@ Deno.test("Figure 3, state machine safety: a committed entry is never replaced (
   deepStrictEqual(termsOf(bench.node.log), [1, 1, 1]);
 });
 
-Deno.test("Figure 3: a leader that knows of acknowledged entries this node lost shows its disk lied (promise 4)", () => {
+Deno.test("Figure 3: losing acknowledged entries is reported as a fork (promise 4)", () => {
   const bench = new RaftFixture();
   bench.receive(heartbeat(2, 5, 4));
   deepStrictEqual([bench.fork?.reason, bench.fork?.index], ["acknowledged_entries_missing", 4]);
   strictEqual(bench.raft.commitIndex, 1);
 });
 
-Deno.test("Thesis, 10.2.1: a heartbeat names no commit index above what the follower is known to hold", () => {
+Deno.test("Thesis, 10.2.1: a heartbeat's commit index never exceeds the follower's match index", () => {
   const bench = new RaftFixture();
   bench.lead();
   bench.raft.propose(bytes("a"));
@@ -422,7 +422,7 @@ Deno.test("Thesis, 10.2.1: a heartbeat names no commit index above what the foll
   deepStrictEqual(bench.sent("heartbeat").map(({ to, commitIndex }) => [to, commitIndex]), [[2, 3], [3, 0]]);
 });
 
-Deno.test("Thesis, 10.2.1: proposals are refused above the bound of uncommitted bytes", () => {
+Deno.test("Thesis, 10.2.1: proposals are rejected above the limit on uncommitted bytes", () => {
   const bench = new RaftFixture({ uncommittedBytesMax: 10 });
   bench.lead();
   const indexOf = (...texts: string[]) => {
@@ -438,7 +438,7 @@ Deno.test("Thesis, 10.2.1: proposals are refused above the bound of uncommitted 
   deepStrictEqual([bench.raft.uncommittedBytes, indexOf("12345678901")], [0, 6]);
 });
 
-Deno.test("A snapshot that could not be sent is announced again only after the follower was heard", () => {
+Deno.test("A failed snapshot is announced again only after the follower responds", () => {
   const bench = new RaftFixture({ terms: [1, 1, 1], commitIndex: 4 });
   bench.node.compact(bench.node.baseAt(4, encodeMembership));
   bench.lead();

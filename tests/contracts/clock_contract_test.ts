@@ -16,11 +16,11 @@ function clockContract(name: string, clock: Clock, pass: (milliseconds: number) 
     clock.after(5, () => fired.push("sooner"));
     const cancel = clock.after(10, () => fired.push("cancelled"));
     cancel();
-    deepStrictEqual(fired, [], "never inside the call");
+    deepStrictEqual(fired, [], "callbacks never run synchronously");
     await pass(40);
-    deepStrictEqual(fired, ["sooner", "later"], "in order of time, each once");
+    deepStrictEqual(fired, ["sooner", "later"], "timers fire once each, in time order");
     cancel();
-    ok(clock.nowMs() >= startMs + 20, "monotonic, and not before its time");
+    ok(clock.nowMs() >= startMs + 20, "the clock advanced past the timers");
   });
 }
 
@@ -30,7 +30,7 @@ function randomContract(name: string, newRandom: () => Random): void {
     let sum = 0;
     for (let i = 0; i < 10_000; i++) {
       const value = random.next();
-      ok(value >= 0 && value < 1, `${value} lies outside [0, 1)`);
+      ok(value >= 0 && value < 1, `${value} is outside [0, 1)`);
       sum += value;
     }
     ok(Math.abs(sum / 10_000 - 0.5) < 0.05, `the mean of 10,000 draws is ${sum / 10_000}`);

@@ -166,7 +166,7 @@ export function fullDiskContract(
   name: string,
   open: () => { readonly disk: Disk; readonly path: string },
 ): void {
-  Deno.test(`${name} refuses a write without room with the code disk_full`, () => {
+  Deno.test(`${name} reports disk_full when a write runs out of space`, () => {
     const { disk, path } = open();
     const file = disk.openFile(path, "write");
     assert.throws(() => file.writeAt(new Uint8Array(8192), 0), (error: unknown) => {

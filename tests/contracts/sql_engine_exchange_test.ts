@@ -138,7 +138,7 @@ Deno.test("sqlite-wasm: local time is UTC on every date", async () => {
 });
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`${engine}: texts in double quotes are texts in a schema, and misspelt names in a query`, async () => {
+  Deno.test(`${engine}: double-quoted strings work in a schema, but are unknown columns in a query`, async () => {
     const pages = new MemoryPages();
     const say = (...statements: string[]) => write(pages, engine, [batchJob(statements)]);
     await say(

@@ -162,7 +162,7 @@ async function untilHeard(
   to: NodeId,
 ): Promise<void> {
   const before = heard.messages.length;
-  await harness.until(`member ${to} hears member ${from}`, () => {
+  await harness.until(`node ${to} receives a message from node ${from}`, () => {
     if (heard.messages.length === before) sender.send(heartbeat(from, to, 0));
     return heard.messages.length > before;
   });
@@ -192,7 +192,7 @@ function messageContract(withPair: WithPair): void {
     deepEqual(indexes, Array.from({ length: COUNT }, (_, index) => index));
   });
 
-  withPair("traffic counts what leaves and what arrives", async ({ harness, one, two, heardByTwo }) => {
+  withPair("traffic counts sent and received bytes", async ({ harness, one, two, heardByTwo }) => {
     const before = { sent: one.traffic.sentBytes, received: two.traffic.receivedBytes };
     one.send(append(1, 2, 0, 100_000));
     await harness.until("the append arrives", () => heardByTwo.messages.length === 1);
@@ -204,12 +204,15 @@ function messageContract(withPair: WithPair): void {
     isAbout(one.traffic.receivedBytes, 10_000);
   });
 
-  withPair("send() to a stranger is dropped in silence", async ({ harness, one, heardByOne, heardByTwo }) => {
-    one.send(heartbeat(1, 9, 0));
-    one.send(heartbeat(1, 2, 0));
-    await harness.until("the other message arrives", () => heardByTwo.messages.length === 1);
-    deepEqual(heardByOne.unreachable, []);
-  });
+  withPair(
+    "send() silently drops a message to an unknown node",
+    async ({ harness, one, heardByOne, heardByTwo }) => {
+      one.send(heartbeat(1, 9, 0));
+      one.send(heartbeat(1, 2, 0));
+      await harness.until("the other message arrives", () => heardByTwo.messages.length === 1);
+      deepEqual(heardByOne.unreachable, []);
+    },
+  );
 
   withPair("send() never calls back before it returns", async ({ harness, one, two, heardByOne }) => {
     await two.close();
@@ -230,7 +233,7 @@ function messageContract(withPair: WithPair): void {
 }
 
 function callContract(withPair: WithPair): void {
-  withPair("call() returns the answer of the other member", async ({ harness, one, heardByTwo }) => {
+  withPair("call() returns the peer's response", async ({ harness, one, heardByTwo }) => {
     const seen: unknown[] = [];
     heardByTwo.serve = (from, method, body) => {
       seen.push(from, method, [...body]);
@@ -241,7 +244,7 @@ function callContract(withPair: WithPair): void {
     deepEqual(seen, [1, "write", [1, 2]]);
   });
 
-  withPair("call() keeps concurrent calls apart", async ({ harness, one, heardByTwo }) => {
+  withPair("call() matches responses to concurrent calls", async ({ harness, one, heardByTwo }) => {
     const waiting: (() => void)[] = [];
     heardByTwo.serve = (_from, _method, body) => new Promise((resolve) => waiting.push(() => resolve(body)));
     const calls = [1, 2, 3, 4].map((value) => one.call(2, "echo", new Uint8Array([value]), 1_000));
@@ -251,7 +254,7 @@ function callContract(withPair: WithPair): void {
     deepEqual(responses.map((respond) => respond[0]), [1, 2, 3, 4]);
   });
 
-  withPair("call() rejects with the error of the other member", async ({ harness, one, heardByTwo }) => {
+  withPair("call() rejects with the peer's error", async ({ harness, one, heardByTwo }) => {
     const details = {
       field: "sql",
       limit: { name: "rows", value: 5 },
@@ -273,12 +276,12 @@ function callContract(withPair: WithPair): void {
     await rejects(settle(harness, one.call(2, "write", new Uint8Array(), 1_000)), hasCode("internal"));
   });
 
-  withPair("call() of a stranger is safe to repeat", async ({ harness, one }) => {
+  withPair("call() to an unknown node fails with a retryable error", async ({ harness, one }) => {
     await rejects(settle(harness, one.call(9, "write", new Uint8Array(), 1_000)), isSafe);
   });
 
   withPair(
-    "call() whose answer does not come in time is of unknown fate",
+    "call() fails with commit_unknown on a timeout",
     async ({ harness, one, heardByTwo }) => {
       let served = 0;
       heardByTwo.serve = () => (served += 1, never());
@@ -289,7 +292,7 @@ function callContract(withPair: WithPair): void {
     },
   );
 
-  withPair("doubt() leaves the calls to a living member alone", async ({ harness, one, heardByTwo }) => {
+  withPair("doubt() does not affect calls to a live peer", async ({ harness, one, heardByTwo }) => {
     const { promise, resolve } = Promise.withResolvers<Uint8Array>();
     heardByTwo.serve = () => promise;
     const respond = one.call(2, "write", new Uint8Array(), 60_000);
@@ -301,23 +304,26 @@ function callContract(withPair: WithPair): void {
 }
 
 function lossContract(withPair: WithPair): void {
-  withPair("call() whose server closes is of unknown fate", async ({ harness, one, two, heardByTwo }) => {
-    let served = 0;
-    heardByTwo.serve = () => (served += 1, never());
-    const failed = rejects(one.call(2, "write", new Uint8Array(), 100_000), hasCode("commit_unknown"));
-    await harness.until("the call is served", () => served === 1);
-    await two.close();
-    await settle(harness, failed);
-  });
+  withPair(
+    "call() fails with commit_unknown if the peer closes",
+    async ({ harness, one, two, heardByTwo }) => {
+      let served = 0;
+      heardByTwo.serve = () => (served += 1, never());
+      const failed = rejects(one.call(2, "write", new Uint8Array(), 100_000), hasCode("commit_unknown"));
+      await harness.until("the call is served", () => served === 1);
+      await two.close();
+      await settle(harness, failed);
+    },
+  );
 
-  withPair("onDisconnected() tells that the peer closed", async ({ harness, two, heardByOne }) => {
+  withPair("onDisconnected() reports that the peer closed", async ({ harness, two, heardByOne }) => {
     await two.close();
     await harness.until("the loss is noticed", () => heardByOne.disconnected.length > 0);
     deepEqual(heardByOne.disconnected, [2]);
   });
 
   withPair(
-    "a closed peer is unreachable, and a call of it safe",
+    "a closed peer is unreachable, and a call to it is safe to retry",
     async ({ harness, one, two, heardByOne }) => {
       await two.close();
       await harness.until("the peer is reported unreachable", () => {
@@ -330,16 +336,16 @@ function lossContract(withPair: WithPair): void {
   );
 
   withPair(
-    "a peer that comes back is reached again, and told of",
+    "a restarted peer is reconnected and reported",
     async ({ harness, one, two, heardByOne }) => {
       const before = heardByOne.connected.length;
-      ok(before > 0, "told of the first time");
+      ok(before > 0, "the first connection was reported");
       await two.close();
       const heardByTwo = new Recorder();
       const again = await harness.start(2, heardByTwo);
       harness.connect(2, [1]);
       await untilHeard(harness, one, heardByTwo, 1, 2);
-      ok(heardByOne.connected.length > before, "told again");
+      ok(heardByOne.connected.length > before, "the reconnection was reported");
       ok(heardByOne.connected.every((peer) => peer === 2));
       const respond = await settle(harness, one.call(2, "echo", new Uint8Array([3]), 10_000));
       deepEqual([...respond], [3]);
@@ -348,7 +354,7 @@ function lossContract(withPair: WithPair): void {
   );
 
   withPair(
-    "setPeers() ends what goes to a removed peer",
+    "setPeers() stops traffic to a removed peer",
     async ({ harness, one, two, heardByOne, heardByTwo }) => {
       harness.connect(2, []);
       harness.connect(1, []);
@@ -361,7 +367,7 @@ function lossContract(withPair: WithPair): void {
   );
 
   withPair(
-    "a member that connects is answered, though its peer has never heard of it",
+    "a node communicates with a connecting member that is not in its peer list",
     async ({ harness, one, two, heardByOne, heardByTwo }) => {
       harness.connect(2, []);
       harness.connect(1, []);
@@ -374,31 +380,37 @@ function lossContract(withPair: WithPair): void {
     },
   );
 
-  withPair("setPeers() lets calls of a removed peer be answered", async ({ harness, one, heardByTwo }) => {
-    let respond: (() => void) | undefined;
-    heardByTwo.serve = (_from, _method, body) => new Promise((resolve) => (respond = () => resolve(body)));
-    const removal = one.call(2, "remove_member", new Uint8Array([1]), 10_000);
-    await harness.until("the call is served", () => respond !== undefined);
-    harness.connect(2, []);
-    await harness.pass(1);
-    respond?.();
-    deepEqual([...await settle(harness, removal)], [1]);
-    harness.connect(2, [1]);
-  });
+  withPair(
+    "setPeers() lets a removed peer's pending calls complete",
+    async ({ harness, one, heardByTwo }) => {
+      let respond: (() => void) | undefined;
+      heardByTwo.serve = (_from, _method, body) => new Promise((resolve) => (respond = () => resolve(body)));
+      const removal = one.call(2, "remove_member", new Uint8Array([1]), 10_000);
+      await harness.until("the call is served", () => respond !== undefined);
+      harness.connect(2, []);
+      await harness.pass(1);
+      respond?.();
+      deepEqual([...await settle(harness, removal)], [1]);
+      harness.connect(2, [1]);
+    },
+  );
 
-  withPair("close() rejects calls and stays silent", async ({ harness, one, heardByOne, heardByTwo }) => {
-    let served = 0;
-    heardByTwo.serve = () => (served += 1, never());
-    const pending = rejects(one.call(2, "write", new Uint8Array(), 100_000), hasCode("commit_unknown"));
-    await harness.until("the call is served", () => served === 1);
-    await one.close();
-    await one.close();
-    await pending;
-    await rejects(one.call(2, "write", new Uint8Array(), 1_000), hasCode("stopping"));
-    one.send(heartbeat(1, 2, 5));
-    await harness.until("the other side notices", () => heardByTwo.disconnected.length > 0);
-    deepEqual([heardByTwo.messages, heardByOne.unreachable, heardByOne.disconnected], [[], [], []]);
-  });
+  withPair(
+    "close() rejects calls and stops all callbacks",
+    async ({ harness, one, heardByOne, heardByTwo }) => {
+      let served = 0;
+      heardByTwo.serve = () => (served += 1, never());
+      const pending = rejects(one.call(2, "write", new Uint8Array(), 100_000), hasCode("commit_unknown"));
+      await harness.until("the call is served", () => served === 1);
+      await one.close();
+      await one.close();
+      await pending;
+      await rejects(one.call(2, "write", new Uint8Array(), 1_000), hasCode("stopping"));
+      one.send(heartbeat(1, 2, 5));
+      await harness.until("the other side notices", () => heardByTwo.disconnected.length > 0);
+      deepEqual([heardByTwo.messages, heardByOne.unreachable, heardByOne.disconnected], [[], [], []]);
+    },
+  );
 }
 
 /** Runs the harness until the promise settles, and returns its outcome. */

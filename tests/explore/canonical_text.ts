@@ -50,7 +50,10 @@ export function nodeText(node: unknown, renaming: Renaming): string {
   const state = raft[`${OPENED}state`] as Fields;
   const durability = state["durability"] as Fields;
   const frame: Frame = { renaming, sequence: durability[`${OPENED}persisted`] as number };
-  assert(Number.isInteger(frame.sequence), "The core counts its outputs elsewhere now");
+  assert(
+    Number.isInteger(frame.sequence),
+    "The core's output counter was moved or renamed; update canonical_text.ts",
+  );
   // Serialize the state separately. Its field is skipped because the leader has a back-reference with the
   // same name.
   return textOf(node, frame) + textOf(state, frame);

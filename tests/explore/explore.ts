@@ -32,7 +32,7 @@ function settingsOf(values: Readonly<Record<string, string | boolean | undefined
   const chosen = [...SCOPES, TWO_TERMS].filter((scope) => scope.name === name);
   const scopes = name === "all" ? SCOPES : chosen;
   if (scopes.length === 0) {
-    throw new RangeError(`Cannot explore scope ${name}: see --help for those there are`);
+    throw new RangeError(`Cannot explore scope ${name}: unknown scope; see --help for the list`);
   }
   const budget: Record<string, number> = {};
   for (const each of BUDGET_NAMES) {
@@ -86,7 +86,7 @@ function summary(
   world: World,
   seconds: string,
 ): string {
-  const end = complete ? "complete" : "stopped at its bound";
+  const end = complete ? "complete" : "stopped at the limit";
   return `${end}: ${states} states, ${transitions} transitions, depth ${depth}, ${seconds} s; ` +
     `${world.locals.size} states of single nodes, ${world.messages.size} messages`;
 }

@@ -23,11 +23,11 @@ function scopeNamed(name: string): Scope {
 }
 
 for (const scope of SCOPES) {
-  Deno.test(`explore ${scope.name} to its end (promise 1, promise 4): ${scope.story}`, async () => {
+  Deno.test(`explore ${scope.name} exhaustively (promise 1, promise 4): ${scope.story}`, async () => {
     const world = new World(await loadCore(), scope);
     const { complete, violation } = new Explorer(world, { depthMax: Infinity, statesMax: STATES_MAX }).run();
     assert.equal(violation, undefined, violation && reportLines(world, violation).join("\n"));
-    assert.ok(complete, `Over ${STATES_MAX} states: make the scope tighter, or the bound wider`);
+    assert.ok(complete, `Over ${STATES_MAX} states: narrow the scope or raise the limit`);
     assert.equal(world.spent.prove(), undefined);
     if (TEXTS_PROVED.has(scope.name)) assert.equal(world.locals.proveTexts(), undefined);
   });

@@ -141,7 +141,9 @@ export class LocalStates {
           String(again.sent) === String(known.sent) &&
           JSON.stringify(again.responses) === JSON.stringify(known.responses);
         if (isSame) continue;
-        return `Two nodes with one text act differently on ${JSON.stringify(known.input)}: ${state.text}`;
+        return `Two nodes with the same canonical text act differently on ${
+          JSON.stringify(known.input)
+        }: ${state.text}`;
       }
     }
     return undefined;
@@ -206,7 +208,7 @@ export class LocalStates {
       return known;
     }
     const id = this.#states.length;
-    assert(node.alive, "A crash is followed by the restart at once");
+    assert(node.alive, "A crashed node must restart immediately");
     this.#ids.set(text, id);
     this.#states.push({
       text,

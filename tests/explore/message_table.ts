@@ -21,7 +21,7 @@ export class MessageTable {
     if (known !== undefined) return known;
     const id = this.#messages.length;
     if (id === MESSAGES_MAX) {
-      throw new RangeError(`Cannot explore on: over ${MESSAGES_MAX} different messages`);
+      throw new RangeError(`Cannot continue exploring: more than ${MESSAGES_MAX} distinct messages`);
     }
     this.#ids.set(text, id);
     this.#messages.push(message);

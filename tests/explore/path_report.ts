@@ -45,11 +45,11 @@ function eventText(world: World, { nodes }: ClusterState, { kind, node, argument
   switch (kind) {
     case "deliver":
     case "duplicate": {
-      const repeated = kind === "duplicate" ? ", which stays on the way" : "";
+      const repeated = kind === "duplicate" ? ", which stays in flight" : "";
       return `node ${node} receives ${messageText(world.messages.message(argument))}${repeated}`;
     }
     case "sync":
-      return `node ${node} ends its oldest sync`;
+      return `node ${node} completes its oldest sync`;
     case "campaign":
       return `node ${node} campaigns`;
     case "propose":
@@ -61,10 +61,10 @@ function eventText(world: World, { nodes }: ClusterState, { kind, node, argument
     case "crash": {
       const point = world.locals.crashPoints(nodes[node - 1]!)[argument]!;
       const kept = `${point.hardStates} terms, ${point.appends} appends and ${point.entries} entries`;
-      return `node ${node} crashes and restarts; of its writes under way ${kept} were kept`;
+      return `node ${node} crashes and restarts; ${kept} of its pending writes survived`;
     }
     case "transfer":
-      return `node ${node} hands over to ${argument}`;
+      return `node ${node} transfers leadership to ${argument}`;
   }
 }
 

@@ -16,7 +16,7 @@ export interface PlantedBug {
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
-    name: "a vote is forgotten over a restart",
+    name: "a restart loses the vote",
     scope: "election",
     edit: {
       file: "core/raft/state.ts",
@@ -36,7 +36,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Vote before sync/,
   },
   {
-    name: "a candidate asks before its own vote is on disk",
+    name: "a candidate requests votes before its own vote is durable",
     scope: "succession",
     edit: {
       file: "core/raft/candidate.ts",
@@ -46,7 +46,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Vote before sync/,
   },
   {
-    name: "votes go to anybody, however old the log",
+    name: "votes are granted to candidates with stale logs",
     scope: "replication",
     edit: {
       file: "core/raft/election.ts",
@@ -87,7 +87,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Committed is durable/,
   },
   {
-    name: "a commit is published before it is on this disk",
+    name: "a commit is published before it is locally durable",
     scope: "replication",
     edit: {
       file: "core/raft/raft.ts",
@@ -108,7 +108,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Leader completeness/,
   },
   {
-    name: "an old sync vouches for the entry that replaced its own",
+    name: "an old sync marks a replacement entry as durable",
     scope: "divergence",
     budget: { campaigns: 2, crashes: 0 },
     edit: {
@@ -119,7 +119,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /which is not on its disk|^Committed is durable/,
   },
   {
-    name: "an append that arrives late cuts off what came after it",
+    name: "a delayed append truncates later entries",
     scope: "duplicates",
     budget: { campaigns: 0, crashes: 0, proposals: 2 },
     edit: {
@@ -130,7 +130,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Ack before sync/,
   },
   {
-    name: "answers of older terms are counted",
+    name: "responses from older terms are counted",
     scope: "replication",
     budget: { crashes: 1 },
     // The final check that discarded messages have no effect finds this bug.
@@ -143,7 +143,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Late message/,
   },
   {
-    name: "a read is answered without asking who leads",
+    name: "a read is served without confirming leadership",
     scope: "reads",
     edit: {
       file: "core/raft/read_index.ts",
@@ -165,7 +165,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Stale read/,
   },
   {
-    name: "a heartbeat names more than the follower has",
+    name: "a heartbeat commits entries that the follower lacks",
     scope: "heartbeats",
     edit: {
       file: "core/raft/replication.ts",
@@ -175,7 +175,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     finds: /^Fork on node/,
   },
   {
-    name: "who takes over asks before its own vote is on disk",
+    name: "a transfer target requests votes before its own vote is durable",
     scope: "transfer",
     edit: {
       file: "core/raft/candidate.ts",

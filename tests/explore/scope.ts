@@ -79,7 +79,7 @@ export const SCOPES: readonly Scope[] = [
   },
   {
     name: "succession",
-    story: "two leaders one after the other or at once, from a cold start",
+    story: "two successive or competing leaders, from a cold start",
     start: COLD,
     preVote: false,
     lost: ["heartbeat"],
@@ -127,7 +127,7 @@ export const SCOPES: readonly Scope[] = [
   },
   {
     name: "transfer",
-    story: "a leader hands over, one crash",
+    story: "a leadership transfer, one crash",
     start: LED,
     preVote: true,
     lost: ["heartbeat"],
@@ -138,7 +138,7 @@ export const SCOPES: readonly Scope[] = [
 /** This scope is too large to explore exhaustively, so the command limits its depth. */
 export const TWO_TERMS: Scope = {
   name: "two_terms",
-  story: "two leaders one after the other or at once, from a cold start, one proposal",
+  story: "two successive or competing leaders, from a cold start, one proposal",
   start: COLD,
   preVote: false,
   lost: ["heartbeat"],

@@ -28,7 +28,7 @@ export class StateSet {
       slot = (slot + 1) & (this.#capacity - 1);
     }
     const id = this.size++;
-    assert(id < STATES_MAX, () => `Cannot explore on: over ${STATES_MAX} states`);
+    assert(id < STATES_MAX, () => `Cannot continue exploring: more than ${STATES_MAX} states`);
     if (id === this.#high.length) this.#growList();
     this.#high[id] = high;
     this.#low[id] = low;

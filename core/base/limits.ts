@@ -9,10 +9,7 @@ const MIB = 1024 * KIB;
  * alone.
  */
 export const LIMITS = {
-  /**
-   * Maximum size of an HTTP request body, except for database uploads. A batch of 100,000 short statements
-   * fits.
-   */
+  /** Maximum size of an HTTP request body, except for database uploads. A batch of 100,000 short statements fits. */
   requestBodyBytesMax: 16 * MIB,
   /** Maximum nesting depth of a JSON or MessagePack request body. The deepest valid request has 5 levels. */
   requestDepthMax: 16,
@@ -21,58 +18,31 @@ export const LIMITS = {
    * about 0.3 s. The largest batch fits with two parameters per statement.
    */
   requestValuesMax: 500_000,
-  /**
-   * Maximum number of values in a JSON batch, which is parsed incrementally. Passing this many to an executor
-   * takes about 0.3 s.
-   */
+  /** Maximum number of values in a JSON batch, which is parsed incrementally. Passing this many to an executor takes about 0.3 s. */
   batchValuesMax: 1_000_000,
   /** Maximum size of the HTTP request line and headers. Browsers and proxies stay under 16 KiB. */
   requestHeadBytesMax: 32 * KIB,
-  /**
-   * Timeout for receiving the HTTP request line and headers, so that a stalled client cannot hold a
-   * connection.
-   */
+  /** Timeout for receiving the HTTP request line and headers, so that a stalled client cannot hold a connection. */
   requestHeadMsMax: 10_000,
   /** Maximum pause while receiving an HTTP request body, so that a stalled client cannot hold a connection. */
   requestBodyMsMax: 60_000,
-  /**
-   * Maximum total size of the requests in flight on a node. Without it, every connection could buffer a
-   * maximum-size body.
-   */
+  /** Maximum total size of the requests in flight on a node. Without it, every connection could buffer a maximum-size body. */
   requestBodiesBytesMax: 256 * MIB,
   /** Maximum total size of buffered messages from unauthenticated clients. It allows 1,000 concurrent logins. */
   strangersBytesMax: 64 * MIB,
-  /**
-   * Size of a connection's receive buffer. A message that fits is accepted even when the node-wide memory
-   * limits are reached.
-   */
+  /** Size of a connection's receive buffer. A message that fits is accepted even when the node-wide memory limits are reached. */
   connectionBufferBytes: 16 * KIB,
-  /**
-   * Maximum memory that all connections together can hold in prepared statements and in parameter values sent
-   * before execution.
-   */
+  /** Maximum memory that all connections together can hold in prepared statements and in parameter values sent before execution. */
   keptBytesMax: 256 * MIB,
-  /**
-   * Maximum total size of the responses that clients have not yet read. Above it, the node rejects new
-   * requests.
-   */
+  /** Maximum total size of the responses that clients have not yet read. Above it, the node rejects new requests. */
   responsesBytesMax: 512 * MIB,
-  /**
-   * Maximum time that a client can go without reading any of its response, so that a stalled client cannot
-   * hold memory.
-   */
+  /** Maximum time that a client can go without reading any of its response, so that a stalled client cannot hold memory. */
   responseWriteMsMax: 30_000,
-  /**
-   * Maximum size of an uploaded database file. Uploads are streamed to disk, so this limit only stops an
-   * endless stream.
-   */
+  /** Maximum size of an uploaded database file. Uploads are streamed to disk, so this limit only stops an endless stream. */
   databaseUploadBytesMax: 1024 * 1024 * MIB,
   /** Time after which an idle HTTP connection is closed. */
   connectionIdleMsMax: 75_000,
-  /**
-   * Maximum number of HTTP connections per node, if the open file limit allows this many. An idle connection
-   * uses about 40 KiB.
-   */
+  /** Maximum number of HTTP connections per node, if the open file limit allows this many. An idle connection uses about 40 KiB. */
   connectionCountMax: 4_096,
   /**
    * File descriptors that client connections cannot use, reserved for the Raft log, databases and peers. If
@@ -87,16 +57,10 @@ export const LIMITS = {
   suspectsMax: 256,
   /** Time after which a node forgets that a statement crashed an executor. */
   suspectMsMax: 3_600_000,
-  /**
-   * Time for which all nodes reject a statement that crashed two executors. It outlasts client retries, which
-   * come within seconds.
-   */
+  /** Time for which all nodes reject a statement that crashed two executors. It outlasts client retries, which come within seconds. */
   statementRefusedMs: 300_000,
 
-  /**
-   * Maximum size of one SQL statement. Generated scripts can exceed SQLite's traditional default of 1,000,000
-   * bytes.
-   */
+  /** Maximum size of one SQL statement. Generated scripts can exceed SQLite's traditional default of 1,000,000 bytes. */
   statementBytesMax: 4 * MIB,
   /** Maximum number of statements in a batch, which runs as one transaction and blocks other writes to its database. */
   statementsPerBatchMax: 100_000,
@@ -104,10 +68,7 @@ export const LIMITS = {
   parametersPerStatementMax: 32_766,
   /** Maximum number of rows in a result, which is buffered in memory. To read more, use several queries. */
   resultRowsMax: 1_000_000,
-  /**
-   * Maximum encoded size of a result, which is buffered in memory. To read more, use several queries or
-   * `backup`.
-   */
+  /** Maximum encoded size of a result, which is buffered in memory. To read more, use several queries or `backup`. */
   resultBytesMax: 64 * MIB,
   /** Default time limit for a statement, so that a runaway statement cannot occupy an executor indefinitely. */
   statementMsMax: 30_000,
@@ -116,10 +77,7 @@ export const LIMITS = {
    * unless the diff is streamed.
    */
   diffRowBytesMax: 8 * MIB,
-  /**
-   * Maximum size of a text or blob value shown in a diff. Longer values are truncated so that even the widest
-   * row fits in a response.
-   */
+  /** Maximum size of a text or blob value shown in a diff. Longer values are truncated so that even the widest row fits in a response. */
   diffValueBytesMax: 4 * KIB,
   /** Maximum timeout that a request can specify for running or waiting. */
   requestMsMax: 600_000,
@@ -135,20 +93,11 @@ export const LIMITS = {
   entryBytesMax: 4 * MIB,
   /** Maximum idle time between the statements of an interactive transaction while it blocks other writers. */
   transactionIdleMsMax: 10_000,
-  /**
-   * Maximum duration of an interactive transaction that blocks other writers. It is twice the default
-   * statement timeout.
-   */
+  /** Maximum duration of an interactive transaction that blocks other writers. It is twice the default statement timeout. */
   transactionMsMax: 60_000,
-  /**
-   * Maximum number of transactions that the leader holds for clients of other nodes. One that has not written
-   * uses a few KiB.
-   */
+  /** Maximum number of transactions that the leader holds for clients of other nodes. One that has not written uses a few KiB. */
   remoteTransactionsMax: 4_096,
-  /**
-   * Maximum duration of a transaction that is read-only or blocks no writer. An open transaction prevents
-   * Raft log compaction.
-   */
+  /** Maximum duration of a transaction that is read-only or blocks no writer. An open transaction prevents Raft log compaction. */
   transactionAloneMsMax: 600_000,
   /**
    * Maximum size of the queries that a transaction records for conflict detection before its first write. All
@@ -165,17 +114,11 @@ export const LIMITS = {
    * wait in the meantime, so it is shorter than the idle limit.
    */
   transactionRereadMsMax: 5_000,
-  /**
-   * Maximum number of foreign key violations that are tracked while a batch runs with foreign keys off. This
-   * many use about 10 MiB.
-   */
+  /** Maximum number of foreign key violations that are tracked while a batch runs with foreign keys off. This many use about 10 MiB. */
   foreignKeyViolationsMax: 100_000,
   /** Maximum number of writes in one group commit. Further writes wait for the next one. */
   writesPerBatchMax: 512,
-  /**
-   * Maximum number of writes waiting for one database. At 10,000 writes per second, a full queue drains in
-   * under 0.5 s.
-   */
+  /** Maximum number of writes waiting for one database. At 10,000 writes per second, a full queue drains in under 0.5 s. */
   writeQueueLengthMax: 4_096,
   /** Maximum total size of the writes waiting for one database, which are held in memory. */
   writeQueueBytesMax: 64 * MIB,
@@ -188,29 +131,20 @@ export const LIMITS = {
   queuedWritesBytesMax: 256 * MIB,
   /** Maximum number of errors from queued writes that the leader retains. Each takes a few hundred bytes. */
   queuedFailuresMax: 10_000,
-  /**
-   * Maximum memory for retained errors from queued writes. It holds 10,000 typical errors, or 500 of the
-   * longest.
-   */
+  /** Maximum memory for retained errors from queued writes. It holds 10,000 typical errors, or 500 of the longest. */
   queuedFailuresBytesMax: 16 * MIB,
   /**
    * Maximum length in characters of an error message, of each string in its details, and of each value in the
    * server log. Longer strings are truncated, because errors can quote user data.
    */
   messageLengthMax: 16 * KIB,
-  /**
-   * Maximum number of queries waiting for an executor. Above it, queries are rejected instead of waiting ever
-   * longer.
-   */
+  /** Maximum number of queries waiting for an executor. Above it, queries are rejected instead of waiting ever longer. */
   readQueueLengthMax: 8_192,
   /** Maximum number of statements in one node's activity report. This many take about 50 KiB. */
   activitiesMax: 200,
   /** Maximum number of unused download links. Each takes about 300 bytes. */
   downloadLinksMax: 1_000,
-  /**
-   * Lifetime of a download link. A browser normally follows it within milliseconds, and the rest allows for a
-   * slow network.
-   */
+  /** Lifetime of a download link. A browser normally follows it within milliseconds, and the rest allows for a slow network. */
   downloadLinkMsMax: 60_000,
   /** Number of 5-second traffic samples that a node keeps. They cover 15 minutes and take 10 KiB. */
   trafficStepsMax: 180,
@@ -226,32 +160,20 @@ export const LIMITS = {
   uncommittedBytesMax: 512 * MIB,
   /** Maximum size of the entries in one Raft append message. A larger entry is sent alone. */
   appendBytesMax: 1 * MIB,
-  /**
-   * Maximum number of unacknowledged Raft append messages per follower, so that a slow follower is not
-   * flooded.
-   */
+  /** Maximum number of unacknowledged Raft append messages per follower, so that a slow follower is not flooded. */
   appendsInFlightMax: 64,
   /** Maximum size of the unacknowledged Raft log entries per follower, so that a slow follower is not flooded. */
   appendBytesInFlightMax: 16 * MIB,
-  /**
-   * Maximum size of a frame between nodes. It must hold the largest log entry or forwarded write, plus
-   * headers.
-   */
+  /** Maximum size of a frame between nodes. It must hold the largest log entry or forwarded write, plus headers. */
   peerFrameBytesMax: 24 * MIB,
   /** Maximum size of the send queue for one peer. Above it, messages are dropped and Raft retransmits them. */
   peerQueueBytesMax: 64 * MIB,
   /** Maximum number of calls in flight to one peer, such as forwarded writes and administrative requests. */
   peerCallsMax: 8_192,
 
-  /**
-   * Maximum number of calls in flight from another process on the same machine that uses this node. It
-   * matches the limit for peers.
-   */
+  /** Maximum number of calls in flight from another process on the same machine that uses this node. It matches the limit for peers. */
   channelCallsMax: 8_192,
-  /**
-   * Maximum number of transactions, views, uploads and backups that another process on the same machine can
-   * have open on this node.
-   */
+  /** Maximum number of transactions, views, uploads and backups that another process on the same machine can have open on this node. */
   channelObjectsMax: 8_192,
   /**
    * Maximum size of the responses that another process on the same machine has not yet read. Above it, its
@@ -275,10 +197,7 @@ export const LIMITS = {
    * checkpointing one must fit in the disk reserve.
    */
   segmentBytesMax: 16 * MIB,
-  /**
-   * Minimum number of segments in a Raft log of maximum size, so that removing one segment discards only a
-   * small part of the log.
-   */
+  /** Minimum number of segments in a Raft log of maximum size, so that removing one segment discards only a small part of the log. */
   logSegmentsMin: 16,
   /**
    * Maximum number of small databases whose checkpoints start in one tick, or 640 per second. An explicit
@@ -290,29 +209,20 @@ export const LIMITS = {
    * modified databases, each is examined every 4 s.
    */
   checkpointLooksPerTickMax: 512,
-  /**
-   * Maximum size of the pages in one snapshot chunk. Reading and comparing them takes about 1 ms on the
-   * leader's main thread.
-   */
+  /** Maximum size of the pages in one snapshot chunk. Reading and comparing them takes about 1 ms on the leader's main thread. */
   snapshotChunkBytesMax: 256 * KIB,
   /**
    * Maximum number of databases that a node fetches concurrently during a snapshot, using at most 4 MiB. Each
    * fetch mostly waits for the leader and the disk.
    */
   snapshotDatabasesAtOnceMax: 16,
-  /**
-   * Maximum number of nodes that receive a snapshot concurrently. Each transfer holds a view of every
-   * database.
-   */
+  /** Maximum number of nodes that receive a snapshot concurrently. Each transfer holds a view of every database. */
   snapshotSessionsMax: 4,
   /** Maximum number of corrupt locations that a node tracks for repair. */
   repairsKnownMax: 1_024,
   /** Maximum number of explicitly requested checkpoints waiting on one node. Each covers one database file. */
   checkpointsWaitingMax: 64,
-  /**
-   * Maximum number of timestamps kept for point-in-time reads, at 16 bytes each. With one day of history, the
-   * resolution is 1.3 s.
-   */
+  /** Maximum number of timestamps kept for point-in-time reads, at 16 bytes each. With one day of history, the resolution is 1.3 s. */
   historyTimesMax: 65_536,
   /**
    * Space that is preallocated with zeros past the end of the Raft log, enough for about 60 syncs of 16 KiB.
@@ -324,18 +234,12 @@ export const LIMITS = {
    * Older entries are read from disk.
    */
   logCacheBytesMax: 16 * MIB,
-  /**
-   * Maximum number of Raft log segment files that one thread keeps open for reading. It covers a log of
-   * typical size.
-   */
+  /** Maximum number of Raft log segment files that one thread keeps open for reading. It covers a log of typical size. */
   logFilesOpenMax: 16,
 
   /** Maximum heap size of one SQLite instance. A larger sort spills to temporary files or fails. */
   engineHeapBytesMax: 512 * MIB,
-  /**
-   * Maximum size of one SQLite instance's temporary files, which are kept in memory. Sorts, statement
-   * journals and VACUUM use them.
-   */
+  /** Maximum size of one SQLite instance's temporary files, which are kept in memory. Sorts, statement journals and VACUUM use them. */
   temporaryBytesMax: 512 * MIB,
   /** Maximum size of a text or blob value. A larger value would not fit in a result. */
   valueBytesMax: 64 * MIB,
@@ -351,20 +255,14 @@ export const LIMITS = {
    * stack at a depth of about 3,500.
    */
   expressionDepthMax: 1_000,
-  /**
-   * Maximum depth of SQLite's parser stack, which bounds the nesting of parentheses, subqueries and function
-   * calls.
-   */
+  /** Maximum depth of SQLite's parser stack, which bounds the nesting of parentheses, subqueries and function calls. */
   parserDepthMax: 1_000,
   /**
    * Maximum size of a LIKE or GLOB pattern. Matching cannot be interrupted and can take 30 s per megabyte of
    * text, so it runs only in executors, which are killed if they overrun the timeout.
    */
   likePatternBytesMax: 10_000,
-  /**
-   * Maximum complexity of a MySQL REGEXP pattern, in steps per input character. For example, `(a{100}){100}`
-   * takes 10,000.
-   */
+  /** Maximum complexity of a MySQL REGEXP pattern, in steps per input character. For example, `(a{100}){100}` takes 10,000. */
   patternStepsMax: 10_000,
   /** Maximum number of bytecode instructions in a compiled statement. Each takes 24 bytes. */
   statementOperationsMax: 5_000_000,
@@ -372,15 +270,9 @@ export const LIMITS = {
   cachedStatementCountMax: 128,
   /** Maximum length of a statement whose compiled form is cached. Longer statements are compiled on every use. */
   cachedStatementLengthMax: 16 * KIB,
-  /**
-   * Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its
-   * database while it runs.
-   */
+  /** Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its database while it runs. */
   procedureMsMax: 1_000,
-  /**
-   * Maximum memory for all procedures of one database. A statement's result counts three times: as bytes, as
-   * text and as objects.
-   */
+  /** Maximum memory for all procedures of one database. A statement's result counts three times: as bytes, as text and as objects. */
   procedureMemoryBytesMax: 64 * MIB,
   /**
    * Memory size above which a procedure runtime is replaced after a call, because WebAssembly memory never
@@ -389,27 +281,15 @@ export const LIMITS = {
   procedureMemoryKeptBytesMax: 32 * MIB,
   /** Maximum size of a statement's result inside a procedure, where it must fit in the procedure's memory. */
   procedureAnswerBytesMax: 8 * MIB,
-  /**
-   * Maximum number of procedure runtimes per executor. The oldest is evicted, and its modules are reloaded on
-   * their next call.
-   */
+  /** Maximum number of procedure runtimes per executor. The oldest is evicted, and its modules are reloaded on their next call. */
   procedureMemoriesMax: 16,
-  /**
-   * Maximum stack size of a procedure, bounded by the WebAssembly stack of QuickJS. A function call takes a
-   * few hundred bytes.
-   */
+  /** Maximum stack size of a procedure, bounded by the WebAssembly stack of QuickJS. A function call takes a few hundred bytes. */
   procedureStackBytesMax: 256 * KIB,
-  /**
-   * Time limit for loading a module. A 500 KB library loads in 0.1 s, but takes many times longer on a busy
-   * machine.
-   */
+  /** Time limit for loading a module. A 500 KB library loads in 0.1 s, but takes many times longer on a busy machine. */
   moduleLoadMsMax: 5_000,
   /** Maximum length of a module's code in characters. */
   moduleLengthMax: 1 * MIB,
-  /**
-   * Maximum length of a module's source map in characters. The map includes the source of the module and its
-   * libraries.
-   */
+  /** Maximum length of a module's source map in characters. The map includes the source of the module and its libraries. */
   moduleMapLengthMax: 4 * MIB,
   /**
    * Maximum compressed size of module code that is stored in each database that uses it. Larger code is
@@ -431,10 +311,7 @@ export const LIMITS = {
    * that database's oldest unused code is removed.
    */
   broughtCodeBytesMax: 64 * MIB,
-  /**
-   * Minimum time that shared module code is kept after its last use, because an archive or backup may restore
-   * a database that needs it.
-   */
+  /** Minimum time that shared module code is kept after its last use, because an archive or backup may restore a database that needs it. */
   sharedCodeKeptMs: 30 * 86_400_000,
   /** Maximum length of a procedure's printed output, which is returned with its result. */
   procedurePrintedLengthMax: 16 * KIB,
@@ -454,10 +331,7 @@ export const LIMITS = {
   jobsPerCallMax: 1_000,
   /** Maximum number of jobs that a worker can take in one call, which bounds the size of the response. */
   jobsTakenMax: 100,
-  /**
-   * Default maximum size of all values in a database's cache, chosen so that a small database can spare it.
-   * `cache.limit` overrides it.
-   */
+  /** Default maximum size of all values in a database's cache, chosen so that a small database can spare it. `cache.limit` overrides it. */
   cacheSizeMax: 64 * MIB,
   /** Maximum length of a cached value as JSON. The whole value is written to the Raft log of every node. */
   cacheValueLengthMax: 512 * KIB,
@@ -473,10 +347,7 @@ export const LIMITS = {
   timerMsMax: 31_536_000_000,
   /** Maximum number of timers that one module can define. */
   timersPerModuleMax: 100,
-  /**
-   * Maximum number of databases whose timers run concurrently. This many timer writes can delay client writes
-   * by about 0.1 s.
-   */
+  /** Maximum number of databases whose timers run concurrently. This many timer writes can delay client writes by about 0.1 s. */
   timersAtOnceMax: 32,
   /**
    * Maximum number of additional timer runs that have taken over a second, usually because they wait for
@@ -497,20 +368,11 @@ export const LIMITS = {
   archiveAttemptsMax: 5,
   /** Delay before the first retry of an object store request. The delay triples with each further retry. */
   archivePauseMsMin: 200,
-  /**
-   * Timeout for an object store response, in addition to the transfer time allowed for a slow link. The AWS
-   * tools wait 60 s.
-   */
+  /** Timeout for an object store response, in addition to the transfer time allowed for a slow link. The AWS tools wait 60 s. */
   archiveAnswerMsMax: 30_000,
-  /**
-   * Maximum number of databases uploaded to the archive concurrently. Each upload uses a few MiB and mostly
-   * waits for the object store.
-   */
+  /** Maximum number of databases uploaded to the archive concurrently. Each upload uses a few MiB and mostly waits for the object store. */
   archiveUploadsMax: 16,
-  /**
-   * Maximum number of concurrent downloads from the archive per node. Each needs disk space for its database
-   * and 32 MiB of memory.
-   */
+  /** Maximum number of concurrent downloads from the archive per node. Each needs disk space for its database and 32 MiB of memory. */
   archiveFetchesMax: 8,
   /**
    * Maximum number of databases whose latest archive position the leader caches, at a few hundred bytes each.
@@ -536,10 +398,7 @@ export const LIMITS = {
    */
   requestKeysMax: 1_000,
 
-  /**
-   * Maximum body size of a dqlite protocol frame. It fits the largest value, the longest statement and 1 MiB
-   * of overhead.
-   */
+  /** Maximum body size of a dqlite protocol frame. It fits the largest value, the longest statement and 1 MiB of overhead. */
   dqliteFrameBytesMax: 69 * MIB,
   /** Maximum number of dqlite protocol connections per node. An idle connection uses about 20 KiB. */
   dqliteConnectionCountMax: 4_096,
@@ -553,15 +412,9 @@ export const LIMITS = {
   /** Maximum total length of the prepared statements of one connection, which are held in memory. */
   preparedCharactersMax: 16 * MIB,
 
-  /**
-   * Maximum payload size of a MySQL packet. It fits the largest value, the longest statement and 1 MiB of
-   * overhead.
-   */
+  /** Maximum payload size of a MySQL packet. It fits the largest value, the longest statement and 1 MiB of overhead. */
   mysqlPayloadBytesMax: 69 * MIB,
-  /**
-   * Maximum size of a MySQL packet before authentication. It fits a user name, a token and connection
-   * attributes.
-   */
+  /** Maximum size of a MySQL packet before authentication. It fits a user name, a token and connection attributes. */
   mysqlLoginBytesMax: 64 * KIB,
 
   /**
@@ -570,49 +423,31 @@ export const LIMITS = {
    */
   lineBytesMax: 1 * MIB,
 
-  /**
-   * Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Each uses a few
-   * KiB.
-   */
+  /** Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Each uses a few KiB. */
   hranaStreamsMax: 4_096,
   /** Idle time after which a libSQL (Hrana) stream over HTTP is considered abandoned and closed. */
   hranaStreamIdleMsMax: 60_000,
-  /**
-   * Maximum size of a libSQL (Hrana) WebSocket message before authentication, so that unauthenticated clients
-   * can hold little memory.
-   */
+  /** Maximum size of a libSQL (Hrana) WebSocket message before authentication, so that unauthenticated clients can hold little memory. */
   hranaHelloBytesMax: 256 * KIB,
   /** Time within which a libSQL (Hrana) WebSocket client must authenticate. */
   hranaHelloMsMax: 10_000,
-  /**
-   * Maximum number of pending requests per libSQL (Hrana) WebSocket. At this limit, the node stops reading
-   * from the socket.
-   */
+  /** Maximum number of pending requests per libSQL (Hrana) WebSocket. At this limit, the node stops reading from the socket. */
   hranaRequestsWaitingMax: 64,
   /** Maximum number of SQL strings that one libSQL (Hrana) stream can store for reuse. */
   hranaStoredTextsMax: 256,
   /** Maximum length of an SQL string that a libSQL (Hrana) stream stores for reuse, as in the libSQL server. */
   hranaStoredTextLengthMax: 5 * KIB,
 
-  /**
-   * Maximum number of clients that mount databases. Above it, the client that has been inactive longest is
-   * dropped.
-   */
+  /** Maximum number of clients that mount databases. Above it, the client that has been inactive longest is dropped. */
   pagesClientsMax: 1_024,
   /**
    * Maximum number of read views per mounting client, enough for the transactions of a few connections. Each
    * view prevents Raft log compaction.
    */
   pagesViewsOfClientMax: 8,
-  /**
-   * Time that a mounting client's read view is kept after its last read. The protocol does not signal the end
-   * of a read transaction.
-   */
+  /** Time that a mounting client's read view is kept after its last read. The protocol does not signal the end of a read transaction. */
   pagesViewIdleMsMax: 60_000,
-  /**
-   * Time without a heartbeat after which a client loses its writable mount. Clients send three heartbeats in
-   * this period.
-   */
+  /** Time without a heartbeat after which a client loses its writable mount. Clients send three heartbeats in this period. */
   pagesHoldMs: 15_000,
 
   /** Maximum number of grants in a token. A node reads all of them when the token is presented. */
@@ -620,17 +455,11 @@ export const LIMITS = {
   /** Maximum length of the note that describes a token. */
   tokenNoteLengthMax: 200,
 
-  /**
-   * Maximum number of branches of a current state that can be in creation at one time. A node copies them
-   * sequentially.
-   */
+  /** Maximum number of branches of a current state that can be in creation at one time. A node copies them sequentially. */
   branchesAtOnceMax: 64,
   /** Maximum length of a database name, which is also used as a file name. */
   databaseNameLengthMax: 64,
-  /**
-   * Maximum number of databases. A snapshot lists them all in one frame between nodes, at up to 150 bytes
-   * each.
-   */
+  /** Maximum number of databases. A snapshot lists them all in one frame between nodes, at up to 150 bytes each. */
   databaseCountMax: 150_000,
   /**
    * Number of databases processed per event loop turn when a long list is described, encoded, sent to a spare

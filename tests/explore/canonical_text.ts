@@ -30,7 +30,7 @@ const INDEX_RANGES = named([], ["unsearched"]);
 
 /** Fields to omit: constants, duplicate references, caches and diagnostics. */
 const SKIPPED = named(
-  ["options", "alive", "life", "lastContactTick", "answerCount"],
+  ["options", "alive", "life", "lastContactTick", "responseCount"],
   ["random", "hooks", "options", "log", "state", "shared"],
 );
 

@@ -137,8 +137,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     depthMax: 10,
     edit: {
       file: "core/raft/election.ts",
-      find: "answerOlder(state, message);\n    return false;",
-      replace: 'answerOlder(state, message);\n    return message.kind === "append_reply";',
+      find: "handleOlder(state, message);\n    return false;",
+      replace: 'handleOlder(state, message);\n    return message.kind === "append_reply";',
     },
     finds: /^Late message/,
   },

@@ -592,11 +592,7 @@ Deno.test("a write is timed from its head to the write path, and from the commit
     node.commit = () => undefined;
     await client.send(request);
     assert.equal((await client.response()).status, 200);
-    assert.deepEqual(
-      [metrics.writeParseMs, metrics.writeResponseMs],
-      [5, 7],
-      "forwarded writes are not timed",
-    );
+    assert.deepEqual([metrics.writeParseMs, metrics.writeResponseMs], [5, 7], "only the leader times it");
     const text = metrics.render([]);
     assert.match(text, /\nwalraft_write_parse_seconds_total 0.005\n/);
     assert.match(text, /\nwalraft_write_answer_seconds_total 0.007\n/);

@@ -13,10 +13,10 @@ export type ArchiveRecordDeps = Pick<
   "clusterId" | "disk" | "clock" | "log" | "store" | "onFatal"
 >;
 
-/** How long a save waits after the disk was full. */
+/** Delay before a save that failed on a full disk is retried. */
 const RETRY_MS = 1_000;
 
-/** Connects what a node remembers about its archive to the Raft log and the data directory. */
+/** Keeps this node's record of its archive in step with the Raft log and saves it in the data directory. */
 export class ArchiveRecord {
   readonly #deps: ArchiveRecordDeps;
   readonly memory: ArchiveMemory;
@@ -51,7 +51,7 @@ export class ArchiveRecord {
     }
   }
 
-  /** To be called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     const { memory } = this;
     memory.history.follow();

@@ -20,10 +20,13 @@ export interface ArchiveServiceDeps extends GroupOptions {
   readonly reads: Pick<ReadPath, "catchUp">;
 }
 
-/** What the leader tells each member of the archive. */
+/** The archive report that the leader sends to each node. */
 export interface ArchiveReport {
   readonly status: ArchiveStatus;
-  /** The archive itself says that it lacks nothing up to here: notes of what has changed before can go. */
+  /**
+   * The archive's progress note confirms that it is complete up to this index, so earlier change records can
+   * be dropped.
+   */
   readonly notedIndex: LogIndex;
   /** Older releases neither send nor read the remaining fields. */
   readonly history?: SharedHistory;
@@ -31,10 +34,13 @@ export interface ArchiveReport {
   readonly conflict?: Conflict | undefined;
 }
 
-/** A node's archive, or null if it has none. Only a report with `history` gets the long form. */
+/**
+ * The URL of a node's archive, or null if it has none. The object form is returned only for a report that
+ * includes `history`.
+ */
 export type ArchiveResponse = string | null | { readonly url: string; readonly history: SharedHistory };
 
-/** What nodes exchange so that each can recognize the cluster's own files and progress notes. */
+/** The data that nodes exchange so that each can recognize the cluster's own files and progress notes. */
 interface SharedHistory {
   readonly site: Site | undefined;
   readonly knownFrom: LogIndex;
@@ -43,30 +49,33 @@ interface SharedHistory {
 }
 
 const REPORT_MS = 1_000;
-/** A leader that has not reported for so long has no archive. */
+/** A leader that sends no report for this long is assumed to have no archive. */
 const SILENCE_MS_MAX = 10_000;
-/** A new leader waits so long for the others to name their archives. */
+/** Maximum time that a new leader waits for the other nodes to report their archive URLs. */
 const FIRST_RESPONSES_MS_MAX = 500;
-/** A leader that stops, and has nobody to hand over to, waits so long for its last changes to be archived. */
+/** Maximum time that a stopping leader with no successor waits for its last changes to be archived. */
 const FLUSH_MS_MAX = 5_000;
 /** A stopping node waits this long for the store to record that it has stopped. */
 const RELEASE_MS_MAX = 2_000;
 /** A node that lacks the Raft log, such as a spare, cannot use the epochs. They are sent to it again after this long. */
 const EPOCHS_RETRY_MS = 60_000;
-/** A working archive is up to this many intervals behind: one of waiting, one of writing. */
+/** A healthy archive lags by up to this many intervals: one spent waiting and one spent uploading. */
 const USUAL_INTERVALS = 2;
 
-/** The archive as a matter of all members: the leader writes it, if all have the same one, and tells the others how far it is. */
+/**
+ * Coordinates archiving across the cluster. The leader writes the archive, provided that all nodes are
+ * configured with the same one, and reports its progress to the other nodes.
+ */
 export class ArchiveService {
   readonly #deps: ArchiveServiceDeps;
-  /** Undefined: this member has no archive. */
+  /** Undefined if this node has no archive. */
   readonly archiver: Archiver | undefined;
   readonly #record: ArchiveRecord | undefined;
   /** On the leader: the range that each node last reported, and when it may be sent the epochs. */
   readonly #ranges = new Map<NodeId, { readonly knownFrom: LogIndex; nextMs: Milliseconds }>();
-  /** On the leader: members that have another archive, or none. */
+  /** On the leader: the nodes that have a different archive or none. */
   readonly #others = new Map<NodeId, string | null>();
-  /** Members that have not answered the last report. */
+  /** The nodes that have not yet responded to the last report. */
   readonly #asked = new Set<NodeId>();
   #nextReportMs = 0;
   #leader: NodeId = 0;
@@ -105,7 +114,10 @@ export class ArchiveService {
     if (index > store.publishedIndex) await reads.catchUp(clock.nowMs() + LIMITS.requestMsDefault);
   }
 
-  /** Selects the archive's files that are not part of this cluster's past. Undefined if this node has no archive. */
+  /**
+   * Returns a predicate for archive files that are not part of this cluster's history, or undefined if this
+   * node has no archive.
+   */
   async foreignFiles(): Promise<IsForeign | undefined> {
     const { archive, clusterId } = this.#deps;
     return archive && this.#record &&
@@ -142,7 +154,7 @@ export class ArchiveService {
     this.#ranges.clear();
   }
 
-  /** To be called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     const { archiver } = this;
     const { driver, clock } = this.#deps;
@@ -178,7 +190,7 @@ export class ArchiveService {
     await this.#record?.close();
   }
 
-  /** Undefined: neither this member nor the leader has an archive. */
+  /** Undefined if neither this node nor the leader has an archive. */
   get status(): ArchiveStatus | undefined {
     const { driver, clock } = this.#deps;
     const own = this.archiver?.status;
@@ -244,7 +256,7 @@ export class ArchiveService {
     if (withEpochs) range.nextMs = clock.nowMs() + EPOCHS_RETRY_MS;
     const history = this.#share(memory, withEpochs);
     this.#asked.add(member);
-    // A member that is away does not stop the archive. One of an older version does not know the call, and has none.
+    // An unreachable node does not stop archiving. A node too old to know this method has no archive.
     const response = await calls.to(member, "archive", { ...report, history }).catch((error) =>
       error?.code === "not_found" ? null : own
     );

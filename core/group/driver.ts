@@ -11,23 +11,26 @@ import type { Fork, Output, ReadState, Role } from "../raft/output.ts";
 import type { DiskReserve } from "./storage/disk_reserve.ts";
 import type { Raft } from "../raft/raft.ts";
 
-/** A listener hears what the driver has done. Called synchronously, in the order the log has. */
+/** Receives the driver's events. The methods are called synchronously, in log order. */
 export interface DriverListener {
-  /** There are new entries in the log, not yet durable. */
+  /** New entries were appended to the log but are not durable yet. */
   onAppended(): void;
   /** The log is durable on this node up to `index`. */
   onSynced(index: LogIndex): void;
   onPublished(commitIndex: LogIndex): void;
   onReadState(state: ReadState): void;
-  /** Followers hold entries that are committed and that no message has told them of; or none any more. */
+  /** Reports whether any follower holds committed entries but has not been sent the new commit index. */
   onCommitNews(hasNews: boolean): void;
   onRole(role: Role, term: Term, leader: NodeId): void;
   onMembership(membership: Membership): void;
-  /** Two logs disagree where they cannot; the core did not act on the message that showed it (promise 4). */
+  /** Two logs differ in a way that Raft rules out. The core ignored the message that revealed it (promise 4). */
   onFork(fork: Fork): void;
-  /** The leader's log does not reach back far enough: its databases are needed, at this index or later. */
+  /**
+   * The leader's log no longer has the entries that this node needs, so it must fetch a snapshot at this
+   * index or later.
+   */
   onSnapshot(snapshot: SnapshotMetadata): void;
-  /** The process must end: what is on disk can no longer be trusted (promise 1). */
+  /** The process must exit because the data on disk can no longer be trusted (promise 1). */
   onFatal(error: Error): void;
 }
 
@@ -42,13 +45,16 @@ export interface DriverDeps {
   readonly listener: DriverListener;
 }
 
-/** After so many ticks without an append the log notes that its end is durable: a sync more for each pause, none under load. */
+/**
+ * After this many ticks without an append, the log records that its tail is durable. This costs one extra
+ * sync per idle period and none under load.
+ */
 const NOTE_TICKS = 10;
 
 /**
- * Carries out what the Raft core asks for, in the order core/raft/README.md prescribes; the only place where Raft
- * meets disk and network. Inputs of one turn of the event loop are answered with one output, so that entries proposed
- * together share a write and a sync (group commit).
+ * Executes the Raft core's output in the order that core/raft/README.md prescribes. This is the only place
+ * where Raft touches the disk and the network. All inputs in one turn of the event loop produce a single
+ * output, so entries proposed together share one write and one sync (group commit).
  */
 export class Driver {
   readonly raft: Raft;
@@ -57,9 +63,15 @@ export class Driver {
   #unsynced: Output[] = [];
   #syncing = false;
   #scheduled = false;
-  /** Work of the core whose entries found no room on the disk. Until they do, this node is as if cut off: nothing comes in or goes out. */
+  /**
+   * The output whose entries did not fit on the disk. Until they are appended, this node neither sends nor
+   * receives messages.
+   */
   #stalled: Output | undefined;
-  /** The log is being replaced under the core: likewise. */
+  /**
+   * Whether the log is being replaced underneath the core. While it is, this node neither sends nor receives
+   * messages.
+   */
   #suspended = false;
   #stopped = false;
   #failed = false;
@@ -84,17 +96,17 @@ export class Driver {
     return this.#term;
   }
 
-  /** The disk is full: what is under way is being recorded, nothing new may be taken in. */
+  /** Whether the disk is full. Writes in flight are still logged, but new ones must be rejected. */
   get rejectsWrites(): boolean {
     return this.#stalled !== undefined || this.#deps.reserve.isFull;
   }
 
-  /** Whether the log may take so many bytes at once. */
+  /** Whether the disk has space for a single append of this size. */
   hasSpaceFor(bytes: number): boolean {
     return this.#stalled === undefined && this.#deps.reserve.hasSpaceFor(bytes);
   }
 
-  /** 0 when unknown. */
+  /** The leader's id, or 0 if unknown. */
   get leader(): NodeId {
     return this.#leader;
   }
@@ -113,7 +125,7 @@ export class Driver {
     if (++this.#quietTicks >= NOTE_TICKS) this.#deps.log.noteEnd().catch((error) => this.#fail(error));
   }
 
-  /** To be called after any input given to the core directly. */
+  /** Call after passing any input directly to the core. */
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
@@ -124,9 +136,9 @@ export class Driver {
   }
 
   /**
-   * Carries out everything the core has to say now. Never throws: an output that was taken and not carried out would
-   * leave a gap between the core and the disk, so a failure is fatal wherever the call came from. A listener may call
-   * this again while it is told about publishing.
+   * Executes all pending output of the core. Never throws: an output that was taken but not executed would
+   * leave the core and the disk inconsistent, so any failure is fatal regardless of the caller. A listener
+   * may re-enter this method from `onPublished`.
    */
   run(): void {
     this.#guard(() => {
@@ -142,10 +154,9 @@ export class Driver {
   }
 
   /**
-   * Until `resume` nothing goes into the core or comes out, as if this node were cut off: for what replaces the log under
-   * it. Resolves when everything that was taken from the core before is durable.
-   *
-   * @throws Error when that cannot be any more: the node is ending
+   * Stops all input to and output from the core until `resume`, so that the log can be replaced. Resolves
+   * when every output already taken from the core is durable.
+   * @throws Error if the node has failed, because that output can then never become durable
    */
   async suspend(): Promise<void> {
     this.#suspended = true;
@@ -158,7 +169,7 @@ export class Driver {
     this.schedule();
   }
 
-  /** Waits until nothing is being written any more. */
+  /** Stops the driver and waits for writes in flight to finish. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#syncDone;
@@ -169,7 +180,7 @@ export class Driver {
     for (const { name, facts } of output.events) events.event(name, facts);
     if (output.fork !== undefined) {
       this.#deps.listener.onFork(output.fork);
-      // It may have been fatal: then nothing of this output may leave.
+      // If the fork was fatal, no part of this output may be sent.
       if (this.#stopped) return;
     }
     if (output.entries.length > 0 && !this.#append(output)) {
@@ -180,7 +191,7 @@ export class Driver {
     this.#afterAppend(output);
   }
 
-  /** Tries again whether the entries find room; the same ones, since a crash may have kept a part of them. */
+  /** Retries the stalled append. It must write the same entries, because some of them may survive a crash. */
   #retry(): void {
     this.#guard(() => {
       const output = this.#stalled as Output;
@@ -206,7 +217,7 @@ export class Driver {
       this.#unsynced.push(output);
       if (!this.#syncing) this.#syncDone = this.#sync();
     }
-    // Before publishing, which may lead to the next output being carried out inside this one.
+    // Report the role first, because publishing may execute the next output re-entrantly.
     if (output.role !== this.#role || output.term !== this.#term || output.leader !== this.#leader) {
       this.#role = output.role;
       this.#term = output.term;
@@ -221,7 +232,7 @@ export class Driver {
     if (output.snapshot !== undefined) listener.onSnapshot(output.snapshot);
   }
 
-  /** Returns false when the disk has no room. */
+  /** Returns false if the disk is full. */
   #append(output: Output): boolean {
     const { log, store, listener, reserve } = this.#deps;
     const first = output.entries[0] as Entry;
@@ -243,7 +254,7 @@ export class Driver {
     return true;
   }
 
-  /** Makes outputs durable, oldest first; those that come while a sync runs share the next one. */
+  /** Makes outputs durable, oldest first. Outputs that arrive during a sync share the next one. */
   async #sync(): Promise<void> {
     this.#syncing = true;
     try {
@@ -254,7 +265,7 @@ export class Driver {
         const { hardState: file, log } = this.#deps;
         if (hardState !== undefined) await this.#untilSpace(() => file.save(hardState));
         if (outputs.some((output) => output.entries.length > 0)) await this.#untilSpace(() => log.sync());
-        // Something else failed for good meanwhile: nothing may be acknowledged any more.
+        // A fatal error occurred during the sync, so nothing more may be acknowledged.
         if (this.#failed) return;
         this.#deps.listener.onSynced(this.#deps.log.syncedIndex);
         const newest = outputs.at(-1) as Output;
@@ -271,7 +282,7 @@ export class Driver {
     }
   }
 
-  /** Repeats an action that finds no room on the disk, with the room of the reserve first. */
+  /** Retries an action that fails on a full disk, releasing the disk reserve first. */
   async #untilSpace(action: () => Promise<void>): Promise<void> {
     const { reserve } = this.#deps;
     for (;;) {
@@ -284,10 +295,11 @@ export class Driver {
     }
   }
 
-  /** Promise 1, checked at the border: no acknowledgement claims more than the disk holds. */
+  /** Sends a message after asserting that it acknowledges only durable entries (promise 1). */
   #sendDurable(message: Message): void {
     const { log, transport } = this.#deps;
-    // A newer leader may have cut what this message is about while the sync ran; its term makes it void anyway.
+    // A newer leader may have truncated these entries during the sync. The stale term invalidates the reply
+    // anyway.
     if (message.term < this.raft.term && message.kind === "append_reply") return;
     if (message.kind === "append_reply" && !message.rejected) {
       assert(

@@ -29,11 +29,11 @@ const MEMBERSHIP: Membership = {
 const LEADER = 1;
 const SELF = 2;
 
-/** Member 2 with its real core, log and files; a sync ends when the test says so. */
+/** Node 2 with a real Raft core, log and files. The test controls when each sync completes. */
 class Bench {
   readonly sent: Message[] = [];
   readonly reported: string[] = [];
-  /** Synced and published index whenever a sync was done. */
+  /** The synced and published indexes at the end of each sync. */
   readonly synced: number[][] = [];
   readonly fatal: Error[] = [];
   readonly store = new PageStore();
@@ -103,7 +103,7 @@ class Bench {
     return opened;
   }
 
-  /** Lets the disk finish everything it was asked. */
+  /** Completes all pending disk operations. */
   async syncAll(): Promise<void> {
     for (let i = 0; i < 20; i++) {
       this.disk.completeAllSyncs();

@@ -8,7 +8,7 @@ type FinalMethod =
   | "import_finish_unchanged"
   | "rollback";
 
-/** The call to the leader with which a change of the catalog takes effect. Everything before it is invisible to clients. */
+/** The call to the leader that makes a catalog change take effect. All earlier steps are invisible to clients. */
 export type FinalCall = {
   [M in FinalMethod]: { readonly method: M; readonly request: GroupMethods[M]["request"] };
 }[FinalMethod];
@@ -19,7 +19,7 @@ export type Commit = <Facts extends object>(
   facts: Facts,
 ) => Promise<Facts & { readonly index: LogIndex }>;
 
-/** For a request without an idempotency key. */
+/** Returns the `Commit` for a request without an idempotency key. */
 export function directCommit(calls: LeaderCalls, deadlineMs: () => Milliseconds): Commit {
   return async ({ method, request }, facts) => {
     const result = await calls.atLeader(method, request, deadlineMs());
@@ -27,7 +27,7 @@ export function directCommit(calls: LeaderCalls, deadlineMs: () => Milliseconds)
   };
 }
 
-/** Wraps the commit of an upload so that it marks the database as one that a rollback kept. */
+/** Wraps the commit of an upload so that it marks the database as the copy preserved by a rollback. */
 export function markingUndone(commit: Commit): Commit {
   return (call, facts) =>
     commit({ ...call, request: { ...call.request, isUndone: true } } as FinalCall, facts);

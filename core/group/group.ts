@@ -28,8 +28,9 @@ import { WritePath } from "./writes/write_path.ts";
 const TIDY = { sql: "CALL modules.tidy()", parameters: [] };
 
 /**
- * A Raft group, as one of its members has it: a log, the databases in it, who belongs to the group, and who leads it. This class
- * says which part hears what, and in which order; the parts know each other only as far as their constructors say.
+ * One node's replica of a Raft group: the log, its databases, the membership and the leadership. This class
+ * routes events to the components and fixes their order. A component knows only the components passed to its
+ * constructor.
  */
 export class Group implements DriverListener {
   readonly options: GroupOptions;
@@ -84,12 +85,12 @@ export class Group implements DriverListener {
     this.#relief = new DiskRelief({ ...all, admin });
   }
 
-  /** Begins to take part. */
+  /** Starts participating in Raft. */
   start(): void {
     const { raft, nodeId } = this.options;
     this.known.onChange();
     this.#refreshSettings();
-    // The only voter need not wait for anybody.
+    // A sole voter need not wait for an election timeout.
     if (isOnlyVoter(raft.membership, nodeId)) raft.campaign();
     this.driver.run();
   }
@@ -116,17 +117,17 @@ export class Group implements DriverListener {
     this.systemTables.refresh();
   }
 
-  /** A spare has no data whose age could count. */
+  /** Keeps the data age current, except on a spare, which has no data. */
   #keepAge(): void {
     if (this.driver.leader !== 0 && !this.known.isSpare) this.reads.age.sweep();
   }
 
-  /** Reads and writes that wait. */
+  /** The number of waiting reads and writes. */
   get waitingCount(): number {
     return this.gate.waitingCount + this.reads.waitingCount + this.writes.waitingCount;
   }
 
-  /** Gives up what has waited past its time limit, or waits for a majority that is lost. */
+  /** Fails requests that have timed out or that are waiting for a lost quorum. */
   sweep(): void {
     const { loss } = this.quorum;
     this.gate.sweep(loss);
@@ -134,9 +135,9 @@ export class Group implements DriverListener {
     this.writes.sweep(loss);
   }
 
-  // How a node ends a group, in this order.
+  // The shutdown steps, in the order in which the node calls them.
 
-  /** Hands leadership over where that is possible. Else nobody else will archive the last changes. */
+  /** Transfers leadership if possible. Otherwise archives the last changes, since no other node will. */
   async handOver(): Promise<void> {
     const { raft, clock, handOverMs } = this.options;
     if (this.driver.role !== "leader") return;
@@ -146,7 +147,7 @@ export class Group implements DriverListener {
     await this.archive.flush();
   }
 
-  /** Refuses what waits, and takes part no longer. */
+  /** Rejects waiting requests and stops participating in Raft. */
   async stop(): Promise<void> {
     this.timers.onRole(false);
     const closing = this.archive.close();
@@ -158,14 +159,14 @@ export class Group implements DriverListener {
     await closing;
   }
 
-  /** Takes part no longer; after a fatal error, all that is left to do. */
+  /** Stops participating in Raft. This is the only shutdown step after a fatal error. */
   async halt(): Promise<void> {
     this.#leaderLost.stop();
     this.archive.stop();
     await this.driver.stop();
   }
 
-  /** Brings the `.db` files up to date, once no query is in the way. */
+  /** Brings the `.db` files up to date. Call after all queries have finished. */
   async checkpoint(): Promise<void> {
     await this.storage.stop();
     await this.storage.checkpoints.all();
@@ -179,7 +180,7 @@ export class Group implements DriverListener {
     await hardState.close();
   }
 
-  // What the transport tells.
+  // Events from the transport.
 
   onMessage(message: Message): void {
     this.quorum.heard(message.from);
@@ -192,7 +193,7 @@ export class Group implements DriverListener {
     this.driver.schedule();
   }
 
-  /** A member that was away hears of its leader with this, not only with the next heartbeat. */
+  /** Greets the peer so that a reconnecting node learns who the leader is before the next heartbeat. */
   onConnected(peer: NodeId, version: number): void {
     this.versions.heard(peer, version);
     this.known.forked.delete(peer);
@@ -205,7 +206,7 @@ export class Group implements DriverListener {
     this.#leaderLost.onGone(peer);
   }
 
-  // What the driver tells.
+  // Events from the driver.
 
   onAppended(): void {
     this.featureGate.refresh();

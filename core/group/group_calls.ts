@@ -1,6 +1,7 @@
 /**
- * What the members of a group ask of each other: requests that a follower passes on to the leader, and questions about state.
- * The names are part of the peer protocol (net/peer/wire/README.md); `core/node/calls/peer_calls.ts` makes bytes of all this.
+ * The calls between the nodes of a group: requests that a follower forwards to the leader, and queries about
+ * a node's state. The method names are part of the peer protocol. `core/node/calls/peer_calls.ts` serializes
+ * the calls.
  */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber } from "../base/ids.ts";
 import type { NameRange } from "../base/name_range.ts";
@@ -21,69 +22,85 @@ import type {
 } from "./storage/snapshot_source.ts";
 import type { RollbackNames } from "./writes/rollback_entries.ts";
 
-/** Requests and answers by method. Every request carries the time that is left for it. */
+/** The request and response types of each method. Every call also carries its remaining timeout. */
 export interface GroupMethods {
   write: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
-   * A write whose answer has the format of a protocol, or that brings the state of its client. Members of version 0.1 would run it
-   * otherwise, or never answer; under this name they refuse it.
+   * A write that uses a protocol-specific response format or carries client state. Version 0.1 would execute
+   * it differently or never respond. The separate method name makes that version reject it.
    */
   write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
-   * A batch without foreign keys that must not break any, or a write whose answer has a format that version 0.1 lacks. Members of
-   * that version would not look, or lose the writer's SQLite instance; under this name they refuse it.
+   * A batch that runs with foreign keys off but must not violate any, or a write whose response format
+   * version 0.1 lacks. That version would skip the check or crash the writer's SQLite instance. The separate
+   * method name makes it reject the write.
    */
   write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
-  /** Writes with options that version 0.3 brought: a dry run. Whoever does not know them must not do the write without them. */
+  /**
+   * A write with an option added in version 0.3 (dry run). Older versions must reject it rather than ignore
+   * the option.
+   */
   write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   create_database: {
     request: { name: string; mustBeNew: boolean };
     answer: { index: LogIndex; created: boolean };
   };
-  /** With `expectedId`, no other database is dropped. Older leaders ignore that field. */
+  /** If `expectedId` is set, only the database with that id is dropped. Older leaders ignore the field. */
   drop_database: { request: { name: string; expectedId?: DatabaseId }; answer: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; answer: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; answer: LogIndex };
-  /** `isUndone` marks the database as kept by a rollback. Older leaders ignore that field. */
+  /** `isUndone` marks the database as the copy preserved by a rollback. Older leaders ignore the field. */
   import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; answer: LogIndex };
-  /** Refused when the database to be replaced has changed after the index. Older members, which would not look, refuse this name. */
+  /**
+   * Fails if the database being replaced changed after `since`. Older nodes would skip that check, so it has
+   * its own method name.
+   */
   import_finish_unchanged: {
     request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
     answer: LogIndex;
   };
   import_abort: { request: { databaseId: DatabaseId }; answer: LogIndex };
-  /** Null: a member may not read the entry of a branch, and nothing was logged. */
+  /** Returns null, without logging anything, if some node might be too old to read a branch entry. */
   branch: { request: BranchRequest; answer: RestoreAsOfAnswer | null };
   branch_state: { request: { databaseId: DatabaseId }; answer: CopyState };
-  /** Refused where `rollback` would be now. */
+  /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; answer: null };
-  /** To the database `to`, or else to the import `databaseId`, which it finishes. */
+  /** Rolls back to the database `to`, or else finishes the import `databaseId` and rolls back to it. */
   rollback: { request: RollbackNames & { databaseId?: DatabaseId }; answer: LogIndex };
   members: { request: Record<string, never>; answer: MemberStatus[] };
   add_member: { request: NewMember; answer: { id: NodeId } };
   remove_member: { request: { id: NodeId }; answer: null };
   change_member: { request: MemberChange & { id: NodeId }; answer: null };
   transfer: { request: { to?: NodeId }; answer: { leaderId: NodeId } };
-  /** And traits, where any are named. */
+  /** Also updates the weight and failure domain if the request includes them. */
   set_addresses: { request: NewMember & { id: NodeId }; answer: null };
-  /** Tells a member before version 4 of the protocol where answers reach the caller, and a spare the `news`. */
+  /** Sends the caller's address to a node with a protocol version below 4, and membership `news` to a spare. */
   introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipNews }; answer: null };
-  /** Asked by spares, whose databases show nothing of use. */
+  /** Sent by spares, which have no usable data of their own. */
   query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; answer: QueryAnswer };
-  /** Members before version 0.3 answer with all of them. */
+  /** Nodes older than version 0.3 ignore the range and return all databases. */
   list_databases: { request: NameRange; answer: DatabaseDescription[] };
   describe_database: { request: { name: string }; answer: DatabaseDescription };
-  /** Whether a node still belongs to the cluster; only a leader can say. */
+  /** Returns whether a node still belongs to the cluster. Only the leader can respond. */
   standing: { request: { id: NodeId }; answer: StandingResponse };
-  /** What the member's log holds at an index, for the judgement of a fork. */
+  /** Returns the term and hash of the entry at an index, for resolving a fork. */
   log_mark: { request: { index: LogIndex }; answer: LogMark | null };
-  /** The caller's log and that of the member asked disagree at an index. `isOwn`: a majority says so, and the caller stops. */
+  /**
+   * Reports that the two nodes' logs differ at an index. `isOwn` means that a majority contradicts the
+   * caller, which is stopping.
+   */
   fork_suspected: { request: { index: LogIndex; isOwn?: boolean }; answer: null };
-  /** One entry of the log of the member asked; null when it has not got it. */
+  /** Returns one log entry, or null if the node does not have it. */
   log_entry: { request: { index: LogIndex }; answer: Entry | null };
-  /** A page as of an index, or as new as the member asked has it; null when it has no such page. */
+  /**
+   * Returns a page as of an index, or else the node's newest version of it. Returns null if there is no such
+   * page.
+   */
   page: { request: PageRequest; answer: PageResponse | null };
-  /** The leader tells how far the archive is; the member answers which archive it has. */
+  /**
+   * The leader reports the archive's progress, and the node responds with the archive that it is configured
+   * to use.
+   */
   archive: { request: ArchiveReport; answer: ArchiveResponse };
   snapshot_begin: { request: SnapshotRequest; answer: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; answer: SnapshotPages };
@@ -92,7 +109,7 @@ export interface GroupMethods {
 
 export type GroupMethod = keyof GroupMethods;
 
-/** Asks another member; never this one. */
+/** Calls another node, never the local one. */
 export interface GroupCalls {
   to<M extends GroupMethod>(
     member: NodeId,
@@ -101,7 +118,7 @@ export interface GroupCalls {
   ): Promise<GroupMethods[M]["answer"]>;
 }
 
-/** Has something done by the leader, which may be this member. */
+/** Calls the leader, which may be the local node. */
 export interface LeaderCalls {
   atLeader<M extends GroupMethod>(
     method: M,
@@ -118,18 +135,18 @@ export type GroupHandlers = {
   ) => Promise<GroupMethods[M]["answer"]>;
 };
 
-/** The membership, as a leader tells it to its spares. */
+/** The membership update that a leader sends to spares. */
 export interface MembershipNews {
   /** The leader's commit index. */
   readonly index: LogIndex;
-  /** The encoded membership in force there. */
+  /** The encoded membership in effect at that index. */
   readonly membership: Uint8Array;
 }
 
-/** The leader's answer to a node that asks whether it still belongs to the group. */
+/** The leader's response to a node that asks whether it still belongs to the group. */
 export interface StandingResponse {
   readonly isMember: boolean;
-  /** The commit index at which that was so. */
+  /** The commit index at which membership was checked. */
   readonly index: LogIndex;
 }
 
@@ -140,7 +157,7 @@ export interface PageRequest {
 }
 
 export interface PageResponse {
-  /** The page is as of here. */
+  /** The log index that this version of the page reflects. */
   readonly index: LogIndex;
   readonly bytes: Uint8Array;
 }

@@ -19,13 +19,13 @@ import { newestPublished, readCheckpoints, removeOrphans } from "./storage/check
 import { finishRenames, settleFileNames } from "./storage/file_names.ts";
 import { finishSnapshot, MANIFEST_PATH, removeManifest } from "./storage/snapshot_files.ts";
 
-/** The state of a group on this node: its files, opened, and the Raft core that goes on from them. */
+/** A group's state on this node: its open files and the Raft core initialized from them. */
 export interface GroupFiles {
   readonly raft: Raft;
   readonly log: Log;
   readonly hardState: HardStateFile;
   readonly store: PageStore;
-  /** What is not in the archive yet; left out where there is none. */
+  /** The pages that have not been archived yet. Omitted if there is no archive. */
   readonly changed?: ChangedPages | undefined;
 }
 
@@ -33,27 +33,27 @@ export interface GroupFilesOptions {
   readonly groupId: GroupId;
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** All files of the group lie here. */
+  /** The disk that stores all of the group's files. */
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;
   readonly electionTimeoutMs: Milliseconds;
   readonly heartbeatMs: Milliseconds;
-  /** Leader leases of this length, at most half of `electionTimeoutMs`; 0 or left out: none. */
+  /** Duration of leader leases, at most half of `electionTimeoutMs`. Leases are disabled if it is 0 or omitted. */
   readonly leaseMs?: Milliseconds;
-  /** Limit of the log on disk. */
+  /** Maximum size of the Raft log on disk. */
   readonly logBytesMax: number;
-  /** Entries of one append message, in bytes; LIMITS.appendBytesMax where it is left out. */
+  /** Maximum total size of the entries in one append message. Defaults to `LIMITS.appendBytesMax`. */
   readonly appendBytesMax?: number;
   readonly archive?: ArchiveOptions;
-  /** Brings back from other members what the log has lost that was durable. */
+  /** Recovers durable entries that the local log has lost from the other nodes. */
   readonly rebuild: (hardState: HardStateFile, corruption: DamageError) => Promise<void>;
 }
 
 /**
- * Begins a group: writes its first entry, which says who belongs to it. Every founder writes the same bytes. May be repeated after
- * a crash.
+ * Bootstraps a group by writing its first entry, which holds the initial membership. Every initial node
+ * writes identical bytes. It is safe to call again after a crash.
  */
 export async function beginGroup(
   { clusterId, disk, events }: Pick<GroupFilesOptions, "clusterId" | "disk" | "events">,
@@ -71,7 +71,10 @@ export async function beginGroup(
   await hardState.save({ term: 1, vote: 0 });
 }
 
-/** Reads the files of a group. It writes, too: what was read must be durable. May be repeated. */
+/**
+ * Opens a group's files. It also writes, because everything that it reads must be made durable. It is safe to
+ * call again.
+ */
 export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupFiles> {
   const { disk, leaseMs = 0 } = options;
   disk.makeDirectory("db");
@@ -101,7 +104,7 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
   return { raft, log, hardState, store, changed };
 }
 
-/** One pass over the log: which pages lie where, and who belongs to the cluster. */
+/** Scans the log once to rebuild the page index and the membership. */
 async function readLog(
   { groupId, clusterId, disk, events, logBytesMax, archive }: GroupFilesOptions,
   hardState: HardStateFile,
@@ -127,7 +130,7 @@ async function readLog(
     },
   });
   if (restarted) {
-    // A snapshot takes the place of what the log held.
+    // A snapshot replaces the previous contents of the log.
     store = new PageStore(checkpoints, catalog, groupId, changed);
     membership = beginning;
   }
@@ -139,12 +142,15 @@ async function readLog(
   return { log, store, checkpoints, changed, membership, commitIndex };
 }
 
-/** Segments go as a whole, so the largest log consists of many. */
+/** Returns the segment size. Segments are deleted whole, so a log at its size limit must span many of them. */
 export function segmentBytesFor(logBytesMax: number): number {
   return Math.min(LIMITS.segmentBytesMax, Math.ceil(logBytesMax / LIMITS.logSegmentsMin));
 }
 
-/** A checkpoint is of committed entries: a log that ends before one has lost what this node acknowledged. */
+/**
+ * Checkpoints contain only committed entries, so a log that ends before a checkpoint has lost acknowledged
+ * data.
+ */
 function mustHoldCheckpoints(lastIndex: LogIndex, commitIndex: LogIndex): void {
   if (lastIndex >= commitIndex) return;
   throw new NodeError(

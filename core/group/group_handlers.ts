@@ -10,7 +10,7 @@ import type { GroupHandlers } from "./group_calls.ts";
 import { readEntry, readPage } from "./health/repair.ts";
 import { describeWithHistory } from "./reads/read_path.ts";
 
-/** Answers the members of a group. What the leader does for itself and for others is refused with `not_leader` elsewhere. */
+/** Returns the handlers for peer calls. Leader-only methods fail with `not_leader` on other nodes. */
 export function groupHandlers(group: Group): GroupHandlers {
   const { admin, driver, forks, known, reads, storage: { repair }, writes } = group;
   const { catalog } = writes;
@@ -81,12 +81,15 @@ export function groupHandlers(group: Group): GroupHandlers {
   };
 }
 
-/** The member with the name on the certificate that it has shown, whatever it says: its removal will keep that name out. */
+/**
+ * Records the name on the caller's certificate, overriding the name in the request. Removing the node later
+ * bans that name.
+ */
 export function withCertificate(member: NewMember, { certificateName }: Caller): NewMember {
   return certificateName === undefined ? member : { ...member, certificateName };
 }
 
-/** Answers reads of spares, which have nothing to read. */
+/** Returns the handlers for reads forwarded by spares, which have no data. */
 function readHandlers(
   { driver, reads, options: { clock, store } }: Group,
 ): Pick<GroupHandlers, "query" | "list_databases" | "describe_database"> {
@@ -111,7 +114,7 @@ function readHandlers(
   };
 }
 
-/** The error names no leader: the member that asks looks for it itself. */
+/** The error omits the leader's address because the caller finds the leader itself. */
 function mustLeadToRead(driver: Driver): void {
   if (driver.role === "leader") return;
   throw new NodeError("not_leader", "Cannot read for a spare: this node does not lead; ask again");
@@ -126,17 +129,20 @@ function snapshotHandlers(
         snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
       if (hasForgotten) mustKnow(driver, member);
       if (hasForgotten && driver.leader === 0) {
-        // Perhaps nobody can lead without this member. README.md says why it may go on from what is published here.
+        // An election may be impossible without the caller. It can safely resume from any published state
+        // that covers its lost log.
         mustHavePublished(store, atLeast);
         return begin(atLeast);
       }
       mustLead(driver, "send a snapshot");
-      // A member that takes part must not wait for this: a leader may need its acknowledgement to confirm anything.
-      // Nor for the end of a large transaction: if its leader has died, only this member's acknowledgement may end it.
+      // A participating node must not wait for confirmation, because the leader may need its acknowledgement
+      // to confirm anything. Nor may it wait for a large transaction to end: if that transaction's leader
+      // died, ending it may require this node's acknowledgement.
       if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
       mustLead(driver, "send a snapshot");
-      // What this log does not hold was never committed: what the member has forgotten above it is gone for good.
+      // Entries beyond this log were never committed, so any that the caller lost there can be safely
+      // discarded.
       return begin(Math.max(confirmed, Math.min(atLeast, driver.raft.lastIndex)));
     },
     snapshot_pages: (request) => snapshots.pages(request),
@@ -147,7 +153,10 @@ function snapshotHandlers(
   };
 }
 
-/** A member that has lost its log does not take part yet, and its connection does not tell its cluster. Ids are never given twice. */
+/**
+ * Checks membership by id, which is never reused. A node that lost its log is not participating yet, and its
+ * connection does not identify its cluster.
+ */
 function mustKnow({ raft: { membership } }: Driver, member: NodeId): void {
   if (membership.members.some(({ id }) => id === member)) return;
   throw new NodeError(
@@ -166,7 +175,10 @@ function mustHavePublished({ publishedIndex }: PageStore, index: LogIndex): void
   );
 }
 
-/** A node that does not take part yet asks any member; it is sent on to the leader's peer address. */
+/**
+ * Throws `not_leader` with the leader's peer address, because a node that is not participating yet may call
+ * any node.
+ */
 export function mustLead(driver: Driver, what: string): void {
   if (driver.role === "leader") return;
   const leader = driver.raft.membership.members.find((member) => member.id === driver.leader);

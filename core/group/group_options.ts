@@ -10,15 +10,15 @@ import type { GroupCalls } from "./group_calls.ts";
 import type { GroupFiles } from "./group_files.ts";
 import type { DiskReserve } from "./storage/disk_reserve.ts";
 
-/** All that a group gets from its node, which may have others. */
+/** Everything that a group receives from its node. A node may host several groups. */
 export interface GroupOptions extends GroupFiles {
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** Addresses this process announces. */
+  /** The addresses that this process advertises. */
   readonly addresses: NewMember;
-  /** The other members as the node knew them last: they stand in as long as the log names nobody. */
+  /** The last known peers, used until the log contains a membership. */
   readonly peers: readonly PeerAddress[];
-  /** The cluster may go back to version 0.1. */
+  /** Whether the cluster may be downgraded to version 0.1. */
   readonly beganWithFirstRelease: boolean;
   readonly disk: Disk;
   readonly reserve: DiskReserve;
@@ -26,40 +26,43 @@ export interface GroupOptions extends GroupFiles {
   readonly endOfTurn: EndOfTurn;
   readonly random: Random;
   readonly events: EventSink;
-  /** Connections to members. The node makes them and serves their calls. */
+  /** The peer connections. The node opens them and serves the calls that arrive on them. */
   readonly transport: Pick<Transport, "send" | "reached" | "hasOtherSecret" | "introduced">;
   readonly calls: GroupCalls;
   readonly pool: SqlPool;
   readonly slow: SlowStatements;
   readonly quarantine: Quarantine;
-  /** Random, so that an answer to an earlier life of this process is not taken for a new one. */
+  /**
+   * The first request number. It is random so that a response sent to a previous run of this process matches
+   * no new request.
+   */
   readonly firstNumber: number;
   readonly tickMs: Milliseconds;
   readonly electionTimeoutMs: Milliseconds;
-  /** Time limit for handing leadership over before this node goes, promises to it included. */
+  /** Timeout for transferring leadership before shutdown, including the wait for leases granted to this node. */
   readonly handOverMs: Milliseconds;
-  /** Time that a lighter voter has to keep up for before it leads again; a minute where it is left out. */
+  /** How long a lower-weight voter must stay caught up before leadership returns to it. Defaults to one minute. */
   readonly leadershipReturnMs?: Milliseconds;
   readonly checkpointBytes: number;
   readonly checkpointAgeMs: Milliseconds;
-  /** How far back reads of the past reach; 0: only as far as open views do. */
+  /** How long history is retained for point-in-time reads. With 0, it is retained only for open views. */
   readonly retainMs: Milliseconds;
-  /** Limit of the log on disk. */
+  /** Maximum size of the Raft log on disk. */
   readonly logBytesMax: number;
-  /** The first write to an unknown name creates the database. */
+  /** Whether the first write to an unknown name creates the database. */
   readonly createDatabases: boolean;
-  /** Left out: there is no archive. */
+  /** Omitted if there is no archive. */
   readonly archive?: ArchiveOptions;
-  /** Something may wait from now on: the node looks after time limits with `Group.sweep`. */
+  /** Called when a request may start waiting, so that the node enforces timeouts by calling `Group.sweep`. */
   readonly watch: () => void;
-  /** The membership has changed, or the addresses at which the others are reached: connections follow. */
+  /** Called when the membership or a peer's address changes, so that the node can update its connections. */
   readonly onMembers: (others: readonly PeerAddress[], membership: Membership) => void;
-  /** A leader is known, and it or the membership has changed. May repeat. */
+  /** Called when the leader or the membership changes and a leader is known. Duplicate calls are possible. */
   readonly onLeader: (leader: NodeId) => void;
-  /** Databases of the cluster have tables of walraft's own, or none has any more. Settles when this node's folder says so. */
+  /** Reports whether any database has system tables. Resolves once that is recorded in the data directory. */
   readonly onSystemTables: (areReachable: boolean) => Promise<void>;
-  /** The files of the group have something of a rollback or a branch that older versions cannot read, or nothing any more. */
+  /** Reports whether the group's files contain rollback or branch data that older versions cannot read. */
   readonly onGatedEntries: (areReachable: boolean) => void;
-  /** The process must end; nothing may be acknowledged any more. */
+  /** Called when the process must exit. Nothing may be acknowledged afterward. */
   readonly onFatal: (error: Error) => void;
 }

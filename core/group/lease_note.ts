@@ -1,22 +1,22 @@
 import type { Disk } from "../base/ports.ts";
 import { replaceFile } from "../log/replace_file.ts";
 
-/** The file's presence means: this node has used leases. */
+/** A marker file that exists if this node has ever used leader leases. */
 export const LEASE_NOTE_PATH = "raft/leases";
 
-/** The format of the file, for whoever will need more than that. */
+/** The marker's contents: a format version, for future extensions. */
 export const LEASE_NOTE = new TextEncoder().encode("1\n");
 
 /**
- * Notes durably, before the first promise, that this node makes some. The note stays when leases are turned off, which is
- * when it counts: the life before may have promised something that this one knows nothing of.
- *
- * @returns whether an earlier life may have made promises
+ * Durably records that this node grants leases, before it grants the first one. The marker remains when
+ * leases are turned off. That is when it matters, because the previous run may have granted a lease that this
+ * run does not know about.
+ * @returns whether a previous run may have granted leases
  */
 export async function noteLeases(disk: Disk, isOn: boolean): Promise<boolean> {
   const wasOn = disk.exists(LEASE_NOTE_PATH);
   if (isOn && !wasOn) await replaceFile(disk, LEASE_NOTE_PATH, LEASE_NOTE);
-  // It may have been seen, and not be durable.
+  // The file may be visible but not yet durable.
   else if (isOn) await disk.syncDirectory("raft");
   return wasOn;
 }

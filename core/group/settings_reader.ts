@@ -14,24 +14,24 @@ export interface SettingsReaderDeps {
 
 interface SettingsQuery<Row> {
   readonly sql: string;
-  /** It is tried again by itself. */
+  /** Called when a read fails. The read is retried automatically. */
   readonly onFailed: (facts: { readonly error: string }) => void;
-  /** Called with the rows, and again after each change of the settings. */
+  /** Called with the rows initially and after each change to the settings. */
   readonly use: (rows: readonly Row[]) => void | Promise<void>;
 }
 
 const READ_MS_MAX = 2_000;
-/** Pause after an attempt that failed. */
+/** Delay before a failed read is retried. */
 const RETRY_MS = 1_000;
 
-/** What this node knows of a part of the settings database, read again whenever that has changed. */
+/** Caches part of the settings database on this node and rereads it after every change. */
 export class SettingsReader<Row> {
   readonly #deps: SettingsReaderDeps;
   readonly #query: SettingsQuery<Row>;
   #index: LogIndex = 0;
-  /** The change that could not be read, and when it is tried again. A newer one is read at once. */
+  /** The change that could not be read and the time of the next retry. A newer change is read immediately. */
   #unread: { readonly index: LogIndex | undefined; readonly retryAtMs: Milliseconds } | undefined;
-  /** Present while changed rows are being read; settles when they apply. */
+  /** Set while changed rows are being read. Resolves once they are in effect. */
   reading: Promise<void> | undefined;
 
   constructor(deps: SettingsReaderDeps, query: SettingsQuery<Row>) {
@@ -40,8 +40,9 @@ export class SettingsReader<Row> {
   }
 
   /**
-   * Reads the rows again if the settings have changed. Call it after each publication, before clients get their answers. Call it with
-   * every tick as well: an attempt may have failed, and old quotas may refuse every write that would lead to a publication.
+   * Rereads the rows if the settings changed. Call after each publish, before responding to clients. Also
+   * call on every tick, because after a failed read, outdated quotas could reject every write and so prevent
+   * any further publish.
    */
   refresh(): void {
     const index = this.#changed();
@@ -51,7 +52,10 @@ export class SettingsReader<Row> {
     this.reading = this.#read();
   }
 
-  /** Index of the newest change of the settings, if it is not known yet; 0 when they are gone. */
+  /**
+   * Returns the index of the newest unread change to the settings, if there is one, or 0 if the settings
+   * database was dropped.
+   */
   #changed(): LogIndex | undefined {
     const database = this.#deps.store.find(SETTINGS_DATABASE);
     const index = database === undefined ? 0 : describeDatabase(database).index;
@@ -66,11 +70,11 @@ export class SettingsReader<Row> {
         this.#index = index;
       }
     } catch (error) {
-      // What was read before applies until the next attempt.
+      // The previously read rows stay in effect until the next attempt.
       this.#unread = { index, retryAtMs: this.#deps.clock.nowMs() + RETRY_MS };
       this.#query.onFailed({ error: String(error) });
     }
-    // In the same turn as the last look: no change may fall between.
+    // Clear this in the same turn as the last check so that no change is missed.
     this.reading = undefined;
   }
 

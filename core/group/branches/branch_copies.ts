@@ -9,11 +9,11 @@ export interface BranchCopiesDeps
   extends
     Pick<GroupOptions, "disk" | "clock" | "events" | "log" | "store" | "pool" | "logBytesMax" | "onFatal"> {
   readonly checkpoints: Pick<Checkpoints, "alone">;
-  /** Wakes the reads and writes that wait. */
+  /** Wakes waiting reads and writes. */
   readonly onPublished: (index: LogIndex) => void;
 }
 
-/** How far a member is with its copy of a branch. */
+/** The progress of one node's copy of a branch. */
 export type CopyState = "copying" | "copied" | "no_room";
 
 interface Failure {
@@ -22,13 +22,16 @@ interface Failure {
   readonly retryAtMs: Milliseconds;
 }
 
-/** Pause after a copy that failed; it doubles each time. */
+/** Delay before a failed copy is retried. It doubles after each failure. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
-/** Share of the log's limit that may come in behind the entry of a branch while the copy runs. */
+/** Fraction of the Raft log's size limit that may be appended after a branch's entry while the copy runs. */
 const HELD_SHARE_MAX = 3 / 4;
 
-/** Gives branches their own files on this member: one after the other, from the files and the log of their sources. */
+/**
+ * Creates the files of new branches on this node, one branch at a time, from the source database's files and
+ * the Raft log.
+ */
 export class BranchCopies {
   readonly #deps: BranchCopiesDeps;
   #running: { readonly branch: Database; readonly done: Promise<void> } | undefined;
@@ -41,23 +44,26 @@ export class BranchCopies {
 
   stateOf(id: DatabaseId): CopyState {
     const branch = this.#deps.store.get(id);
-    // An entry that is not committed may be another one than the leader's.
+    // An uncommitted entry may differ from the leader's entry at the same index.
     if (branch === undefined || id > this.#deps.store.publishedIndex) return "copying";
     if (branch.origin === undefined) return "copied";
     return isDiskFull(this.#failures.get(branch)?.error) ? "no_room" : "copying";
   }
 
-  /** The copy that runs holds as much of the log as it may: a follower takes no more entries until that copy has ended. */
+  /**
+   * Whether the running copy pins the maximum share of the Raft log. If so, a follower accepts no entries
+   * until the copy ends.
+   */
   get holdsFullLog(): boolean {
     const origin = this.#running?.branch.origin;
     const { log, logBytesMax } = this.#deps;
     return origin !== undefined && log.endPosition - origin.position > logBytesMax * HELD_SHARE_MAX;
   }
 
-  /** Starts the next copy. To be called when entries were published, and with every tick. */
+  /** Starts the next copy. Call on every tick and whenever entries are published. */
   sweep(): void {
     const { store, pool, clock, onFatal } = this.#deps;
-    // It would hold the log, and the next copy, for nothing.
+    // An unwanted copy would needlessly pin the Raft log and delay the next copy.
     if (this.#running !== undefined && !this.#isWanted(this.#running.branch)) pool.giveUpBranch();
     if (this.#running !== undefined || this.#isStopped) return;
     for (const [branch, { source }] of store.uncopied) {
@@ -73,13 +79,13 @@ export class BranchCopies {
     }
   }
 
-  /** Waits until no file is being written. The next start makes the copies that are missing. */
+  /** Waits until no file is being written. Missing copies are made after the next restart. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running?.done;
   }
 
-  /** A branch that was dropped is still needed by the branches that were made of it. */
+  /** Whether the branch still needs a copy. A dropped branch does if other branches were created from it. */
   #isWanted(branch: Database): boolean {
     const { store } = this.#deps;
     if (store.get(branch.id) !== branch || branch.id > store.publishedIndex) return false;
@@ -89,7 +95,8 @@ export class BranchCopies {
   async #copy(branch: Database, source: Database): Promise<void> {
     const { disk, store, pool, checkpoints, clock, events, onPublished } = this.#deps;
     const startMs = clock.nowMs();
-    // The source may be checkpointed up to the branch meanwhile; the copy still reads those pages in the log.
+    // The source may be checkpointed up to the branch's entry during the copy, which still reads those pages
+    // from the log.
     const hold = source.holdLog({ holdsFrom: source.oldestPosition ?? Infinity });
     try {
       this.#requireFreeSpace(branch);
@@ -110,7 +117,7 @@ export class BranchCopies {
     }
   }
 
-  /** A copy that fills the disk would make the log's writes fail. */
+  /** Throws if the copy does not fit. Filling the disk would make writes to the Raft log fail. */
   #requireFreeSpace(branch: Database): void {
     const bytes = branch.pageCountAt(branch.id) * branch.pageSize;
     const freeBytes = this.#deps.disk.freeBytes();

@@ -10,14 +10,17 @@ const MIB = 1024 * 1024;
 const COUNT = "SELECT count(*) FROM t";
 const SMALL_LOG = { logBytesMax: 2 * MIB };
 
-/** Ends each executor that comes to it. */
+/** A gate that kills every executor that reaches it. */
 class DeadlyGate extends Gate {
   override get opened(): Promise<void> {
     return Promise.reject(new Error("out of memory"));
   }
 }
 
-/** Member 3 has not copied `test`, although that has a name and one more row than `main` had. */
+/**
+ * Starts a cluster in which the branch `test` is visible and has one more row than `main`, but node 3 has not
+ * copied it.
+ */
 async function withSlowMember(tuning: NodeTuning = {}): Promise<BranchCluster> {
   const bench = await BranchCluster.start(3, tuning);
   bench.holdCopies(3);
@@ -28,7 +31,7 @@ async function withSlowMember(tuning: NodeTuning = {}): Promise<BranchCluster> {
   return bench;
 }
 
-/** Ends all members, and damages an entry on member 3. */
+/** Crashes all nodes and corrupts one log entry on node 3. */
 function corruptionEntry(bench: BranchCluster, index: number): void {
   const { log, disk } = bench.cluster.node(3).member.group.options;
   const position = log.positionOf(index);
@@ -114,7 +117,7 @@ for (const fate of ["written", "dropped", "replaced"] as const) {
     await bench.churn("main", 1);
     const pages = await bench.pages(1, "main");
     bench.crash(3);
-    // A copy that runs would keep the log from growing.
+    // A running copy would keep the log from growing.
     cluster.member(3).branchGate = new DeadlyGate();
     await cluster.boot(3);
     await bench.branch("main", "test");
@@ -259,7 +262,7 @@ Deno.test("a branch is whole after a power failure at any step of its copy (prom
     disk.crashAtOperation(disk.operationCount + step);
     bench.releaseCopies(3);
     await cluster.until(() => disk.isDown || (isCopied = bench.store(3).uncopied.size === 0));
-    // The process meets the dead disk, and ends.
+    // Let the process hit the failed disk and exit.
     await cluster.advance(50);
     bench.crash(3);
     cluster.member(3).fatal.length = 0;

@@ -7,17 +7,20 @@ import type { PageStore } from "../../pages/page_store.ts";
 import { sumFile } from "../../pages/page_sums.ts";
 import { fileNameFor, removeFiles } from "../storage/checkpoints.ts";
 
-/** No database has such a name, and a node that starts removes files without a record. */
+/**
+ * Returns the temporary file name of a copy. It is not a valid database name, and startup removes files that
+ * have no metadata.
+ */
 function draftName({ id }: Database): string {
   return `~${id}`;
 }
 
-/** Asks for the files that the source would have after a checkpoint at the entry of the branch. */
+/** Builds the request for the files that the source would have after a checkpoint at the branch's entry. */
 export function orderBranch(branch: Database, source: Database): BranchOrder {
   return { ...orderCheckpoint(source, branch.id), into: draftName(branch) };
 }
 
-/** Makes a finished copy the first checkpoint of the branch. No other checkpoint may run. */
+/** Installs a finished copy as the branch's first checkpoint. No other checkpoint may be running. */
 export async function placeBranch(disk: Disk, store: PageStore, branch: Database): Promise<void> {
   const { id, pageSize } = branch;
   const { pageCount } = mustHave(branch.origin, "the origin of a branch");
@@ -29,7 +32,7 @@ export async function placeBranch(disk: Disk, store: PageStore, branch: Database
   store.checkpointed(branch, state);
 }
 
-/** Gives back the room of a copy that was not placed. */
+/** Frees the disk space of a copy that was not installed. */
 export function removeDraft(disk: Disk, branch: Database): void {
   removeFiles(disk, draftName(branch));
 }

@@ -24,23 +24,29 @@ export interface BranchMakerDeps
   readonly copies: Pick<BranchCopies, "stateOf">;
 }
 
-/** A branch between its entry and its name. */
+/** A branch whose entry has been proposed but that is not yet visible under its name. */
 interface Making {
   readonly key: string;
   readonly term: number;
   readonly answer: Promise<RestoreAsOfAnswer>;
 }
 
-/** Share of the log's limit that may come in before a majority has the copy. Below that at which followers take no more entries. */
+/**
+ * Fraction of the Raft log's size limit that may be appended before a majority has the copy. It is below the
+ * fraction at which followers stop accepting entries.
+ */
 const HELD_SHARE_MAX = 1 / 2;
-/** Voters are asked for their copy after a tenth of the time that it has taken so far, within these bounds. */
+/** The interval for polling the voters is a tenth of the elapsed time, clamped to these bounds. */
 const ASK_MS_MIN = 5;
 const ASK_MS_MAX = 250;
 
-/** Makes branches of the present, on the leader: proposes the entry, waits for a majority of copies, gives the branch its name. */
+/**
+ * Creates branches of a database's current state on the leader. It proposes the entry, waits until a majority
+ * has copied the branch, and then makes the branch visible under its name.
+ */
 export class BranchMaker {
   readonly #deps: BranchMakerDeps;
-  /** By the name of the branch. */
+  /** Keyed by branch name. */
   readonly #making = new Map<string, Making>();
   #isStopped = false;
 
@@ -48,7 +54,7 @@ export class BranchMaker {
     this.#deps = deps;
   }
 
-  /** @returns null when a member may not read the entry; nothing was logged then */
+  /** @returns null, without logging anything, if some node might be too old to read the entry */
   async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfAnswer | null> {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey } = request;
@@ -91,13 +97,13 @@ export class BranchMaker {
       return this.#respond(branch);
     } catch (error) {
       void this.#abort(branch.id, term);
-      // A write may have created a database of that name meanwhile.
+      // A write may have created a database with that name in the meantime.
       if (error instanceof NodeError && error.code === "database_exists") throw nameTaken(from, name);
       throw error;
     }
   }
 
-  /** Resolves when this member and a majority of the voters have their copies. */
+  /** Resolves when this node and a majority of the voters have copied the branch. */
   async #untilCopied(
     branch: Database,
     { from, name }: BranchRequest,
@@ -148,7 +154,10 @@ export class BranchMaker {
     );
   }
 
-  /** Drops the staged branch, as soon as the log takes the entry. The next leader does it where this one cannot. */
+  /**
+   * Drops the staged branch as soon as the Raft log accepts the entry. If this node loses leadership, the
+   * next leader drops it.
+   */
   async #abort(id: DatabaseId, term: number): Promise<void> {
     const { clock, store, writes: { catalog } } = this.#deps;
     while (this.#leads(term) && store.get(id)?.isStaged === true) {

@@ -92,7 +92,7 @@ Deno.test("a branch is given up when its time is over, and when it holds half of
   const made = bench.begin("main", "test");
   await bench.churn("main", 1.2 * MIB);
   await rejects(bench.cluster.finish(made), { code: "view_expired", message: /--log-bytes/ });
-  // The copies are still held up.
+  // The copies are still blocked.
   await bench.churn("main", 2 * MIB);
   for (const { id, disk } of bench.cluster.members) {
     ok(bench.logBytes(id) <= 2 * MIB);

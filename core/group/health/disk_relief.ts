@@ -11,13 +11,13 @@ export interface DiskReliefDeps extends Pick<GroupOptions, "clock" | "handOverMs
 }
 
 /**
- * Others may be no better off: then leadership goes round in a circle, and must not do so fast. Each term takes some of the
- * room that is left. So the pause doubles each time, until there is room.
+ * Bounds of the delay between transfers. If every disk is full, leadership circulates and each new term uses
+ * up more space, so the delay doubles after each transfer until space is freed.
  */
 const PAUSE_MS_MIN = 500;
 const PAUSE_MS_MAX = 10_000;
 
-/** A leader without room on its disk hands over to one that may have some. */
+/** Transfers leadership away from a node whose disk is full. */
 export class DiskRelief {
   readonly #deps: DiskReliefDeps;
   #nextMs: Milliseconds = 0;
@@ -27,14 +27,14 @@ export class DiskRelief {
     this.#deps = deps;
   }
 
-  /** Called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     const { reserve, clock, driver, admin, handOverMs } = this.#deps;
     if (!reserve.isFull) this.#pauseMs = PAUSE_MS_MIN;
     if (!reserve.isFull || driver.role !== "leader" || clock.nowMs() < this.#nextMs) return;
     this.#nextMs = clock.nowMs() + this.#pauseMs;
     this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
-    // There may be nobody to hand over to.
+    // There may be no node that can take over.
     admin.transfer(undefined, clock.nowMs() + handOverMs).catch(() => {});
   }
 }

@@ -9,7 +9,7 @@ Deno.test("DiskRelief: a leader on a full disk that leads again soon hands over 
   const relief = new DiskRelief({
     reserve,
     clock,
-    // It wins every election that follows.
+    // This node wins every subsequent election.
     driver: { role: "leader" },
     admin: { transfer: () => Promise.resolve({ leaderId: handedOver.push(clock.nowMs()) }) },
     handOverMs: 1_000,

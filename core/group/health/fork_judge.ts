@@ -17,17 +17,21 @@ export interface ForkJudgeDeps
   readonly calls: GroupCalls;
 }
 
-/** A fork shows itself with every message of the leader; all members are asked at most this often. */
+/**
+ * Minimum interval between polls of the other nodes. Without it, every message from the leader would trigger
+ * one.
+ */
 const PAUSE_MS = 1_000;
 
 /**
- * Two logs disagree where Raft says that they cannot: one of them is damaged, and neither side knows which. This asks all
- * members what they hold at that index. The node that a majority contradicts stops, whether it leads or follows (promise 4);
- * nobody else does, and without enough answers nobody at all: the next sign of the fork asks again.
+ * Resolves forks. When two logs differ in a way that Raft rules out, one is corrupt, but neither node knows
+ * which. This class asks every node for its entry at that index. Only a node that a majority contradicts
+ * stops, whether it is the leader or a follower (promise 4). With too few responses no node stops, and the
+ * next sign of the fork triggers another poll.
  */
 export class ForkJudge {
   readonly #deps: ForkJudgeDeps;
-  /** The end of the log as it was read from disk, until it is known that the leader has the same. */
+  /** The last log entry found on disk at startup. Cleared once it is known to match the leader's. */
   #unchecked: { readonly index: LogIndex; readonly mark: LogMark } | undefined;
   #judging = false;
   #notBeforeMs = -Infinity;
@@ -40,17 +44,18 @@ export class ForkJudge {
   }
 
   /**
-   * With every tick. What comes from a leader is compared as it comes, what was on disk at the start is not: without new
-   * entries nobody would look at it, and reads would be served from it. So it is compared once.
-   *
-   * @param leader 0 when unknown
+   * Compares the log found on disk at startup with the leader's log, once. Entries from a leader are checked
+   * on arrival, but an idle cluster would otherwise serve reads from the old log without ever checking it.
+   * Call on every tick.
+   * @param leader 0 if unknown
    */
   sweep(leader: NodeId): void {
     if (this.#unchecked === undefined || leader === 0) return;
     const { nodeId, log } = this.#deps;
     const { index, mark } = this.#unchecked;
     const now = this.mark(index);
-    // A leader is compared by its followers. Otherwise what was added or put in its place was compared with what is before.
+    // A leader is checked by its followers. Any appended or replaced entry was already checked against the
+    // log before it.
     if (leader === nodeId || log.lastIndex() > index || now === null || !isSame(now, mark)) {
       this.#unchecked = undefined;
     } else this.#start(() => this.#compare(leader, index, now));
@@ -63,11 +68,11 @@ export class ForkJudge {
     else if (contradicts(ours, theirs)) await this.#judge(index, "compared_after_start", leader);
   }
 
-  /** The core has met a fork and did not act on the message that showed it. */
+  /** Handles a fork that the Raft core detected. The core ignored the message that revealed it. */
   suspect({ index, reason, leader }: Pick<Fork, "index" | "reason" | "leader">): void {
     switch (reason) {
       case "acknowledged_entries_missing":
-        // Nothing to compare: the leader knows from this node itself that it had them.
+        // No comparison is needed, because this node itself acknowledged the entries to the leader.
         return this.#deps.onFatal(
           new Error(
             `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it. Remove this node from the ` +
@@ -75,7 +80,7 @@ export class ForkJudge {
           ),
         );
       case "chain_broken":
-        // The message contradicts itself: this node's log has no part in it.
+        // The message is inconsistent in itself, so this node's log is not at fault.
         return this.#start(() => this.#report(leader, index));
       case "hash_differs":
       case "committed_entry_differs":
@@ -83,12 +88,12 @@ export class ForkJudge {
     }
   }
 
-  /** Another member says that its log and this one's disagree. */
+  /** Handles another node's report that its log differs from this node's log. */
   suspectedBy(member: NodeId, index: LogIndex): void {
     this.#start(() => this.#judge(index, `member ${member} holds another entry`, undefined));
   }
 
-  /** The entry that this node holds; null where its log does not reach. */
+  /** Returns the mark of the local entry at `index`, or null if the log does not contain that index. */
   mark(index: LogIndex): LogMark | null {
     const { log, store } = this.#deps;
     const term = log.termAt(index);
@@ -117,7 +122,7 @@ export class ForkJudge {
     const verdict = forkVerdict(ours, theirs, raft.membership, nodeId);
     events.event("fork_judged", { index, reason, verdict, ours, theirs });
     if (verdict === "minority") return await this.#stop({ index, reason, ours, theirs });
-    // Also when undecided: the leader may reach members that this node does not.
+    // Report even if the verdict is undecided, because the leader may reach nodes that this node cannot.
     if (leader !== undefined) await this.#report(leader, index);
   }
 
@@ -126,13 +131,13 @@ export class ForkJudge {
     const others = raft.membership.members.map(({ id }) => id).filter((id) => id !== nodeId);
     const theirs: Record<NodeId, LogMark | null> = {};
     await Promise.all(others.map(async (id) => {
-      // Who cannot be asked has no voice.
+      // An unreachable node does not count toward either side.
       theirs[id] = await calls.to(id, "log_mark", { index }).catch(nullIfRejected);
     }));
     return theirs;
   }
 
-  /** @param isOwn the log of this node is the wrong one */
+  /** @param isOwn whether this node's log is the corrupt one */
   async #report(member: NodeId, index: LogIndex, isOwn = false): Promise<void> {
     const { nodeId, calls } = this.#deps;
     const news = isOwn ? { index, isOwn } : { index };
@@ -141,11 +146,11 @@ export class ForkJudge {
 
   async #stop(found: Pick<ForkReport, "index" | "reason" | "ours" | "theirs">): Promise<void> {
     const { disk, clock, nodeId, onFatal, raft } = this.#deps;
-    // For `walraft status`, which cannot ask this node any more. Nobody waits for the answers.
+    // Notify the other nodes, without waiting, so that `walraft status` can show why this node stopped.
     for (const { id } of raft.membership.members) this.#report(id, found.index, true).catch(() => {});
     const report: ForkReport = { wallMs: clock.wallMs(), nodeId, ...found };
     let unwritten = "";
-    // Without a report the node stops all the same, and meets the fork again when it is started.
+    // Stop even if the report cannot be written. The node will detect the fork again after a restart.
     await writeForkReport(disk, report).catch((error) => {
       unwritten = ` (the report could not be written: ${error instanceof Error ? error.message : error})`;
     });

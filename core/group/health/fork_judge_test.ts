@@ -18,13 +18,13 @@ import type { LogMark } from "./fork_verdict.ts";
 
 const mark = (term: number, hash: number, committed = true): LogMark => ({ term, hash, committed });
 
-/** Member 1 of three, with (term 2, hash 7) at every index; `answers` is what the others hold. */
+/** Node 1 of three, with term 2 and hash 7 at every index. `responses` holds the other nodes' marks. */
 class Bench {
   readonly disk = new SimDisk({ seed: 1 });
   readonly clock = new ManualClock();
   readonly fatal: string[] = [];
   readonly reported: [number, number][] = [];
-  /** Who heard that this node stops. */
+  /** The nodes that were notified that this node is stopping. */
   readonly left: number[] = [];
   readonly verdicts: unknown[] = [];
   asked = 0;
@@ -184,7 +184,7 @@ Deno.test("ForkJudge need not compare where new entries were compared, or where 
   strictEqual(leading.asked, 0);
 });
 
-/** Writes the log of a node that is down anew: only a comparison with other logs can tell that it is not the old one. */
+/** Rewrites the log of a stopped node so that only a comparison with other logs can detect the change. */
 async function rewriteLog(disk: SimDisk, change: (entries: Entry[]) => Entry[]): Promise<void> {
   const { clusterId } = readNodeIdentity(disk) ?? { clusterId: "" };
   const { log, recovery } = await Log.open(disk, { clusterId });
@@ -202,7 +202,7 @@ async function rewriteLog(disk: SimDisk, change: (entries: Entry[]) => Entry[]):
   await rewritten.close();
 }
 
-/** Another text of the same length wherever a page holds one row, with the checksums of those pages. */
+/** Replaces one row's text with other text of the same length in every page, and fixes the page checksums. */
 function falsify(entries: Entry[]): Entry[] {
   let count = 0;
   const falsified = entries.map((entry) => {
@@ -233,7 +233,10 @@ async function writtenCluster(): Promise<NodeCluster> {
 
 const SIXTH = "SELECT a FROM t WHERE rowid = 6";
 
-/** The wrong node has stopped with a report; the others have the old data and take new. */
+/**
+ * Asserts that the corrupt node stopped with a report and that the other nodes keep their data and accept
+ * writes.
+ */
 async function othersGoOn(cluster: NodeCluster, wrong: number): Promise<void> {
   const { fatal, disk } = cluster.member(wrong);
   match(fatal[0]!.message, /This node is in the minority/);
@@ -277,7 +280,7 @@ Deno.test("A leader with another log stops as soon as a majority can say so (pro
   for (const id of [1, 2, 3]) cluster.crash(id);
   await rewriteLog(cluster.member(1).disk, falsify);
   await cluster.boot(1);
-  // Its election timeout is over first.
+  // Let node 1's election timeout expire first.
   await cluster.advance(450);
   await cluster.boot(2);
   await cluster.until(() => cluster.leader !== undefined);

@@ -1,6 +1,7 @@
 /**
- * `fork.json`: why a node stopped that a majority contradicts. JSON for people: the first thing an operator looks for. While
- * it is there the node does not start again, since a supervisor would otherwise start it into the same fork for ever.
+ * `fork.json` explains why a node stopped after a majority contradicted its log. It is human-readable because
+ * it is the first thing an operator looks for. The node does not start while the file exists; otherwise a
+ * supervisor would restart it into the same fork forever.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
@@ -15,10 +16,10 @@ export interface ForkReport {
   readonly wallMs: Milliseconds;
   readonly nodeId: NodeId;
   readonly index: LogIndex;
-  /** How it was noticed: of core/raft/output.ts, or which member said so. */
+  /** How the fork was detected: a reason from core/raft/output.ts, or the node that reported it. */
   readonly reason: string;
   readonly ours: LogMark | null;
-  /** The answers of the others, by member. */
+  /** The other nodes' responses, by node id. */
   readonly theirs: LogMarks;
 }
 
@@ -34,9 +35,8 @@ export function writeForkReport(disk: Disk, report: ForkReport): Promise<void> {
 }
 
 /**
- * Undefined when there is none, which is as it should be.
- *
- * @throws NodeError `internal` when the file is there and says nothing
+ * Returns the report, or undefined in the normal case that there is none.
+ * @throws NodeError `internal` if the file exists but cannot be parsed
  */
 export function readForkReport(disk: Disk): ForkReport | undefined {
   const bytes = readWholeFile(disk, FORK_REPORT_PATH);
@@ -76,7 +76,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null;
 }
 
-/** Says in words what was found, and what to do. */
+/** Describes the fork and the remedy for an operator. */
 export function explainFork({ nodeId, index, reason, ours, theirs }: ForkReport): string {
   const held = Object.entries(theirs).map(([id, mark]) => `member ${id} ${describe(mark)}`).join(", ");
   return `the log of node ${nodeId} is not that of the majority: at entry ${index} it holds ${

@@ -1,43 +1,42 @@
 /**
- * Which of several logs that disagree is the wrong one. Nobody can tell by looking at one log: checksums and running hash
- * may be sound in each. What the majority holds counts, as everywhere in Raft.
+ * Decides which of several conflicting logs is corrupt. One log alone cannot show this, because its checksums
+ * and running hash may be valid. As elsewhere in Raft, the majority decides.
  *
- * Not every difference is a fork. At one index
- * - the same term and the same hash: the same log up to here;
- * - the same term and another hash: a contradiction, committed or not. A term has one leader, it writes each index once,
- *   and the running hash covers everything before;
- * - another term: nothing wrong as long as one side does not know its entry to be committed, since the next leader may
- *   replace it. Where both do, it is a contradiction: what is committed is never replaced.
+ * Not every difference is a fork. Two entries with the same term and hash mean that the logs are identical up
+ * to that index. The same term with different hashes is a conflict, committed or not, because a term has one
+ * leader, that leader writes each index once, and the running hash covers all earlier entries. Different
+ * terms are a conflict only if both nodes know their entry to be committed, because the next leader may
+ * replace an uncommitted entry.
  *
- * Answers are not of one moment, and need not be: a contradiction in this sense stays one.
+ * The responses need not be simultaneous, because such a conflict is permanent.
  *
- * What this cannot tell: a damaged leader that hands its log to a follower which was behind makes that follower one of its
- * kind. Then a sound node may be in the minority; it stops, with both versions in its report.
+ * There is one limitation. A corrupt leader that replicates its log to a lagging follower corrupts that
+ * follower too. An intact node may then be in the minority. It stops and records both versions in its report.
  */
 import type { NodeId, Term } from "../../base/ids.ts";
 import { type Electorate, voteOutcome } from "../../raft/quorum.ts";
 
-/** The entry that a member's log holds at an index. */
+/** Identifies the entry that a node's log holds at an index. */
 export interface LogMark {
   readonly term: Term;
   /** Running hash over all entries up to this one. */
   readonly hash: number;
-  /** The member knows that the entry is committed. */
+  /** Whether the node knows that the entry is committed. */
   readonly committed: boolean;
 }
 
-/** The answers by member; null or absent: it could not be asked, or its log does not reach there. */
+/** The responses by node id. A mark is null or absent if the node was unreachable or its log lacks the index. */
 export type LogMarks = Readonly<Record<NodeId, LogMark | null>>;
 
 export type ForkVerdict =
-  /** A majority of the voters agrees with each other and contradicts this node. */
+  /** A majority of the voters hold the same entry, and it contradicts this node's entry. */
   | "minority"
-  /** A majority of the voters holds what this node holds. */
+  /** A majority of the voters hold the same entry as this node. */
   | "majority"
-  /** Not enough answers, or no majority for anything. */
+  /** There were too few responses, or no entry has a majority. */
   | "undecided";
 
-/** In a joint configuration both majorities are needed. A node without a vote is judged by those who have one. */
+/** During joint consensus, a verdict needs both majorities. A nonvoting node is judged by the voters. */
 export function forkVerdict(
   ours: LogMark | null,
   theirs: LogMarks,
@@ -64,12 +63,12 @@ function isHeldByMajority(mark: LogMark, marks: LogMarks, electorate: Electorate
   return voteOutcome(electorate, holds) === "won";
 }
 
-/** Whether both have the same entry, and the same log before it. */
+/** Whether two logs are identical up to and including the marked entry. */
 export function isSame(one: LogMark, other: LogMark): boolean {
   return one.term === other.term && one.hash === other.hash;
 }
 
-/** One of the two logs is damaged. */
+/** Whether the marks prove that one of the two logs is corrupt. */
 export function contradicts(one: LogMark, other: LogMark): boolean {
   if (one.term === other.term) return one.hash !== other.hash;
   return one.committed && other.committed;

@@ -1,6 +1,6 @@
 /**
- * Brings damaged bytes back from other members: an entry of the log as a whole, proven by the running hash, or a page of
- * a `.db` file, proven by its checksum.
+ * Repairs corrupt data with copies from other nodes: either a whole log entry, verified by the running hash,
+ * or a page of a `.db` file, verified by its checksum.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds, PageNumber } from "../../base/ids.ts";
@@ -35,12 +35,12 @@ export interface RepairDeps {
   readonly onFatal: (error: Error) => void;
 }
 
-/** Pause before bytes are asked for again that nobody could supply. */
+/** Delay before retrying a repair for which no node could supply the data. */
 const RETRY_MS = 5_000;
 
 export class Repair {
   readonly #deps: RepairDeps;
-  /** Repairs under way, and those that failed lately with the time from which on they may be tried again. */
+  /** Repairs in progress and recently failed repairs, each with the earliest time at which it may be retried. */
   readonly #known = new Map<string, Milliseconds>();
   repairedCount = 0;
   failedCount = 0;
@@ -49,14 +49,14 @@ export class Repair {
     this.#deps = deps;
   }
 
-  /** A page was read that is not what was written. Reports may repeat and may be late. */
+  /** Repairs a page that failed its checksum. Reports may be duplicated or stale. */
   page(databaseId: DatabaseId, corruption: PageCorruption): void {
     if (corruption.place === "log") {
       const index = this.#deps.log.indexAt(corruption.position);
       return index === undefined ? undefined : this.entry(index);
     }
     const database = this.#deps.store.get(databaseId);
-    // Of a view that was given up: a newer copy has taken the page's place.
+    // Ignore a report from an expired view, because a newer checkpoint has replaced the page.
     if (database === undefined || corruption.at < database.historyFrom) return;
     this.#once(
       `page ${corruption.pageNumber} of ${corruption.path}`,
@@ -64,12 +64,15 @@ export class Repair {
     );
   }
 
-  /** A durable entry of the log is damaged. */
+  /** Repairs a corrupt durable log entry. */
   entry(index: LogIndex): void {
     this.#once(`entry ${index} of the log`, () => this.#repairEntry(index));
   }
 
-  /** Bounded: damage beyond that is found again. */
+  /**
+   * Starts a repair unless it is already tracked. Reports beyond the tracking limit are dropped and will
+   * recur.
+   */
   #once(what: string, work: () => Promise<boolean>): void {
     const { clock, events, onFatal } = this.#deps;
     const notBeforeMs = this.#known.get(what);
@@ -94,14 +97,14 @@ export class Repair {
 
   async #repairEntry(index: LogIndex): Promise<boolean> {
     const { log, store, onFatal } = this.#deps;
-    // Gone meanwhile, cut or truncated: nothing to repair.
+    // The entry needs no repair if it has since been compacted or truncated.
     const isGone = (): boolean => index < log.firstIndex() || index > log.syncedIndex;
     const outcome = await this.#fromAnyone("log_entry", { index }, async (entry) => {
       if (!isGone()) await log.repair(entry);
       return true;
     });
     if (outcome !== "nobody_has_it" || isGone()) return outcome === "repaired" || isGone();
-    // All others have cut it from their logs. Where nothing here needs it either, it is only waiting to go.
+    // All other nodes have compacted the entry away. That is harmless if this node no longer needs it either.
     const { neededPosition } = store;
     if (neededPosition === Infinity || index < (log.indexAt(neededPosition) ?? 0)) return false;
     onFatal(
@@ -123,14 +126,14 @@ export class Repair {
         const isGone = store.get(database.id) !== database || database.checkpoint.index !== request.at;
         if (isGone) return true;
         const isPut = await this.#putPage(database, pageNumber, response);
-        // What its sessions keep of the file may be wrong.
+        // Open sessions may have cached the corrupt data.
         if (isPut) pool.reopen(database);
         return isPut;
       }));
     return outcome === "repaired";
   }
 
-  /** No checkpoint runs. Returns false when the page offered is not the one that was lost. */
+  /** Writes the fetched page, or returns false if it is not the lost version. No checkpoint may be running. */
   async #putPage(
     database: Database,
     pageNumber: PageNumber,
@@ -145,8 +148,9 @@ export class Repair {
     const sum = crc32(bytes);
     const file = disk.openFile(databaseFile(fileName), "write");
     try {
-      // A page of another index counts only if it is the same there: its checksum says so, or what lies here does. A member
-      // that lags proves nothing: what it has and what a lost write left here may be the same old page.
+      // A page from another index is accepted only if it matches the stored checksum or the bytes on disk.
+      // Matching bytes from a lagging node prove nothing, because a lost write could have left the same stale
+      // page here.
       const isVerified = sum === expected || index === checkpoint.index ||
         (index > checkpoint.index && isAt(file, bytes, pageNumber));
       if (!isVerified) return false;
@@ -159,7 +163,7 @@ export class Repair {
     return true;
   }
 
-  /** Mends a checksum: all are written anew, as a checkpoint does. */
+  /** Fixes one checksum by rewriting the whole checksum file, as a checkpoint does. */
   async #putSum(database: Database, pageNumber: PageNumber, sum: number): Promise<void> {
     const { disk } = this.#deps;
     const { fileName, pageSize, checkpoint } = database;
@@ -177,7 +181,7 @@ export class Repair {
     await disk.syncDirectory("db");
   }
 
-  /** Asks one member after the other until one has an answer that can be used. */
+  /** Asks the other nodes in turn until one returns a usable response. */
   async #fromAnyone<M extends RepairMethod>(
     method: M,
     request: GroupMethods[M]["request"],
@@ -205,7 +209,7 @@ function isAt(file: DiskFile, bytes: Uint8Array, pageNumber: PageNumber): boolea
   return found.every((byte, i) => byte === bytes[i]);
 }
 
-/** An entry as this member has it, checked; null when it is not there, or is damaged here as well. */
+/** Returns a verified local entry, or null if it is missing or is corrupt on this node too. */
 export function readEntry(log: Log, index: LogIndex, repair: Repair): Entry | null {
   if (index < log.firstIndex() || index > log.lastIndex()) return null;
   try {
@@ -217,7 +221,7 @@ export function readEntry(log: Log, index: LogIndex, repair: Repair): Entry | nu
   }
 }
 
-/** A page as this member has it, checked. */
+/** Returns this node's version of a page, verified against its checksum. */
 export async function readPage(
   store: PageStore,
   pool: SqlPool,

@@ -19,26 +19,26 @@ export interface ScrubberDeps {
   readonly checkpoints: Pick<Checkpoints, "isCopying">;
 }
 
-/** Pace of reading: 80 GB a day, one part in a thousand of what a disk can do. */
+/** The read rate: about 80 GB a day, or a thousandth of a disk's throughput. */
 const BYTES_PER_SECOND = 1024 * 1024;
-/** Read and checked at once: well under a millisecond on the main thread. */
+/** Bytes checked per step, which takes well under a millisecond on the main thread. */
 const CHUNK_BYTES = 256 * 1024;
-/** Pause after everything was looked at once. */
+/** Delay between full passes. */
 const REST_MS = 600_000;
 
-/** The place that a round has reached: first the log, then one database after the other. */
+/** The position of the current pass, which covers the Raft log first and then each database. */
 type Place =
   | { readonly at: "log"; readonly next: LogIndex }
   | { readonly at: "file"; readonly databaseId: DatabaseId; readonly next: PageNumber };
 
 /**
- * Reads what nobody asks for, slowly and for ever, so that damage is found while other members can still supply what was
- * lost. Found damage goes to `Repair`.
+ * Slowly and continuously rereads stored data, so that corruption is found while other nodes can still supply
+ * intact copies. It passes any corruption to `Repair`.
  */
 export class Scrubber {
   readonly #deps: ScrubberDeps;
   #place: Place = { at: "log", next: 0 };
-  /** The databases that this round has not reached yet. */
+  /** The databases that the current pass has not reached yet. */
   #ahead: Iterator<Database> = [].values();
   #nextMs: Milliseconds;
   checkedBytes = 0;
@@ -48,7 +48,7 @@ export class Scrubber {
     this.#nextMs = deps.clock.nowMs();
   }
 
-  /** Called with every tick: checks one piece when its time has come. */
+  /** Checks one chunk if it is due. Call on every tick. */
   sweep(): void {
     const nowMs = this.#deps.clock.nowMs();
     if (nowMs < this.#nextMs) return;
@@ -109,7 +109,7 @@ export class Scrubber {
     const read = file.readAt(bytes, (pageNumber - 1) * database.pageSize);
     const expected = sums.get(pageNumber);
     if (read === bytes.length && crc32(bytes) === expected) return;
-    // An interrupted copy may have put a newer page there; readers find it in the log.
+    // An interrupted checkpoint may have written a newer page here. Readers get that page from the log.
     if (database.feed.replaces(pageNumber)) return;
     this.#deps.repair.page(database.id, {
       place: "file",
@@ -121,7 +121,7 @@ export class Scrubber {
   }
 }
 
-/** Databases with a file whose pages have checksums. */
+/** Whether the database has a file with page checksums. */
 function isChecked({ checkpoint }: Database): boolean {
   return checkpoint.index > 0 && checkpoint.hasSums === true;
 }

@@ -11,20 +11,20 @@ export interface FeatureGateDeps
   readonly versions: MemberVersions;
 }
 
-/** Who branches more often than this keeps a log of the usual length. */
+/**
+ * Delay after the last branch or rollback before its entry is compacted away. More frequent branching leaves
+ * the log at its usual length.
+ */
 const KEPT_MS = 600_000;
 
-/**
- * Keeps the entries of rollbacks and branches away from versions that cannot read them, and would end. README.md, "Members of
- * older versions", has the rules.
- */
+/** Keeps rollback and branch entries away from older versions, which would crash on them. */
 export class FeatureGate {
   readonly #deps: FeatureGateDeps;
-  /** The last such entry, and when it came; those from before the start of this node count as old. */
+  /** The last gated entry and the time it arrived. Entries from before startup count as old. */
   #last: { readonly index: LogIndex; readonly sinceMs: Milliseconds };
   #wereInLog = false;
   #isMarked: boolean | undefined;
-  /** Members that get no further entries, until they connect again. */
+  /** The nodes that receive no further entries until they reconnect. */
   readonly heldBack = new Set<NodeId>();
 
   constructor(deps: FeatureGateDeps) {
@@ -42,17 +42,16 @@ export class FeatureGate {
   }
 
   /**
-   * To be called on the leader before such an entry is proposed, in the same turn.
-   *
-   * @param attempt begins the error's message: "Cannot roll back shop"
-   * @throws NodeError that names a member which may not read it
+   * Call on the leader before proposing a gated entry, in the same turn of the event loop.
+   * @param attempt the start of the error message, such as "Cannot roll back shop"
+   * @throws NodeError naming a node that might be too old to read the entry
    */
   mustBeReadByAll(attempt: string): void {
     const rejection = this.#deps.versions.featureGateRejection(this.areInLog);
     if (rejection !== undefined) throw new NodeError("statement_refused", `${attempt}: ${rejection}`);
   }
 
-  /** @throws NodeError when the node that asks for a place in the cluster cannot read the log */
+  /** @throws NodeError if the joining node is too old to read the log */
   mustAdmit({ version = READS_GATED_ENTRIES }: Caller): void {
     if (version >= READS_GATED_ENTRIES || !this.areInLog) return;
     throw new NodeError(
@@ -62,7 +61,10 @@ export class FeatureGate {
     );
   }
 
-  /** Whether the message has to be dropped: a member has come back with an older version before it had such an entry. */
+  /**
+   * Whether the message must be dropped because it carries a gated entry to a node that restarted with an
+   * older version.
+   */
   holdsBack(message: Message): boolean {
     const { versions, events } = this.#deps;
     if (message.kind !== "append" || !versions.lacksGatedEntries(message.to)) return false;
@@ -76,13 +78,19 @@ export class FeatureGate {
     return true;
   }
 
-  /** The entry up to which the log should go, however short it is, so that older versions can open it again. */
+  /**
+   * The index through which the log should be compacted, however short it is, so that older versions can open
+   * it again.
+   */
   get outdatedIndex(): LogIndex | undefined {
     const { index, sinceMs } = this.#last;
     return this.areInLog && this.#deps.clock.nowMs() - sinceMs >= KEPT_MS ? index : undefined;
   }
 
-  /** Keeps `node.json` true. To be called when entries were appended, with every tick, and when the files are closed. */
+  /**
+   * Keeps the flag in `node.json` current. Call after entries are appended, on every tick, and when the files
+   * are closed.
+   */
   refresh(): void {
     const { store, clock, events, onGatedEntries } = this.#deps;
     const { areInLog } = this;
@@ -93,7 +101,7 @@ export class FeatureGate {
       events.event("log_readable_by_older_versions", {});
     }
     this.#wereInLog = areInLog;
-    // An older version would take the files of an undone database for those of its successor.
+    // An older version would mistake the files of a rolled-back database for the files of its replacement.
     const isMarked = areInLog || (this.#isMarked !== false && store.misnamed.length > 0);
     if (isMarked !== this.#isMarked) onGatedEntries(isMarked);
     this.#isMarked = isMarked;

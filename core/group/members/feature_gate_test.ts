@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { RollbackCluster } from "../../../tests/support/rollback_cluster.ts";
 
-/** The version of the protocol between members that release 0.2 speaks. */
+/** The peer protocol version of release 0.2. */
 const OLDER = 4;
 
 async function bootWith(bench: RollbackCluster, id: number, version: number | undefined): Promise<void> {

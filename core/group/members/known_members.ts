@@ -10,17 +10,17 @@ type KnownMembersOptions = Pick<GroupOptions, "nodeId" | "peers" | "events" | "o
 };
 
 /**
- * The newest membership this node knows: who belongs to the cluster, as what, and where. The log tells it, except on a
- * spare: spares do not receive the log, so leaders tell them (`Announcements`). What they say counts until the log has come
- * as far, which happens when the node gets another role.
+ * The newest membership that this node knows, with each member's role and addresses. It normally comes from
+ * the Raft log. Spares do not receive the log, so the leader sends them updates instead. An update applies
+ * until the local log reaches its index, which happens when the spare gets another role.
  */
 export class KnownMembers {
   readonly #options: KnownMembersOptions;
   readonly #versions: MemberVersions;
-  /** Members that stopped because a majority contradicts their logs, until they connect again. */
+  /** The nodes that stopped because a majority contradicted their logs. A node is removed when it reconnects. */
   readonly forked = new Set<NodeId>();
   #reported: { readonly index: LogIndex; readonly membership: Membership } | undefined;
-  /** Addresses at which members were found that are not at their address in the log. */
+  /** The actual addresses of nodes that were found somewhere other than their logged address. */
   readonly #found = new Map<NodeId, { readonly raftAddress: string; readonly insteadOf: string }>();
 
   constructor(options: KnownMembersOptions, versions: MemberVersions) {
@@ -35,7 +35,7 @@ export class KnownMembers {
       : raft.membership;
   }
 
-  /** The other members; those that the node knew last as long as the log names nobody. */
+  /** The other nodes. Falls back to the last known peers until the log contains a membership. */
   get others(): readonly PeerAddress[] {
     return this.#logged.map(({ id, raftAddress }) => {
       const found = this.#found.get(id);
@@ -50,7 +50,7 @@ export class KnownMembers {
     );
   }
 
-  /** A member answers at this address, whatever the log says: that counts until the log names another one. */
+  /** Records the address at which a node responded. It overrides the logged address until that address changes. */
   found({ id, raftAddress }: PeerAddress): void {
     const insteadOf = this.#logged.find((member) => member.id === id)?.raftAddress;
     if (
@@ -61,7 +61,7 @@ export class KnownMembers {
     this.onChange();
   }
 
-  /** The databases here are as old as the last entry received, or missing: nothing can be read from them. */
+  /** Whether this node is a spare. A spare's databases are stale or missing and must not be read. */
   get isSpare(): boolean {
     return isSpare(this.current, this.#options.nodeId);
   }
@@ -70,13 +70,13 @@ export class KnownMembers {
     return this.current.members.find(({ id }) => id === member)?.httpAddress;
   }
 
-  /** Traits of a member; 0 where it has announced none. */
+  /** Returns a node's weight and failure domain, which default to 0. */
   traitsOf(member: NodeId): Required<MemberPreferences> {
     const { weight = 0, failureDomain = 0 } = this.current.members.find(({ id }) => id === member) ?? {};
     return { weight, failureDomain };
   }
 
-  /** @throws Error when the membership is of a format this version does not know */
+  /** @throws Error if the membership is in an unknown format */
   accept({ index, membership: bytes }: MembershipNews): void {
     const { raft, nodeId } = this.#options;
     if (index <= raft.commitIndex || index < (this.#reported?.index ?? 0)) return;
@@ -86,14 +86,14 @@ export class KnownMembers {
     this.onChange();
   }
 
-  /** With every tick: what was told is forgotten when the log has come as far. */
+  /** Discards the leader's update once the local log has reached its index. Call on every tick. */
   sweep(): void {
     if (this.#reported === undefined || this.#reported.index > this.#options.raft.commitIndex) return;
     this.#reported = undefined;
     this.onChange();
   }
 
-  /** To be called when the log names another membership. */
+  /** Call when the membership in the log changes. */
   onChange(): void {
     const { others } = this;
     this.#options.onMembers(others, this.current);

@@ -38,7 +38,7 @@ Deno.test("KnownMembers: the latest that a spare was told counts until the log h
   raft.membership = membershipOf([1, 2, 3, 5], [4]);
   raft.commitIndex = 30;
   deepStrictEqual([known.current, known.isSpare], [raft.membership, false]);
-  // Peers follow, although nothing was appended in this moment.
+  // The peer list is updated even though nothing was just appended.
   known.sweep();
   known.sweep();
   deepStrictEqual(peers, [[1, 2], [1, 2, 3], [1, 2, 3, 5]]);

@@ -4,7 +4,10 @@ import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import { campaignPauseMs } from "./succession.ts";
 
-/** An election that somebody else has begun takes two syncs and a few messages; beyond this it has failed. */
+/**
+ * Time allowed for another node's election, which needs two syncs and a few messages. After this, it is
+ * assumed to have failed.
+ */
 const ELECTION_MS = 250;
 
 export interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | "nodeId"> {
@@ -16,8 +19,9 @@ export interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | 
 }
 
 /**
- * The leader's process is gone: no need to wait for the election timeout. Each follower lets go of the leader at once, so
- * that it may vote, and campaigns when it is its turn.
+ * Speeds up failover when the leader's process is known to be gone. Instead of waiting for the election
+ * timeout, each follower immediately forgets the leader so that it can vote, and campaigns when its turn
+ * comes.
  */
 export class LeaderLost {
   readonly #deps: LeaderLostDeps;
@@ -27,7 +31,7 @@ export class LeaderLost {
     this.#deps = deps;
   }
 
-  /** The process of this member is gone; nothing is done about one that did not lead. */
+  /** Handles the loss of a peer's process. Does nothing unless that peer was the leader. */
   onGone(lost: NodeId): void {
     const { raft, driver, random, nodeId: self } = this.#deps;
     if (lost !== driver.leader || this.#isStopped) return;
@@ -35,20 +39,21 @@ export class LeaderLost {
     driver.schedule();
     const { voters, members } = raft.membership;
     const heirs = members.filter(({ id }) => voters.includes(id));
-    // The connection may be gone, and a leader with a lease may not. All wait equally long, or turns would overlap.
+    // The leader may be alive and hold a lease despite the lost connection. All nodes wait equally long so
+    // that turns do not overlap.
     const pauseMs = raft.allFreeAfterMs +
       campaignPauseMs(heirs, { lost, self, term: driver.term }, random.next());
     this.#waitForTurn(raft.term, pauseMs);
   }
 
   /**
-   * Campaigns after the pause, unless somebody else has begun meanwhile: this node has voted in a newer term then. Another
-   * campaign would depose the winner, who may lead already without this node having heard of it; so it gets its time.
+   * Campaigns after the delay. If this node has voted in a newer term by then, it waits again: that candidate
+   * may already have won, and another campaign would depose it.
    */
   #waitForTurn(term: Term, pauseMs: Milliseconds): void {
     const { raft, driver, clock } = this.#deps;
     clock.after(pauseMs, () => {
-      // The driver may not have looked since: who has the first turn hardly waits.
+      // Ask the core directly. The first candidate barely waits, so the driver's view may be stale.
       if (this.#isStopped || raft.status().leader !== 0) return;
       if (raft.term !== term) return this.#waitForTurn(raft.term, ELECTION_MS);
       raft.campaign();

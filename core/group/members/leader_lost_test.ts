@@ -12,7 +12,7 @@ const MEMBERSHIP = {
   nextNodeId: 4,
 };
 
-/** Member 2 of three, whose leader was member 1, in term 5. */
+/** Node 2 of three in term 5, after the loss of its leader, node 1. */
 class Bench {
   readonly clock = new ManualClock();
   leader = 0;
@@ -45,7 +45,7 @@ class Bench {
     this.leaderLost.onGone(1);
   }
 
-  /** In steps as small as turns are apart. */
+  /** Advances the clock in steps no longer than the gap between turns. */
   after(milliseconds: number): void {
     for (let passed = 0; passed < milliseconds; passed += 5) this.clock.advance(5);
   }
@@ -66,7 +66,7 @@ Deno.test("LeaderLost: who has voted for another one does not campaign against i
   bench.raft.term = 6;
   bench.after(200);
   deepStrictEqual(bench.campaignsMs, []);
-  // The other one has not made it.
+  // The other candidate failed to win.
   bench.after(200);
   deepStrictEqual(bench.campaignsMs.length, 1);
 

@@ -1,16 +1,25 @@
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
-/** Time that a lighter voter must have kept up for: a machine that fails soon after each start does not. */
+/**
+ * How long a lower-weight voter must stay caught up. This excludes a machine that fails soon after every
+ * start.
+ */
 const WELL_MS: Milliseconds = 60_000;
-/** Returns are 60 × `WELL_MS` apart, an hour: a machine that fails whenever it leads costs two changes of leader an hour. */
+/**
+ * Minimum time between transfers, in multiples of `WELL_MS` (one hour). A machine that fails whenever it
+ * leads then causes only two leader changes an hour.
+ */
 const REST_TIMES = 60;
-/** Open transactions delay a return by 10 × `WELL_MS` at most, ten minutes: none stays open for longer (`transactionAloneMsMax`). */
+/**
+ * Maximum delay for open transactions, in multiples of `WELL_MS` (ten minutes). No transaction lasts longer
+ * (`transactionAloneMsMax`).
+ */
 const HELD_TIMES = 10;
 
 /**
- * Says when a leader that could stay gives way to a lighter voter: once that one has kept up for a while, and not again
- * within an hour.
+ * Decides when a healthy leader yields to a lower-weight voter: after that voter has stayed caught up for a
+ * while, and at most once an hour.
  */
 export class LeadershipReturn {
   readonly #wellMs: Milliseconds;
@@ -23,11 +32,12 @@ export class LeadershipReturn {
   }
 
   /**
-   * Called with every tick.
-   *
-   * @param preferred the voter that should lead instead; undefined when none should, or when this node does not lead
-   * @param writes of this leader. Open transactions would be lost, so their end is awaited for a while
-   * @returns the voter to hand over to now
+   * Call on every tick.
+   * @param preferred the voter that should lead instead; undefined if there is none or this node is not the
+   * leader
+   * @param writes the leader's write path; a transfer would abort open transactions, so they delay it for a
+   * while
+   * @returns the voter to transfer leadership to now, if any
    */
   next(
     preferred: NodeId | undefined,

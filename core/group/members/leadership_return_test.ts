@@ -2,7 +2,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import type { NodeId } from "../../base/ids.ts";
 import { LeadershipReturn } from "./leadership_return.ts";
 
-/** From this minute on: who is preferred, and whether a transaction is open. */
+/** The preferred voter, and whether a transaction is open, starting at a given minute. */
 type Change = readonly [minute: number, preferred: NodeId | undefined, isHeld?: boolean];
 
 const CASES: readonly {

@@ -34,16 +34,16 @@ export interface MemberAdminDeps extends
   readonly featureGate: Pick<FeatureGate, "heldBack">;
 }
 
-/** A learner this close to the tip is promoted: the rest arrives while the change is being committed. */
+/** A learner within this many entries of the tip is promoted. It receives the rest while the change commits. */
 const PROMOTION_LAG_MAX = 256;
-/** A member that answered within these ticks is there. */
+/** A node counts as reachable if it replied within this many ticks. */
 const UNRESPONSIVE_TICKS_MAX = 3;
-/** Pause before a change that met another one is tried again. */
+/** Delay before retrying a change that was blocked by another change. */
 const CHANGE_RETRY_MS = 50;
-/** Pause between two looks at who has answered, and who leads. */
+/** Interval for polling follower responses and the current leader. */
 const LOOK_AGAIN_MS = 10;
 
-/** Changes of members and of leadership, on the leader. */
+/** Performs membership changes and leadership transfers on the leader. */
 export class MemberAdmin {
   readonly #deps: MemberAdminDeps;
   readonly #return: LeadershipReturn;
@@ -55,9 +55,10 @@ export class MemberAdmin {
   }
 
   /**
-   * Adds a member in the role it names; who is to vote begins as a learner. A member that had the same address is an
-   * earlier life of the same machine whose disk is gone: it leaves in the same step, because a node without its log must
-   * not vote under its old id, and its role and traits are inherited where none are named.
+   * Adds a node in the requested role. A future voter starts as a learner. An existing member with the same
+   * address is taken to be the same machine after a disk loss. That member is removed in the same step,
+   * because a node without its log must not vote under its old id. The new member inherits its role, weight
+   * and failure domain unless the request specifies them.
    */
   async add(asked: NewMember, deadlineMs: Milliseconds): Promise<{ id: NodeId; membership: Membership }> {
     const member = this.#readable(asked);
@@ -68,7 +69,10 @@ export class MemberAdmin {
     return { id, membership: this.#deps.driver.raft.membership };
   }
 
-  /** Waits until no earlier life of the member answers. A member that answers is another machine, and must not be removed. */
+  /**
+   * Waits until the members that the new node would replace stop responding. One that still responds is a
+   * different machine and must not be removed.
+   */
   async #untilUnresponsive(member: NewMember, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
     const responses = (): boolean =>
@@ -90,8 +94,9 @@ export class MemberAdmin {
   }
 
   /**
-   * A leader that is to go hands over first and refuses with `not_leader`, so that the request is repeated at its successor:
-   * the cluster is never without a leader for it, and the answer does not come over a connection that is being closed.
+   * Removes a node. If that node is the leader, it first transfers leadership and fails with `not_leader`, so
+   * that the request is retried on the new leader. This avoids a leaderless period and a response over a
+   * connection that is closing.
    */
   async remove(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     await this.#giveWay(id, deadlineMs);
@@ -100,8 +105,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Gives a member another role, weight or failure domain. To lose its vote a leader gives way as in `remove`. Who is to
-   * vote becomes a learner, and this waits until it has been promoted.
+   * Changes a node's role, weight or failure domain. A leader that loses its vote first transfers leadership,
+   * as in `remove`. A future voter becomes a learner, and the call waits for its promotion.
    */
   async changeMember(id: NodeId, change: MemberChange, deadlineMs: Milliseconds): Promise<void> {
     const losesVote = change.role !== undefined && change.role !== "voter";
@@ -112,7 +117,7 @@ export class MemberAdmin {
     this.#deps.events.event("member_changed", { id, ...facts(change) });
   }
 
-  /** A member that started with other addresses or traits than before. */
+  /** Records the new addresses or traits of a node that restarted with different settings. */
   async announced(id: NodeId, asked: NewMember, deadlineMs: Milliseconds): Promise<void> {
     const member = this.#readable(asked);
     await this.#change((membership) => {
@@ -127,7 +132,10 @@ export class MemberAdmin {
     }, deadlineMs);
   }
 
-  /** The member that has this address in the log and is not there: machines may come back with the addresses of each other. */
+  /**
+   * Returns the member that has this address in the log but is no longer reachable there. Machines can swap
+   * addresses on restart.
+   */
   #goneFrom({ raftAddress }: NewMember): NodeId | undefined {
     const { driver, addresses, transport } = this.#deps;
     const holder = driver.raft.membership.members.find((member) => member.raftAddress === raftAddress);
@@ -137,7 +145,10 @@ export class MemberAdmin {
     return isThere ? undefined : holder?.id;
   }
 
-  /** Leaves out the name of the certificate while some member cannot read it. The member announces it until the cluster knows it. */
+  /**
+   * Omits the certificate name while any node is too old to read it. The node keeps announcing the name until
+   * it is recorded.
+   */
   #readable(member: NewMember): NewMember {
     const { certificateName: _, ...readable } = member;
     return this.#deps.versions.readCertificates ? member : readable;
@@ -153,9 +164,9 @@ export class MemberAdmin {
   }
 
   /**
-   * Without a majority that answers, nothing could be written any more, and no member be added or removed. So this waits
-   * until a majority of the other voters has answered anew: an earlier answer may be the last one of a member. It also
-   * returns when this node does not lead any more.
+   * Checks that the remaining voters can form a quorum, since the cluster could otherwise neither accept
+   * writes nor change its membership. Waits for fresh responses from a majority of them, because a node may
+   * have failed since its last response. Also returns if this node loses leadership.
    */
   async #mustLeaveMajority(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
@@ -188,7 +199,7 @@ export class MemberAdmin {
     }
   }
 
-  /** Waits until a learner has its vote. */
+  /** Waits until a learner is promoted to voter. */
   async #promoted(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock, writes } = this.#deps;
     for (;;) {
@@ -216,7 +227,7 @@ export class MemberAdmin {
     }
   }
 
-  /** Resolves when another node leads. */
+  /** Transfers leadership. Resolves when another node is the leader. */
   async transfer(to: NodeId | undefined, deadlineMs: Milliseconds): Promise<{ leaderId: NodeId }> {
     const { driver, clock } = this.#deps;
     while (to === undefined && this.#awaitsCandidates() && clock.nowMs() < deadlineMs) {
@@ -254,7 +265,7 @@ export class MemberAdmin {
     return { leaderId: driver.leader };
   }
 
-  /** Gives way to a lighter voter, and promotes learners that have caught up. Called with every tick. */
+  /** Yields leadership to a lower-weight voter and promotes learners that have caught up. Call on every tick. */
   sweep(): void {
     this.#returnLeadership();
     this.#promote();
@@ -270,7 +281,7 @@ export class MemberAdmin {
     if (to === undefined) return;
     this.transfer(to, clock.nowMs() + handOverMs).then(
       () => events.event("leadership_returned", { to }),
-      // This node goes on leading.
+      // If the transfer fails, this node remains the leader.
       () => {},
     );
   }
@@ -281,7 +292,7 @@ export class MemberAdmin {
     const status = driver.raft.status();
     const ready = status.progress.find((follower) =>
       driver.raft.membership.learners.includes(follower.id) && follower.match > 0 &&
-      // A majority may need it as soon as it has a vote.
+      // The learner must be reachable, because a quorum may depend on it as soon as it votes.
       follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX &&
       follower.match + PROMOTION_LAG_MAX >= driver.raft.lastIndex
     );
@@ -295,7 +306,7 @@ export class MemberAdmin {
     });
   }
 
-  /** Members as this node sees them; progress is known to the leader only. */
+  /** Returns the members as this node sees them. Only the leader knows their replication progress. */
   members(): MemberStatus[] {
     const { driver, tickMs, transport, known: { current: membership, forked } } = this.#deps;
     const leads = driver.role === "leader";
@@ -309,7 +320,7 @@ export class MemberAdmin {
       const matchIndex = !isFed ? undefined : isLeader ? tip : follower?.match;
       return {
         ...member,
-        // Who leaves with a joint configuration still has its vote.
+        // A departing node still votes during joint consensus.
         role: isLeader ? "leader" : roleOf(membership, member.id) ?? "voter",
         weight: member.weight ?? 0,
         failureDomain: member.failureDomain ?? 0,
@@ -328,9 +339,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Makes one change at a time; waits for the one before. Returns the ids of new members.
-   *
-   * @param losesVote the member whose vote the change takes
+   * Makes one membership change, after any pending change has finished. Returns the ids of the added members.
+   * @param losesVote the node that loses its vote in this change
    */
   async #change(
     plan: (membership: Membership) => readonly MembershipChange[],
@@ -339,7 +349,7 @@ export class MemberAdmin {
   ): Promise<readonly NodeId[]> {
     const { driver, clock, writes } = this.#deps;
     for (;;) {
-      // Before each attempt: the change that it has waited for may have taken a vote, too.
+      // Check before each attempt, because the change that just finished may also have removed a voter.
       if (losesVote !== undefined) await this.#mustLeaveMajority(losesVote, deadlineMs);
       if (driver.role !== "leader") {
         throw new NodeError(
@@ -349,7 +359,7 @@ export class MemberAdmin {
       }
       const changes = plan(driver.raft.membership);
       if (changes.length === 0) {
-        // What makes it unnecessary may not be committed yet.
+        // The entry that makes this change unnecessary may not be committed yet.
         await writes.barrier(deadlineMs);
         return [];
       }
@@ -372,20 +382,20 @@ export class MemberAdmin {
     return chooseSuccessor(this.#candidates(), { tip: raft.lastIndex, failureDomain });
   }
 
-  /** Voters that have answered this leader, and within an election timeout. */
+  /** Returns the voters that have responded to this leader within the last election timeout. */
   #candidates(): Successor[] {
     return this.#otherVoters()
       .filter((voter) => voter.responseCount > 0 && !this.#isUnresponsive(voter))
       .map(({ id, match }) => ({ ...this.#member(id), id, match }));
   }
 
-  /** A new leader has not heard from any voter yet, and may still. */
+  /** Whether a new leader is still waiting for its first response from a voter. */
   #awaitsCandidates(): boolean {
     return this.#candidates().length === 0 &&
       this.#otherVoters().some((voter) => !this.#isUnresponsive(voter));
   }
 
-  /** Empty unless this node leads. */
+  /** Returns an empty list unless this node is the leader. */
   #otherVoters(): ProgressStatus[] {
     const { raft } = this.#deps.driver;
     return raft.status().progress.filter(({ id }) => raft.membership.voters.includes(id));
@@ -435,7 +445,7 @@ function rejection(
   }
 }
 
-/** The properties as facts of an event, which may be written as JSON: that has no numbers of 64 bits. */
+/** Converts an object to event fields. Bigints become strings because events may be written as JSON. */
 function facts(of: object): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(of).map(([name, value]) => [name, typeof value === "bigint" ? String(value) : value]),

@@ -1,4 +1,4 @@
-/** From what is asked about a member to changes of the membership. Pure. */
+/** Pure functions that translate requests about a node into membership changes. */
 import type { NodeId } from "../../base/ids.ts";
 import {
   addressesOf,
@@ -11,7 +11,7 @@ import {
 import type { AssignableRole, MembershipChange } from "../../raft/plan_change.ts";
 import type { MemberChange, NewMember, WantedRole } from "../../service/cluster.ts";
 
-/** Members that are the same machine, by their address or their certificate. */
+/** Returns the members that are the same machine as the new node, judging by address or certificate. */
 export function earlierLives({ members }: Membership, { raftAddress, certificateName }: NewMember): Member[] {
   return members.filter((other) =>
     other.raftAddress === raftAddress ||
@@ -19,7 +19,10 @@ export function earlierLives({ members }: Membership, { raftAddress, certificate
   );
 }
 
-/** The new member with what it takes over from earlier lives of the same machine, which leave. */
+/**
+ * Returns the change that adds a node, replaces earlier members of the same machine, and inherits their
+ * settings.
+ */
 export function newLife(membership: Membership, member: NewMember): MembershipChange {
   const replaced = earlierLives(membership, member);
   const last = replaced.at(-1);
@@ -36,14 +39,17 @@ export function newLife(membership: Membership, member: NewMember): MembershipCh
   };
 }
 
-/** Empty when everything is so already, and when the member is on its way to the vote it is to have. */
+/**
+ * Returns no changes if the node already has the requested settings. A learner counts as a voter, since it
+ * will be promoted.
+ */
 export function planMemberChange(
   membership: Membership,
   id: NodeId,
   { role, ...traits }: MemberChange,
 ): MembershipChange[] {
   const member = membership.members.find((each) => each.id === id);
-  // Refused as unknown by whoever plans.
+  // The Raft core rejects this change with `member_not_found`.
   if (member === undefined) return [{ kind: "set_traits", id }];
   const current = roleOf(membership, id);
   const isSo = role === undefined || role === current || (role === "voter" && current === "learner");
@@ -51,7 +57,7 @@ export function planMemberChange(
   return [...traitChange(member, traits), ...assigned];
 }
 
-/** Empty when nothing that is named differs. */
+/** Returns no changes if all of the specified traits already match. */
 export function traitChange(
   member: Member,
   { weight, failureDomain, certificateName }: MemberTraits,
@@ -66,7 +72,7 @@ export function traitChange(
   return Object.keys(traits).length === 0 ? [] : [{ kind: "set_traits", id: member.id, ...traits }];
 }
 
-/** A vote is given to who has caught up. */
+/** A future voter starts as a learner and is promoted after it catches up. */
 function firstRole(role: WantedRole): AssignableRole {
   return role === "voter" ? "learner" : role;
 }

@@ -1,27 +1,36 @@
 import type { NodeId } from "../../base/ids.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
 
-/** Members that speak this version of their protocol find idempotency keys under both names of their table. */
+/** The first protocol version that finds the idempotency key table under both of its names. */
 const FINDS_HIDDEN_KEYS = 3;
-/** Members that speak this version learn from each connection where its other end is reached; older ones have to be told by a call. */
+/**
+ * The first protocol version that learns a peer's address from the connection. Older nodes need an
+ * `introduce` call.
+ */
 const RECEIVES_ADDRESSES = 4;
-/** Members that speak this version run procedures, and know the tables `sqlite_walraft_…`. */
+/** The first protocol version that runs procedures and knows the `sqlite_walraft_…` tables. */
 const RUNS_PROCEDURES = 5;
-/** Members that speak this version read the entries of rollbacks and branches. */
+/** The first protocol version that reads rollback and branch entries. */
 export const READS_GATED_ENTRIES = 6;
 
 /**
- * What the other members can read, told by the version of the protocol that they speak. Nothing is written in a new form before
- * all of them can read it, because any of them may lead.
+ * Tracks the peer protocol version of each other node. Any node may become the leader, so nothing is written
+ * in a new format until all of them can read it.
  */
 export class MemberVersions {
   #others: readonly NodeId[] = [];
   readonly #versions = new Map<NodeId, number>();
   readonly #mayGoBack: boolean;
-  /** The name for the table of keys that all know; undefined: a member has not been heard of since this node started. */
+  /**
+   * The name of the idempotency key table that all nodes recognize. Undefined if a node has not connected
+   * since this node started.
+   */
   keyTable: KeyTableName | undefined;
 
-  /** @param mayGoBack the cluster began with version 0.1, and all of it may return to that at once */
+  /**
+   * @param mayGoBack whether the cluster started on version 0.1, so that all nodes may be downgraded to it
+   * together
+   */
   constructor(mayGoBack = false) {
     this.#mayGoBack = mayGoBack;
   }
@@ -31,41 +40,49 @@ export class MemberVersions {
     this.#conclude();
   }
 
-  /** A connection to the member came up; it may run another version than before. */
+  /** Records a node's version when it connects. The version may have changed since its last connection. */
   heard(id: NodeId, version: number): void {
     this.#versions.set(id, version);
     this.#conclude();
   }
 
-  /** Nothing is said of members that have not been heard of: no call would reach them. */
+  /**
+   * Whether the node needs an `introduce` call. False if it has never connected, because no call would reach
+   * it.
+   */
   lacksAddresses(id: NodeId): boolean {
     return (this.#versions.get(id) ?? RECEIVES_ADDRESSES) < RECEIVES_ADDRESSES;
   }
 
-  /** Every member can read a membership that names certificates: that came with version 4, too. One of version 0.1 would end itself. */
+  /**
+   * Whether every node can read a membership with certificate names, which protocol version 4 added. Release
+   * 0.1 would crash on it.
+   */
   get readCertificates(): boolean {
     return !this.#others.some((id) => this.lacksAddresses(id));
   }
 
   /**
-   * Why no database may get a table of walraft's own now: a member would not know it. Undefined: all do.
-   *
-   * @param areReachable some database has one. Then a member that has not been heard of knows them, too: its older program would not start
+   * Returns the reason why no system table may be created now, or undefined if all nodes support system
+   * tables.
+   * @param areReachable whether some database already has one. If so, a node that has not connected must
+   * support them, because an older version would not start
    */
   systemTablesRejection(areReachable: boolean): string | undefined {
     return this.#rejection("procedures", RUNS_PROCEDURES, areReachable);
   }
 
   /**
-   * Why the log may get no entry of a rollback or a branch now. Undefined: all members read them.
-   *
-   * @param areReachable the log has one. Then a member that has not been heard of has said before that it reads them
+   * Returns the reason why no rollback or branch entry may be logged now, or undefined if all nodes can read
+   * one.
+   * @param areReachable whether the log already has one. If so, a node that has not connected has confirmed
+   * its support before
    */
   featureGateRejection(areReachable: boolean): string | undefined {
     return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);
   }
 
-  /** @param version of a member that asks before it takes part */
+  /** @param version the caller's version, for a node that is not participating yet */
   lacksGatedEntries(id: NodeId, version = this.#versions.get(id)): boolean {
     return (version ?? READS_GATED_ENTRIES) < READS_GATED_ENTRIES;
   }

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 
-/** Tables that are not hidden from tools, beside that of the test. */
+/** Returns the tables that are visible to tools. */
 async function seenTables(cluster: NodeCluster): Promise<unknown[][]> {
   return await cluster.rows(
     1,
@@ -17,7 +17,7 @@ Deno.test("the table of keys is hidden from tools while every member can find it
   await insert("a");
   deepStrictEqual(await seenTables(cluster), [["t"]]);
 
-  // Node 3 goes back to version 0.1. It may lead from now on.
+  // Downgrade node 3 to version 0.1. It could become the leader at any time.
   cluster.network.versions.set(3, 2);
   await cluster.restart(3);
   await cluster.until(() => cluster.node(3).isReady());
@@ -30,7 +30,7 @@ Deno.test("the table of keys is hidden from tools while every member can find it
   await insert("c");
   deepStrictEqual(await seenTables(cluster), [["t"]]);
 
-  // While a member is away the name stays, also when nobody who is there has ever heard of it.
+  // The name does not change while a node is down, even if no running node has seen its version.
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
   await cluster.until(() => cluster.node(1).isReady());
@@ -46,7 +46,7 @@ Deno.test("names of certificates come into the membership when every member can 
   const cluster = await NodeCluster.start(3);
   const names = () =>
     cluster.node(1).member.group.known.current.members.map((member) => member.certificateName);
-  // Node 3 runs version 0.1 still, the others are started with certificates.
+  // Node 3 still runs version 0.1, while the others restart with certificates.
   cluster.network.versions.set(3, 2);
   for (const id of [3, 2, 1]) {
     if (id !== 3) cluster.wanted.set(id, { certificateName: `node-${id}` });

@@ -12,23 +12,30 @@ export interface QuorumContactDeps
   readonly known: Pick<KnownMembers, "current">;
 }
 
-/** Clients of a cluster that has lost its majority hear of it after this, and not at the end of their patience. */
+/**
+ * Minimum time without a majority before requests fail, which spares clients from waiting out their own
+ * timeouts.
+ */
 const SILENCE_MS_MIN = 2_500;
-/** After so many election timeouts every voter that lost its leader has campaigned, and heard all that are alive. */
+/**
+ * Within this many election timeouts, every voter that lost its leader has campaigned and had a response from
+ * every live node.
+ */
 const ELECTION_TIMEOUTS = 2.5;
 
 /**
- * Whether enough voters answer for anything to be committed. An election is no loss: voters that are alive answer its
- * questions. Time is counted in ticks, so that a process which stood still does not take that for silence of the others.
+ * Tracks whether enough voters are responding to commit anything. An election does not count as quorum loss,
+ * because live voters respond to vote requests. Time is counted in ticks so that a paused process does not
+ * mistake its own pause for unreachable peers.
  */
 export class QuorumContact {
   readonly #deps: QuorumContactDeps;
   #tick = 0;
-  /** When each member was last heard. */
+  /** The tick of the last message from each node. */
   readonly #heard = new Map<NodeId, number>();
-  /** When the last known leader was heard. */
+  /** The tick of the last message from the most recent leader. */
   #leaderContact = 0;
-  /** When a majority was last heard. */
+  /** The last tick by which a majority had responded. */
   #responded = 0;
   #isLost = false;
   /** On the leader: since when it has expected responses from each node. A follower receives none from the others. */
@@ -40,12 +47,12 @@ export class QuorumContact {
     this.#deps = deps;
   }
 
-  /** A message of this member arrived. */
+  /** Records that a message arrived from this node. */
   heard(member: NodeId): void {
     this.#heard.set(member, this.#tick);
   }
 
-  /** To be called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     const { driver: { leader }, events } = this.#deps;
     this.#tick++;
@@ -79,7 +86,7 @@ export class QuorumContact {
 
   #isUnresponsive(): boolean {
     const { driver: { leader }, nodeId, known } = this.#deps;
-    // A follower hears nobody but its leader, who looks after the others.
+    // A follower receives messages only from the leader, which monitors the other nodes.
     const responded = leader !== 0 && leader !== nodeId
       ? this.#lastContactAt(leader)
       : quorumValue(known.current, (id) => this.#lastContactAt(id));
@@ -87,14 +94,14 @@ export class QuorumContact {
     return this.#tick - this.#responded > this.#patience;
   }
 
-  /** Time since a leader was heard: 0 on the leader itself. */
+  /** Time since the last message from a leader, or 0 on the leader itself. */
   get leaderSilenceMs(): Milliseconds {
     return (this.#tick - this.#leaderContact) * this.#deps.tickMs;
   }
 
-  /** The error for all who need a majority; undefined while there may be one. */
+  /** The error for requests that need a quorum, or undefined while a quorum may exist. */
   get loss(): NodeError | undefined {
-    // A majority may have been heard since the last tick.
+    // A majority may have responded since the last tick.
     if (!this.#isLost || !this.#isUnresponsive()) return undefined;
     return new NodeError(
       "no_quorum",
@@ -103,7 +110,10 @@ export class QuorumContact {
     );
   }
 
-  /** Ticks of silence that count as a loss. Members without a vote ask nobody: they wait until an election that failed once has succeeded. */
+  /**
+   * The number of ticks without contact that counts as a loss. Nonvoters do not campaign, so they wait long
+   * enough for an election to succeed on its second attempt.
+   */
   get #patience(): number {
     const { tickMs, electionTimeoutMs, known, nodeId } = this.#deps;
     const silenceMs = Math.max(SILENCE_MS_MIN, ELECTION_TIMEOUTS * electionTimeoutMs);

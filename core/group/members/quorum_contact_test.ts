@@ -12,7 +12,7 @@ async function clusterOf(size: number): Promise<NodeCluster> {
   return cluster;
 }
 
-/** How an action ended, and after which time. */
+/** Returns the error of a failing action and the time that it took. */
 async function outcome(
   cluster: NodeCluster,
   action: Promise<unknown>,
@@ -31,20 +31,20 @@ for (const survivor of [1, 2]) {
   Deno.test(`Member ${survivor} says within 3 s that the majority is lost, and who is silent`, async () => {
     const cluster = await clusterOf(3);
     const others = [1, 2, 3].filter((id) => id !== survivor);
-    // Without a word, as when machines lose power.
+    // Drop all traffic without closing connections, as in a power failure.
     cluster.network.partition([survivor], others);
     const [write, read] = await Promise.all([
       outcome(cluster, cluster.write(survivor, INSERT, { timeoutMs: 30_000 })),
       outcome(cluster, cluster.rows(survivor, "SELECT * FROM t", { timeoutMs: 30_000 })),
     ]);
-    // What the leader has logged may still be committed one day.
+    // An entry that the leader has logged may still commit later.
     strictEqual(write.error.code, survivor === 1 ? "commit_unknown" : "no_quorum");
     strictEqual(read.error.code, "no_quorum");
     for (const { error, ms } of [write, read]) {
       ok(ms <= 3_000, `after ${ms} ms`);
       for (const id of others) match(error.message, new RegExp(`member ${id} \\(127.0.0.1:800${id}\\)`));
     }
-    // From now on at once.
+    // Later requests fail immediately.
     const next = await outcome(cluster, cluster.write(survivor, INSERT, { timeoutMs: 30_000 }));
     strictEqual(next.error.code, "no_quorum");
     ok(next.ms <= 50, `after ${next.ms} ms`);

@@ -11,14 +11,17 @@ export interface RemovalCheckDeps extends Pick<GroupOptions, "clock" | "nodeId" 
   readonly calls: GroupCalls;
 }
 
-/** Far longer than elections take, and the pause between two questions. */
+/**
+ * Time without a leader before the first check, and the interval between checks. It is far longer than an
+ * election.
+ */
 const SILENCE_MS = 5_000;
 
 /**
- * A member that was removed while it could not be reached never hears of it: nobody sends it anything any more. So a node
- * that knows no leader for long asks the others in turn whether it still belongs to them. It may have never heard of the one that
- * leads now, so each member answers, once it has everything that is committed. Ids are never given twice: what has been removed
- * never comes back, and the node ends itself.
+ * Detects that this node was removed while it was unreachable, in which case it receives no further messages.
+ * A node that has long been without a leader asks the other nodes in turn whether it is still a member. It
+ * may not know the current leader, so any node responds after catching up to the commit index. Ids are never
+ * reused, so removal is permanent and the node exits.
  */
 export class RemovalCheck {
   readonly #deps: RemovalCheckDeps;
@@ -29,7 +32,7 @@ export class RemovalCheck {
     this.#deps = deps;
   }
 
-  /** With every tick. */
+  /** Call on every tick. */
   sweep(): void {
     const { clock, driver, known: { others } } = this.#deps;
     const nowMs = clock.nowMs();
@@ -53,7 +56,7 @@ export class RemovalCheck {
         ),
       );
     } catch (error) {
-      // Out of reach, or without a leader: the next one is asked.
+      // If the node is unreachable or has no leader, the next check asks another node.
       if (!(error instanceof NodeError)) onFatal(error as Error);
     }
   }

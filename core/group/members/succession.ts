@@ -1,26 +1,35 @@
-/** Who leads next: in the place of a leader whose process is gone, when a leader hands over without naming anybody, and when it could stay. */
+/**
+ * Chooses the next leader in three cases: after the leader's process exits, for a transfer without a target,
+ * and when a lower-weight voter is available.
+ */
 import type { LogIndex, Milliseconds, NodeId, Term, Unsigned64 } from "../../base/ids.ts";
 import type { MemberTraits } from "../../raft/membership.ts";
 
-/** Longer than a vote takes (two round trips and a sync), so that the first to campaign has won when the next one would. */
+/**
+ * The gap between turns. It exceeds one election (two round trips and a sync), so a candidate wins before the
+ * next one starts.
+ */
 const STEP_MS = 40;
-/** Clocks and connections differ by a little anyway. */
+/** Maximum random jitter. Clocks and connections vary by about this much anyway. */
 const SPREAD_MS = 10;
-/** A voter this close to the tip has the rest within a moment; writes wait while leadership is handed over. */
+/**
+ * A voter within this many entries of the tip catches up quickly. This matters because writes wait during a
+ * transfer.
+ */
 const LAG_MAX = 256;
 
-/** A voter; members without a weight have 0. */
+/** A voter. The weight defaults to 0. */
 export interface Heir extends Pick<MemberTraits, "weight"> {
   readonly id: NodeId;
 }
 
 /**
- * How long a member waits before it campaigns in the place of a leader whose process is gone. Each has its turn: a vote that
- * is split between two costs an election timeout. The lightest come first; among equals another one is first in each term,
- * so that one that cannot win holds nobody up twice. Pre-vote keeps a mistake harmless.
- *
- * @param voters of the membership, in an order that all members share
- * @param random in [0, 1)
+ * Returns how long a node waits before it campaigns to replace a leader whose process is gone. Nodes take
+ * turns, because a split vote costs an election timeout. Lower weights go first. Among equal weights the
+ * order rotates each term, so a node that cannot win does not delay the others twice. Pre-vote makes a
+ * mistaken campaign harmless.
+ * @param voters the voters, in the same order on every node
+ * @param random a number in [0, 1)
  */
 export function campaignPauseMs(
   voters: readonly Heir[],
@@ -44,19 +53,18 @@ function weightOf({ weight }: Heir): Unsigned64 {
   return weight ?? 0;
 }
 
-/** A voter as the leader that hands over sees it. */
+/** A voter as seen by a leader that is transferring leadership. */
 export interface Successor extends MemberTraits {
   readonly id: NodeId;
-  /** How far its log goes. */
+  /** The last index known to be in the voter's log. */
   readonly match: LogIndex;
 }
 
 /**
- * The voter that leadership is handed to: of those that are near the tip the lightest; among equals one of another failure
- * domain than the leader's, since a leader often goes because of what surrounds it; then the one that has most of the log.
- * When nobody is near, whoever has most of the log. Undefined when there is nobody.
- *
- * @param candidates voters that answer
+ * Chooses the target of a leadership transfer, or returns undefined if there are no candidates. Among voters
+ * near the tip, it prefers the lowest weight, then a different failure domain (the leader's domain is often
+ * the reason for the transfer), and then the longest log. If no voter is near the tip, the longest log wins.
+ * @param candidates the reachable voters
  */
 export function chooseSuccessor(
   candidates: readonly Successor[],
@@ -73,11 +81,10 @@ export function chooseSuccessor(
 }
 
 /**
- * The voter that a leader which could stay gives way to: the lightest of those near the tip, if it is lighter than the leader.
- * Among equals the lowest id, so that it stays the same one while the logs grow.
- *
- * @param candidates voters that answer
- * @param weight of the leader
+ * Chooses the voter that a healthy leader should yield to: the one near the tip with the lowest weight, if
+ * that is below the leader's weight. Ties go to the lowest id so that the choice is stable as the logs grow.
+ * @param candidates the reachable voters
+ * @param weight the leader's weight
  */
 export function choosePreferred(
   candidates: readonly Successor[],

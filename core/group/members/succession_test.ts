@@ -10,9 +10,9 @@ import {
 
 const VOTERS: readonly Heir[] = [1, 3, 4, 7, 9].map((id) => ({ id }));
 
-/** Ids in the order in which they campaign, and whether chance leaves time for a vote in between. */
+/** Returns the ids in campaign order, and whether the jitter always leaves time for an election between turns. */
 function order(voters: readonly Heir[], lost: number, term: number): { ids: number[]; isApart: boolean } {
-  // The worst that chance can do: the early ones late, the late ones early.
+  // Assume the worst jitter: earlier turns start late and later turns start early.
   const turns = voters.map(({ id }) => id).filter((id) => id !== lost).map((self) => ({
     self,
     earliest: campaignPauseMs(voters, { lost, self, term }, 0),
@@ -55,7 +55,7 @@ Deno.test("chooseSuccessor(): near the tip, then light, then elsewhere, then the
   const leader = { tip: 1_000, failureDomain: 1 };
   const choose = (...list: Successor[]) => chooseSuccessor(list, leader);
   deepStrictEqual(choose(), undefined);
-  // Half of its log is missing: writes would wait.
+  // Node 2 lacks half of the log, so writes would have to wait.
   deepStrictEqual(choose({ id: 2, match: 500 }, { id: 3, match: 990, weight: 9, failureDomain: 1 }), 3);
   deepStrictEqual(choose({ id: 2, match: 1_000, weight: 7 }, { id: 3, match: 800, weight: 6 }), 3);
   deepStrictEqual(
@@ -70,7 +70,7 @@ Deno.test("chooseSuccessor(): near the tip, then light, then elsewhere, then the
   deepStrictEqual(choose({ id: 2, match: 1_000, failureDomain: 1 }, { id: 3, match: 900 }), 3);
   deepStrictEqual(choose({ id: 2, match: 900 }, { id: 3, match: 901 }), 3);
   deepStrictEqual(choose({ id: 3, match: 900 }, { id: 2, match: 900 }), 2);
-  // Nobody is near: the fewest entries are to be sent.
+  // No voter is near the tip, so choose the one that lacks the fewest entries.
   deepStrictEqual(choose({ id: 2, match: 10 }, { id: 3, match: 20, weight: 9 }), 3);
 });
 

@@ -6,17 +6,17 @@ import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
 import { TokenBucket } from "./token_bucket.ts";
 
-/** Limits of one database; undefined: as much as there is. */
+/** The limits of one database. Undefined means unlimited. */
 export interface Quota {
   readonly sizeBytes?: number | undefined;
   readonly writesPerSecond?: number | undefined;
-  /** Share of the executors of each node. */
+  /** The percentage of each node's executors that the database may use. */
   readonly executorPercent?: number | undefined;
 }
 
 const NONE: Quota = {};
 
-/** The quotas as this node knows them: rows of the table `quotas` in the settings database. No write and no query asks for them. */
+/** Caches the `quotas` table of the settings database, so that writes and queries never have to read it. */
 export class Quotas {
   readonly #clock: Clock;
   #rows: ReadonlyMap<string, QuotaRow> = new Map();
@@ -44,7 +44,10 @@ export class Quotas {
     this.#reader.refresh();
   }
 
-  /** A limit of the database itself replaces the one for all databases. 0 stands for no limit. */
+  /**
+   * Returns a database's quota. Its own limits override the defaults for all databases, and a stored 0 means
+   * unlimited.
+   */
   of(name: string): Quota {
     if (this.#rows.size === 0 || name === SETTINGS_DATABASE) return NONE;
     const own = this.#rows.get(name);
@@ -53,7 +56,10 @@ export class Quotas {
     return { sizeBytes: limit(1), writesPerSecond: limit(2), executorPercent: limit(3) };
   }
 
-  /** Counts a write or a transaction, or all writes of a bundle. @throws NodeError rate_limited */
+  /**
+   * Charges a write, a transaction or all writes of a bundle to the rate limit. @throws NodeError
+   * `rate_limited`
+   */
   countWrite(database: Database, count = 1): void {
     const { writesPerSecond } = this.of(database.name);
     if (writesPerSecond === undefined) return;
@@ -67,7 +73,10 @@ export class Quotas {
     );
   }
 
-  /** Checks a database whose pages are made elsewhere. @throws NodeError database_full */
+  /**
+   * Checks the size quota for a database whose pages do not come from SQL writes. @throws NodeError
+   * `database_full`
+   */
   mustFit(name: string, bytes: number): void {
     const { sizeBytes = Infinity } = this.of(name);
     if (bytes <= sizeBytes) return;

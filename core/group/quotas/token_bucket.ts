@@ -1,16 +1,19 @@
 import type { Milliseconds } from "../../base/ids.ts";
 
-/** An idle bucket lets the tokens of one second through at once. */
+/** An idle bucket allows a burst of one second's worth of tokens. */
 const BURST_MS = 1_000;
-/** Rounding error of many additions of fractions. */
+/** Tolerance for accumulated floating-point error. */
 const ROUNDING_MS = 0.001;
 
-/** A token bucket: so many a second, counted on a clock that the caller reads. */
+/** A token bucket rate limiter. The caller supplies the rate and the current time. */
 export class TokenBucket {
-  /** When the bucket will be full again. This number alone is enough, also when the rate changes. */
+  /** The time at which the bucket will be full again. No other state is needed, even if the rate changes. */
   #fullAtMs: Milliseconds = -Infinity;
 
-  /** Takes a token, if there is one; within a second there will be. @param count with the first, others that are owed */
+  /**
+   * Takes tokens if at least one is available. @param count the number to take; any shortfall is borrowed
+   * from the future
+   */
   take(perSecond: number, nowMs: Milliseconds, count = 1): boolean {
     const fullAtMs = Math.max(this.#fullAtMs, nowMs);
     if (fullAtMs + 1_000 / perSecond > nowMs + BURST_MS + ROUNDING_MS) return false;

@@ -3,42 +3,43 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 
 const ASK_EVERY_MS = 1_000;
-/** A node that is further behind does not know how old its data is. */
+/** Timeout of one probe. A node that is further behind cannot determine the age of its data. */
 const ASK_MS_MAX = 10_000;
-/** A node whose data may be older lacks entries, or cannot take them in. */
+/** Maximum data age of a ready node. Older data means that the node lacks entries or cannot accept them. */
 const READY_MS_MAX = 5_000;
-/** A query that allows less than the known age waits so long for the leader's answer. */
+/** Maximum time that a query waits for a fresh probe when the known age exceeds its limit. */
 const QUERY_WAIT_MS_MAX = 500;
 
 /**
- * How old the data of this node may be at most. Heartbeats do not tell: a node that lacks entries hears them as well. So the
- * leader is asked how far it is; once this node is as far, its data is as old as the question.
+ * Tracks an upper bound on the age of this node's data. Heartbeats give no such bound, because a lagging node
+ * receives them too. Instead, the node probes the leader for its commit index. Once it reaches that index,
+ * its data is no older than the probe.
  */
 export class DataAge {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #catchUp: (deadlineMs: Milliseconds) => Promise<unknown>;
-  /** Everything that was committed by then is published here. */
+  /** Everything committed before this time is published on this node. */
   #completeUntilMs: Milliseconds = -Infinity;
   #isAsking = false;
   #nextMs: Milliseconds = -Infinity;
 
-  /** @param catchUp resolves when everything that was committed before the call is published here */
+  /** @param catchUp resolves once everything committed before the call is published on this node */
   constructor(clock: Pick<Clock, "nowMs">, catchUp: (deadlineMs: Milliseconds) => Promise<unknown>) {
     this.#clock = clock;
     this.#catchUp = catchUp;
   }
 
-  /** Infinity while it is not known. */
+  /** The age, or Infinity if it is unknown. */
   get ms(): Milliseconds {
     return this.#clock.nowMs() - this.#completeUntilMs;
   }
 
-  /** Low enough for a node that is to serve queries. */
+  /** Whether the data is fresh enough for this node to serve queries. */
   get isReady(): boolean {
     return this.ms <= READY_MS_MAX;
   }
 
-  /** To be called with every tick while a leader is known, and when one is found. */
+  /** Call on every tick while a leader is known, and whenever a new leader is found. */
   sweep(): void {
     const nowMs = this.#clock.nowMs();
     if (this.#isAsking || nowMs < this.#nextMs) return;
@@ -48,8 +49,7 @@ export class DataAge {
   }
 
   /**
-   * Resolves when the data is not older than `maxMs`, counted from the call.
-   *
+   * Resolves once the data is at most `maxMs` old, measured from the time of the call.
    * @throws NodeError `too_stale`
    */
   async limit(maxMs: Milliseconds, deadlineMs: Milliseconds): Promise<void> {

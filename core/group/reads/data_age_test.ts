@@ -4,10 +4,10 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
 import { DataAge } from "./data_age.ts";
 
-/** A node that catches up with its leader when the test says so. */
+/** A node that catches up with its leader under the test's control. */
 class Bench {
   readonly clock = new ManualClock();
-  /** Deadlines of the questions so far. */
+  /** The deadline of each probe so far. */
   readonly asked: number[] = [];
   #question = Promise.withResolvers<void>();
   readonly age = new DataAge(this.clock, (deadlineMs) => {
@@ -15,7 +15,7 @@ class Bench {
     return this.#question.promise;
   });
 
-  /** Every question that waits. */
+  /** Settles all pending probes. */
   async answer(error?: NodeError): Promise<void> {
     const { resolve, reject } = this.#question;
     this.#question = Promise.withResolvers();

@@ -6,10 +6,9 @@ import type { View } from "../../pages/database.ts";
 import { emptyDatabasePage, presentAsView } from "../../pages/database_header.ts";
 import { type FileShape, fileShapeOf } from "../../pages/file_shape.ts";
 
-/** One chunk of a backup. */
 const BACKUP_CHUNK_BYTES = 512 * 1024;
 
-/** An open view as the pages of a plain `.db` file. A database without any write has one page. */
+/** Presents an open view as the pages of a plain `.db` file. A database that was never written has one page. */
 export class FileView implements PageView {
   readonly index: LogIndex;
   readonly pageSize: number;
@@ -20,8 +19,8 @@ export class FileView implements PageView {
   readonly #changed: ReadonlyMap<PageNumber, Uint8Array>;
 
   /**
-   * @param view closed with this
-   * @param changes pages that take the place of those of the view
+   * @param view closed when this object is closed
+   * @param changes pages that override the view's pages
    */
   constructor(view: View, pool: Pick<SqlPool, "readPages">, changes?: PagesWithCode) {
     this.#view = view;
@@ -50,7 +49,7 @@ export class FileView implements PageView {
   }
 }
 
-/** The bytes of the file, from its beginning; closes the view at the end. */
+/** Streams the file's bytes and closes the view at the end. */
 export function fileChunks(view: PageView): AsyncIterableIterator<Uint8Array> {
   return closing(chunksOf(view), view);
 }
@@ -64,8 +63,8 @@ async function* chunksOf(view: PageView): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * Closes the view when the iteration ends, however it ends: a generator that is given up before its first step runs no
- * `finally` of its own, and a view that is never closed stops the checkpoints of its database.
+ * Closes the view however the iteration ends. A generator that is abandoned before its first step never runs
+ * its `finally` block, and a leaked view blocks checkpoints of its database.
  */
 export function closing<T>(chunks: AsyncGenerator<T>, view: Pick<View, "close">): AsyncIterableIterator<T> {
   let isOpen = true;

@@ -6,14 +6,13 @@ import { decodeEntryBody } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { EntryType } from "../../raft/message.ts";
 
-/** Bytes of entries looked at in one go. */
+/** Maximum bytes of entries read per scan step. */
 const SCAN_BYTES = 1024 * 1024;
 
 /**
- * The last published entry whose time is at most `wallMs`; the time of an entry is the latest wall clock up to it. The
- * remembered moments say where to look, the entries between two of them decide.
- *
- * @throws NodeError `view_expired` when everything in the log is later
+ * Returns the index of the last published entry whose time is at most `wallMs`. An entry's time is the latest
+ * wall-clock time recorded up to that entry. The sampled timestamps narrow the range, which is then scanned.
+ * @throws NodeError `view_expired` if the whole log is newer than `wallMs`
  */
 export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIndex {
   const range = store.times.around(wallMs);

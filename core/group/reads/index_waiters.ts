@@ -9,9 +9,9 @@ interface Waiter {
   readonly late: () => NodeError;
 }
 
-/** Reads that wait until this node has published a log index. Whose entry is there does not matter to them. */
+/** Reads that wait for this node to publish a log index, regardless of which entry ends up at that index. */
 export class IndexWaiters {
-  /** Ascending by index. */
+  /** Sorted by ascending index. */
   #waiters: Waiter[] = [];
   #isStopped = false;
 
@@ -19,7 +19,7 @@ export class IndexWaiters {
     return this.#waiters.length;
   }
 
-  /** Resolves when the index is published. @param late what a read hears that has waited until its deadline */
+  /** Resolves when the index is published. @param late creates the error for a read that times out */
   wait(index: LogIndex, deadlineMs: Milliseconds, late: () => NodeError): Promise<LogIndex> {
     if (this.#isStopped) return Promise.reject(late());
     return new Promise((resolve, reject) => {
@@ -35,7 +35,7 @@ export class IndexWaiters {
     for (const { index, resolve } of this.#waiters.splice(0, count)) resolve(index);
   }
 
-  /** Gives up the reads whose deadline has passed. */
+  /** Rejects the reads whose deadline has passed. */
   expire(nowMs: Milliseconds): void {
     const late = this.#waiters.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (late.length === 0) return;
@@ -43,7 +43,7 @@ export class IndexWaiters {
     for (const waiter of late) waiter.reject(waiter.late());
   }
 
-  /** The node stops: reads that wait are given up, and those that come later. */
+  /** Rejects all current and future waiters. */
   stop(): void {
     this.#isStopped = true;
     for (const waiter of this.#waiters.splice(0)) waiter.reject(waiter.late());

@@ -18,21 +18,21 @@ interface Waiter {
   readonly reject: (error: NodeError) => void;
 }
 
-/** A refused round is asked for again after this: elections take longer than a few of these. */
+/** Delay before a rejected round is retried. An election lasts several of these. */
 const RETRY_MS = 25;
-/** A round that nobody answers is given up after this and asked for anew: its messages were lost. */
+/** Initial timeout of a round. After it, the round's messages are assumed to be lost and the round is retried. */
 const PATIENCE_MS_MIN = 500;
-/** Or they are on their way still: each round in a row that is given up doubles the patience, up to this. */
+/** The messages may merely be slow, so each consecutive timeout doubles the next one, up to this limit. */
 const PATIENCE_MS_MAX = 8_000;
 
 /**
- * Finds an index at which a linearizable read may be served. Reads that come while a round is being prepared share it;
- * every round, and every repetition of one, has a fresh number, so that a late answer to an old round can never
- * confirm a new one (etcd issue 20418).
+ * Finds the index at which a linearizable read may be served (ReadIndex). Reads that arrive before a round
+ * starts share that round. Every round, including a retry, gets a fresh number, so a late response to an old
+ * round can never confirm a new one (etcd issue 20418).
  */
 export class ReadGate {
   readonly #deps: ReadGateDeps;
-  /** Not asked for yet. */
+  /** The reads waiting for the next round. */
   #gathering: Waiter[] = [];
   #scheduled = false;
   #retryAtMs: Milliseconds | undefined;
@@ -41,7 +41,10 @@ export class ReadGate {
   #nextContext: number;
   #patienceMs = PATIENCE_MS_MIN;
 
-  /** @param firstContext random, so that numbers of an earlier life of this process are not mistaken */
+  /**
+   * @param firstContext random, so that rounds from a previous run of this process are not mistaken for new
+   * ones
+   */
   constructor(deps: ReadGateDeps, firstContext: number) {
     this.#deps = deps;
     this.#nextContext = firstContext;
@@ -53,7 +56,10 @@ export class ReadGate {
     return count;
   }
 
-  /** An index that is sure already (a lease, or no other voter); undefined: `confirm` has to be asked. */
+  /**
+   * A read index that needs no round because this node holds a lease or is the sole voter. If undefined, call
+   * `confirm`.
+   */
   get confirmed(): LogIndex | undefined {
     if (this.#closed !== undefined) return undefined;
     const { raft, driver } = this.#deps;
@@ -62,7 +68,7 @@ export class ReadGate {
     return index;
   }
 
-  /** Resolves with an index that was committed after the call; rejects at the deadline. */
+  /** Resolves with an index that covers everything committed before the call. Rejects at the deadline. */
   confirm(deadlineMs: Milliseconds): Promise<LogIndex> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed);
     const { confirmed } = this;
@@ -87,7 +93,7 @@ export class ReadGate {
     else for (const waiter of round.waiters) waiter.resolve(state.index);
   }
 
-  /** To be called with every tick, or more often. @param loss no majority answers: all who wait for one hear it */
+  /** Call at least once per tick. @param loss the error with which to reject all waiters if the quorum is lost */
   sweep(loss?: NodeError): void {
     const nowMs = this.#deps.clock.nowMs();
     const patienceMs = this.#patienceMs;
@@ -106,7 +112,7 @@ export class ReadGate {
     }
   }
 
-  /** The node stops: rejects those who wait, and all who come later. */
+  /** Rejects all current and future waiters. */
   rejectAll(error: NodeError): void {
     this.#closed = error;
     const waiters = [...this.#gathering, ...[...this.#rounds.values()].flatMap((round) => round.waiters)];

@@ -73,7 +73,7 @@ Deno.test("ReadGate: over a slow network, a round gets the time that its answer 
   await turn();
   bench.after(500);
   bench.after(25);
-  // The answer to the first round comes after 700 ms, and counts no more; so would that to the second one.
+  // Responses take 700 ms. The first arrives too late, and so would the second without a longer timeout.
   bench.gate.onReadState({ context: 100, index: 3, rejected: false });
   bench.after(700);
   deepStrictEqual(bench.asked, [100, 101]);

@@ -24,20 +24,20 @@ export interface ReadPathDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly install: Pick<SnapshotInstall, "isChangingOver">;
-  /** Something may wait from now on. */
+  /** Called when a request may start waiting, so that its timeout is enforced. */
   readonly watch: () => void;
 }
 
 const HAS_MODULES = `SELECT 1 FROM sqlite_schema WHERE name = '${MODULE_TABLE.name}'`;
 
-/** A database before its first write; no entry of the log has this id. */
+/** A placeholder for a database that does not exist yet. No log entry has its id. */
 export const NOTHING = new Database(0, "", 4_096, true);
 
-/** Serves queries at the level asked for, on any node. */
+/** Serves queries at the requested consistency level on any node. */
 export class ReadPath {
   readonly #deps: ReadPathDeps;
   readonly #waiters = new IndexWaiters();
-  /** The age of what this node has published. */
+  /** The age of this node's published data. */
   readonly age: DataAge;
 
   constructor(deps: ReadPathDeps) {
@@ -68,7 +68,7 @@ export class ReadPath {
     return this.#queryShort(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
   }
 
-  /** The answer of this thread at what is published; undefined: an executor has to give it. */
+  /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
   #queryShort(request: QueryRequest, hasWaited: boolean): QueryAnswer | undefined {
     const { install, store, pool } = this.#deps;
     if (request.isDescribed || request.signal?.aborted || install.isChangingOver) return undefined;
@@ -101,17 +101,17 @@ export class ReadPath {
     }
   }
 
-  /** Resolves with an index that was committed after the call. */
+  /** Resolves with an index that covers everything committed before the call. */
   confirm(deadlineMs: Milliseconds): Promise<LogIndex> {
     return this.#deps.gate.confirm(deadlineMs);
   }
 
-  /** Resolves when everything that was committed before the call is published here. */
+  /** Resolves once everything committed before the call is published on this node. */
   catchUp(deadlineMs: Milliseconds): Promise<unknown> {
     return this.reach("linearizable", undefined, undefined, deadlineMs);
   }
 
-  /** Waits until this node may serve a read of the level. */
+  /** Waits until this node may serve a read at the given level. */
   async reach(
     level: ReadLevel,
     index: LogIndex | undefined,
@@ -131,7 +131,10 @@ export class ReadPath {
     }
   }
 
-  /** Waits until the database can be read here: a branch gets its name when a majority has copied it. */
+  /**
+   * Waits until this node has copied the branch. A branch becomes visible once a majority has it, which may
+   * exclude this node.
+   */
   async copied(name: string, deadlineMs: Milliseconds): Promise<void> {
     const { store, watch } = this.#deps;
     while (store.find(name)?.origin !== undefined) {
@@ -155,9 +158,8 @@ export class ReadPath {
   }
 
   /**
-   * The visible database of that name at the published index, or at an earlier one; its pages stay readable until the
-   * view is closed.
-   *
+   * Opens a view of the named database at the published index or an earlier one. Its pages stay readable
+   * until the view is closed.
    * @param mayBeMissing see `QueryRequest`
    */
   openView(name: string, at?: LogIndex, mayBeMissing = false): View {
@@ -180,7 +182,10 @@ export class ReadPath {
     return new FileView(this.openView(name, at), this.#deps.pool);
   }
 
-  /** As `openPages`, for a file that may go to another cluster: it has the code that databases of this one share. */
+  /**
+   * Like `openPages`, but embeds the module code that databases share within this cluster, so the file works
+   * in another cluster.
+   */
   async openFile(name: string, at: LogIndex | undefined, deadlineMs: Milliseconds): Promise<FileView> {
     const { pool } = this.#deps;
     const view = this.openView(name, at);
@@ -192,7 +197,7 @@ export class ReadPath {
         toRows(bytes).length === 0 ? undefined : await pool.pagesWithCode(view),
       );
     } catch (error) {
-      // A database that SQLite cannot read needs its backup most.
+      // Still return the pages, because a database that SQLite cannot read needs a backup most of all.
       if (error instanceof NodeError && error.code === "sql_error") return new FileView(view, pool);
       view.close();
       throw error;
@@ -223,7 +228,10 @@ export class ReadPath {
     this.#waiters.stop();
   }
 
-  /** The log index of a point in time. @throws NodeError if the client may not read what the name held then */
+  /**
+   * Returns the log index of a point in time. @throws NodeError if the client may not read the database that
+   * had the name then
+   */
   async moment(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store, log } = this.#deps;
     if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
@@ -232,7 +240,7 @@ export class ReadPath {
     return index;
   }
 
-  /** Undefined when there is nothing to wait for. */
+  /** Waits for the index to be published. Returns undefined if it already is. */
   #published(index: LogIndex, deadlineMs: Milliseconds): Promise<unknown> | undefined {
     const { store } = this.#deps;
     if (index <= store.publishedIndex) return undefined;
@@ -243,7 +251,7 @@ export class ReadPath {
       ));
   }
 
-  /** A linearizable query waits until nothing that was committed before it is missing. */
+  /** A linearizable query has age 0 because it waits for everything committed before it. */
   #ageMs(level: ReadLevel): Milliseconds {
     return level === "linearizable" ? 0 : this.age.ms;
   }
@@ -253,7 +261,7 @@ export function notFound(name: string): NodeError {
   return new NodeError("database_not_found", `There is no database ${name}`);
 }
 
-/** The error names the database where there is none of that name: "no such table" would say too little. */
+/** Replaces a misleading "no such table" error with `database_not_found` if the database itself does not exist. */
 export function explainingMissingData(error: unknown, { database }: View, name: string): unknown {
   const isTable = error instanceof NodeError && error.message.includes("no such table: ");
   return database === NOTHING && isTable ? notFound(name) : error;
@@ -275,7 +283,7 @@ export function describeDatabase(database: Database): DatabaseDescription {
   };
 }
 
-/** The description with how far back the past of the database reaches here. */
+/** Describes a database, including how far back its history reaches on this node. */
 export function describeWithHistory(database: Database, { times }: PageStore): DatabaseDescription {
   const index = Math.max(database.historyFrom, database.visibleFrom ?? database.id);
   return { ...describeDatabase(database), history: { index, wallMs: times.notBefore(index) } };

@@ -2,11 +2,14 @@ import { isDiskFull } from "../../base/errors.ts";
 import type { Clock, Disk, EventSink } from "../../base/ports.ts";
 
 const RESERVE_PATH = "reserve";
-/** Free space is looked for at this pace while there is none. */
+/** Interval between checks for free space while the disk is full. */
 const TRY_MS = 1_000;
-/** One write gets this share of what is left on a full disk; the rest is for votes, membership, and copies that shorten the log. */
+/**
+ * The fraction of a full disk's remaining space that one write may use. The rest is for votes, membership
+ * changes and checkpoints that shorten the log.
+ */
 const WRITE_SHARE = 1 / 2;
-/** Bytes written at once while the reserve is filled. */
+/** Size of each write that fills the reserve file. */
 const CHUNK_BYTES = 1024 * 1024;
 
 export interface DiskReserveDeps {
@@ -17,8 +20,8 @@ export interface DiskReserveDeps {
 }
 
 /**
- * A file that is given up when the disk is full, so that votes, heartbeats, membership and what is already under way can
- * still be recorded while new writes are refused. It comes back when there is room again.
+ * A ballast file that is deleted when the disk fills up. Votes, heartbeats, membership changes and writes in
+ * flight can then still be recorded while new writes are rejected. The file is recreated once there is space.
  */
 export class DiskReserve {
   readonly #deps: DiskReserveDeps;
@@ -31,19 +34,19 @@ export class DiskReserve {
     if (!this.#fill()) this.release();
   }
 
-  /** Gives the space of an earlier run back: for what has to be written before anything else. */
+  /** Deletes a previous run's reserve file, to free space for writes that are needed during startup. */
   static remove(disk: Disk): boolean {
     if (!disk.exists(RESERVE_PATH)) return false;
     disk.remove(RESERVE_PATH);
     return true;
   }
 
-  /** New writes have to be refused. */
+  /** Whether new writes must be rejected. */
   get isFull(): boolean {
     return this.#isFull;
   }
 
-  /** The disk is full. Returns whether there is some room now. */
+  /** Marks the disk as full and deletes the reserve file. Returns whether that freed any space. */
   release(): boolean {
     const { disk, events, bytes } = this.#deps;
     if (!this.#isFull) events.event("disk_full", { reserveBytes: bytes });
@@ -52,18 +55,18 @@ export class DiskReserve {
     return DiskReserve.remove(disk);
   }
 
-  /** Whether the log may take so many bytes at once. */
+  /** Whether the disk has space for a single log append of this size. */
   hasSpaceFor(bytes: number): boolean {
     const free = this.#deps.disk.freeBytes();
     return bytes <= (this.#isFull ? WRITE_SHARE * Math.min(free, this.#deps.bytes) : free);
   }
 
-  /** Resolves when there may be room again. */
+  /** Resolves after the next check for free space. */
   whenTried(): Promise<void> {
     return new Promise((resolve) => void this.#waiting.push(resolve));
   }
 
-  /** Called with every tick: looks for room at intervals while there is none. */
+  /** Periodically checks for free space while the disk is full. Call on every tick. */
   sweep(): void {
     if (!this.#isFull) return;
     const nowMs = this.#deps.clock.nowMs();
@@ -76,7 +79,7 @@ export class DiskReserve {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Returns false when there is no room for it, and takes none then. */
+  /** Creates the reserve file. If it does not fit, returns false and leaves no partial file. */
   #fill(): boolean {
     try {
       this.#write();
@@ -88,7 +91,7 @@ export class DiskReserve {
     }
   }
 
-  /** Bytes without a pattern: a file system that compresses would give nothing back for zeros. */
+  /** Writes pseudorandom bytes, because deleting zeros would free no space on a compressing file system. */
   #write(): void {
     const { disk, bytes } = this.#deps;
     const file = disk.openFile(RESERVE_PATH, "write");

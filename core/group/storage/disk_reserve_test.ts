@@ -5,7 +5,7 @@ import type { DiskFile } from "../../base/ports.ts";
 import { DiskFullError } from "../../host/deno_disk.ts";
 import { DiskReserve } from "./disk_reserve.ts";
 
-/** Some file systems have no room for the name of a file either. */
+/** Simulates a file system that is too full even to create an empty file. */
 class FullDisk extends SimDisk {
   hasNames = false;
 

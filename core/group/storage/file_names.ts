@@ -1,4 +1,7 @@
-/** Files of databases get the names of their databases, when a node starts and when it stops. core/pages/README.md, "File names". */
+/**
+ * Renames database files to match their database names when a node starts and stops. See "File names" in
+ * core/pages/README.md.
+ */
 import type { DatabaseId } from "../../base/ids.ts";
 import type { Disk } from "../../base/ports.ts";
 import { databaseFile, metaFile, readCheckpointMeta } from "../../pages/checkpoint_meta.ts";
@@ -8,21 +11,22 @@ import { sumFile } from "../../pages/page_sums.ts";
 import { removeFiles } from "./checkpoints.ts";
 
 /**
- * Gives files their plain names where those are free by now. Nothing may read them meanwhile: at the start and at the end of
- * a node. What a crash interrupts, `finishRenames` completes.
+ * Gives files their plain names where those names have become free. Nothing may read the files meanwhile, so
+ * call it only at startup and shutdown. `finishRenames` completes any rename that a crash interrupts.
  */
 export async function settleFileNames(disk: Disk, store: PageStore): Promise<void> {
-  // What a failed first checkpoint has left must not pass for a file that was moved.
+  // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
   for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
   const move = async (database: Database, to: string): Promise<void> => {
-    // A node that starts may not know yet that the last entries are committed: the files may have the new name already.
+    // At startup, the last entries may not be known to be committed yet, although the files may already have
+    // their new name.
     if (database.isBeingRenamed) return;
     removeFiles(disk, to);
     await disk.syncDirectory("db");
     await renameFiles(disk, database.fileName, to);
     database.fileName = to;
   };
-  // Out of the way first: after a rollback, two databases may have the names of each other.
+  // Move files to temporary names first, because a rollback can swap the names of two databases.
   for (const database of store.misnamed) {
     const { name, id, fileName } = database;
     const to = `${name}~${id}`;
@@ -38,7 +42,7 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
   }
 }
 
-/** Completes renamings that a crash has interrupted; before the records are read. */
+/** Completes renames that a crash interrupted. Call before reading the `.meta` files. */
 export async function finishRenames(disk: Disk): Promise<void> {
   await finishRenamesToId(disk);
   for (const entry of disk.list("db")) {
@@ -50,7 +54,10 @@ export async function finishRenames(disk: Disk): Promise<void> {
   }
 }
 
-/** A file `NAME~ID` without a record belongs to the record of that id which lacks such a file. */
+/**
+ * Completes renames to `NAME~ID`. Such a file without a `.meta` file belongs to the `.meta` file with that id
+ * whose data file is missing.
+ */
 async function finishRenamesToId(disk: Disk): Promise<void> {
   const entries = new Set(disk.list("db"));
   const recordless = new Map(withoutRecord(disk, entries).map(({ id, name }) => [id, name]));
@@ -65,16 +72,16 @@ async function finishRenamesToId(disk: Disk): Promise<void> {
   }
 }
 
-/** The `NAME~ID` of files in the folder that have no record. */
+/** Returns the `NAME~ID` files in the directory that have no `.meta` file. */
 function withoutRecord(disk: Disk, entries: ReadonlySet<string>): { id: DatabaseId; name: string }[] {
   return [...entries].flatMap((entry) => {
     const [, name, id] = /^(.+~(\d+))\.(?:db|sum)$/.exec(entry) ?? [];
-    // On a case-insensitive file system, the record may be listed with another spelling.
+    // A case-insensitive file system may list the `.meta` file with different capitalization.
     return name === undefined || disk.exists(metaFile(name)) ? [] : [{ id: Number(id), name }];
   });
 }
 
-/** The record follows when the files are there for good. */
+/** Renames the `.meta` file last, after the other renames are durable. */
 async function renameFiles(disk: Disk, from: string, to: string): Promise<void> {
   for (const pathOf of [databaseFile, sumFile]) {
     if (disk.exists(pathOf(from))) disk.rename(pathOf(from), pathOf(to));

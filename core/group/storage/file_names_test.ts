@@ -5,7 +5,10 @@ import { PageStore } from "../../pages/page_store.ts";
 import { readCheckpoints } from "./checkpoints.ts";
 import { finishRenames, settleFileNames } from "./file_names.ts";
 
-/** As rollbacks leave them: two have the names of each other, and the third a former name with its id. */
+/**
+ * The state after rollbacks: two databases have each other's file names, and the third has a former name plus
+ * its id.
+ */
 const DATABASES = [
   { id: 2, name: "shop", file: "undone" },
   { id: 3, name: "undone", file: "shop" },
@@ -32,7 +35,7 @@ Deno.test("files get the names of their databases, whenever the power fails mean
         );
         for (const ending of ["db", "sum"]) disk.putFile(`db/${file}.${ending}`, Uint8Array.of(databaseId));
       }
-      // Of a first checkpoint that failed.
+      // A leftover of a failed first checkpoint.
       disk.putFile("db/zoo~2.db", Uint8Array.of(0));
       await disk.syncDirectory("");
       disk.crashAtOperation(disk.operationCount + at);

@@ -1,4 +1,7 @@
-/** Work that must not grow with the number of databases, or not faster than it. It is counted, not timed. */
+/**
+ * Checks that work stays constant, or at most linear, in the number of databases. The tests count operations
+ * instead of timing them.
+ */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { SimDisk } from "../../../tests/support/sim_disk.ts";
@@ -19,7 +22,7 @@ async function create(cluster: NodeCluster, count: number): Promise<string[]> {
   return names;
 }
 
-/** Writes until the first member has cut its log so many times more. */
+/** Writes until node 1 has compacted its log the given number of times. */
 async function trim(cluster: NodeCluster, times: number): Promise<void> {
   const goal = metric(cluster.node(1), "log_trims_total") + times;
   await cluster.finish(cluster.write(1, "CREATE TABLE IF NOT EXISTS filler (id INTEGER PRIMARY KEY, bytes)"));
@@ -29,7 +32,7 @@ async function trim(cluster: NodeCluster, times: number): Promise<void> {
   }
 }
 
-/** @returns how often files with that ending were opened since */
+/** @returns a function that counts how often files with the suffix have been opened since this call */
 function countOpened(disk: SimDisk, ending: string): () => number {
   let count = 0;
   const openFile = disk.openFile.bind(disk);
@@ -62,7 +65,7 @@ Deno.test("A cut of the log writes the catalog only when a database has come or 
   await trim(cluster, 8);
   strictEqual(written(), 1);
   await cluster.finish(cluster.node(1).createDatabase("empty", true, 10_000));
-  // The new process has to find in its log that the catalog is outdated.
+  // After a restart, the node must learn from its log that the catalog is outdated.
   await cluster.restart(1);
   await trim(cluster, 8);
   await cluster.restart(1);
@@ -77,7 +80,7 @@ Deno.test("Checkpoints of many small databases take a few ticks; a start reads e
   const done = () => metric(cluster.node(1), "checkpoints_total");
   await cluster.until(() => done() > 0, TICK_MS);
   const beganMs = cluster.network.clock.nowMs();
-  // Copies take turns of the event loop, which must not count as ticks.
+  // Advance in small steps so that the event loop turns of a checkpoint do not count as ticks.
   await cluster.until(() => done() === names.length, 1);
   const ticks = (cluster.network.clock.nowMs() - beganMs) / TICK_MS;
   ok(ticks < names.length / 4, `${ticks} ticks`);
@@ -139,7 +142,7 @@ Deno.test("A tick looks at a part of the changed databases, and the next one at 
   const cluster = await NodeCluster.start(1, { logBytesMax: 2 * MIB, retainMs: 60_000 });
   const { writes: { catalog }, options: { store } } = cluster.node(1).member.group;
   const names = Array.from({ length: LIMITS.checkpointLooksPerTickMax + 100 }, (_, i) => `tenant-${i}`);
-  // As uploads of one page: so many sessions of SQLite would take seconds.
+  // Use one-page uploads, because opening this many SQLite sessions would take seconds.
   const frames = [{ pageNumber: 1, bytes: new Uint8Array(1_024) }];
   const shape = { pageSize: 1_024, pageCount: 1, entryBytesMax: MIB, wallMs: 0 };
   await cluster.finish(Promise.all(names.map(async (name) => {

@@ -22,30 +22,46 @@ export interface RetentionDeps {
   readonly store: PageStore;
   readonly checkpoints: Checkpoints;
   readonly featureGate: Pick<FeatureGate, "outdatedIndex">;
-  /** How far back reads of the past reach at least, as long as the log has room. */
+  /** Minimum history kept for point-in-time reads, as long as the log is within its size limit. */
   readonly retainMs: Milliseconds;
-  /** The log is not larger than this, whoever still needs what goes. */
+  /** Maximum size of the log. It is enforced even if readers or followers still need the oldest entries. */
   readonly logBytesMax: number;
-  /** On the leader: the index from which on a member that is being sent a snapshot will need the log. */
+  /**
+   * On the leader, returns the index of the snapshot being sent to a node. The node will need the log from
+   * there on.
+   */
   readonly snapshotIndexFor: (member: NodeId) => LogIndex | undefined;
   readonly onFatal: (error: Error) => void;
 }
 
-/** Below this share of the limit nothing is removed: members that were away for a moment catch up from the log. */
+/**
+ * Nothing is compacted below this fraction of the limit, so that nodes that were briefly down can catch up
+ * from the log.
+ */
 const KEPT_SHARE = 1 / 4;
-/** From this share on nobody's need counts; the rest is room for what comes while the copy runs. */
+/**
+ * Above this fraction of the limit, compaction is forced. The remainder is headroom for writes during the
+ * checkpoint.
+ */
 const FORCED_SHARE = 3 / 4;
-/** On a full disk the newest file of the log gets a successor when it has this, so that it can go as well. */
+/**
+ * On a full disk, a new segment is started once the current one reaches this size, so that the current one
+ * can be deleted too.
+ */
 const FILE_BYTES_MIN = 1024 * 1024;
 const FILE_PAUSE_MS = 1_000;
-/** A member that was silent for longer is not waited for then: it gets a snapshot when it is back. */
+/**
+ * On a full disk, entries are not kept for a node that has been unreachable longer than this. It gets a
+ * snapshot when it returns.
+ */
 const UNRESPONSIVE_TICKS_MAX = 100;
-/** The window moves in steps of this. */
+/** The retention window advances in steps of this length. */
 const WINDOW_STEP_MS = 1_000;
 
 /**
- * Decides how much of the log stays. Segments go oldest first, when everything in them is in the `.db` files and neither
- * an open view, nor the retention window, nor a slow member needs them; at the limit they go in any case.
+ * Decides how much of the Raft log to keep. Segments are deleted oldest first, once they are fully
+ * checkpointed and no open view, retention window or lagging node needs them. At the size limit, those three
+ * needs are overridden.
  */
 export class Retention {
   readonly #deps: RetentionDeps;
@@ -60,7 +76,7 @@ export class Retention {
     if (deps.retainMs > 0) deps.store.retainFrom(0);
   }
 
-  /** Called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     this.#moveWindow();
     if (this.#trimming !== undefined) return;
@@ -81,8 +97,8 @@ export class Retention {
   }
 
   /**
-   * The disk is full: all of the log goes that no open view and no member that answers needs. Its files are copied one by one,
-   * because each gives more room than its copy takes.
+   * Frees space on a full disk by deleting every segment that no open view or reachable node needs. Segments
+   * are checkpointed one at a time, because each frees more space than its checkpoint uses.
    */
   #makeSpace(): void {
     const { log, store, checkpoints } = this.#deps;
@@ -90,7 +106,7 @@ export class Retention {
     const { list } = log.segments();
     const { neededPosition } = store;
     const next = list.find(({ startPosition }) => startPosition > neededPosition) ?? list.at(-1);
-    // A new member has no log yet.
+    // A new node has no log yet.
     if (next === undefined) return;
     const { startPosition: position, firstIndex } = next;
     checkpoints.releaseBefore({ position, keep: "views", through: firstIndex - 1 });
@@ -98,7 +114,10 @@ export class Retention {
     if (count > 0) this.#trim((list[count] as SegmentInfo).firstIndex - 1);
   }
 
-  /** How many of the oldest segments have to go for older versions to read the log, once the window has left them behind. */
+  /**
+   * Returns how many of the oldest segments must be deleted for older versions to read the log, or 0 while
+   * the retention window still needs them.
+   */
   #withGatedEntries(list: readonly SegmentInfo[]): number {
     const { featureGate: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
     if (index === undefined || index > store.publishedIndex) return 0;
@@ -121,7 +140,7 @@ export class Retention {
     log.sync().catch((error) => isDiskFull(error) || onFatal(error));
   }
 
-  /** Waits until nothing is being removed. */
+  /** Waits for any compaction in progress. */
   async stop(): Promise<void> {
     await this.#trimming;
   }
@@ -143,7 +162,10 @@ export class Retention {
     this.#windowMovedMs = -Infinity;
   }
 
-  /** How many of the oldest segments have to go for the rest to be at most `bytes`; the newest stays. */
+  /**
+   * Returns how many of the oldest segments must be deleted to leave at most `bytes`. The newest segment is
+   * always kept.
+   */
   #lastToGo(list: readonly SegmentInfo[], bytes: number): number {
     const { endPosition } = this.#deps.log;
     let count = 0;
@@ -153,7 +175,7 @@ export class Retention {
     return count;
   }
 
-  /** How many of them may go now although they are needed for more than the databases. */
+  /** Returns how many of the oldest `count` segments can be deleted now if lagging nodes are ignored. */
   #forcible(list: readonly SegmentInfo[], count: number): number {
     return this.#within(list, count, Infinity);
   }
@@ -162,7 +184,10 @@ export class Retention {
     return this.#within(list, count, this.#neededByMembers());
   }
 
-  /** Never more than is published and in the `.db` files (promise 3). */
+  /**
+   * Limits `count` to the segments that are published and checkpointed (promise 3) and that precede
+   * `neededFrom`.
+   */
   #within(list: readonly SegmentInfo[], count: number, neededFrom: LogIndex): number {
     const { store } = this.#deps;
     let oldest: LogPosition | undefined;
@@ -170,7 +195,7 @@ export class Retention {
     while (allowed < count) {
       const next = list[allowed + 1] as SegmentInfo;
       if (next.firstIndex > neededFrom || next.firstIndex - 1 > store.publishedIndex) break;
-      // Most ticks end here, without a look at every database.
+      // Most ticks stop here, which avoids visiting every database.
       if (allowed === 0 && store.needsLogBefore(next.startPosition)) break;
       oldest ??= store.neededPosition;
       if (next.startPosition > oldest) break;
@@ -179,7 +204,7 @@ export class Retention {
     return allowed;
   }
 
-  /** The first entry that a member lacks and can still be sent. A spare is sent none. */
+  /** Returns the first entry that some follower lacks and can still be sent. Spares receive no entries. */
   #neededByMembers(unresponsiveTicksMax = Infinity): LogIndex {
     const { raft, log, snapshotIndexFor } = this.#deps;
     let needed = Infinity;
@@ -191,7 +216,7 @@ export class Retention {
     return needed;
   }
 
-  /** Its size grows with the number of databases, so it is written only when they have changed. */
+  /** Writes the catalog only if it changed, because its size grows with the number of databases. */
   async #saveCatalog(): Promise<void> {
     const { disk, store } = this.#deps;
     if (!store.isCatalogOutdated) return;
@@ -200,13 +225,17 @@ export class Retention {
     store.catalogWritten(catalog);
   }
 
-  /** The catalog and the base are durable before the first file goes: without them a shorter log cannot be read. */
+  /**
+   * Compacts the log. The catalog and the new base must be durable before any segment is deleted, or the
+   * shortened log is unreadable.
+   */
   #trim(through: LogIndex): void {
     const { log, hardState, raft, events, reserve, onFatal } = this.#deps;
     const term = log.termAt(through) as number;
     const hash = log.hashAt(through) as number;
     const trim = async (): Promise<void> => {
-      // Saved before, when the log could not let go yet: it waits for a note that the next file is durable.
+      // An earlier attempt may have saved the base while the log was still waiting to record that the next
+      // segment is durable.
       if ((hardState.base?.index ?? 0) < through) {
         await this.#saveCatalog();
         await hardState.saveBase({ index: through, term, hash, membership: raft.committedMembership() });
@@ -218,7 +247,7 @@ export class Retention {
       events.event("log_trimmed", { through, firstIndex: log.firstIndex(), bytes: log.bytes });
     };
     this.#trimming = trim().catch((error) => {
-      // What is to go gives more room than this takes.
+      // Use the disk reserve, since compaction frees more space than it needs.
       if (isDiskFull(error)) return void reserve.release();
       onFatal(error instanceof Error ? error : new Error(String(error)));
     }).finally(() => {

@@ -20,7 +20,7 @@ import type { SnapshotDatabase } from "./snapshot_views.ts";
 
 type SnapshotMethod = "snapshot_begin" | "snapshot_pages" | "snapshot_end";
 
-/** Pages that this node has of a database, some of which may be right. */
+/** This node's existing pages of a database. Some of them may already match the snapshot. */
 export interface OwnPages {
   readonly pageCount: number;
   readonly read: (first: PageNumber, count: number) => Promise<Uint8Array>;
@@ -30,34 +30,37 @@ export interface OwnPages {
 export interface SnapshotFetchDeps {
   readonly disk: Disk;
   readonly events: EventSink;
-  /** This node. */
+  /** This node's id. */
   readonly member: NodeId;
-  /** Asks the member that sends the snapshot. */
+  /** Calls the node that sends the snapshot. */
   readonly call: <M extends SnapshotMethod>(
     method: M,
     request: GroupMethods[M]["request"],
   ) => Promise<GroupMethods[M]["answer"]>;
-  /** The `.db` file of this node is what the snapshot has, or could be made so; and no other database needs its name. */
+  /**
+   * Whether the local `.db` file matches the snapshot, possibly after a checkpoint, and no other database
+   * needs its name.
+   */
   readonly isCurrent: (database: SnapshotDatabase) => Promise<boolean>;
-  /** Pages that this node has of the database, if any; closed by the caller. */
+  /** Opens this node's pages of the database, if it has any. The caller closes them. */
   readonly ownPages: (database: SnapshotDatabase) => OwnPages | undefined;
 }
 
-/** Neighbouring pages of a database. */
+/** A run of consecutive pages of a database. */
 interface Chunk {
   readonly first: PageNumber;
   readonly bytes: Uint8Array;
-  /** The pages come from this node, and some may be right. */
+  /** Whether the bytes are local pages that may already match. */
   readonly isKnown: boolean;
 }
 
-/** Chunks of one database on their way at once: hides the round trip, bounds the memory. */
+/** Maximum concurrent chunk requests per database. Pipelining hides latency, and the limit bounds memory. */
 const CHUNKS_IN_FLIGHT_MAX = 4;
 
 /**
- * Brings a snapshot from the leader into staged files. Every page this node has, from before or from an attempt that
- * broke off, is compared by its digest, so only pages that differ are sent and an attempt goes on where the last one
- * stopped.
+ * Downloads a snapshot from the leader into staged files. Pages that this node already has, including pages
+ * from an interrupted attempt, are compared by digest. Only differing pages are sent, so a retry resumes
+ * where the last attempt stopped.
  */
 export class SnapshotFetch {
   readonly #deps: SnapshotFetchDeps;
@@ -69,10 +72,9 @@ export class SnapshotFetch {
   }
 
   /**
-   * The staged files of the result are durable.
-   *
-   * @param hasForgotten the log of this node is lost, and with it what it acknowledged
-   * @throws NodeError: to be tried again
+   * Fetches a snapshot. The staged files are durable when it resolves.
+   * @param hasForgotten whether this node lost its log, including entries that it acknowledged
+   * @throws NodeError if the fetch should be retried
    */
   async fetch(atLeast: LogIndex, hasForgotten: boolean): Promise<Manifest> {
     const { disk, call, events, isCurrent, member } = this.#deps;
@@ -96,7 +98,7 @@ export class SnapshotFetch {
     };
     await forEachConcurrently(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
     for (const database of databases) if (!isOneChunk(database)) await bring(database);
-    // The views have done their work; that they stay open a while if this is lost does no harm.
+    // Release the leader's views. If this call is lost, they merely stay open a little longer.
     await call("snapshot_end", { sessionId }).catch(() => {});
     events.event("snapshot_fetched", {
       index: metadata.index,
@@ -130,7 +132,7 @@ export class SnapshotFetch {
           }
           if (wrongCount > 0 || !isStaged) file.writeAt(bytes, (first - 1) * pageSize);
         });
-        // Seen when its turn comes; until then it is nobody's.
+        // Prevent an unhandled rejection. The error surfaces when this chunk is awaited.
         done.catch(() => {});
         inFlight.push(done);
         if (inFlight.length >= CHUNKS_IN_FLIGHT_MAX) await inFlight.shift();
@@ -155,7 +157,7 @@ export class SnapshotFetch {
     }
   }
 
-  /** Replaces the pages of the chunk that are not those of the snapshot. @returns how many there were */
+  /** Replaces the pages of the chunk that differ from the snapshot. @returns the number of pages replaced */
   async #correct(
     sessionId: number,
     { id, pageSize }: SnapshotDatabase,
@@ -216,7 +218,7 @@ async function readOwn(
   try {
     return await own.read(first, count);
   } catch (error) {
-    // Damaged or given up here: the leader's pages come instead.
+    // The local pages are corrupt or expired, so fetch them from the leader.
     if (error instanceof NodeError) return undefined;
     throw error;
   }

@@ -1,6 +1,6 @@
 /**
- * A snapshot on its way into the data folder. The staged files lie in `snapshot/`; the manifest, written last, is the
- * point of no return: with it on disk the snapshot is put in place, now or at the next start.
+ * The directory in which an incoming snapshot is staged. The manifest is written last and is the commit
+ * point: once it is on disk, the snapshot will be installed, either immediately or at the next startup.
  */
 import { forEachConcurrently } from "../../base/concurrently.ts";
 import type { DatabaseId } from "../../base/ids.ts";
@@ -20,20 +20,19 @@ import { readCheckpoints, removeOrphans } from "./checkpoints.ts";
 
 export const SNAPSHOT_DIRECTORY = "snapshot";
 export const MANIFEST_PATH = `${SNAPSHOT_DIRECTORY}/manifest`;
-/** Version of the manifest; see README.md. */
 const MANIFEST_VERSION = 1;
 
 export interface StagedDatabase extends CheckpointMeta {
-  /** The name of its files once they are in place. */
+  /** The name that the database's files get when they are installed. */
   readonly name: string;
 }
 
 export interface Manifest {
   readonly metadata: SnapshotMetadata;
   readonly catalog: Catalog;
-  /** Databases whose file is replaced; the others are already as they should be. */
+  /** The databases whose files are replaced. All others are already up to date. */
   readonly staged: readonly StagedDatabase[];
-  /** The log on disk is damaged: nothing of it is read. */
+  /** Whether the log on disk is corrupt and must be discarded without being read. */
   readonly discardLog: boolean;
 }
 
@@ -73,19 +72,18 @@ function readJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** The staged files are durable; from here on the snapshot is put in place, whatever happens. */
+/** Commits the node to installing the snapshot. The staged files must already be synced. */
 export async function writeManifest(disk: Disk, manifest: Manifest): Promise<void> {
-  // The folder itself may be new.
+  // The directory itself may be new.
   await disk.syncDirectory("");
   await disk.syncDirectory(SNAPSHOT_DIRECTORY);
   await replaceFile(disk, MANIFEST_PATH, encodeManifest(manifest));
 }
 
 /**
- * Puts the files in place and records the new beginning of the log. May be repeated: what was done before a crash is
- * found done. The log itself is begun anew by whoever calls this, and the manifest removed after that.
- *
- * @returns the records of all `.db` files
+ * Moves the staged files into place and records the new log base. It is idempotent, so it can be rerun after
+ * a crash. The caller then restarts the log and removes the manifest.
+ * @returns the checkpoints of all `.db` files
  */
 export async function placeSnapshot(
   disk: Disk,
@@ -109,11 +107,15 @@ async function placeFiles(disk: Disk, { name, ...meta }: StagedDatabase): Promis
   const { databaseId } = meta;
   if (disk.exists(stagedSums(databaseId))) disk.rename(stagedSums(databaseId), sumFile(name));
   if (disk.exists(stagedFile(databaseId))) disk.rename(stagedFile(databaseId), databaseFile(name));
-  // Its sync of the folder is that of the other two names as well. Until then the manifest stands for all three.
+  // This syncs the directory, which also makes the two renames durable. Until then, the manifest covers all
+  // three files.
   await writeCheckpointMeta(disk, name, meta);
 }
 
-/** The records of the files that the snapshot leaves as they are: not of dropped databases, nor of older copies under another name. */
+/**
+ * Returns the checkpoints that the snapshot leaves untouched. Dropped databases and older copies under other
+ * names are excluded.
+ */
 function readUnchanged(disk: Disk, { catalog, staged }: Manifest): StoredCheckpoint[] {
   const unchanged = new Set(catalog.databases.map(({ id }) => id));
   for (const { databaseId } of staged) unchanged.delete(databaseId);
@@ -122,19 +124,22 @@ function readUnchanged(disk: Disk, { catalog, staged }: Manifest): StoredCheckpo
   return readCheckpoints(disk, placed).filter(({ databaseId }) => unchanged.has(databaseId));
 }
 
-/** The snapshot is in place and the log begins behind it, durably. */
+/** Call once the snapshot is installed and the restarted log is durable. */
 export async function removeManifest(disk: Disk): Promise<void> {
   disk.remove(MANIFEST_PATH);
   await disk.syncDirectory(SNAPSHOT_DIRECTORY);
 }
 
-/** Finishes what a crash interrupted. To be called before anything else of the data folder is read. */
+/**
+ * Finishes a snapshot install that a crash interrupted. Call before reading anything else in the data
+ * directory.
+ */
 export async function finishSnapshot(disk: Disk, hardState: HardStateFile): Promise<void> {
   const bytes = readWholeFile(disk, MANIFEST_PATH);
   if (bytes !== undefined) await placeSnapshot(disk, hardState, decodeManifest(bytes));
 }
 
-/** Staged files of databases that are not wanted any more. */
+/** Removes the staged files of databases that are no longer wanted. */
 export function removeStaged(disk: Disk, isWanted: (file: string) => boolean): void {
   for (const name of disk.list(SNAPSHOT_DIRECTORY)) {
     const path = `${SNAPSHOT_DIRECTORY}/${name}`;

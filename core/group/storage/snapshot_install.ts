@@ -37,8 +37,8 @@ const ATTEMPTS_MAX = 20;
 const ATTEMPT_PAUSE_MS = 200;
 
 /**
- * A member whose entries are gone from the leader's log: fetches the databases beside what it has, then changes over in
- * one step. Until then it goes on serving its old state.
+ * Installs a snapshot on a node whose missing entries the leader has compacted away. The node keeps serving
+ * its old state while it fetches the databases, and then switches over in one step.
  */
 export class SnapshotInstall {
   readonly #deps: SnapshotInstallDeps;
@@ -52,17 +52,17 @@ export class SnapshotInstall {
     this.#deps = deps;
   }
 
-  /** Log and files are about to be replaced: whoever changes them has to wait. */
+  /** Whether the log and the files are about to be replaced. Anything that would modify them must wait. */
   get isSettling(): boolean {
     return this.#isSettling;
   }
 
-  /** The databases are being replaced at this moment: nothing can be read. */
+  /** Whether the databases are being replaced right now. No reads are possible during that time. */
   get isChangingOver(): boolean {
     return this.#isChangingOver;
   }
 
-  /** Raft asks for the state at this index or a later one. */
+  /** Starts fetching a snapshot at the given index or later. */
   begin(snapshot: SnapshotMetadata): void {
     if (this.#fetching || this.#stopped) return;
     this.#fetching = true;
@@ -114,7 +114,7 @@ export class SnapshotInstall {
     return database?.published === 0 || database?.origin !== undefined ? undefined : database;
   }
 
-  /** The log of this node goes, so what is only there has to be in the `.db` file. */
+  /** Checkpoints the database first, because the install discards the local log. */
   async #isCurrent(database: SnapshotDatabase): Promise<boolean> {
     const own = this.#own(database);
     if (own === undefined || own.published !== database.index) return false;
@@ -122,7 +122,7 @@ export class SnapshotInstall {
   }
 
   #ownPages(database: SnapshotDatabase): OwnPages | undefined {
-    // A branch has most pages in common with its source.
+    // A branch shares most of its pages with its source.
     const own = this.#own(this.#deps.store.get(database.id)?.origin?.source ?? database);
     if (own === undefined) return undefined;
     const view = own.openView();
@@ -135,7 +135,7 @@ export class SnapshotInstall {
 
   async #changeOver(manifest: Manifest): Promise<void> {
     const { driver, checkpoints, retention } = this.#deps;
-    // From here on nothing is cut from the log and nothing is copied any more.
+    // Block log compaction and checkpoints from here on.
     this.#isSettling = true;
     await checkpoints.alone(async () => {
       await retention.stop();
@@ -148,15 +148,19 @@ export class SnapshotInstall {
   }
 
   /**
-   * The entry was appended meanwhile, by another leader: then the log goes on by itself. A log that is longer but has
-   * another entry there goes: nothing of it from there on was ever committed (paper, section 7).
+   * Whether the snapshot is unnecessary because another leader has since appended its last entry. A longer
+   * log with a different entry at that index is discarded, because nothing from there on was committed (Raft
+   * paper, section 7).
    */
   #holds({ index, term }: SnapshotMetadata): boolean {
     const { log, store } = this.#deps;
     return store.publishedIndex >= index || log.termAt(index) === term;
   }
 
-  /** From the manifest on there is no way back: what fails after it is completed at the next start. */
+  /**
+   * Writing the manifest is the point of no return. After a later failure, the next startup completes the
+   * install.
+   */
   async #put(manifest: Manifest): Promise<void> {
     const { disk, driver, log, hardState, store, pool, onPublished, events } = this.#deps;
     const { metadata } = manifest;

@@ -7,10 +7,10 @@ import type { Catalog, CatalogDatabase } from "../../pages/catalog.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 
-/** A database as the snapshot holds it. */
+/** A database's state in a snapshot. */
 export interface SnapshotDatabase extends CatalogDatabase {
   readonly pageCount: number;
-  /** Last change of the database. */
+  /** The index of the database's last change. */
   readonly index: LogIndex;
 }
 
@@ -19,8 +19,9 @@ interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
 }
 
 /**
- * Views of all databases as they are published when this is made. To open 100,000 in one turn could cost a leader its term, so they
- * are opened piece by piece; a database that is about to change comes first.
+ * Views of all databases as published when this object is created. Opening 100,000 views in one turn could
+ * stall a leader long enough to lose its term, so they are opened in batches. A database that is about to
+ * change is opened first.
  */
 export class SnapshotViews {
   readonly #store: PageStore;
@@ -37,15 +38,14 @@ export class SnapshotViews {
   }
 
   /**
-   * To be called once, in the turn that made this. Whatever comes of it, `close` has to follow.
-   *
-   * @param isOlder the member knows no rollbacks: it would keep the files of a renamed database, and write over them. So a new name
-   * counts as a change
-   * @throws NodeError: to be tried again
+   * Call once, in the same turn as the constructor. Always call `close` afterward, even on failure.
+   * @param isOlder whether the receiver predates rollbacks. It would keep and overwrite the files of a
+   * renamed database, so a rename counts as a change
+   * @throws NodeError if the snapshot should be retried
    */
   async open(clock: Clock, isOlder: boolean): Promise<SnapshotDatabase[]> {
     const { beforePublish, uncopied } = this.#store;
-    // These change without an entry, when their copy ends.
+    // Open uncopied branches now, because they change without a log entry when their copy finishes.
     for (const branch of uncopied.keys()) this.#beforePublish(branch);
     beforePublish.add(this.#beforePublish);
     const databases: SnapshotDatabase[] = [];
@@ -83,10 +83,10 @@ export class SnapshotViews {
   }
 }
 
-/** A branch without files and without writes is read from its source. One with writes has to be copied first. */
+/** An uncopied branch with no writes is read from its source. A branch with writes must be copied first. */
 function openPresent(database: Database): Opened {
   const { id, origin, published } = database;
-  // Its drop is committed, although this node does not know that since its start.
+  // The branch's drop is committed, although this node has not learned that since it restarted.
   if (origin !== undefined && origin.source === undefined) return { pageCount: 0, index: 0 };
   const source = published === 0 ? origin?.source : undefined;
   const view = source === undefined ? database.openView() : source.openView(id);

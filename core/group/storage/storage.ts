@@ -15,11 +15,14 @@ export interface StorageDeps extends GroupOptions {
   readonly driver: Driver;
   readonly known: KnownMembers;
   readonly featureGate: FeatureGate;
-  /** A snapshot has taken the place of what was published, or a branch has got its files. */
+  /** Called when a snapshot replaces the published state or a branch gets its files. */
   readonly onPublished: (index: LogIndex) => void;
 }
 
-/** Keeps the log short and the `.db` files whole: checkpoints, retention, snapshots in both directions, repair. */
+/**
+ * Bundles the components that keep the Raft log short and the `.db` files intact: checkpoints, retention,
+ * snapshots and repair.
+ */
 export class Storage {
   readonly checkpoints: Checkpoints;
   readonly retention: Retention;
@@ -40,7 +43,7 @@ export class Storage {
     this.scrubber = new Scrubber({ ...deps, repair, checkpoints });
   }
 
-  /** Called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     if (this.install.isSettling) return;
     this.retention.sweep();
@@ -50,7 +53,7 @@ export class Storage {
     this.scrubber.sweep();
   }
 
-  /** Ends what could come in the way of the last checkpoint. */
+  /** Stops everything that could block the final checkpoint. */
   async stop(): Promise<void> {
     this.install.stop();
     this.snapshots.stop();

@@ -25,33 +25,36 @@ export interface RestoredFile {
   readonly pageSize: number;
 }
 
-/** What an upload does with the database that has its name: drops it only if it is unchanged since an index, or renames it. */
+/**
+ * How an upload treats an existing database of the same name: it either replaces it if unchanged since an
+ * index, or renames it.
+ */
 export type Replacing = LogIndex | { readonly keepAs: string };
 
 /** Called when the file is complete. It calls `store` to replicate the file, unless an earlier attempt has done so. */
 export type Storing<Result> = (store: (commit: Commit) => Promise<RestoredFile>) => Promise<Result>;
 
-/** Entries of an upload on their way to a majority at once: hides the round trips, bounds the memory. */
+/** Maximum concurrent entries per upload. Pipelining hides latency, and the limit bounds memory. */
 const IMPORTS_IN_FLIGHT_MAX = 4;
 const UPLOAD_DIRECTORY = "tmp";
 
-/** Takes whole databases in, as files. */
+/** Imports whole databases from files. */
 export class Uploads {
   readonly #deps: UploadsDeps;
   #nextUpload = 1;
-  /** Names of the databases that are being uploaded. */
   readonly #uploading = new Set<string>();
 
   constructor(deps: UploadsDeps) {
     this.#deps = deps;
-    // What an upload left when the process ended in the middle of it.
+    // Remove the leftovers of uploads that a crash interrupted.
     const { disk } = deps;
     for (const name of disk.list(UPLOAD_DIRECTORY)) disk.remove(`${UPLOAD_DIRECTORY}/${name}`);
   }
 
   /**
-   * Takes a file in, checks it, and replaces the database in one step; nothing changes when anything fails. The time
-   * limit is for each step of the replication: a large file may take long to arrive and to check.
+   * Receives a file, validates it and atomically replaces the database. Nothing changes on failure. The
+   * timeout applies to each replication step, because a large file may take a long time to receive and
+   * validate.
    */
   async restore<Result>(
     name: string,
@@ -66,7 +69,7 @@ export class Uploads {
     return await this.restoreFile(name, write, timeoutMs, replacing, storing);
   }
 
-  /** The same of a file that is made here. @param make writes it to the path */
+  /** Like `restore`, but for a file produced on this node. @param make writes the file to the given path */
   async restoreFile<Result>(
     name: string,
     make: (path: string) => Promise<void>,
@@ -90,7 +93,7 @@ export class Uploads {
     }
   }
 
-  /** For a file that is gone after the next start, if it is not before. */
+  /** Returns a path for a temporary file. Any file still there is removed at the next startup. */
   newPath(): string {
     this.#deps.disk.makeDirectory(UPLOAD_DIRECTORY);
     return `${UPLOAD_DIRECTORY}/upload-${this.#nextUpload++}.db`;
@@ -156,7 +159,7 @@ export class Uploads {
   }
 }
 
-/** An upload stays on the disk until it has ended, so many at once would fill the disk in spite of the quota. */
+/** Each upload occupies disk space until it ends, so concurrent uploads could fill the disk despite the quota. */
 function oneAtATime(name: string): NodeError {
   return new NodeError(
     "queue_full",
@@ -164,7 +167,7 @@ function oneAtATime(name: string): NodeError {
   );
 }
 
-/** Members of older versions refuse the step that looks whether the database is unchanged. */
+/** Explains the `not_found` error of an older leader that does not support conditional replacement. */
 function explainOlderLeader(error: unknown): never {
   if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
   const message =

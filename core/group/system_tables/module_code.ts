@@ -7,19 +7,22 @@ import type { SqlParameters, Statement } from "../../sql/values.ts";
 import type { SettingsReaderDeps } from "../settings_reader.ts";
 
 const TABLE = "module_code";
-/** `database` has brought the code. */
+/** The `database` column names the database that first deployed the code. */
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE}
   (hash TEXT PRIMARY KEY, database TEXT NOT NULL, unused_ms INTEGER, code BLOB NOT NULL) STRICT`;
 const ADD = `INSERT OR IGNORE INTO ${TABLE}(hash, database, code) VALUES (?, ?, ?)`;
-/** Whether some database has the hash, by the list of what databases have. */
+/** Whether any database references the hash, according to the system table list. */
 const IS_USED = `hash IN (SELECT substr(name, ${CODE_PREFIX.length + 1}) FROM own_tables
   WHERE substr(name, 1, ${CODE_PREFIX.length}) = '${CODE_PREFIX}')`;
-/** Rows that are used again, or not any more, or gone for good. */
+/** Matches rows that have become used, have become unused, or are due for deletion. */
 const OUTDATED = `${IS_USED} = (unused_ms IS NOT NULL) OR unused_ms < ?1`;
 const MARK =
   `UPDATE ${TABLE} SET unused_ms = iif(${IS_USED}, NULL, ?) WHERE ${IS_USED} = (unused_ms IS NOT NULL)`;
 const REMOVE = `DELETE FROM ${TABLE} WHERE unused_ms < ?`;
-/** Unused code that a database has brought before its newest bytes. The list is read only where there is such. */
+/**
+ * Deletes a database's oldest unused code once it exceeds its byte allowance. The list is read only if there
+ * is an excess.
+ */
 const REMOVE_SURPLUS = `DELETE FROM ${TABLE} WHERE rowid IN (
   SELECT id FROM (
     SELECT rowid AS id, sum(length(code)) OVER (ORDER BY rowid DESC) AS bytes FROM ${TABLE} WHERE database = ?
@@ -32,8 +35,8 @@ export interface ModuleCodeDeps extends SettingsReaderDeps {
 }
 
 /**
- * Long code of modules: rows of the settings database, by hash. It is there before a database has the hash, and stays as long as the
- * past of that database can be read.
+ * Stores large module code once per cluster in the settings database, keyed by hash. The code is stored
+ * before any database references the hash and is kept as long as that database's history is readable.
  */
 export class ModuleCode {
   readonly #deps: ModuleCodeDeps;
@@ -42,13 +45,16 @@ export class ModuleCode {
     this.#deps = deps;
   }
 
-  /** Compressed; undefined when the cluster does not have it. @throws NodeError */
+  /** Returns the compressed code, or undefined if the cluster does not have it. @throws NodeError */
   async read(hash: string): Promise<Uint8Array | undefined> {
     const [row] = await this.#rows<[{ base64: string }]>(`SELECT code FROM ${TABLE} WHERE hash = ?`, [hash]);
     return row && Uint8Array.fromBase64(row[0].base64);
   }
 
-  /** What adds all of it to another settings database, one module at a time. @throws NodeError */
+  /**
+   * Yields the statements that copy all code to another settings database, one module at a time. @throws
+   * NodeError
+   */
   async *copying(): AsyncGenerator<Statement[]> {
     for (
       const [hash, database] of await this.#rows<[string, string]>(
@@ -62,14 +68,17 @@ export class ModuleCode {
     }
   }
 
-  /** What adds the code that a database brings, where it is missing. The list has to say by then that the database has it. */
+  /**
+   * Returns the statements that store a database's code if it is missing. The list must already record the
+   * database's use of it.
+   */
   adding(database: string, modules: readonly SharedModule[]): Statement[] {
     if (modules.length === 0) return [];
     const added = modules.map(({ hash, packed }) => ({ sql: ADD, parameters: [hash, database, packed] }));
     return [{ sql: CREATE, parameters: [] }, ...added, { sql: REMOVE_SURPLUS, parameters: [database] }];
   }
 
-  /** What removes code that no database has had for long; nothing when there is none. @throws NodeError */
+  /** Returns the statements that delete long-unused code, or none if there is nothing to do. @throws NodeError */
   async tidying(): Promise<Statement[]> {
     const { clock, retainMs, archive } = this.#deps;
     const nowMs = Math.floor(clock.wallMs());

@@ -1,4 +1,4 @@
-/** Long code of modules: once in the cluster, and by its hash in each database. */
+/** Large module code is stored once per cluster, and each database references it by hash. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { ArchivingCluster } from "../../../tests/support/archiving_cluster.ts";
 import { moduleText } from "../../../tests/support/module_text.ts";
@@ -12,7 +12,7 @@ import { SETTINGS_DATABASE } from "../../base/settings.ts";
 const STEP_MS = 5;
 const SETTINGS = { database: SETTINGS_DATABASE };
 
-/** As long as one with a library, which cannot be compressed either. */
+/** Returns an incompressible module about the size of one that bundles a library. */
 function longModule(seed: number): string {
   const random = new SeededRandom(seed);
   const library = Array.from({ length: 8_000 }, () => random.word().toString(36)).join();
@@ -36,7 +36,7 @@ Deno.test("long code is in the cluster once, and any member runs it after the de
   const code = longModule(7);
   const hash = await hashOf(code);
   await call(cluster, 1, "a", "modules.deploy", { name: "shop", hash, code });
-  // Another executor, on another member: it has never seen the code.
+  // This executor on another node has never seen the code.
   await call(cluster, 2, "b", "modules.deploy", { name: "shop", hash });
   deepStrictEqual(await codes(cluster), [[hash, 1]]);
   for (const database of ["a", "b"]) {
@@ -69,7 +69,7 @@ Deno.test("a backup has the code, and another cluster runs it; a file without sa
     return parts;
   };
   const [now, before] = [await asFile(), await asFile({ index })];
-  // As pages, it has the hash only.
+  // The raw pages contain only the hash.
   const view = await cluster.finish(cluster.node(1).openPages("a", undefined, 10_000));
   const pages = [await cluster.finish(view.read(1, view.pageCount))];
   view.close();
@@ -105,7 +105,7 @@ Deno.test("a call that lacks code runs again wherever it is, and changes nothing
   await deploy("one", 1);
   await deploy("two", 2);
   await cluster.finish(cluster.write(1, "CREATE TABLE t(x)", { database: "a" }));
-  // All executors are new, and know nothing.
+  // Restart so that no executor has cached code.
   for (const id of [1, 2]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
   await cluster.until(() => cluster.leader !== undefined);
@@ -115,7 +115,7 @@ Deno.test("a call that lacks code runs again wherever it is, and changes nothing
     ...["one", "two"].map((name) => ({ sql: `CALL ${name}.buy()`, parameters: [] })),
   ];
   const batch = { database: "a", kind: "batch", statements, idempotencyKey: "once" } as const;
-  // Others in the same batch of the writer stand.
+  // Other writes in the same batch are unaffected.
   const others = [1, 2, 3].map(() => cluster.write(2, "INSERT INTO t VALUES (2)", { database: "a" }));
   await cluster.finish(Promise.all([cluster.write(2, "", batch), ...others]));
   strictEqual((await cluster.finish(cluster.write(2, "", batch))).replayed, true);
@@ -176,7 +176,7 @@ Deno.test("code stays for 30 days when no database has it any more, and other se
   await cluster.close();
 });
 
-/** All executors are new afterwards, and know no code. */
+/** Restarts the nodes so that no executor has cached code. */
 async function restartAll(cluster: NodeCluster, ids: readonly NodeId[]): Promise<void> {
   for (const id of ids) cluster.crash(id);
   for (const id of ids) await cluster.boot(id);
@@ -253,7 +253,7 @@ Deno.test("a database shares the code of eight modules at most: its backup needs
   await deploy(0);
   const sql = "SELECT name FROM sqlite_walraft_modules WHERE length(code) > 33";
   deepStrictEqual(await cluster.rows(1, sql, { database: "a" }), [[`m${LIMITS.sharedModulesMax}`]]);
-  // A character has three bytes at most.
+  // A character takes at most three bytes.
   ok(LIMITS.sharedModulesMax * 3 * LIMITS.moduleLengthMax < LIMITS.sharedCodeBytesMax);
   await cluster.close();
 });
@@ -267,7 +267,7 @@ Deno.test("a database that deploys without end does not fill the settings: its o
   await deploy("b", "shop", 3);
   await deploy("b", "shop", 4);
   await deploy("a", "shop", 5);
-  // Stands for hundreds of further versions.
+  // Simulate hundreds of further versions.
   const quarter = `INSERT INTO module_code(hash, database, code)
     VALUES (hex(randomblob(4)), 'a', zeroblob(${LIMITS.broughtCodeBytesMax / 4}))`;
   for (let i = 0; i < 4; i++) await cluster.finish(cluster.write(1, quarter, SETTINGS));
@@ -286,7 +286,7 @@ Deno.test("a database whose schema SQLite cannot read is backed up as it is", as
   const first = await cluster.finish(view.read(1, 1));
   view.close();
   first.set(new TextEncoder().encode("BROKEN"), new TextDecoder("latin1").decode(first).indexOf("CREATE"));
-  // Sessions read the schema again.
+  // Bump the schema cookie so that sessions reread the schema.
   first[43]! += 1;
   const writer = await cluster.finish(
     node.openPageWriter("a", { holder: "test", holdMs: 10_000, timeoutMs: 10_000 }),

@@ -24,49 +24,61 @@ const SELECT_ALL = `SELECT json_group_array(json_array(database, name)) FROM ${T
 const ADD_ALL = `INSERT OR IGNORE INTO ${TABLE} (database, name)
   SELECT value ->> 0, value ->> 1 FROM json_each(?)`;
 const REMOVE = `DELETE FROM ${TABLE} WHERE database = ?1 AND name NOT IN (SELECT value FROM json_each(?2))`;
-/** The first in the list: where it has anything, there is no need to look at others. */
+/** One row is enough to tell whether any database has system tables. */
 const FIRST = `SELECT database FROM ${TABLE} LIMIT 1`;
-/** Databases whose rows the leader remembers, so that it writes none in vain. */
+/** Maximum number of databases whose rows the leader caches to avoid redundant writes. */
 const KNOWN_MAX = 10_000;
-/** How often the leader looks whether the list is needed. A new one has better things to do at first. */
+/**
+ * Interval between the leader's cleanups of the list. A new leader delays its first one because it has more
+ * urgent work.
+ */
 const TIDY_MS = 600_000;
 const FIRST_TIDY_MS = 60_000;
-/** Databases that one look may find to be empty. */
+/** Maximum number of databases removed from the list per cleanup. */
 const TIDIED_MAX = 1_000;
 
 export interface SystemTableListDeps extends ModuleCodeDeps {
   readonly versions: Pick<MemberVersions, "systemTablesRejection">;
-  /** On the leader: changes the settings database, and makes it where it is missing; or an upload that is to take its place. */
+  /**
+   * On the leader, writes to the settings database (creating it if needed) or to an upload that will replace
+   * it.
+   */
   readonly writeSettings: (
     statements: readonly Statement[],
     deadlineMs: Milliseconds,
     upload?: Database,
   ) => Promise<unknown>;
-  /** On the leader: removes the tables of a database that have no rows. */
+  /** On the leader, drops a database's empty system tables. */
   readonly tidy: (database: string, deadlineMs: Milliseconds) => Promise<unknown>;
-  /** Some database has such tables, or none has any more: versions before them must not, or may, open this node's data. */
+  /**
+   * Reports whether any database has system tables. While one does, older versions must not open this node's
+   * data.
+   */
   readonly onSystemTables: (areReachable: boolean) => Promise<void>;
 }
 
 /**
- * The list of all databases that have tables of walraft's own (`modules`, `jobs` and so on): rows of the table `own_tables` in the
- * settings database. The leader writes a row before the log has the table, and removes it behind the entry that removes the table. So
- * whatever has such a table is in the list.
+ * The list of all databases that have system tables (`modules`, `jobs` and so on), stored in the `own_tables`
+ * table of the settings database. The leader adds a row before it logs a table's creation and removes the row
+ * after it logs the table's removal, so the list never misses a table.
  */
 export class SystemTableList {
   readonly #deps: SystemTableListDeps;
   readonly #reader: SettingsReader<readonly [string]>;
   readonly code: ModuleCode;
-  /** By database: the names in the list, sorted, where they are known for sure. */
+  /** The sorted table names listed for each database, where they are known with certainty. */
   readonly #known = new RecentMap<string, string>(KNOWN_MAX);
-  /** Changes of the rows of a database go one behind the other. */
+  /** Serializes the changes to each database's rows. */
   readonly #changing = new Map<string, Promise<void>>();
-  /** All of them wait while another settings database is put in place. */
+  /** Set while the settings database is being replaced. All changes wait for it. */
   #replacing: Promise<unknown> | undefined;
   #first: string | undefined;
   #tidyAtMs: Milliseconds | undefined;
   #isTidying = false;
-  /** Called on the leader when a change is committed: the database has these tables, and maybe other rows in them than before. */
+  /**
+   * Called on the leader after a change commits, with the database's current system tables. Their rows may
+   * have changed.
+   */
   onChanged: (database: string, names: readonly string[]) => void = () => {};
 
   constructor(deps: SystemTableListDeps) {
@@ -82,12 +94,12 @@ export class SystemTableList {
     });
   }
 
-  /** Some database has such a table, as far as this node knows. */
+  /** Whether any database has a system table, as far as this node knows. */
   get areReachable(): boolean {
     return this.#first !== undefined;
   }
 
-  /** No row is being added or removed. */
+  /** Whether no row is being added or removed. */
   get isSettled(): boolean {
     return this.#changing.size === 0;
   }
@@ -97,7 +109,7 @@ export class SystemTableList {
     this.#reader.refresh();
   }
 
-  /** Why the database may get no such table now; undefined: it may. */
+  /** Returns the reason why the database may not get a system table now, or undefined if it may. */
   refusal(database: string): string | undefined {
     if (database === SETTINGS_DATABASE) {
       return `the database ${SETTINGS_DATABASE} has the settings of the cluster, and nothing else`;
@@ -106,9 +118,8 @@ export class SystemTableList {
   }
 
   /**
-   * To be called before the log has a change by which a database has these tables.
-   *
-   * @throws NodeError when the list cannot be written; the change must not be made then
+   * Call before logging a change that gives a database these system tables.
+   * @throws NodeError if the list cannot be written, in which case the change must not be made
    */
   async add(database: string, { names, code }: SystemTableUpdate): Promise<void> {
     if (names.length === 0 || (code.length === 0 && this.#lists(database, names))) return;
@@ -122,9 +133,9 @@ export class SystemTableList {
   }
 
   /**
-   * To be called behind such a change: tables that are not among these are gone when it is committed.
-   *
-   * @param committed rejects when that is not known
+   * Call after logging such a change. Once it commits, any tables other than `names` are removed from the
+   * list.
+   * @param committed rejects if the outcome is unknown
    */
   keep(database: string, names: readonly string[], committed: Promise<LogIndex>): void {
     if (database === SETTINGS_DATABASE) this.#known.clear();
@@ -136,19 +147,19 @@ export class SystemTableList {
       await this.#write([{ sql: REMOVE, parameters: [database, JSON.stringify(names)] }]);
       this.#known.set(database, toKey(names));
     }).catch((error) => {
-      // A row too many costs a look at the database, and keeps older versions away.
+      // A leftover row only costs an extra check of the database and blocks a downgrade.
       this.#deps.events.event("own_tables_not_unlisted", { database, error: String(error) });
     });
   }
 
-  /** These rows are there, and no others. */
+  /** Whether exactly these tables are listed for the database. */
   #lists(database: string, names: readonly string[]): boolean {
     return this.#known.get(database) === toKey(names) && !this.#changing.has(database);
   }
 
   /**
-   * Called on the leader with every tick. A queue may have run empty, and a leader may have died before it could remove a row: while
-   * the list has any, the release before cannot open the data.
+   * Periodically removes stale rows, which would block a downgrade. A row becomes stale when a job queue
+   * empties or a leader crashes before removing it. Call on every tick on the leader.
    */
   sweep(): void {
     const nowMs = this.#deps.clock.nowMs();
@@ -179,14 +190,13 @@ export class SystemTableList {
   }
 
   /**
-   * Adds what the database has, after changes that no session of walraft has made.
-   *
-   * @param name under which it is listed
-   * @returns the names of the tables
+   * Lists the system tables that a database has after a change made outside walraft's SQL sessions.
+   * @param name the name to list the database under
+   * @returns the table names
    * @throws NodeError
    */
   async addFrom(database: Database, name = database.name): Promise<readonly string[]> {
-    // Its files may be gone, or be those of another database.
+    // A dropped database's files may be gone or may belong to another database.
     if (this.#deps.store.get(database.id) !== database) {
       throw new NodeError("database_not_found", `Database ${database.name} was dropped`);
     }
@@ -202,10 +212,10 @@ export class SystemTableList {
   }
 
   /**
-   * Copies the list and the code into an uploaded settings database before it becomes visible, so that no death of a leader loses them.
-   *
-   * @param activate puts the upload in place
-   * @throws NodeError; nothing was replaced if the copy has failed
+   * Copies the list and the module code into an uploaded settings database before it becomes visible, so that
+   * a leader crash cannot lose them.
+   * @param activate makes the upload visible
+   * @throws NodeError if the copy fails, in which case nothing was replaced
    */
   async carryOver<T>(upload: Database, activate: () => Promise<T>): Promise<T> {
     const before = Promise.allSettled([this.#replacing, ...this.#changing.values()]);
@@ -245,7 +255,7 @@ export class SystemTableList {
     return mustHave(toRows<readonly [string]>(bytes)[0], "the only row")[0];
   }
 
-  /** What this node knew as leader may change without it. */
+  /** Clears the cache, because another leader may now change the list. */
   onLeadershipLost(): void {
     this.#tidyAtMs = undefined;
     this.#known.clear();

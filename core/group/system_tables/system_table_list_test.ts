@@ -20,7 +20,7 @@ function resultOf({ fields }: WriteResponse): unknown {
   return JSON.parse(JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).rows[0][0]);
 }
 
-/** The list, when all nodes have the right mark in node.json. */
+/** Returns the list after waiting for the flag in every node's node.json to match it. */
 async function listed(cluster: NodeCluster): Promise<unknown[][]> {
   const rows = await cluster.rows(1, "SELECT * FROM own_tables", { database: SETTINGS_DATABASE });
   await cluster.until(() =>
@@ -33,7 +33,7 @@ Deno.test("databases with modules are listed before they have them, and until th
   const cluster = await NodeCluster.start(3, { retainMs: 60_000 });
   const names: unknown[] = [];
   cluster.node(1).member.group.systemTables.onChanged = (...added) => names.push(added);
-  // Programs that start together deploy together.
+  // Applications that start together deploy concurrently.
   const deployed = await Promise.all([1, 2, 3].map((id) => call(cluster, id, "modules.deploy", SHOP)));
   const changed = deployed.map((response) => (resultOf(response) as { changed: boolean }).changed);
   deepStrictEqual(changed.toSorted(), [false, false, true]);
@@ -41,7 +41,7 @@ Deno.test("databases with modules are listed before they have them, and until th
   deepStrictEqual(names[0], ["main", ["modules"]]);
   strictEqual((await cluster.rows(3, "SELECT name FROM sqlite_walraft_modules"))[0]![0], "shop");
 
-  // As a file it takes its modules along, and they go with it.
+  // A restored copy is listed with its modules and unlisted when it is dropped.
   const { chunks } = await cluster.finish(cluster.node(1).backup("main", 10_000));
   const file = await cluster.finish(Array.fromAsync(chunks));
   const restore = async (name: string): Promise<void> => {
@@ -54,7 +54,7 @@ Deno.test("databases with modules are listed before they have them, and until th
   await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
   deepStrictEqual(await listed(cluster), [["main", "modules"]]);
 
-  // A removal and a deployment at the same moment leave what the last one says.
+  // With a concurrent removal and deployment, the last one wins.
   await Promise.all([
     call(cluster, 1, "modules.remove", `{"name":"shop"}`),
     call(cluster, 1, "modules.deploy", SHOP),
@@ -64,7 +64,7 @@ Deno.test("databases with modules are listed before they have them, and until th
   const { index } = await call(cluster, 1, "modules.remove", `{"name":"shop"}`);
   await cluster.until(() => cluster.node(1).member.group.systemTables.isSettled);
   deepStrictEqual(await listed(cluster), []);
-  // The past has the module still.
+  // Point-in-time reads still see the module.
   const past = { level: "as_of", asOf: { index: index - 1 } } as const;
   deepStrictEqual(await cluster.rows(1, "CALL modules.list()"), [["[]", null]]);
   const [[before]] = await cluster.rows(1, "CALL modules.list()", past) as [[string]];
@@ -76,15 +76,15 @@ Deno.test("the leader finds out when the list is not needed any more", async () 
   const cluster = await NodeCluster.start(3);
   await call(cluster, 1, "jobs.add", `{"name":"mail","data":1}`);
   const taken = await call(cluster, 1, "jobs.take", `{"names":"*"}`);
-  // A queue that runs empty keeps its table.
+  // An emptied queue keeps its table.
   await call(cluster, 1, "jobs.done", JSON.stringify((resultOf(taken) as { jobs: object[] }).jobs[0]));
-  // A leader has died before it could remove the row.
+  // Simulate a leader that crashed before removing a row.
   const settings = { database: SETTINGS_DATABASE };
   await cluster.finish(cluster.write(1, "INSERT INTO own_tables VALUES ('gone', 'modules')", settings));
   deepStrictEqual(await listed(cluster), [["gone", "modules"], ["main", "jobs"]]);
   await cluster.until(() => !cluster.node(1).member.group.systemTables.areReachable, 25);
   deepStrictEqual(await listed(cluster), []);
-  // Ids of jobs never come back.
+  // Job ids are never reused.
   await call(cluster, 1, "jobs.add", `{"name":"mail","data":1}`);
   deepStrictEqual(await cluster.rows(1, "SELECT id FROM sqlite_walraft_jobs"), [[2]]);
   await cluster.close();
@@ -101,7 +101,7 @@ Deno.test("no module is stored while a member may not know them, and its name is
   await rejected(/member 3 runs an older version of walraft, .* \(it speaks version 4 .* Upgrade it/);
   deepStrictEqual(await cluster.rows(2, "SELECT name FROM sqlite_schema"), [["t"]]);
 
-  // Nobody knows what a member runs that was away since the leader started.
+  // The version of a node that has been down since the leader started is unknown.
   cluster.network.versions.delete(3);
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
@@ -111,7 +111,7 @@ Deno.test("no module is stored while a member may not know them, and its name is
   await cluster.until(() => cluster.node(3).isReady());
   await call(cluster, 2, "modules.deploy", SHOP);
 
-  // Once there are modules, an older version would not start.
+  // Once modules exist, a node with an older version could not start.
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
   await cluster.until(() => cluster.node(1).isReady());

@@ -20,27 +20,27 @@ const SELECT = `SELECT module, procedure, every_ms, moment, due_ms, error FROM $
 type Selected = [string, string, Milliseconds, moment: number, dueMs: Milliseconds, error: string | null];
 type Timer = Omit<TimerRow, "ran_ms">;
 
-/** What a look at the timers of a database has shown. */
+/** The result of checking a database's timers. */
 export interface Look {
-  /** They are those of this state. */
+  /** The log index at which the timers were read. */
   readonly index: LogIndex;
-  /** One has run since. */
+  /** Whether a timer has run since that index. */
   readonly hasRun: boolean;
-  /** The next timer; undefined: there is none. */
+  /** The next timer that is due, or undefined if the database has none. */
   readonly next: (Beat & { readonly waitMs: Milliseconds }) | undefined;
 }
 
-/** When a timer is due, on the wall clock, and how often. */
+/** A timer's next wall-clock due time and its interval. */
 export type Beat = Pick<TimerRow, "due_ms" | "every_ms">;
 
-/** A timer that is as late is in the log of the node. */
+/** A timer that runs at least this late is reported in the server log. */
 const LATE_MS = 10_000;
 
-/** Runs the timers of a database that are due. */
+/** Runs a database's due timers. */
 export class DueTimers {
   readonly #deps: DueTimersDeps;
   readonly #events: EventSink;
-  /** Moments taken since the start of this node, and those whose procedure has failed. */
+  /** The total and failed numbers of timer runs since this node started. */
   count = 0;
   failedCount = 0;
 
@@ -50,9 +50,8 @@ export class DueTimers {
   }
 
   /**
-   * One after the other, since the database has one writer.
-   *
-   * @throws NodeError when one could not run, whatever its procedure is
+   * Runs the due timers sequentially, since a database has only one writer.
+   * @throws NodeError if a timer could not run for a reason unrelated to its procedure
    */
   async run(database: string): Promise<Look> {
     const { clock } = this.#deps;
@@ -73,7 +72,7 @@ export class DueTimers {
     return { index, hasRun, next: next && { ...next, waitMs: Math.max(0, nextMs - clock.nowMs()) } };
   }
 
-  /** What this node has published may be old: then the moment has gone when it is to be taken. */
+  /** Reads the timers. A stale read is safe, because claiming a run that has already happened fails. */
   async #timersOf(
     database: string,
   ): Promise<{ readonly timers: readonly Timer[]; readonly index: LogIndex }> {
@@ -101,7 +100,7 @@ export class DueTimers {
     if (lateMs >= LATE_MS) this.#events.event("timer_late", { ...about, lateMs });
     const failure = await this.#failureOf(database, timer);
     if (failure !== undefined) {
-      // Its moment has passed all the same: it would fail again, and hold up the others.
+      // Consume the run anyway. A retry would fail again and delay the other timers.
       await this.#take(database, timer, failure);
       this.failedCount++;
       if (failedBefore === null) this.#events.event("timer_failed", { ...about, error: failure });
@@ -109,20 +108,23 @@ export class DueTimers {
     this.count++;
   }
 
-  /** Runs the procedure. @returns why it has failed; undefined: it has not */
+  /** Runs the procedure. @returns its error message, or undefined if it succeeded */
   async #failureOf(database: string, timer: Timer, isSecond = false): Promise<string | undefined> {
     try {
       await this.#take(database, timer, undefined);
       return undefined;
     } catch (error) {
       if (!(error instanceof NodeError) || error.retry !== "never" || hasGone(error)) throw error;
-      // An executor may be lost by chance.
+      // Retry once, because the executor may have been lost for an unrelated reason.
       if (error.code !== "engine_failed" || isSecond) return error.message;
       return await this.#failureOf(database, timer, true);
     }
   }
 
-  /** @param error what the procedure has failed with; undefined: it is to run */
+  /**
+   * Claims the scheduled run. @param error the procedure's failure to record, or undefined to run the
+   * procedure
+   */
   async #take(database: string, timer: Timer, error: string | undefined): Promise<void> {
     const { module, procedure, moment } = timer;
     const taken = JSON.stringify({ module, procedure, moment, error });
@@ -139,14 +141,14 @@ export class DueTimers {
   }
 }
 
-/** The moment was taken before, or the timer removed. */
+/** Whether the run was already claimed or the timer was removed. */
 function hasGone({ code, details }: NodeError): boolean {
   return code === "not_found" && details.statement_index === 0;
 }
 
 /**
- * How long the timer has to wait. The wall clock may be that of another leader, or have been set: a moment that is more than two
- * intervals away is one that was missed.
+ * Returns how long the timer must wait. The due time may come from another leader's clock, or the clock may
+ * have been reset, so a due time more than two intervals ahead counts as missed.
  */
 export function waitOf({ due_ms, every_ms }: Beat, wallMs: Milliseconds): Milliseconds {
   const waitMs = due_ms - wallMs;

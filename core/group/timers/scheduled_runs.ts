@@ -12,7 +12,7 @@ export interface ScheduledRunsDeps {
   readonly writes: Pick<WritePath, "changeSettings">;
 }
 
-/** The next timer of a database, at an index: valid for as long as the database has no newer change. */
+/** A database's next timer as of an index. It is valid until the database changes again. */
 export interface ScheduledRun extends Beat {
   readonly index: LogIndex;
 }
@@ -26,20 +26,23 @@ const REMOVE =
   "DELETE FROM next_timers WHERE database NOT IN (SELECT database FROM own_tables WHERE name = 'timers')";
 const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
 
-/** To look into a database costs less than to note this for it each time. */
+/** Shorter waits are not recorded, because checking the database costs less than recording each run. */
 const WORTH_MS = 600_000;
-/** Notes go together: what is lost with a leader costs the next one a look. */
+/**
+ * Records are buffered for this long. If a leader crash loses them, the next leader just checks those
+ * databases.
+ */
 const PAUSE_MS = 10_000;
-/** A text of 100 KB, and some milliseconds of SQLite. */
+/** Maximum records per write, which is about 100 KB of JSON and a few milliseconds in SQLite. */
 const BATCH_SIZE_MAX = 1_000;
 
 /**
- * Notes in the settings database when databases have their next timers, if that is some time away. So a new leader need not look into
- * those that nobody has changed since.
+ * Records each database's next timer in the settings database if it is far in the future. A new leader can
+ * then skip the databases that have not changed since.
  */
 export class ScheduledRuns {
   readonly #deps: ScheduledRunsDeps;
-  /** Not written yet. */
+  /** The records that have not been written yet. */
   readonly #new = new Map<string, ScheduledRun>();
   #writeMs: Milliseconds = -Infinity;
   #isWriting = false;
@@ -57,7 +60,7 @@ export class ScheduledRuns {
     this.#new.set(database, next);
   }
 
-  /** Writes what is new. What cannot be written is left out. */
+  /** Writes the buffered records. They are dropped if the write fails. */
   sweep(): void {
     if (this.#new.size === 0 || this.#isWriting || this.#deps.clock.nowMs() < this.#writeMs) return;
     const rows = [...this.#new].slice(0, BATCH_SIZE_MAX)
@@ -79,7 +82,7 @@ export class ScheduledRuns {
         this.#deps.clock.nowMs() + LIMITS.requestMsDefault,
       );
     } catch {
-      // The next leader looks for itself.
+      // The next leader will check these databases itself.
     }
     this.#isWriting = false;
   }
@@ -88,7 +91,7 @@ export class ScheduledRuns {
     this.#new.clear();
   }
 
-  /** By database. */
+  /** Returns the recorded runs by database name. */
   async read(): Promise<ReadonlyMap<string, ScheduledRun>> {
     const request = { database: SETTINGS_DATABASE, sql: SELECT, parameters: [], ...AS_ROWS } as const;
     const timeoutMs = LIMITS.requestMsDefault;

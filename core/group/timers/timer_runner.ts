@@ -14,37 +14,37 @@ export interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
 /** A database with timers. */
 interface Timed {
   readonly name: string;
-  /** When its next timer is due, on the clock that never steps. */
+  /** When the next timer is due, on the monotonic clock. */
   dueMs: Milliseconds;
-  /** When that is tried: later, where an attempt could not be made. */
+  /** When to make the next attempt. It is later than `dueMs` after a failed attempt. */
   tryMs: Milliseconds;
-  /** Since when its timers run; undefined: they do not. */
+  /** When the current run started, or undefined if no timers are running. */
   beganMs: Milliseconds | undefined;
-  /** Its timers may be others than when they began to run. */
+  /** Whether the timers may have changed since the current run started. */
   hasChanged: boolean;
-  /** Attempts in a row that could not be made. */
+  /** The number of consecutive failed attempts. */
   failureCount: number;
 }
 
 const LISTED = "SELECT database FROM own_tables WHERE name = 'timers'";
-/** Pause after an attempt that could not be made; it doubles each time. */
+/** Delay after a failed attempt. It doubles after each failure. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 60_000;
-/** A database whose timers take longer gives its place to another one. */
+/** A database whose timers run longer than this frees its concurrency slot for another database. */
 const SLOW_MS = 1_000;
 
 /**
- * Knows when each database has its next timer, on the leader, and runs it then. Until then a database costs nothing. A new leader
- * looks into those that are listed (`core/group/system_tables/`).
+ * Tracks each database's next timer on the leader and runs it when it is due. An idle database costs nothing
+ * until then. A new leader checks the databases in the system table list (`core/group/system_tables/`).
  */
 export class TimerRunner {
   readonly #deps: TimerRunnerDeps;
   readonly due: DueTimers;
   readonly #noted: ScheduledRuns;
   #databases = new Map<string, Timed>();
-  /** Nothing is to be done before. */
+  /** The earliest time at which there is any work. */
   #nextMs: Milliseconds = Infinity;
-  /** When the list of databases is to be read; Infinity: it was, or this node does not lead. */
+  /** When to read the list of databases. Infinity if it has been read or this node is not the leader. */
   #listMs: Milliseconds = Infinity;
   #isLeader = false;
 
@@ -54,7 +54,7 @@ export class TimerRunner {
     this.#noted = new ScheduledRuns(deps);
   }
 
-  /** For how long the timer has been due that has waited for longest. */
+  /** How late the most overdue timer is. */
   get lateMs(): Milliseconds {
     const nowMs = this.#deps.clock.nowMs();
     let lateMs = 0;
@@ -70,7 +70,7 @@ export class TimerRunner {
     this.#nextMs = this.#listMs = isLeader ? -Infinity : Infinity;
   }
 
-  /** The timers of the database may be others than before. */
+  /** Call when the database's timers may have changed. */
   onChanged(name: string): void {
     if (!this.#isLeader) return;
     const timed = this.#databases.get(name);
@@ -78,7 +78,7 @@ export class TimerRunner {
     else timed.hasChanged = true;
   }
 
-  /** To be called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     this.#noted.sweep();
     const nowMs = this.#deps.clock.nowMs();
@@ -122,7 +122,7 @@ export class TimerRunner {
         database: SETTINGS_DATABASE,
         sql: LISTED,
         parameters: [],
-        // A new leader may not have published yet what the one before it has committed.
+        // A new leader may not yet have published everything that its predecessor committed.
         level: "linearizable",
         timeoutMs: LIMITS.requestMsDefault,
         ...AS_ROWS,
@@ -134,7 +134,7 @@ export class TimerRunner {
     }
   }
 
-  /** Looks into the database, unless its next timer is known. */
+  /** Schedules a check of the database, unless its next timer is already recorded. */
   #begin(name: string, noted: ScheduledRun | undefined): void {
     const { clock, store } = this.#deps;
     const database = store.find(name);
@@ -170,7 +170,7 @@ export class TimerRunner {
     let waitMs: Milliseconds;
     let dueMs: Milliseconds | undefined;
     try {
-      // Its timers have gone on in the database that has taken its place.
+      // The timers of a rolled-back copy do not run, because they continue in the database that replaced it.
       const isUndone = store.find(timed.name)?.isUndone === true;
       waitMs = isUndone ? Infinity : this.#waitAfter(timed.name, await this.due.run(timed.name));
       timed.failureCount = 0;
@@ -190,7 +190,7 @@ export class TimerRunner {
   #waitAfter(name: string, { index, hasRun, next }: Look): Milliseconds {
     if (next === undefined) return Infinity;
     if (!this.#noted.isWorth(next.waitMs)) return next.waitMs;
-    // What has run has changed the database: the note is to be made of what another look shows.
+    // The run changed the database, so check it again before recording its next timer.
     if (hasRun) return 0;
     this.#noted.add(name, { index, due_ms: next.due_ms, every_ms: next.every_ms });
     return next.waitMs;

@@ -4,7 +4,7 @@ import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { NodeId } from "../../base/ids.ts";
 
 const BEAT_MS = 10_000;
-/** Long enough to be noted. */
+/** An interval long enough for the next run to be recorded. */
 const RARE_MS = 660_000;
 const PROCEDURES = `
   tidy: () => ask("INSERT INTO ran SELECT 'tidy', count(*) + 1 FROM ran"),
@@ -29,7 +29,7 @@ async function count(cluster: NodeCluster, id: NodeId, database = "main"): Promi
   return row![0] as number;
 }
 
-/** Most of the time nothing happens. */
+/** Advances the clock in large steps, since the cluster is mostly idle. */
 function pass(cluster: NodeCluster, ms: number): Promise<void> {
   return cluster.advance(ms, 100);
 }
@@ -46,7 +46,7 @@ Deno.test("a timer runs once for each moment, whoever leads, and once for all th
   await pass(cluster, 3 * BEAT_MS);
   strictEqual(await count(cluster, 2), 6);
 
-  // Nobody leads for ten moments.
+  // There is no leader for ten intervals.
   cluster.crash(2);
   cluster.crash(3);
   await pass(cluster, 10 * BEAT_MS);
@@ -68,7 +68,7 @@ Deno.test("a timer whose procedure fails goes on, and says why", async () => {
   match(String(row![1]), /shop\.fail failed: Out of order/);
   strictEqual(metric(cluster.node(1), "module_timers_total"), 20);
   strictEqual(metric(cluster.node(1), "module_timers_failed_total"), 10);
-  // The first failure is news.
+  // Only the first failure is logged.
   strictEqual(cluster.events.filter(({ name }) => name === "timer_failed").length, 1);
   await cluster.close();
 });

@@ -25,16 +25,19 @@ import {
 } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
-/** The idempotency key of a statement that deletes takes room before it has freed any. */
+/** Pages that a DELETE may add on a full disk, because its idempotency key is stored before any space is freed. */
 const KEY_PAGES_MAX = 4;
 
-/** Writes that run together, from their turn at the writer to the log. One that fails changes nothing and stops no other. */
+/**
+ * A group of writes that run together, from acquiring the write lock to being logged. A failed write changes
+ * nothing and does not affect the others.
+ */
 export class Batch implements WriteLockHolder {
   readonly needsLeader = false;
   readonly #writes: readonly PendingWrite[];
   readonly #writer: HeldWriter;
   readonly #startedMs: Milliseconds;
-  /** Stopping one write stops the whole batch; the others run again. */
+  /** The cancelled writes. Cancelling one stops the whole batch, and the others are retried. */
   readonly #cancelled = new Set<PendingWrite>();
   #stop = (): void => {};
   #isLost = false;
@@ -72,8 +75,9 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Nothing of the batch was logged. A write that was alone at its executor has ended it, or has taken too long. Of several nobody knows
-   * which one it was: each starts over alone. So does a batch that only waited its turn.
+   * Handles a batch of which nothing was logged. A lone write that crashed its executor or timed out fails.
+   * With several writes the culprit is unknown, so each is retried alone. A batch that was only waiting for
+   * the executor is retried as a whole.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
     if (error instanceof NodeError) this.#fail(error);
@@ -82,7 +86,7 @@ export class Batch implements WriteLockHolder {
     } else this.#leave(this.#writes, error.isCulprit);
   }
 
-  /** Promise 7: the request that killed the instance fails; the innocent ones run again, in a new session. */
+  /** Fails the request that crashed the SQLite instance and retries the others in a new session (promise 7). */
   #onDied({ responses }: WriteResults, diedAt: number): void {
     const outcomes = unpackResponses(responses);
     const isGuilty = (i: number): boolean => i === diedAt || diedAt === -1;
@@ -92,7 +96,7 @@ export class Batch implements WriteLockHolder {
       if (outcome?.ok === false) write.reject(fromErrorRecord(outcome.error));
       else if (outcome === undefined || diedAt === -1) {
         write.reject(engineLost("Write stopped: the SQLite instance"));
-      } // The answers of a bundle say which of its requests it was.
+      } // A bundle's responses identify the request that caused the crash.
       else write.resolve({ result: this.#resultOf(write, outcome.value, false), index: 0 });
     });
     this.#leave(this.#writes.filter((_, i) => !isGuilty(i)));
@@ -107,7 +111,7 @@ export class Batch implements WriteLockHolder {
       const sparePages = log.isFull && writes.every(onlyDeletes) ? KEY_PAGES_MAX : 0;
       at = this.#writer.propose(results.bodies, sparePages);
     } catch (error) {
-      // One by one, those that make room or need little are taken in.
+      // Retry one by one so that small writes and writes that free space can succeed.
       if (isDiskFull(error) && writes.length > 1) return this.#leave(writes, true);
       return this.#fail(error as NodeError);
     }
@@ -131,8 +135,8 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Every answer waits until what the statement saw is committed, errors and reads included: the session runs on the uncommitted
-   * tip, and nothing of that may leak before it is certain.
+   * Every response, including errors and reads, waits until the state that the statement saw is committed.
+   * The session runs on the uncommitted tip, and none of that state may leak before then.
    */
   #waiterFor(
     write: PendingWrite,
@@ -146,7 +150,7 @@ export class Batch implements WriteLockHolder {
         else write.resolve({ result: this.#resultOf(write, outcome.value, replayed), ...fate });
         return;
       }
-      // Its time is up for the confirmation as well, and it tells nothing of what the statement saw.
+      // A timeout can be returned unconfirmed: no time is left to confirm it, and it reveals no data.
       const isCertain = !(fate instanceof NodeError) || outcome.error.code === "statement_timeout";
       write.reject(isCertain ? fromErrorRecord(outcome.error) : asNotLogged(fate));
     };
@@ -180,14 +184,14 @@ export class Batch implements WriteLockHolder {
     this.#writer.leave();
   }
 
-  /** Cancelled writes fail with `cancelled`: after another error they might be tried again. */
+  /** Cancelled writes always fail with `cancelled`, because another error might make the client retry them. */
   #reject(error: NodeError): void {
     for (const write of this.#writes) {
       write.reject(this.#cancelled.has(write) ? cancelledByOthers("Write stopped") : error);
     }
   }
 
-  /** @param again writes that have changed nothing and run again, except those that were cancelled meanwhile */
+  /** @param again writes that changed nothing and are retried, unless they were cancelled in the meantime */
   #leave(again: readonly PendingWrite[], oneByOne = false): void {
     for (const write of again) {
       if (this.#cancelled.has(write)) write.reject(cancelledByOthers("Write stopped"));
@@ -200,7 +204,7 @@ export class Batch implements WriteLockHolder {
     this.#reject(error);
   }
 
-  /** Each request brings the time along that it may run. */
+  /** Does nothing, because each request carries its own time limit. */
   expire(): void {}
 
   active(): ActiveStatement[] {
@@ -221,7 +225,7 @@ function onlyDeletes({ request }: PendingWrite): boolean {
   return request.statements.every(({ sql }) => /^\s*(DELETE|DROP)\b/i.test(sql));
 }
 
-/** A write as it is sent to an executor. */
+/** Converts a write to the form that is sent to an executor. */
 function toRequestData(
   write: PendingWrite,
   nowMs: Milliseconds,
@@ -235,7 +239,7 @@ function toRequestData(
   return idempotencyKey === undefined ? data : { ...data, idempotencyKey, keyTable };
 }
 
-/** Tells the node's log which writes of a batch that has run took long. */
+/** Reports the slow writes of a finished batch to the server log. */
 function reportSlow(
   slow: SlowStatements,
   writes: readonly PendingWrite[],

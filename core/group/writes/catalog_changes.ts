@@ -26,25 +26,28 @@ export interface CatalogChangesDeps {
   readonly clock: Clock;
   readonly quotas: Quotas;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep" | "areReachable" | "carryOver">;
-  /** The first write to an unknown name creates the database. */
+  /** Whether the first write to an unknown name creates the database. */
   readonly createDatabases: boolean;
 }
 
 interface ActivateOptions {
-  /** If the database that has the name changed after this index, it is not replaced. */
+  /** The existing database is not replaced if it changed after this index. */
   readonly since?: LogIndex;
-  /** Marks the database as one that a rollback kept. */
+  /** Marks the database as the copy preserved by a rollback. */
   readonly isUndone?: true;
 }
 
-/** Page size of new databases: SQLite's default. */
+/** The page size of new databases, which is SQLite's default. */
 const PAGE_SIZE_DEFAULT = 4_096;
 
-/** Creates, drops and replaces databases, on the leader. */
+/** Creates, drops and replaces databases on the leader. */
 export class CatalogChanges {
   readonly #deps: CatalogChangesDeps;
   readonly #log: LeaderLog;
-  /** Databases that a write has created, until one succeeds or somebody else wants them to be there. */
+  /**
+   * The databases created implicitly by a write. One is removed from the set when a write succeeds or a
+   * client creates it explicitly.
+   */
   readonly #madeForWrites = new Set<DatabaseId>();
 
   constructor(deps: CatalogChangesDeps) {
@@ -78,7 +81,7 @@ export class CatalogChanges {
     }
     if (name === SETTINGS_DATABASE && this.#deps.systemTables.areReachable) throw settingsNeeded();
     const dropped = this.#proposeDrop(database.id);
-    // Into the log at once: no write may follow the drop and be acknowledged.
+    // Append immediately, so that no write can follow the drop and be acknowledged.
     this.#log.appendProposed();
     this.#deps.writers.close(
       database.id,
@@ -89,7 +92,10 @@ export class CatalogChanges {
     return { index: await committed };
   }
 
-  /** The database that a write is for. Undefined when there is none and writes may not create one. */
+  /**
+   * Returns the database for a write, creating it if allowed. Returns undefined if it does not exist and may
+   * not be created.
+   */
   forWrite(name: string, mayCreate = true): Database | undefined {
     const { store, createDatabases } = this.#deps;
     const existing = store.findAtTip(name);
@@ -100,13 +106,13 @@ export class CatalogChanges {
     return database;
   }
 
-  /** Throws `database_not_found`, once it is certain that there is no newer leader that has the database. */
+  /** Throws `database_not_found` after confirming that no newer leader could have the database. */
   async notFound(name: string, deadlineMs: Milliseconds): Promise<never> {
     await this.confirmTip(deadlineMs);
     throw new NodeError("database_not_found", `There is no database ${name}`);
   }
 
-  /** A write to it has succeeded. */
+  /** Records that a write to the database succeeded. */
   keep({ id }: Database): void {
     this.#madeForWrites.delete(id);
   }
@@ -126,24 +132,24 @@ export class CatalogChanges {
     if (database.tipPageCount > 0) return true;
     // Only the leader that created a database knows whether it was created for a write.
     if (!this.isUnused(database)) return this.#log.isOfOwnTerm(database.id);
-    // Without room in the log, what was written to it may still be on its way there.
+    // On a full disk, earlier writes to this database may still be waiting to be appended.
     if (this.#log.appendProposed() !== undefined) return false;
-    // The last of the waiting writes decides.
+    // If other writes are waiting, the last of them decides.
     if (database.tipPageCount > 0 || writers.find(database.id)?.isIdle === false) return true;
     if (store.findAtTip(database.name) !== database) return true;
     return await this.drop(database.name, deadlineMs).then(() => true, () => false);
   }
 
-  /** Begins a database that nobody sees until `finishImport`. */
+  /** Creates a staged database, which is invisible until `finishImport`. */
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
     this.#log.mustLead();
     return await this.#log.committed(this.#create(name, true, pageSize), deadlineMs);
   }
 
-  /** Proposes a database with the pages that the source has at the end of the log. Nobody sees it until `finishImport`. */
+  /** Proposes a staged branch of the source as of the log's tip. It is invisible until `finishImport`. */
   beginBranch(from: string, name: string, key: string): Database | undefined {
     const { store, clock, quotas } = this.#deps;
-    // The entry tells the size of the source with everything that was proposed before.
+    // Append first, because the entry must record the source's size including all earlier proposals.
     const problem = this.#log.appendProposed();
     if (problem !== undefined) throw problem;
     this.#log.mustLead();
@@ -155,15 +161,15 @@ export class CatalogChanges {
     return this.#add(name, body).database;
   }
 
-  /** Resolves when all that the log holds now is committed, and no newer leader had taken over by then. */
+  /** Resolves once the current tip is committed and this node's leadership is confirmed. */
   confirmTip(deadlineMs: Milliseconds): Promise<LogIndex> {
     return this.#log.confirmed(this.#log.tip(), deadlineMs);
   }
 
-  /** Adds pages to a database that is being imported. @param body made by `encodePages` */
+  /** Adds pages to a database that is being imported. @param body the result of `encodePages` */
   async importPages(databaseId: DatabaseId, body: Uint8Array, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.mustLead();
-    // What came before is in the log then, so that the order can be checked.
+    // Append earlier proposals first so that the page order can be checked.
     this.#log.appendProposed();
     const database = this.stagedOrThrow(databaseId);
     const pages = decodeEntryBody(body);
@@ -181,7 +187,7 @@ export class CatalogChanges {
     return await this.#log.committed(this.#log.propose(body), deadlineMs);
   }
 
-  /** Makes an imported database visible in one step. It replaces the database that had its name. */
+  /** Atomically makes an imported database visible, replacing any database with the same name. */
   async finishImport(
     databaseId: DatabaseId,
     deadlineMs: Milliseconds,
@@ -195,12 +201,12 @@ export class CatalogChanges {
     return await (upload.name === SETTINGS_DATABASE ? systemTables.carryOver(upload, activate) : activate());
   }
 
-  /** @throws NodeError when the upload was given up */
+  /** @throws NodeError if the upload is no longer open */
   mustBeOpen(upload: Database): void {
     this.stagedOrThrow(upload.id);
   }
 
-  /** @param own the tables of walraft's own that the upload has */
+  /** @param own the names of the upload's system tables */
   async #activate(
     databaseId: DatabaseId,
     own: readonly string[],
@@ -223,7 +229,7 @@ export class CatalogChanges {
   }
 
   #mustBeUnchanged(name: string, since: LogIndex): void {
-    // Writes that others have made are in the log then.
+    // Append first so that the check sees concurrent writes.
     const problem = this.#log.appendProposed();
     if (problem !== undefined) throw problem;
     const database = this.#deps.store.findAtTip(name);
@@ -239,7 +245,7 @@ export class CatalogChanges {
   async abortImport(databaseId: DatabaseId, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.mustLead();
     const { name } = this.stagedOrThrow(databaseId);
-    // Settings may be on their way into it: no write may follow the drop.
+    // Settings may still be being copied into the upload, and no write may follow the drop.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was given up`));
     const dropped = this.#proposeDrop(databaseId);
     // A concurrent retry must find the upload closed, and not activate it after the drop.
@@ -247,13 +253,13 @@ export class CatalogChanges {
     return await this.#log.committed(dropped, deadlineMs);
   }
 
-  /** A leader before this one may have died in the middle of an import: its remains go. */
+  /** Drops any staged databases that a previous leader left behind. */
   onLeadershipWon(): void {
     for (const database of this.#deps.store.staged()) {
       try {
         this.#proposeDrop(database.id);
       } catch (error) {
-        // Leadership is gone again: the next leader does it.
+        // Leadership was lost again, so the next leader will clean up.
         if (error instanceof NodeError) return;
         throw error;
       }
@@ -268,7 +274,7 @@ export class CatalogChanges {
     return this.#add(name, encodeCreate({ name, staged, pageSize, wallMs: this.#deps.clock.wallMs() }));
   }
 
-  /** Proposes the entry and carries it into the log at once, so that the database is there for what follows. */
+  /** Proposes the entry and appends it immediately, so that the database exists for subsequent operations. */
   #add(name: string, body: Uint8Array): EntryAt & { readonly database: Database } {
     const { store } = this.#deps;
     mustBeName(name);
@@ -304,13 +310,16 @@ export class CatalogChanges {
   }
 }
 
-/** Whether the error says that an upload was activated or abandoned. Leaders of all versions use these words. */
+/** Whether the error means that an upload was activated or abandoned. Leaders of all versions use this wording. */
 export function isUploadClosed(error: unknown): boolean {
   return error instanceof NodeError && error.code === "timeout" &&
     error.message.includes("is not open any more");
 }
 
-/** Quotas and the list of own tables go by the name that is published. */
+/**
+ * Writes must wait for a rename to be published, because quotas and the system table list use the published
+ * name.
+ */
 function beingRenamed(name: string): NodeError {
   return new NodeError(
     "timeout",

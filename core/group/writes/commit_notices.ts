@@ -2,16 +2,19 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 
 /**
- * So long news of a commit waits for the next entries, which tell it as well: a client that writes one row after the other
- * sends the next one sooner.
+ * How long a commit notice waits for new entries, which would carry the commit index anyway. A client that
+ * writes sequentially sends its next write within this time.
  */
 const WAIT_MS = 2;
 
-/** Tells followers of commits that no entries tell them of: each such message costs them, and the leader, a turn. */
+/**
+ * Sends the commit index to followers when no new entries carry it. Notices are delayed because each costs
+ * both sides a turn.
+ */
 export class CommitNotices {
   readonly #clock: Clock;
   readonly #report: () => void;
-  /** Undefined: there is no news. */
+  /** When the pending notice became due, or undefined if there is none. */
   #sinceMs: Milliseconds | undefined;
   #cancelTimer: (() => void) | undefined;
 
@@ -20,7 +23,7 @@ export class CommitNotices {
     this.#report = report;
   }
 
-  /** To be called when there is news, and when there is none any more. */
+  /** Call whenever a notice becomes necessary or unnecessary. */
   set(hasNews: boolean): void {
     this.#sinceMs = hasNews ? this.#clock.nowMs() : undefined;
     if (hasNews && this.#cancelTimer === undefined) this.#wait(WAIT_MS);

@@ -6,7 +6,7 @@ import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { describePending, type PendingWrite } from "./pending_write.ts";
 
-/** An entry of this node's log. */
+/** Identifies an entry in this node's log. */
 export interface EntryAt {
   readonly index: LogIndex;
   readonly term: Term;
@@ -14,40 +14,40 @@ export interface EntryAt {
 
 export interface Committed {
   readonly index: LogIndex;
-  /** Missing where the entry is not that of a batch, and when leadership was lost before. */
+  /** The commit time. Omitted if the entry is not a write batch or if leadership was lost before the commit. */
   readonly committedMs?: Milliseconds | undefined;
 }
 
-/** Somebody who waits for the commit of an entry. */
+/** A caller that is waiting for an entry to commit. */
 export interface CommitWaiter {
   readonly deadlineMs: Milliseconds;
-  /** The write that waits; missing: part of something else, which shows itself in `activity`. */
+  /** The waiting write. Omitted if the waiter belongs to an operation that `activity` already lists. */
   readonly write?: PendingWrite;
-  /** Called once: with the commit, or with why it did not happen or is not known. */
+  /** Called once, with the commit or with an error that explains why it failed or is in doubt. */
   readonly settle: (fate: Committed | NodeError) => void;
 }
 
-/** When a batch went through its stages, and how many of its writes have succeeded. */
+/** The timestamps of a batch's stages and its number of successful writes. */
 export interface BatchTimes {
   readonly writes: number;
-  /** Time in the queue, added up over these writes. */
+  /** The total time that these writes spent in the queue. */
   readonly queueMs: Milliseconds;
-  /** The batch was taken from the queue. */
+  /** When the batch left the queue. */
   readonly startedMs: Milliseconds;
-  /** Its results came back. */
+  /** When the batch's results came back from the executor. */
   readonly ranMs: Milliseconds;
-  /** Time the executor needed for it. */
+  /** The time that the executor spent on the batch. */
   readonly executorMs: Milliseconds;
   loggedMs?: Milliseconds;
   durableMs?: Milliseconds;
 }
 
-/** Time that writes spent, added up over all of them; README.md says where each stage begins and ends. */
+/** The time spent in each stage, summed over all writes. */
 export interface StageTotals {
   writes: number;
   queueMs: Milliseconds;
   sqliteMs: Milliseconds;
-  /** Part of `sqliteMs`: without the way to the executor and back. */
+  /** The part of `sqliteMs` that excludes the round trip to the executor. */
   executorMs: Milliseconds;
   logMs: Milliseconds;
   fsyncMs: Milliseconds;
@@ -67,11 +67,11 @@ export interface CommitQueueDeps {
 }
 
 /**
- * Everybody who waits for the commit of an entry of this node's log, by its index. A batch of writes is in one entry and commits
- * as a whole. Entries are not given up when leadership is lost: what is committed at their index decides their fate, so most writes
- * that a leader change catches get a true answer (promise 5).
+ * The callers that are waiting for log entries to commit, ordered by index. A batch of writes commits as a
+ * whole. Waiters are kept when leadership is lost, and whichever entry commits at their index decides the
+ * outcome. Most writes caught by a leader change therefore get a definite result (promise 5).
  *
- * The clock is read once for a batch, an append, a sync and a publication, never for a single write.
+ * The clock is read once per batch, append, sync and publish, never per write.
  */
 export class CommitQueue {
   readonly totals: StageTotals = {
@@ -84,7 +84,7 @@ export class CommitQueue {
     networkMs: 0,
   };
   readonly #deps: CommitQueueDeps;
-  /** Ascending by index. */
+  /** Sorted by ascending index. */
   #queue: Logged[] = [];
   #isStopped = false;
 
@@ -96,7 +96,7 @@ export class CommitQueue {
     return this.#queue.reduce((sum, { waiters }) => sum + waiters.length, 0);
   }
 
-  /** @param times of the batch whose entry it is */
+  /** @param times the timestamps of the batch in this entry */
   add(at: EntryAt, waiters: readonly CommitWaiter[], times?: BatchTimes): void {
     const logged = { at, waiters, times };
     if (at.index <= this.#deps.store.publishedIndex) return this.#settle(logged);
@@ -105,7 +105,10 @@ export class CommitQueue {
     this.#queue.splice(place, 0, logged);
   }
 
-  /** Writes to a database that are in the log, or saw what is there, and are not committed yet. */
+  /**
+   * Returns a database's writes that are waiting for a commit, either of their own entry or of the state that
+   * they read.
+   */
   active(database: string): ActiveStatement[] {
     return this.#queue.flatMap(({ waiters, times }) =>
       waiters.flatMap(({ write }) =>
@@ -120,12 +123,12 @@ export class CommitQueue {
     );
   }
 
-  /** Entries up to `index` are in the log's file. */
+  /** Call when the entries up to `index` have been written to the log file. */
   appended(index: LogIndex): void {
     this.#note("loggedMs", index);
   }
 
-  /** Entries up to `index` are durable on this node. */
+  /** Call when the entries up to `index` are durable on this node. */
   synced(index: LogIndex): void {
     this.#note("durableMs", index);
   }
@@ -138,7 +141,7 @@ export class CommitQueue {
     }
   }
 
-  /** Entries up to `index` are committed, perhaps by another leader, and with others in the place of those here. */
+  /** Settles the waiters up to `index`. Another leader may have committed different entries at those indexes. */
   published(index: LogIndex): void {
     let count = 0;
     while (count < this.#queue.length && (this.#queue[count] as Logged).at.index <= index) count++;
@@ -151,7 +154,7 @@ export class CommitQueue {
   }
 
   #settle({ at, waiters }: Logged, committedMs?: Milliseconds): void {
-    // The log does not reach back to it after a snapshot: nobody here can tell what became of the entry.
+    // If a snapshot replaced this part of the log, the entry's outcome is unknown.
     const term = this.#deps.log.termAt(at.index);
     for (const { settle } of waiters) {
       if (term === at.term) settle({ index: at.index, committedMs });
@@ -159,12 +162,12 @@ export class CommitQueue {
     }
   }
 
-  /** Leadership is gone: how long the batches on their way take is not for this node to tell. */
+  /** Discards the timings of batches in flight. Call when leadership is lost. */
   forgetTimes(): void {
     for (const logged of this.#queue) logged.times = undefined;
   }
 
-  /** Gives up those whose deadline has passed. @param loss nothing is going to be committed: all are given up */
+  /** Fails the waiters whose deadline has passed. @param loss if set, the quorum is lost and all waiters fail */
   expire(nowMs: Milliseconds, loss?: NodeError): void {
     const isLate = ({ deadlineMs }: CommitWaiter) => loss !== undefined || deadlineMs <= nowMs;
     const late = this.#queue.filter(({ waiters }) => waiters.some(isLate));
@@ -177,7 +180,7 @@ export class CommitQueue {
     this.#queue = this.#queue.filter(({ waiters, times }) => waiters.length > 0 || times !== undefined);
   }
 
-  /** The node stops: nobody will hear more, now or later. */
+  /** Fails all current and future waiters. */
   stop(): void {
     this.#isStopped = true;
     for (const logged of this.#queue.splice(0)) giveUp(logged);
@@ -187,7 +190,7 @@ export class CommitQueue {
     const { totals } = this;
     const { writes, queueMs, startedMs, ranMs, executorMs } = times;
     const loggedMs = times.loggedMs ?? committedMs;
-    // A majority of others may be faster than the own disk.
+    // A majority of followers may sync before the local disk does.
     const durableMs = times.durableMs ?? committedMs;
     totals.writes += writes;
     totals.queueMs += queueMs;

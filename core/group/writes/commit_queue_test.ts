@@ -3,11 +3,11 @@ import { NodeError } from "../../base/errors.ts";
 import { type BatchTimes, CommitQueue } from "./commit_queue.ts";
 import type { PendingWrite } from "./pending_write.ts";
 
-/** A queue whose clock and log show what the test sets. */
+/** A queue with a clock and a log that the test controls. */
 class Bench {
   nowMs = 0;
   publishedIndex = 0;
-  /** Term of every entry that the log reaches back to. */
+  /** The term of every entry in the log. */
   term: number | undefined = 2;
   readonly commits = new CommitQueue({
     clock: { nowMs: () => this.nowMs },
@@ -140,7 +140,7 @@ Deno.test("CommitQueue: batches on their way at the same time are told apart by 
   bench.at(10, () => commits.appended(7));
   bench.batch(9, { startedMs: 10, ranMs: 10 });
   bench.at(30, () => commits.appended(9));
-  // A sync that began before the second append.
+  // This sync started before the second append.
   bench.at(100, () => commits.synced(7));
   bench.at(150, () => commits.synced(8));
   bench.at(200, () => commits.published(8));

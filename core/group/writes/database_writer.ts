@@ -11,13 +11,13 @@ import { OpenTransaction } from "./open_transaction.ts";
 import { countOf, describePending, isWrite, type Pending, type PendingWrite } from "./pending_write.ts";
 import type { HeldWriter, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 
-/** Writer sessions kept open; each is a SQLite instance of about 1.5 MB and its page cache. */
+/** Maximum number of open writer sessions. Each is a SQLite instance of about 1.5 MB plus its page cache. */
 const OPEN_MAX = 64;
 
-/** The writers of the databases that were written to last. */
+/** An LRU cache of database writers. */
 export class DatabaseWriters implements Iterable<DatabaseWriter> {
   readonly #deps: WriterDeps;
-  /** Least recently used first. */
+  /** Ordered from least to most recently used. */
   readonly #open = new Map<DatabaseId, DatabaseWriter>();
 
   constructor(deps: WriterDeps) {
@@ -40,7 +40,7 @@ export class DatabaseWriters implements Iterable<DatabaseWriter> {
     return writer;
   }
 
-  /** @param error what those hear whose writes are not in the log */
+  /** @param error the error for writes that have not been logged */
   close(databaseId: DatabaseId, error: NodeError): void {
     this.#open.get(databaseId)?.close(error);
     this.#open.delete(databaseId);
@@ -61,18 +61,19 @@ export class DatabaseWriters implements Iterable<DatabaseWriter> {
 }
 
 /**
- * The writer of one database on the leader: a queue, and the tenant whose turn it is. Writes gather while a batch runs; the next
- * batch starts on top of the uncommitted tip, long before the last one is committed.
+ * The leader's writer for one database: a queue and the current holder of the write lock. Writes accumulate
+ * while a batch runs. The next batch starts on the uncommitted tip without waiting for the previous one to
+ * commit.
  */
 export class DatabaseWriter implements HeldWriter {
   readonly database: Database;
   readonly deps: WriterDeps;
   readonly #queue: WaitingWrites;
   #lockHolder: WriteLockHolder | undefined;
-  /** Why the writer is closed. */
+  /** The reason why the writer was closed. */
   #end: NodeError | undefined;
   #isPumpDue = false;
-  /** Tables of walraft's own that the database has with what is proposed next, if that may have changed. */
+  /** The system tables that the database will have after the next proposal, if they may have changed. */
   #systemTables: readonly string[] | undefined;
 
   constructor(database: Database, deps: WriterDeps) {
@@ -85,17 +86,17 @@ export class DatabaseWriter implements HeldWriter {
     return this.#lockHolder === undefined && this.#queue.length === 0;
   }
 
-  /** See `Tenant`. */
+  /** See `WriteLockHolder`. */
   get needsLeader(): boolean {
     return this.#lockHolder?.needsLeader === true;
   }
 
-  /** Writes, transactions and mounts that wait for the writer or hold it. */
+  /** The number of writes, transactions and mounts that hold or wait for the write lock. */
   get pendingCount(): number {
     return this.#queue.length + (this.#lockHolder?.requestCount ?? 0);
   }
 
-  /** Queues a request for the writer. Throws `queue_full` when too much waits, and `database_mounted`. */
+  /** Queues a request for the write lock. @throws NodeError `queue_full` or `database_mounted` */
   add(pending: Pending): void {
     assert(this.#end === undefined, `Writer of ${this.database.name} is closed`);
     const rejection = this.#lockHolder?.refusal?.();
@@ -104,7 +105,7 @@ export class DatabaseWriter implements HeldWriter {
     this.#pumpSoon();
   }
 
-  /** Writes, transactions and mounts that wait for the writer or hold it. */
+  /** Describes the writes, transactions and mounts that hold or wait for the write lock. */
   active(): ActiveStatement[] {
     const held = this.#lockHolder?.active() ?? [];
     const queued = {
@@ -119,7 +120,7 @@ export class DatabaseWriter implements HeldWriter {
     return [...held, ...waiting];
   }
 
-  /** Refuses a request that waits in the queue; does nothing once its turn has come. */
+  /** Rejects a queued request. Does nothing if the request has already left the queue. */
   withdraw(waiting: Pending, error: NodeError): void {
     this.#queue.reject(waiting, error);
   }
@@ -133,7 +134,10 @@ export class DatabaseWriter implements HeldWriter {
     });
   }
 
-  /** Gives the writer to whoever is next in line, if it is free. A branch needs its files first. */
+  /**
+   * Grants the write lock to the next request if the lock is free. A branch must be copied before it can be
+   * written.
+   */
   pump(): void {
     const { log, clock } = this.deps;
     const isFree = this.#end === undefined && this.#lockHolder === undefined;
@@ -151,7 +155,8 @@ export class DatabaseWriter implements HeldWriter {
       batchNumber: nextBatchNumber(),
       sizeBytesMax: quotas.of(this.database.name).sizeBytes,
       systemTablesRejection: systemTables.refusal(this.database.name),
-      // That may end leadership and close this writer: what a session ran then would never be logged.
+      // Appending may end leadership and close this writer, in which case nothing that a session ran could be
+      // logged.
       beforeOpen: () => log.appendProposed() ?? this.#end,
     };
   }
@@ -168,11 +173,11 @@ export class DatabaseWriter implements HeldWriter {
       this.#systemTables = systemTables?.names;
       if (lackingCode === undefined) return results;
       const { at, error } = lackingCode;
-      // Where the code cannot be read now, the call tries again until its time is up.
+      // If the code cannot be read now, the call is retried until it times out.
       const isThere = await this.deps.pool.code.bring(this.database.groupId, error).catch(() => true);
       return isThere && at !== undefined ? { ...results, unfinished: [at, ...unfinished] } : results;
     } catch (error) {
-      // The session is ahead of the log now.
+      // The session is now ahead of the log, so discard it.
       this.deps.pool.closeWriter(this.database);
       throw error;
     }
@@ -186,7 +191,7 @@ export class DatabaseWriter implements HeldWriter {
       if (systemTables !== undefined) this.#keepNoted(systemTables, at);
       return at;
     } catch (error) {
-      // The session is ahead of the log now.
+      // The session is now ahead of the log, so discard it.
       this.deps.pool.closeWriter(this.database);
       throw error instanceof NodeError ? error : new NodeError("internal", String(error));
     }
@@ -203,7 +208,10 @@ export class DatabaseWriter implements HeldWriter {
     this.pump();
   }
 
-  /** Gives up the session and everything that is not in the log; appended writes learn their fate elsewhere. */
+  /**
+   * Closes the session and rejects everything that has not been logged. The commit queue settles the logged
+   * writes.
+   */
   close(error: NodeError): void {
     this.#end = error;
     this.deps.pool.closeWriter(this.database);
@@ -212,30 +220,31 @@ export class DatabaseWriter implements HeldWriter {
     this.#queue.rejectAll(error);
   }
 
-  /** Refuses what has waited past its time limit, and ends a tenant that has stayed for too long. */
+  /** Rejects queued requests that have timed out, and ends a lock holder that has exceeded its time limit. */
   expire(nowMs: Milliseconds): void {
     this.#lockHolder?.expire(nowMs, this.#queue.length === 0);
     this.#queue.expire(nowMs);
   }
 }
 
-/** Takes what is next in line: one transaction or mount, or all writes that can run together. */
+/** Dequeues the next lock holder: one transaction, one mount, or all writes that can run as a batch. */
 function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHolder | undefined {
   const [first] = queue;
   if (first === undefined) return undefined;
-  // What makes room goes in alone: together with others it would be refused.
+  // On a full disk, writes run alone, because one that frees space would be rejected along with the rest of
+  // its batch.
   const countMax = writer.deps.log.isFull ? 1 : LIMITS.writesPerBatchMax;
   if (isWrite(first)) return new Batch(queue.takeBatch(countMax), writer);
   queue.takeFirst();
   return first.holder === undefined ? new OpenTransaction(first, writer) : new MountedWriter(first, writer);
 }
 
-/** Writes, transactions and mounts that wait for the writer of one database: first come, first served. */
+/** A FIFO queue of the writes, transactions and mounts that wait for one database's write lock. */
 class WaitingWrites implements Iterable<Pending> {
   readonly #database: string;
   #waiting: Pending[] = [];
   #bytes = 0;
-  /** So many writes at the front run one by one: the log had no room for all of them at once. */
+  /** The number of writes at the front of the queue that must run alone after their batch failed. */
   #aloneCount = 0;
 
   constructor(database: string) {
@@ -250,7 +259,7 @@ class WaitingWrites implements Iterable<Pending> {
     return this.#waiting.values();
   }
 
-  /** @throws NodeError queue_full */
+  /** @throws NodeError `queue_full` */
   add(pending: Pending): void {
     const isFull = this.length >= LIMITS.writeQueueLengthMax ||
       (this.#bytes > 0 && this.#bytes + sizeOf(pending) > LIMITS.writeQueueBytesMax);
@@ -265,14 +274,14 @@ class WaitingWrites implements Iterable<Pending> {
     this.#bytes += sizeOf(pending);
   }
 
-  /** Puts requests that have to run again at the front of the queue. @param oneByOne each of them alone */
+  /** Puts requests back at the front of the queue for a retry. @param oneByOne whether each must run alone */
   putBack(pending: readonly Pending[], oneByOne: boolean): void {
     if (oneByOne) this.#aloneCount = pending.length;
     this.#waiting = [...pending, ...this.#waiting];
     for (const each of pending) this.#bytes += sizeOf(each);
   }
 
-  /** Takes writes that can run together: up to the next transaction, and to the limits of a batch. */
+  /** Dequeues writes up to the next transaction or the batch limits. */
   takeBatch(limit: number): PendingWrite[] {
     const countMax = this.#aloneCount > 0 ? 1 : limit;
     this.#aloneCount = Math.max(0, this.#aloneCount - 1);
@@ -304,7 +313,7 @@ class WaitingWrites implements Iterable<Pending> {
     for (const each of waiting) each.reject(error);
   }
 
-  /** Refuses one that waits; does nothing once its turn has come. */
+  /** Rejects a queued request. Does nothing if the request has already left the queue. */
   reject(pending: Pending, error: NodeError): void {
     const at = this.#waiting.indexOf(pending);
     if (at < 0) return;
@@ -313,7 +322,7 @@ class WaitingWrites implements Iterable<Pending> {
     pending.reject(error);
   }
 
-  /** Refuses what has waited past its time limit. */
+  /** Rejects the requests that have timed out. */
   expire(nowMs: Milliseconds): void {
     const expired = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (expired.length === 0) return;

@@ -240,7 +240,7 @@ Deno.test("DatabaseWriter starts nothing else while it brings the log up to date
   const behind = bench.write("behind");
   behind.catch(() => {});
   bench.hasSession = false;
-  // Entries that are published meanwhile make every writer look for work.
+  // Publishing entries during the append makes every writer check its queue.
   bench.onAppend = () => bench.writer.pump();
   await bench.answer();
   deepStrictEqual([bench.stepKinds, bench.sent.length], [["begin"], 1]);

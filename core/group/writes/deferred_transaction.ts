@@ -22,20 +22,24 @@ export interface DeferredTransactionDeps {
 
 type DeferredOptions = Omit<TransactionOptions, "timeoutMs" | "signal">;
 
-/** What a transaction has read so far, and when. */
+/** The database state that a transaction reads. */
 interface PointInTime {
   readonly database: Database;
   readonly index: LogIndex;
-  /** The time that its queries see: run again, they give the same answer if their rows are the same. */
+  /**
+   * The fixed time that the transaction's queries see, so that rerunning them on the same rows gives the same
+   * results.
+   */
   readonly wallMs: Milliseconds;
 }
 
 /**
- * A transaction that has only read: what plain BEGIN makes. It holds nobody up. Its queries see the database as it was at the first
- * of them, on any node, and its commit asks nobody.
+ * A transaction that has only read so far, as started by a plain BEGIN. It blocks no writer and runs on any
+ * node. Its queries see the database as of the first query, and its commit is local.
  *
- * Its first write waits in line for the writer. If others have changed the database meanwhile, its queries run again at the new
- * state. If all answers are what its client saw, the transaction is as good as one that began now, and goes on with the writer.
+ * Its first write queues for the write lock. If the database has changed in the meantime, its queries are
+ * rerun on the new state. If every result matches what the client saw, the transaction is equivalent to one
+ * that started now and continues as a write transaction.
  */
 export class DeferredTransaction implements Transaction {
   readonly #name: string;
@@ -43,7 +47,7 @@ export class DeferredTransaction implements Transaction {
   readonly #deps: DeferredTransactionDeps;
   readonly #seen = new SeenResults();
   #pointInTime: PointInTime | undefined;
-  /** Shows the moment, as long as it is wanted. */
+  /** The view of that state, kept open as long as it is needed. */
   #view: View | undefined;
   #isViewWanted = true;
   #cancelLimit = (): void => {};
@@ -142,7 +146,7 @@ export class DeferredTransaction implements Transaction {
     if (!this.#isViewWanted) this.#letViewGo();
   }
 
-  /** Now, or when the query that reads it has ended. */
+  /** Closes the view now, or as soon as the running query ends. */
   #letViewGo(): void {
     this.#isViewWanted = false;
     if (this.#isBusy) return;
@@ -151,7 +155,10 @@ export class DeferredTransaction implements Transaction {
     this.#view = undefined;
   }
 
-  /** A refusal leaves the transaction as it is: its client may try again, or roll back. */
+  /**
+   * Upgrades to a write transaction. On failure the transaction is unchanged, so the client can retry or roll
+   * back.
+   */
   async #takeWriter({ timeoutMs, signal }: TransactionRunOptions): Promise<Transaction> {
     if (this.isReadOnly) throw mayNotWrite();
     const { writes, clock } = this.#deps;
@@ -175,10 +182,14 @@ export class DeferredTransaction implements Transaction {
     }
   }
 
-  /** Called with the writer in hand: nobody else changes the database meanwhile. */
+  /**
+   * Checks that the earlier reads are still valid. The caller holds the write lock, so the database cannot
+   * change.
+   */
   async #mustStillHold({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
     const { reads, pool, writes, clock } = this.#deps;
-    // All that the writer sees is published then. It may be in doubt what becomes of that, not of this transaction.
+    // Wait until everything that the writer sees is published. If that is in doubt, this transaction still
+    // has written nothing.
     try {
       await writes.barrier(deadlineMs);
     } catch (error) {
@@ -198,13 +209,16 @@ export class DeferredTransaction implements Transaction {
 
 type SeenQuery = Omit<PoolQuery, "deadlineMs" | "signal" | "tokenId">;
 
-/** The answers that the client of a transaction has got: enough to tell whether it would get the same again. */
+/**
+ * Records digests of a transaction's query results, to check later whether the queries still return the same
+ * results.
+ */
 export class SeenResults {
   readonly #responses: { readonly query: SeenQuery; readonly size: number; readonly digest: string }[] = [];
   #queryBytes = 0;
   #responseBytes = 0;
 
-  /** The queries and answers are too much to be kept, or to be run again while others wait for the writer. */
+  /** Whether the queries or results are too large to keep, or to rerun while other writes wait. */
   get isTooMuch(): boolean {
     return this.#queryBytes > LIMITS.transactionReadsBytesMax ||
       this.#responseBytes > LIMITS.transactionAnswersBytesMax;
@@ -219,7 +233,7 @@ export class SeenResults {
     else this.#responses.push({ query, size: bytes.length, digest: digestOf(bytes).toHex() });
   }
 
-  /** Runs one query after the other, until an answer differs. */
+  /** Reruns the queries in order and stops at the first result that differs. */
   async areSame(run: (query: SeenQuery) => Promise<EncodedFields>): Promise<boolean> {
     if (this.isTooMuch) return false;
     for (const { query, size, digest } of this.#responses) {
@@ -230,11 +244,14 @@ export class SeenResults {
   }
 }
 
-/** Memory of a remembered query beside its text and its parameters. */
+/** Memory overhead of a recorded query, in addition to its SQL and parameters. */
 const QUERY_BYTES = 128;
 const UTF8 = new TextEncoder();
 
-/** Undefined: it says nothing about the database. "No such table" does, and a client may act on it. */
+/**
+ * Returns undefined for an error that reveals nothing about the database. "No such table" does, and a client
+ * may act on it.
+ */
 function bytesOf(outcome: EncodedFields | NodeError): Uint8Array | undefined {
   if (!(outcome instanceof NodeError)) return outcome.bytes;
   return outcome.code === "sql_error" ? UTF8.encode(outcome.message) : undefined;

@@ -19,7 +19,7 @@ function rows(text: string): EncodedFields {
 
 const noTable = () => new NodeError("sql_error", "no such table: t");
 
-/** Whether answers are taken for the same when the queries run again, and which of them ran. */
+/** Reruns the queries and returns whether the results matched and which queries ran. */
 async function compare(
   seen: SeenResults,
   responses: Record<string, EncodedFields | NodeError>,

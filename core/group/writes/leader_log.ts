@@ -7,7 +7,7 @@ import type { Driver } from "../driver.ts";
 import type { ReadGate } from "../reads/read_gate.ts";
 import type { CommitQueue, CommitWaiter, EntryAt } from "./commit_queue.ts";
 
-/** The log as its leader adds to it: what is proposed, and what becomes of it. */
+/** The leader's interface to the Raft log, for proposing entries and awaiting their outcome. */
 export class LeaderLog {
   readonly #driver: Driver;
   readonly #gate: Pick<ReadGate, "confirm">;
@@ -27,22 +27,22 @@ export class LeaderLog {
     }
   }
 
-  /** Whether the log may take more in now. */
+  /** Whether the uncommitted part of the log is small enough to start more writes. */
   get hasSpace(): boolean {
     return this.#driver.raft.uncommittedBytes < LIMITS.uncommittedBytesMax / 2;
   }
 
-  /** The disk is full: only what makes room is taken in. */
+  /** Whether the disk is full. If so, only writes that free space are accepted. */
   get isFull(): boolean {
     return this.#driver.rejectsWrites;
   }
 
   /**
-   * Proposes what a transaction has changed. On a full disk that must not make the database larger. What the log has no room for
-   * must not begin: this node could do nothing else until there is some.
-   *
-   * @param pageCount of the database before
-   * @throws NodeError when nothing of it counts
+   * Proposes a transaction's changed pages. On a full disk, they must not grow the database. A transaction
+   * that does not fit is rejected up front, because a partial append would stall this node until space is
+   * freed.
+   * @param pageCount the database's page count before the transaction
+   * @throws NodeError if none of the pages take effect
    */
   proposePages(bodies: readonly Uint8Array[], pageCount: number): EntryAt {
     if (bodies.length === 0) return this.tip();
@@ -52,15 +52,14 @@ export class LeaderLog {
     return this.#add(bodies, makesSpace);
   }
 
-  /** Proposes what gives room back, also on a full disk. */
+  /** Proposes an entry that frees space. It is accepted even on a full disk. */
   proposeDrop(body: Uint8Array): EntryAt {
     return this.#add([body], true);
   }
 
   /**
-   * Adds entries one behind the other; the answer names the last one.
-   *
-   * @throws NodeError when nothing of them is in the log
+   * Proposes consecutive entries and returns the position of the last one.
+   * @throws NodeError if none of them were logged
    */
   propose(...bodies: readonly Uint8Array[]): EntryAt {
     return this.#add(bodies, false);
@@ -84,23 +83,23 @@ export class LeaderLog {
   }
 
   /**
-   * Carries what was proposed into the log at once, for what looks at the log as a whole. That may publish, and end leadership.
-   *
-   * @returns why not all of it is there
+   * Appends all proposed entries immediately, for callers that inspect the whole log. This may publish
+   * entries or end leadership.
+   * @returns an error if some entries could not be appended
    */
   appendProposed(): NodeError | undefined {
     this.#driver.run();
     return this.#log.lastIndex() < this.#driver.raft.lastIndex ? diskFull() : undefined;
   }
 
-  /** The last entry, committed or not. */
+  /** Returns the last entry, whether or not it is committed. */
   tip(): EntryAt {
     const { raft } = this.#driver;
     if (raft.role !== "leader") throw stoppedLeading();
     return { index: raft.lastIndex, term: raft.lastTerm };
   }
 
-  /** Term of an entry; undefined when the entry was deleted from the log after a checkpoint. */
+  /** Returns an entry's term, or undefined if the entry has been compacted away. */
   termAt(index: LogIndex): Term | undefined {
     return this.#log.termAt(index);
   }
@@ -121,8 +120,8 @@ export class LeaderLog {
   }
 
   /**
-   * Resolves when an answer that adds no entry may be given: the tip that its statement saw is committed, and no newer leader had
-   * taken over by then.
+   * Resolves when a result that added no entry may be returned: the tip that its statement saw is committed,
+   * and this node's leadership is confirmed.
    */
   async confirmed(at: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { raft } = this.#driver;

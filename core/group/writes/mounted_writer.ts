@@ -16,24 +16,25 @@ import { describePending, type PendingMount } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
- * The writer of a database while a SQLite outside of walraft has mounted it. That SQLite keeps pages in its memory, so nobody else
- * may write: other writers are refused at once and hear who has the database. No session is open meanwhile; the next one reads the log.
+ * Holds a database's write lock while an external SQLite has mounted it. That SQLite caches pages, so no
+ * other client may write. Other writes fail immediately with an error that names the holder. No session is
+ * open during the mount, and the next session reads the changes from the log.
  */
 export class MountedWriter implements PageWriter, WriteLockHolder {
   readonly requestCount = 1;
-  /** The next leader can tell what was committed. */
+  /** A mount survives a leader change, because the next leader can determine what was committed. */
   readonly needsLeader = false;
   readonly #pending: PendingMount;
   readonly #writer: HeldWriter;
   #untilMs: Milliseconds;
-  /** Index and page 1 of the newest commit. */
+  /** The index and page 1 of the latest commit. */
   #index: LogIndex = 0;
   #first: Uint8Array | undefined;
   #isCommitting = false;
   #hasCommitted = false;
   /** When `#isCommitting` last changed. */
   #sinceMs: Milliseconds;
-  /** Why the mount is over. */
+  /** The reason why the mount ended. */
   #end: NodeError | undefined;
 
   constructor(pending: PendingMount, writer: HeldWriter) {
@@ -61,12 +62,12 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
 
   begin(): void {
     const { database, deps: { pool } } = this.#writer;
-    // The next pages come from outside of walraft: a session that stayed open would not know them.
+    // Close the session, because it would not see the pages that the external SQLite writes.
     pool.closeWriter(database);
     void this.#begin();
   }
 
-  /** Waits until everything that is in the log now is committed. Then the program may commit. */
+  /** Waits until the current tip is committed, and then lets the client commit. */
   async #begin(): Promise<void> {
     const { database, deps: { log, pool } } = this.#writer;
     try {
@@ -109,7 +110,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     this.#hasCommitted = true;
     const first = frames[0]?.pageNumber === 1 ? frames[0].bytes : this.#first;
     const committed = this.#settle(entered, first, clock.nowMs() + timeoutMs);
-    // Its caller may have stopped waiting.
+    // The caller may have stopped waiting.
     committed.catch(() => {});
     return { ...entered, committed };
   }
@@ -120,7 +121,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
       this.#index = await this.#writer.deps.log.committed(entered, deadlineMs);
       this.#first = first;
     } catch (error) {
-      // What the database holds now is not known here.
+      // The database's state is now unknown, so end the mount.
       this.#finish(notMounted());
       throw error;
     } finally {
@@ -159,17 +160,18 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     if (this.#end !== undefined) return;
     this.#end = end;
     const { database, deps: { systemTables } } = this.#writer;
-    // The program may have copied another file into it. What cannot be read now is looked at with the next change of such a table.
+    // The client may have copied in a file with system tables. If this check fails, the next system table
+    // change repeats it.
     if (this.#hasCommitted) systemTables.addFrom(database).catch(() => {});
     this.#writer.leave();
   }
 
-  /** The mount went with leadership or with the database. */
+  /** Ends the mount because leadership was lost or the database was dropped. */
   lose(error: NodeError): void {
     this.#end ??= error;
   }
 
-  /** Ends a mount whose program has not been heard for too long. */
+  /** Ends a mount that its client has not renewed in time. */
   expire(nowMs: Milliseconds): void {
     if (nowMs >= this.#untilMs && !this.#isCommitting) this.#finish(notMounted());
   }
@@ -183,7 +185,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     return [describePending(this.#pending, { state, stateSinceMs: this.#sinceMs }, cancel)];
   }
 
-  /** The answer to other clients that want to write. */
+  /** Returns the error for other clients that try to write. */
   refusal(): NodeError {
     const { database, deps: { clock } } = this.#writer;
     const seconds = Math.max(1, Math.ceil((this.#untilMs - clock.nowMs()) / 1_000));

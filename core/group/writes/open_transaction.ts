@@ -19,16 +19,17 @@ import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 interface RunningStep {
   readonly kind: TransactionStep["kind"];
   stop: () => void;
-  /** Missing where nobody waits. */
+  /** Undefined if no caller is waiting for the step. */
   readonly settle: ((outcome: Outcome<EncodedFields> | NodeError) => void) | undefined;
 }
 
 /**
- * A transaction over several requests, from its turn in the queue to its end. It has the writer of its database: one step at
- * a time, and nothing else is sent meanwhile.
+ * An interactive transaction, from acquiring the write lock to its end. It runs one step at a time, and no
+ * other work is sent to the database's writer in the meantime.
  *
- * The session runs on the uncommitted tip, so the first answer waits until that tip is committed and this node is known to
- * have led when the transaction began. Everything later shows that state and the transaction's own changes.
+ * The session runs on the uncommitted tip, so the first response waits until that tip is committed and this
+ * node is confirmed to have been the leader when the transaction began. Later responses reflect only that
+ * state and the transaction's own changes.
  */
 export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly requestCount = 1;
@@ -38,15 +39,15 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly #beganMs: Milliseconds;
   #phase: "beginning" | "open" | "over" = "beginning";
   #running: RunningStep | undefined;
-  /** A call of the owner is under way. */
+  /** Whether a client call is in progress. */
   #isBusy = false;
-  /** When it last became busy or idle. */
+  /** When the transaction last became busy or idle. */
   #sinceMs: Milliseconds;
-  /** Its latest statement. */
+  /** The transaction's latest statement. */
   #sql = "BEGIN";
-  /** The error that calls get from now on: the transaction is rolled back, or over. */
+  /** The error for all further calls, set once the transaction is rolling back or has ended. */
   #end: NodeError | undefined;
-  /** Tip of the log when it began. */
+  /** The tip of the log when the transaction began. */
   #began: EntryAt | undefined;
   #beganIndex: LogIndex | undefined;
   #entered: EntryAt | undefined;
@@ -131,7 +132,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     );
   }
 
-  /** Again, where the executor lacked the code of a module: it has changed nothing then. */
+  /** Runs a step and retries it if the executor lacked a module's code. Such a step has changed nothing. */
   async #runStep(step: TransactionStep): Promise<Outcome<EncodedFields>> {
     const outcome = await this.#step(step);
     const { database: { groupId }, deps: { pool } } = this.#writer;
@@ -156,7 +157,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       onLost: () => this.#onLost(new ExecutorLost(false)),
     });
     running.stop = stop;
-    // A transaction that was lost meanwhile waits for nothing.
+    // Ignore the results if the transaction was lost in the meantime.
     const isAwaited = (): boolean => this.#running === running;
     Promise.resolve(results).then((value) => this.#writer.noted(value)).then(
       (value) => isAwaited() && this.#onResults(running, value),
@@ -164,7 +165,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     );
   }
 
-  /** Resolves when what it saw at its beginning is certain. If it cannot be confirmed, nothing of it may be shown. */
+  /**
+   * Resolves once the state at the transaction's start is confirmed. If it cannot be confirmed, no result may
+   * be returned.
+   */
   async #seen(deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
       return this.#beganIndex ??= await this.#writer.deps.log.confirmed(
@@ -189,7 +193,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       case "run": {
         const { database: { name }, deps: { slow } } = this.#writer;
         slow.ended("transaction", name, this.#sql, this.#sinceMs, this.#sinceMs);
-        // The reason why it was stopped says more than SQLite's error.
+        // The reason for stopping the statement is more informative than SQLite's error.
         const end = this.#end;
         if (!results.isOpen) this.#finish(notOpen("SQLite rolled it back after an error"), true);
         step.settle?.(end === undefined ? outcome : again(end));
@@ -243,7 +247,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     step.settle?.(failure);
   }
 
-  /** Now, or as soon as the running statement has stopped. A commit that succeeds meanwhile stands. */
+  /**
+   * Rolls back now, or as soon as the running statement stops. A commit that succeeds in the meantime remains
+   * in effect.
+   */
   #rollBack(reason: NodeError): void {
     if (this.#phase === "over") return;
     this.#end ??= reason;
@@ -260,7 +267,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     this.#writer.leave();
   }
 
-  /** There is no session any more, or there can be none. A transaction that nobody has yet begins again, if it is not to blame. */
+  /**
+   * Handles a session that was lost or could not be opened. A transaction that the client has not received
+   * yet is retried, unless it caused the loss.
+   */
   #onLost(error: Error): void {
     if (this.#phase === "over") return;
     const isLost = error instanceof ExecutorLost;
@@ -303,7 +313,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     return outcome;
   }
 
-  /** Rolls it back when it has been open, or idle, for too long. */
+  /** Rolls the transaction back if it has been open or idle for too long. */
   expire(nowMs: Milliseconds, isAlone: boolean): void {
     if (this.#end !== undefined) return;
     if (this.#phase === "beginning") {
@@ -331,7 +341,7 @@ function toNodeError(error: unknown): NodeError {
   return error instanceof NodeError ? error : new NodeError("internal", String(error));
 }
 
-/** Each caller gets an error with a trace of its own. */
+/** Copies an error so that each caller gets its own stack trace. */
 function again(error: NodeError): NodeError {
   return new NodeError(error.code, error.message, error.details, { cause: error });
 }

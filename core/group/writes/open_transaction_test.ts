@@ -15,7 +15,7 @@ async function opened(): Promise<{ bench: WriterFixture; transaction: Transactio
   return { bench, transaction: await begun };
 }
 
-/** Lets everything run that waits for nothing else. */
+/** Lets pending microtasks run. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve();
 }

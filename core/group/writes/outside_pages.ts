@@ -20,11 +20,10 @@ export interface CheckedPages {
 }
 
 /**
- * Checks the pages that a transaction of a SQLite outside of walraft has written, and completes them for the log. Checked are page
- * numbers, sizes, and the header on page 1, so that the pages can be read as a file. What the other bytes mean is not: nothing short
- * of `integrity_check` would tell.
- *
- * @param first page 1 as it was before
+ * Validates the pages written by an external SQLite's transaction and completes them for the log. It checks
+ * page numbers, page sizes and the header on page 1, so that the pages can be read as a file. It does not
+ * check their contents, which would take an `integrity_check`.
+ * @param first the previous version of page 1
  * @throws NodeError
  */
 export function checkOutsidePages(
@@ -47,22 +46,23 @@ export function checkOutsidePages(
   if (changed !== undefined) mustContinue(first, changed);
   const pageCount = changed === undefined ? Math.max(1, tipPageCount) : readUint32(changed, Header.pageCount);
   mustFit(frames.size, pageCount - tipPageCount, pageSize);
-  // The first write to a database stores page 1 as well, which clients have seen and SQLite may not have changed.
+  // A database's first write must store page 1, which clients have already seen, even if SQLite did not
+  // change it.
   if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
-  // SQLite leaves out pages that it added and does not use. Zeros replace what the log may have of them from earlier times.
+  // SQLite omits pages that it added but does not use. Write zeros to replace any older versions in the log.
   for (let added = tipPageCount + 1; added <= pageCount; added++) {
     if (!frames.has(added)) frames.set(added, new Uint8Array(pageSize));
   }
   const inside: Frame[] = [];
   for (const [pageNumber, bytes] of frames) {
     if (pageNumber <= pageCount) inside.push({ pageNumber, bytes });
-    // A transaction that made the database smaller may have written pages behind its new end before.
+    // A transaction that shrank the database may have written pages beyond the new end first.
     else if (changed === undefined) throw rejected(`there is no page ${pageNumber} in ${pageCount}`);
   }
   return { frames: inside.sort((a, b) => a.pageNumber - b.pageNumber), pageCount };
 }
 
-/** SQLite never changes these parts of the header in a database that has any page. */
+/** Checks the header fields that SQLite never changes in a nonempty database. */
 function mustContinue(before: Uint8Array, after: Uint8Array): void {
   if (pageSizeOf(after) === undefined) throw rejected("page 1 does not begin with a SQLite header");
   const isSame = (from: number, to: number): boolean =>
@@ -74,7 +74,7 @@ function mustContinue(before: Uint8Array, after: Uint8Array): void {
     throw rejected("page 1 has other payload fractions, or other space reserved on each page");
   }
   if (!isSame(Header.encoding, Header.encoding + 4)) throw rejected("page 1 has another text encoding");
-  // Otherwise SQLite would take the size of the file for the number of pages.
+  // If these fields differ, SQLite derives the page count from the file size instead.
   const isCounted = readUint32(after, Header.changeCounter) === readUint32(after, Header.versionValidFor);
   if (!isCounted || readUint32(after, Header.pageCount) === 0) {
     throw rejected(

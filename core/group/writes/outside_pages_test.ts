@@ -7,7 +7,7 @@ import { checkOutsidePages } from "./outside_pages.ts";
 const PAGE_BYTES = 512;
 const FIRST = emptyDatabasePage(PAGE_BYTES);
 
-/** Page 1 as SQLite writes it when the database has so many pages. */
+/** Returns page 1 as SQLite writes it for a database with the given page count. */
 function firstPage(pageCount: number, change: (header: DataView) => void = () => {}): Frame {
   const bytes = FIRST.slice();
   const header = new DataView(bytes.buffer);
@@ -31,12 +31,12 @@ function check(database: Database, ...pages: Frame[]): { numbers: number[]; page
 
 Deno.test("pages from outside are completed for the log", () => {
   deepStrictEqual(check(databaseOf(3), page(2, 7)), { numbers: [2], pageCount: 3 });
-  // The first write brings page 1 along.
+  // The first write includes page 1.
   deepStrictEqual(check(new Database(1, "main", PAGE_BYTES, true), page(1, 0), firstPage(1)), {
     numbers: [1],
     pageCount: 1,
   });
-  // Pages that SQLite added without writing them are zeros, those behind the new end go.
+  // Pages that SQLite added without writing are zero-filled, and pages beyond the new end are dropped.
   deepStrictEqual(check(databaseOf(3), page(6, 7), firstPage(6)), { numbers: [1, 4, 5, 6], pageCount: 6 });
   deepStrictEqual(check(databaseOf(3), page(2, 7), page(3, 7), firstPage(2)), {
     numbers: [1, 2],

@@ -9,9 +9,9 @@ import type { Committed } from "./commit_queue.ts";
 
 export interface WriteResult {
   readonly fields: EncodedFields;
-  /** The idempotency key was known: this is the first answer, nothing was written. */
+  /** Whether the idempotency key was already known. If so, this is the original result and nothing was written. */
   readonly replayed: boolean;
-  /** Somebody has cancelled a bundle: its requests without an answer are not to be sent again. */
+  /** Whether the bundle was cancelled. If so, its requests that have no response must not be resent. */
   readonly isCancelled?: boolean;
 }
 
@@ -19,43 +19,43 @@ export interface WriteCommitted extends Committed {
   readonly result: WriteResult;
 }
 
-/** The part that all requests for the writer of a database share. */
+/** The fields common to all requests for a database's write lock. */
 export interface Turn<T> {
-  /** A write must be answered by then. A transaction or a mount must have begun. */
+  /** The time by which a write must have finished, or a transaction or mount must have begun. */
   readonly deadlineMs: Milliseconds;
   readonly queuedMs: Milliseconds;
   readonly resolve: (value: T) => void;
   readonly reject: (error: NodeError) => void;
 }
 
-/** A write of one client, or a bundle of many that are answered together. */
+/** One client's write, or a bundle of writes that get a single combined response. */
 export interface WriteOrBundle extends WriteRequest {
   readonly bundle?: Bundle | undefined;
 }
 
-/** A write that waits for its turn. */
+/** A write that is waiting for the write lock. */
 export interface PendingWrite extends Turn<WriteCommitted> {
   readonly request: WriteOrBundle;
   readonly bytes: number;
-  /** An executor was lost while it ran this write: no other one shares its batch. */
+  /** Whether the write must run in its own batch because it previously crashed an executor. */
   readonly runsAlone?: boolean;
 }
 
-/** A transaction over several requests that waits for its turn. */
+/** An interactive transaction that is waiting for the write lock. */
 export interface PendingTransaction
   extends Turn<Transaction>, Pick<TransactionOptions, "client" | "activityId" | "tokenId"> {
   readonly request?: never;
   readonly holder?: never;
 }
 
-/** A SQLite outside of walraft that waits for the writer, to commit its own pages. */
+/** An external SQLite that is waiting for the write lock to commit its own pages. */
 export interface PendingMount extends Turn<PageWriter> {
   readonly request?: never;
   readonly activityId?: never;
   readonly tokenId?: never;
-  /** Name of the program, for errors of other clients. */
+  /** The client's name, shown in the errors that other writers get. */
   readonly holder: string;
-  /** After so long without a heartbeat of the program, the mount ends. */
+  /** The mount ends after this long without a heartbeat from the client. */
   readonly holdMs: Milliseconds;
 }
 
@@ -65,31 +65,37 @@ export function isWrite(waiting: Pending): waiting is PendingWrite {
   return waiting.request !== undefined;
 }
 
-/** @param what has ended, and what was lost: `Write stopped: the executor` */
+/** @param what the start of the message, such as `Write stopped: the executor` */
 export function engineLost(what: string): NodeError {
   return new NodeError("engine_failed", `${what} was lost; nothing was logged`);
 }
 
-/** The error of a statement that failed: it wrote nothing, whatever became of the entries whose state it saw. */
+/**
+ * Converts `commit_unknown` to `timeout` for a failed statement, which wrote nothing regardless of whether
+ * the state it read commits.
+ */
 export function asNotLogged(error: unknown): NodeError {
   if (error instanceof NodeError && error.code !== "commit_unknown") return error;
   return new NodeError("timeout", "The statement failed, and what it saw could not be confirmed in time");
 }
 
-/** Requests of clients in a write. */
+/** Returns the number of client requests in a write. */
 export function countOf({ request }: PendingWrite): number {
   return request.bundle?.count ?? 1;
 }
 
-/** Statements of one write that are shown; more would not help to recognise it. */
+/** Maximum number of statements shown per write. That is enough to recognize it. */
 const TEXTS_MAX = 8;
 
-/** The first statements of a write. */
+/** Returns the SQL of a write's first statements, for display. */
 export function textOf(statements: readonly Statement[]): string {
   return statements.slice(0, TEXTS_MAX).map(({ sql }) => sql).join("; ");
 }
 
-/** Describes a write, a transaction or a mount for `NodeService.activity`. Which SQL a program runs on a mounted database is not known. */
+/**
+ * Describes a write, transaction or mount for `NodeService.activity`. The SQL that runs on a mounted database
+ * is unknown.
+ */
 export function describePending(
   pending: Pending,
   { stateSinceMs = pending.queuedMs, ...how }:

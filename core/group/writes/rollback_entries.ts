@@ -26,19 +26,22 @@ export interface RollbackEntriesDeps {
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep">;
 }
 
-/** The names in a rollback. */
+/** The database names involved in a rollback. */
 export interface RollbackNames {
-  /** Goes to another database. */
+  /** The name that moves to another database. */
   readonly name: string;
-  /** For the database that has `name` so far. It is free, or it is `to`. */
+  /** The new name for the database currently called `name`. It must be unused or equal to `to`. */
   readonly keepAs: string;
-  /** The database that gets `name`. Left out: a staged one does. */
+  /** The database that receives `name`. If omitted, a staged database receives it. */
   readonly to?: string | undefined;
   /** The database that must still have `name`. Older leaders ignore this field. */
   readonly expectedId?: DatabaseId | undefined;
 }
 
-/** Gives the name of a database to another one, and keeps the first under a new name: one entry, on the leader. */
+/**
+ * Performs a rollback on the leader with a single entry that moves a name to another database and keeps the
+ * original under a new name.
+ */
 export class RollbackEntries {
   readonly #deps: RollbackEntriesDeps;
 
@@ -46,16 +49,22 @@ export class RollbackEntries {
     this.#deps = deps;
   }
 
-  /** Spares a copy of the past that could not be used. @throws NodeError what `swap` would, if it were called now */
+  /**
+   * Validates a rollback before its history is copied, to avoid wasted work. @throws NodeError if `swap`
+   * would fail now
+   */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
     const { log } = this.#deps;
     log.mustLead();
-    // A newer leader may have other databases.
+    // Confirm leadership, because a newer leader may have different databases.
     await log.confirmed(log.tip(), deadlineMs);
     this.#findUndone(names);
   }
 
-  /** @param findStaged gives the copy of the past, or throws when it is gone; left out where `to` is named */
+  /**
+   * @param findStaged returns the staged copy of the earlier state, or throws if it is gone; omitted if `to`
+   * is set
+   */
   async swap(names: RollbackNames, deadlineMs: Milliseconds, findStaged?: () => Database): Promise<LogIndex> {
     const { log, writers, clock, events, systemTables, reads } = this.#deps;
     const { name, keepAs, to } = names;
@@ -67,7 +76,7 @@ export class RollbackEntries {
     await Promise.all([name, to ?? name].map((each) => reads.copied(each, deadlineMs)));
     const undoneTables = await systemTables.addFrom(undone, keepAs);
     const nextTables = await systemTables.addFrom(next, name);
-    // From here to the entry nothing waits: every write lies before it, or is refused.
+    // Nothing is awaited from here to the proposal, so every write either precedes the entry or is rejected.
     const [undoneNow, nextNow] = find();
     if (undoneNow !== undone || nextNow !== next) throw replacedMeanwhile(name);
     const entry = log.propose(encodeRollback({ databaseId: next.id, name, keepAs, wallMs: clock.wallMs() }));
@@ -80,7 +89,8 @@ export class RollbackEntries {
     if (to !== undefined && to !== keepAs) systemTables.keep(to, [], committed);
     const index = await committed;
     events.event("rolled_back", { database: name, keptAs: keepAs, index });
-    // Both were written to until the entry. What cannot be read now is looked at with the next change of such a table.
+    // Both databases accepted writes until the entry, so check them again. On failure, the next system table
+    // change repeats the check.
     await Promise.allSettled([systemTables.addFrom(undone), systemTables.addFrom(next)]);
     return index;
   }
@@ -97,7 +107,7 @@ export class RollbackEntries {
         `${SETTINGS_DATABASE} has the tokens and settings of the cluster, and keeps its name; a restore can replace it`;
       throw cannot("bad_request", name, why);
     }
-    // Names that others have given are in the log then.
+    // Append first so that the check sees concurrent name changes.
     const problem = log.appendProposed();
     if (problem !== undefined) throw problem;
     const undone = store.findAtTip(name);
@@ -117,7 +127,7 @@ export class RollbackEntries {
       );
     }
     featureGate.mustBeReadByAll(`Cannot roll back ${name}`);
-    // The default name is exempt: the quota for all databases must not prevent the rollback of a larger one.
+    // The default name is exempt, so that the default quota cannot block the rollback of a larger database.
     if (!isUndoneNameOf(name, keepAs)) this.#mustFitAs(undone, keepAs);
     return undone;
   }

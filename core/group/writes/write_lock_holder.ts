@@ -15,7 +15,7 @@ import type { CommitQueue, EntryAt } from "./commit_queue.ts";
 import type { LeaderLog } from "./leader_log.ts";
 import type { Pending } from "./pending_write.ts";
 
-/** The objects that the writers of all databases share. */
+/** The dependencies shared by the writers of all databases. */
 export interface WriterDeps {
   readonly log: Pick<
     LeaderLog,
@@ -32,18 +32,21 @@ export interface WriterDeps {
   readonly versions: Pick<MemberVersions, "keyTable">;
   readonly quotas: Pick<Quotas, "of" | "countWrite" | "mustFit">;
   readonly systemTables: Pick<SystemTableList, "refusal" | "add" | "addFrom" | "keep">;
-  /** Names the pages of a batch until the log has them: never the same twice for a session. */
+  /**
+   * Returns a number that identifies a batch's pages until they are in the log. It never repeats within a
+   * session.
+   */
   readonly nextBatchNumber: () => number;
 }
 
-/** What the cluster has to know of the results of a session. */
+/** The parts of a session's results that the cluster must act on. */
 export type ToNote = Pick<WriteResults, "systemTables" | "lackingCode" | "unfinished">;
 
-/** The writer of a database, as its tenant has it. */
+/** A database's writer as seen by the holder of its write lock. */
 export interface HeldWriter {
   readonly database: Database;
   readonly deps: WriterDeps;
-  /** The part that all work for the session of the database has. */
+  /** Returns the fields common to all work sent to the database's session. */
   sessionWork(): {
     readonly batchNumber: number;
     readonly sizeBytesMax: number | undefined;
@@ -51,35 +54,37 @@ export interface HeldWriter {
     readonly beforeOpen: () => NodeError | undefined;
   };
   /**
-   * To be called with the results of the session, before its pages are proposed. Brings code to executors that lack it.
-   *
-   * @returns the results; calls for which there is code now are `unfinished`
-   * @throws NodeError when the cluster cannot note which tables of walraft's own the database has now; nothing of the results counts
+   * Records system table changes and delivers module code to executors that lack it. Call with a session's
+   * results before proposing its pages.
+   * @returns the results, with calls whose code is now available marked as `unfinished`
+   * @throws NodeError if the system table list cannot be updated, in which case the results must be discarded
    */
   noted<R extends ToNote>(results: R): R | Promise<R>;
-  /** Proposes pages that the tenant has changed. Throws NodeError when nothing of them counts. */
+  /** Proposes the pages that the lock holder changed. @throws NodeError if none of them take effect */
   propose(bodies: readonly Uint8Array[], sparePages?: number): EntryAt;
   /**
-   * The tenant is done, and the next one has its turn.
-   *
-   * @param again requests that have to run again, before all others
-   * @param oneByOne each of them alone
+   * Releases the write lock to the next request.
+   * @param again requests to retry ahead of all others
+   * @param oneByOne whether each of them must run alone
    */
   leave(again?: readonly Pending[], oneByOne?: boolean): void;
 }
 
-/** Whoever has the writer of a database: a batch of writes, a transaction over several requests, or a mount. */
+/** The holder of a database's write lock: a batch of writes, an interactive transaction or a mount. */
 export interface WriteLockHolder {
-  /** Requests of clients that it answers. */
+  /** The number of client requests that the holder serves. */
   readonly requestCount: number;
-  /** A change of leader would end it for a client that has done nothing wrong. */
+  /** Whether a leader change would abort the holder through no fault of its client. */
   readonly needsLeader: boolean;
-  /** Why nobody may wait for the writer meanwhile. Missing: others wait. */
+  /** Returns the error for other requests while the lock is held. If this method is absent, they wait instead. */
   refusal?(): NodeError;
   begin(): void;
-  /** The writer is closed. What the tenant has not logged never happened, and it does not `leave` any more. */
+  /**
+   * Called when the writer is closed. Anything that the holder has not logged is discarded, and it must not
+   * call `leave`.
+   */
   lose(error: NodeError): void;
-  /** Ends what has taken too long. @param isAlone nobody waits for the writer */
+  /** Enforces the holder's time limits. @param isAlone whether no other request is waiting for the lock */
   expire(nowMs: Milliseconds, isAlone: boolean): void;
   active(): ActiveStatement[];
 }

@@ -45,7 +45,7 @@ export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "fea
   readonly pool: SqlPool;
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
-  /** The first write to an unknown name creates the database. */
+  /** Whether the first write to an unknown name creates the database. */
   readonly createDatabases: boolean;
   readonly versions: MemberVersions;
   readonly slow: SlowStatements;
@@ -55,8 +55,8 @@ export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "fea
 }
 
 /**
- * Everything that adds to the log, on the leader. On any other node each call throws `not_leader`, except for transactions that have
- * only read so far: they run on any node with databases.
+ * The leader's entry point for all writes. On other nodes every call throws `not_leader`, except that
+ * transactions that have only read so far run on any node with data.
  */
 export class WritePath {
   readonly commits: CommitQueue;
@@ -90,21 +90,22 @@ export class WritePath {
     return count;
   }
 
-  /** Writes and transactions of a database that wait or run, and writes that are in the log and not committed yet. */
+  /** Returns a database's writes and transactions that are queued, running or waiting to commit. */
   active(database: string): ActiveStatement[] {
     const writers = [...this.#writers].filter((writer) => writer.database.name === database);
     return [...this.commits.active(database), ...writers.flatMap((writer) => writer.active())];
   }
 
-  /** A transaction over several requests, or an upload, is under way. It would be lost with a change of leader. */
+  /** Whether an interactive transaction or an upload is in progress. A leader change would abort it. */
   get isHeld(): boolean {
     for (const writer of this.#writers) if (writer.needsLeader) return true;
     return this.#deps.store.staged().length > 0;
   }
 
   /**
-   * @param isForwarded by another member, for whose clock the moment of the commit means nothing
-   * @param onQueued called when the write waits for its turn
+   * @param isForwarded whether another node forwarded the write, in which case the local commit time is
+   * meaningless to the caller
+   * @param onQueued called once the write is queued
    */
   async write(
     request: WriteOrBundle,
@@ -116,7 +117,8 @@ export class WritePath {
     const queuedMs = clock.nowMs();
     this.#log.mustLead();
     const runsAlone = quarantine.admit(request);
-    // No waiting between finding the database and queuing the write: it could be dropped meanwhile.
+    // Do not await between finding the database and queuing the write, or the database could be dropped in
+    // between.
     const database = this.catalog.forWrite(request.database, request.isDry !== true) ??
       await this.catalog.notFound(request.database, deadlineMs);
     const { bundle } = request;
@@ -132,7 +134,7 @@ export class WritePath {
       const hasFailed = bundle !== undefined && result.fields.count === 0;
       if (request.isDry === true || hasFailed) await this.catalog.dropUnused(database, deadlineMs);
       else this.catalog.keep(database);
-      // Changed quotas apply before the answer.
+      // Apply changed quotas before responding.
       if (request.database === SETTINGS_DATABASE) await quotas.reading;
       return { ...result, index, committedMs: isForwarded ? undefined : committedMs };
     } catch (error) {
@@ -174,7 +176,7 @@ export class WritePath {
     });
   }
 
-  /** A change that walraft itself makes to the settings database, or to an upload that is to take its place. */
+  /** Runs internal statements on the settings database, or on an upload that will replace it. */
   async changeSettings(
     statements: readonly Statement[],
     deadlineMs: Milliseconds,
@@ -201,15 +203,15 @@ export class WritePath {
     await this.run(database, statements, deadlineMs);
   }
 
-  /** Statements of walraft itself, in one transaction. */
+  /** Runs internal statements in one transaction. */
   async run(database: string, statements: readonly Statement[], deadlineMs: Milliseconds): Promise<void> {
     const timeoutMs = deadlineMs - this.#deps.clock.nowMs();
     await this.write({ database, kind: "batch", statements, timeoutMs, ...AS_ROWS }, deadlineMs, false);
   }
 
   /**
-   * Resolves when the transaction has its turn. For a client of another member `core/node/calls/remote_transactions.ts` asks for it
-   * and holds it here.
+   * Begins a transaction. A write transaction resolves once it holds the write lock. For clients of other
+   * nodes, `core/node/calls/remote_transactions.ts` calls this and holds the transaction.
    */
   async beginTransaction(
     name: string,
@@ -227,7 +229,7 @@ export class WritePath {
     return new DeferredTransaction(name, { access, ...own }, { ...this.#deps, writes: this });
   }
 
-  /** Resolves when a SQLite outside of walraft has the writer, to commit its own pages. */
+  /** Resolves once an external SQLite holds the write lock and can commit its own pages. */
   async openPageWriter(
     name: string,
     { holder, holdMs }: Pick<PageWriterOptions, "holder" | "holdMs">,
@@ -267,18 +269,18 @@ export class WritePath {
     }
   }
 
-  /** Resolves when everything that is in the log now is committed. */
+  /** Resolves once everything currently in the log is committed. */
   async barrier(deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.mustLead();
     return await this.#log.committed(this.#log.tip(), deadlineMs);
   }
 
-  /** As `barrier`, and no newer leader had taken over by then. */
+  /** Like `barrier`, but also confirms that this node is still the leader. */
   async confirmTip(deadlineMs: Milliseconds): Promise<LogIndex> {
     return await this.#log.confirmed(this.#log.tip(), deadlineMs);
   }
 
-  /** Whether a write with this idempotency key waits, runs, or is on its way to a majority. */
+  /** Whether a write with this idempotency key is queued, running or waiting to commit. */
   hasKey(database: string, key: string): boolean {
     return this.active(database).some(({ subject }) => (subject as Pending).request?.idempotencyKey === key);
   }
@@ -292,12 +294,12 @@ export class WritePath {
     for (const writer of this.#writers) writer.pump();
   }
 
-  /** Followers hold entries that are committed and that nothing has told them of; or none any more. */
+  /** See `DriverListener`. */
   onCommitNews(hasNews: boolean): void {
     this.#news.set(hasNews);
   }
 
-  /** Refuses writes that are not in the log; those that are in it wait for their outcome. */
+  /** Rejects the writes that have not been logged. Logged writes keep waiting for their outcome. */
   onLeadershipLost(): void {
     this.commits.forgetTimes();
     this.#deps.systemTables.onLeadershipLost();
@@ -306,7 +308,7 @@ export class WritePath {
     this.#writers.closeAll(error);
   }
 
-  /** @param loss no majority answers: what waits for one is given up */
+  /** @param loss if set, the quorum is lost and everything that waits for a commit fails */
   sweep(loss: NodeError | undefined): void {
     const nowMs = this.#deps.clock.nowMs();
     this.commits.expire(nowMs, loss);

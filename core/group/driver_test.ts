@@ -152,7 +152,7 @@ function append(entries: readonly Entry[], commitIndex: number, term: number): M
   };
 }
 
-Deno.test("Driver acknowledges entries, and publishes them, only after the sync that carries them (promise 1)", async () => {
+Deno.test("Driver acknowledges and publishes entries only after they are synced (promise 1)", async () => {
   const bench = await Bench.open();
   const first = entry("a", { index: 0, hash: 0 }, 1);
   await bench.step(append([first], 1, 1));
@@ -165,7 +165,7 @@ Deno.test("Driver acknowledges entries, and publishes them, only after the sync 
   deepStrictEqual(heard, [1, 0], "the listener hears of the sync before the commit");
 });
 
-Deno.test("Driver gives a vote only after it is on disk (promise 1)", async () => {
+Deno.test("Driver sends a vote only after it is durable (promise 1)", async () => {
   const bench = await Bench.open();
   for (let i = 0; i < 25; i++) bench.driver.tick();
   await turn();
@@ -186,7 +186,7 @@ Deno.test("Driver gives a vote only after it is on disk (promise 1)", async () =
   strictEqual(bench.driver.term, 7);
 });
 
-Deno.test("Driver: entries of one turn share a sync, and those that come while it runs the next one", async () => {
+Deno.test("Driver shares one sync among entries of the same turn, and the next among those that arrive during it", async () => {
   const bench = await Bench.open([2]);
   bench.driver.raft.campaign();
   bench.driver.run();
@@ -210,7 +210,7 @@ Deno.test("Driver: entries of one turn share a sync, and those that come while i
   ]);
 });
 
-Deno.test("Driver: a failed sync is fatal, and nothing is sent after it (promise 1)", async () => {
+Deno.test("Driver treats a failed sync as fatal and sends nothing afterward (promise 1)", async () => {
   const bench = await Bench.open();
   await bench.step(append([entry("a", { index: 0, hash: 0 }, 1)], 1, 1));
   while (bench.fatal.length === 0) {
@@ -223,7 +223,7 @@ Deno.test("Driver: a failed sync is fatal, and nothing is sent after it (promise
   deepStrictEqual(bench.sentKinds(), []);
 });
 
-Deno.test("Driver.run() never throws at its caller: an output that could not be carried out is fatal", async () => {
+Deno.test("Driver.run() reports a failed output as fatal instead of throwing", async () => {
   const bench = await Bench.open([2]);
   bench.driver.raft.campaign();
   bench.driver.run();
@@ -241,7 +241,7 @@ Deno.test("Driver.run() never throws at its caller: an output that could not be 
   deepStrictEqual([bench.fatal.length, bench.log.lastIndex()], [1, 1]);
 });
 
-Deno.test("Driver: entries without room on the disk wait, then go where they were to go; nothing is sent meanwhile", async () => {
+Deno.test("Driver sends nothing while the disk is full and appends the stalled entries once there is space", async () => {
   const bench = await Bench.open();
   bench.disk.capacityBytes = 0;
   const first = entry("a", { index: 0, hash: 0 }, 1);
@@ -261,7 +261,7 @@ Deno.test("Driver: entries without room on the disk wait, then go where they wer
   ]);
 });
 
-Deno.test("Driver: a listener that runs the driver again while it is told of a commit sees roles and commits in order", async () => {
+Deno.test("Driver reports roles and commits in order when a listener re-enters it from onPublished", async () => {
   const bench = await Bench.open([2]);
   bench.onPublished = () => {
     if (bench.reported.length > 6) return;

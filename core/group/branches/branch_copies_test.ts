@@ -46,7 +46,7 @@ function happened({ cluster }: BranchCluster, name: string, node: number): boole
   return cluster.events.some((event) => event.name === name && event.facts.node === node);
 }
 
-Deno.test("a member neither reads nor checkpoints a branch before it has copied it, and serves other databases", async () => {
+Deno.test("a node serves other databases but neither reads nor checkpoints a branch until it has copied it", async () => {
   const bench = await withSlowMember({ checkpointAgeMs: 100 });
   const { cluster } = bench;
   const stale = { database: "test", level: "stale", timeoutMs: 1_000 } as const;
@@ -63,7 +63,7 @@ Deno.test("a member neither reads nor checkpoints a branch before it has copied 
   await bench.close();
 });
 
-Deno.test("a backup that has waited for the copy of a branch names the index that it shows", async () => {
+Deno.test("a backup that waited for a branch copy reports the index of its contents", async () => {
   const bench = await withSlowMember();
   const backup = bench.cluster.node(3).backup("test", 10_000, "stale");
   const written = await bench.insert("test", 1);
@@ -75,7 +75,7 @@ Deno.test("a backup that has waited for the copy of a branch names the index tha
   await bench.close();
 });
 
-Deno.test("a member whose disk fails in a copy ends, and does not begin the copy again", async () => {
+Deno.test("a disk failure during a copy is fatal and the copy is not retried", async () => {
   const bench = await withSlowMember();
   const { cluster } = bench;
   const { disk, fatal } = cluster.member(3);
@@ -94,7 +94,7 @@ Deno.test("a member whose disk fails in a copy ends, and does not begin the copy
   await bench.close();
 });
 
-Deno.test("a member that leads before it has copied a branch loses nothing, and needs no other copy (promise 5)", async () => {
+Deno.test("a node that becomes leader before it has copied a branch loses no writes (promise 5)", async () => {
   const bench = await withSlowMember();
   const { cluster } = bench;
   await cluster.finish(cluster.node(1).transferLeadership(3, 10_000));
@@ -137,7 +137,7 @@ for (const fate of ["written", "dropped", "replaced"] as const) {
   });
 }
 
-Deno.test("a member knows a branch without a name after its entry was cut from the log", async () => {
+Deno.test("a node remembers a staged branch after its entry is compacted away", async () => {
   const bench = await BranchCluster.start(3, SMALL_LOG);
   await bench.churn("main", MIB);
   const pages = await bench.pages(1, "main");
@@ -152,7 +152,7 @@ Deno.test("a member knows a branch without a name after its entry was cut from t
   await bench.close();
 });
 
-Deno.test("a member copies the branch of a branch, although both sources were dropped", async () => {
+Deno.test("a node copies a branch of a branch even if both sources were dropped", async () => {
   const bench = await withSlowMember();
   const { cluster } = bench;
   await bench.branch("test", "last");
@@ -166,7 +166,7 @@ Deno.test("a member copies the branch of a branch, although both sources were dr
   deepStrictEqual(cluster.member(3).disk.list("db"), ["last.db", "last.meta", "last.sum"]);
 });
 
-Deno.test("a member that has lost the files of a branch ends, where its source has moved on", async () => {
+Deno.test("a node exits if it lost the files of a branch whose source has since been checkpointed", async () => {
   const bench = await BranchCluster.start(1);
   const { cluster } = bench;
   await bench.branch("main", "test");
@@ -186,7 +186,7 @@ Deno.test("a member that has lost the files of a branch ends, where its source h
   ok(String(fatal[0]).includes("Cannot copy branch test: its files are missing"));
 });
 
-Deno.test("a follower takes no more entries than its log may hold while it copies, and the others go on", async () => {
+Deno.test("a copying follower stays within its log limit without blocking the other nodes", async () => {
   const bench = await withSlowMember(SMALL_LOG);
   await bench.churn("main", 5 * MIB);
   ok(bench.logBytes(3) <= 2 * MIB, `${bench.logBytes(3)} bytes`);
@@ -195,7 +195,7 @@ Deno.test("a follower takes no more entries than its log may hold while it copie
   await bench.close();
 });
 
-Deno.test("a snapshot replaces a copy that is under way, and brings only the pages that differ from the source", async () => {
+Deno.test("a snapshot replaces a copy in progress and transfers only pages that differ from the source", async () => {
   const bench = await withSlowMember(SMALL_LOG);
   const { cluster } = bench;
   await bench.insert("main", 1);
@@ -217,7 +217,7 @@ Deno.test("a snapshot replaces a copy that is under way, and brings only the pag
   await bench.close();
 });
 
-Deno.test("a snapshot has the pages of a branch that its sender has not copied yet", async () => {
+Deno.test("a snapshot includes a branch that the sender has not copied yet", async () => {
   const bench = await BranchCluster.start(3, SMALL_LOG);
   const { cluster } = bench;
   bench.crash(3);
@@ -235,7 +235,7 @@ Deno.test("a snapshot has the pages of a branch that its sender has not copied y
   await bench.close();
 });
 
-Deno.test("a damaged page of the source is found in the branch, and repaired there", async () => {
+Deno.test("a corrupt source page is detected and repaired in the branch", async () => {
   const bench = await BranchCluster.start();
   const pages = await bench.pages(1, "main");
   bench.cluster.member(3).disk.flipBit("db/main.db", 5 * 4_096 + 2_000, 1);
@@ -246,7 +246,7 @@ Deno.test("a damaged page of the source is found in the branch, and repaired the
   await bench.close();
 });
 
-Deno.test("a branch is whole after a power failure at any step of its copy (promise 4)", async () => {
+Deno.test("a branch is intact after a power failure at any step of its copy (promise 4)", async () => {
   const bench = await BranchCluster.start();
   const { cluster } = bench;
   const { disk } = cluster.member(3);
@@ -273,7 +273,7 @@ Deno.test("a branch is whole after a power failure at any step of its copy (prom
   await bench.close();
 });
 
-Deno.test("verify names a branch that is not copied yet, and recover copies it", async () => {
+Deno.test("verify reports an uncopied branch, and recover copies it", async () => {
   const bench = await withSlowMember();
   const { cluster } = bench;
   await bench.churn("main", 1);
@@ -290,7 +290,7 @@ Deno.test("verify names a branch that is not copied yet, and recover copies it",
   await cluster.finish(cluster.node(3).stop());
 });
 
-Deno.test("recover gives a branch up when the log of its source is damaged before it", async () => {
+Deno.test("recover abandons a branch if its source has a corrupt log entry before the branch point", async () => {
   const bench = await BranchCluster.start();
   const { cluster } = bench;
   const { index } = await bench.write("main", "DELETE FROM t WHERE id = 1");
@@ -310,7 +310,7 @@ Deno.test("recover gives a branch up when the log of its source is damaged befor
   await cluster.finish(cluster.node(3).stop());
 });
 
-Deno.test("recover gives a branch up whose entry is damaged, although the catalog names it", async () => {
+Deno.test("recover abandons a branch whose entry is corrupt even if the catalog lists it", async () => {
   const bench = await BranchCluster.start(3, SMALL_LOG);
   const { cluster } = bench;
   await bench.churn("main", 0.6 * MIB);

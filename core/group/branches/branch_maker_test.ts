@@ -5,7 +5,7 @@ import { deployment } from "../../../tests/support/module_text.ts";
 
 const MIB = 1024 * 1024;
 
-Deno.test("a branch has the pages of its source on every member, and none of them enters the log (promise 4)", async () => {
+Deno.test("a branch has its source's pages on every node without writing them to the log (promise 4)", async () => {
   const bench = await BranchCluster.start();
   const pages = await bench.pages(1, "main");
   const bytesBefore = bench.logBytes(1);
@@ -22,7 +22,7 @@ Deno.test("a branch has the pages of its source on every member, and none of the
   await bench.close();
 });
 
-Deno.test("a branch has what was written before its entry and nothing later, also of a source that has shrunk or is empty", async () => {
+Deno.test("a branch contains exactly the writes before its entry, even if the source shrank or is empty", async () => {
   const bench = await BranchCluster.start();
   await bench.write("main", "DELETE FROM t WHERE id > 5");
   await bench.write("main", "VACUUM");
@@ -41,7 +41,7 @@ Deno.test("a branch has what was written before its entry and nothing later, als
   await bench.close();
 });
 
-Deno.test("a branch gets its name when a majority has copied it, and replaces no database that came meanwhile", async () => {
+Deno.test("a branch becomes visible once a majority has copied it and never replaces a newer database", async () => {
   const bench = await BranchCluster.start();
   bench.holdCopies(2, 3);
   const [first, second] = [bench.begin("main", "first"), bench.begin("main", "second")];
@@ -62,7 +62,7 @@ Deno.test("a branch gets its name when a majority has copied it, and replaces no
   await bench.close();
 });
 
-Deno.test("a branch is made although the leader dies, and a repetition with its key gets the first answer (promise 5)", async () => {
+Deno.test("a branch survives a leader crash, and a retry with the same key returns the first result (promise 5)", async () => {
   const bench = await BranchCluster.start();
   const pages = await bench.pages(1, "main");
   bench.holdCopies(1);
@@ -82,7 +82,7 @@ Deno.test("a branch is made although the leader dies, and a repetition with its 
   await bench.close();
 });
 
-Deno.test("a branch is given up when its time is over, and when it holds half of the log", async () => {
+Deno.test("a branch is abandoned when it times out or pins half of the log", async () => {
   const bench = await BranchCluster.start(3, { logBytesMax: 2 * MIB });
   bench.holdCopies(1);
   await rejects(bench.branch("main", "late", 2, { timeoutMs: 1_000 }), { code: "timeout" });
@@ -101,7 +101,7 @@ Deno.test("a branch is given up when its time is over, and when it holds half of
   await bench.close();
 });
 
-Deno.test("a branch is refused when a voter has no room for it", async () => {
+Deno.test("a branch is rejected if a voter lacks disk space for it", async () => {
   const bench = await BranchCluster.start();
   const { disk } = bench.cluster.member(3);
   disk.capacityBytes = disk.usedBytes + ROW_COUNT * 2_048;
@@ -113,7 +113,7 @@ Deno.test("a branch is refused when a voter has no room for it", async () => {
   await bench.close();
 });
 
-Deno.test("a branch goes through restore while a member is too old for its entry, and when it is of the past", async () => {
+Deno.test("a branch falls back to restore if a node is too old for its entry or it uses asOf", async () => {
   const bench = await BranchCluster.start(3, { retainMs: 60_000 });
   const pages = await bench.pages(1, "main");
   const asOf = { index: bench.store(1).publishedIndex };
@@ -131,7 +131,7 @@ Deno.test("a branch goes through restore while a member is too old for its entry
   await bench.close();
 });
 
-Deno.test("a branch has the modules of its source, and its timers run", async () => {
+Deno.test("a branch inherits its source's modules and runs their timers", async () => {
   const bench = await BranchCluster.start(1);
   const { cluster } = bench;
   const module = deployment("shop", 'tidy: () => ask("DELETE FROM t")', [], { tidy: { every_ms: 5_000 } });
@@ -145,7 +145,7 @@ Deno.test("a branch has the modules of its source, and its timers run", async ()
   await bench.close();
 });
 
-Deno.test("a branch is archived, and a leader may drop one that it has not copied", async () => {
+Deno.test("a branch is archived, and a leader can drop a branch that it has not copied", async () => {
   const archive = {
     store: new MemoryObjectStore(),
     everyMs: 1_000,

@@ -2,7 +2,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { DiskRelief } from "./disk_relief.ts";
 
-Deno.test("DiskRelief: a leader on a full disk that leads again soon hands over soon, and less often if it goes on", () => {
+Deno.test("DiskRelief backs off exponentially while a leader with a full disk keeps being re-elected", () => {
   const clock = new ManualClock();
   const reserve = { isFull: true };
   const handedOver: number[] = [];

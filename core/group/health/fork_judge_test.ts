@@ -77,7 +77,7 @@ function settled(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 
-Deno.test("ForkJudge stops a node that the majority contradicts, the report first (promise 4)", async () => {
+Deno.test("ForkJudge writes a report and stops a node that the majority contradicts (promise 4)", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   await bench.meet();
@@ -89,7 +89,7 @@ Deno.test("ForkJudge stops a node that the majority contradicts, the report firs
   deepStrictEqual([bench.reported, bench.left], [[], [2, 3]], "the leader is not at fault");
 });
 
-Deno.test("ForkJudge stops also when the report finds no room", async () => {
+Deno.test("ForkJudge stops the node even if the disk is too full for the report", async () => {
   const bench = new Bench();
   bench.disk.capacityBytes = 0;
   bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
@@ -97,7 +97,7 @@ Deno.test("ForkJudge stops also when the report finds no room", async () => {
   match(bench.fatal[0]!, /minority.*could not be written/);
 });
 
-Deno.test("ForkJudge lets the leader judge itself when it is not this node that is wrong", async () => {
+Deno.test("ForkJudge reports the fork to the leader if this node is in the majority", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 8), 3: mark(2, 7) };
   await bench.meet();
@@ -105,7 +105,7 @@ Deno.test("ForkJudge lets the leader judge itself when it is not this node that 
   strictEqual(bench.disk.exists(FORK_REPORT_PATH), false);
 });
 
-Deno.test("ForkJudge decides nothing without enough answers, and asks again after a pause", async () => {
+Deno.test("ForkJudge stays undecided with too few responses and polls again after a delay", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 8) };
   await bench.meet();
@@ -118,7 +118,7 @@ Deno.test("ForkJudge decides nothing without enough answers, and asks again afte
   deepStrictEqual([bench.verdicts, bench.fatal.length], [["undecided", "minority"], 1]);
 });
 
-Deno.test("ForkJudge judges one sign at a time", async () => {
+Deno.test("ForkJudge runs only one poll at a time", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 7), 3: mark(2, 7) };
   bench.judge.suspectedBy(3, 5);
@@ -127,20 +127,20 @@ Deno.test("ForkJudge judges one sign at a time", async () => {
   deepStrictEqual([bench.verdicts, bench.reported], [["majority"], []]);
 });
 
-Deno.test("ForkJudge blames the sender for an entry that does not continue its own log", async () => {
+Deno.test("ForkJudge blames the sender of an entry that breaks the sender's own hash chain", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   await bench.meet("chain_broken");
   deepStrictEqual([bench.reported, bench.fatal, bench.asked], [[[2, 5]], [], 0]);
 });
 
-Deno.test("ForkJudge ends a node at once whose disk lost what it acknowledged", () => {
+Deno.test("ForkJudge immediately stops a node whose disk lost acknowledged entries", () => {
   const bench = new Bench();
   bench.judge.suspect({ index: 5, reason: "acknowledged_entries_missing", leader: 2 });
   match(bench.fatal[0]!, /Entry 5.*acknowledged.*empty data folder/);
 });
 
-Deno.test("ForkJudge compares the log as it was on disk with the leader's, once", async () => {
+Deno.test("ForkJudge compares the log found at startup with the leader's log once", async () => {
   const bench = new Bench();
   const sweep = async () => {
     bench.clock.advance(1_000);
@@ -161,7 +161,7 @@ Deno.test("ForkJudge compares the log as it was on disk with the leader's, once"
   deepStrictEqual([bench.asked, bench.verdicts], [4, []]);
 });
 
-Deno.test("ForkJudge judges what the leader has not got like this", async () => {
+Deno.test("ForkJudge polls all nodes if the startup comparison finds a difference", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
   bench.judge.sweep(2);
@@ -169,7 +169,7 @@ Deno.test("ForkJudge judges what the leader has not got like this", async () => 
   match(bench.fatal[0]!, /minority.*entry 10/);
 });
 
-Deno.test("ForkJudge need not compare where new entries were compared, or where this node leads", async () => {
+Deno.test("ForkJudge skips the startup comparison if the log changed or this node is the leader", async () => {
   for (const change of [(bench: Bench) => bench.lastIndex++, (bench: Bench) => bench.lastIndex--]) {
     const bench = new Bench();
     change(bench);
@@ -255,7 +255,7 @@ async function othersGoOn(cluster: NodeCluster, wrong: number): Promise<void> {
   );
 }
 
-Deno.test("A follower with another log stops with a report, and stays down (promise 4)", async () => {
+Deno.test("a follower with a diverged log stops with a report and does not restart (promise 4)", async () => {
   const cluster = await writtenCluster();
   cluster.crash(3);
   const { disk, fatal } = cluster.member(3);
@@ -275,7 +275,7 @@ Deno.test("A follower with another log stops with a report, and stays down (prom
   match(fatal[1]!.message, /This node is in the minority/);
 });
 
-Deno.test("A leader with another log stops as soon as a majority can say so (promise 4)", async () => {
+Deno.test("a leader with a diverged log stops as soon as a majority contradicts it (promise 4)", async () => {
   const cluster = await writtenCluster();
   for (const id of [1, 2, 3]) cluster.crash(id);
   await rewriteLog(cluster.member(1).disk, falsify);
@@ -297,7 +297,7 @@ Deno.test("A leader with another log stops as soon as a majority can say so (pro
   await othersGoOn(cluster, 1);
 });
 
-Deno.test("A node whose log has lost acknowledged entries ends without asking anybody (promise 1)", async () => {
+Deno.test("a node whose log lost acknowledged entries exits without polling other nodes (promise 1)", async () => {
   const cluster = await writtenCluster();
   cluster.crash(3);
   const { disk, fatal } = cluster.member(3);

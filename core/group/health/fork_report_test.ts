@@ -17,7 +17,7 @@ const REPORT: ForkReport = {
   theirs: { 1: { term: 2, hash: 0xcd, committed: true }, 2: null },
 };
 
-Deno.test("writeForkReport() leaves a file for people that survives a power failure", async () => {
+Deno.test("writeForkReport() writes a readable file that survives a power failure", async () => {
   const disk = new SimDisk({ seed: 1 });
   strictEqual(readForkReport(disk), undefined);
   await writeForkReport(disk, REPORT);
@@ -29,7 +29,7 @@ Deno.test("writeForkReport() leaves a file for people that survives a power fail
   deepStrictEqual(read && explainFork(read), explainFork(REPORT));
 });
 
-Deno.test("explainFork() names the file, the index, what each holds and what to do", () => {
+Deno.test("explainFork() gives the file, the index, each node's entry and the remedy", () => {
   const text = explainFork(REPORT);
   match(text, /the log of node 3/);
   match(text, /at entry 41 it holds term 2, running hash 000000ab, committed/);
@@ -39,7 +39,7 @@ Deno.test("explainFork() names the file, the index, what each holds and what to 
   match(text, /delete fork\.json to try again/);
 });
 
-Deno.test("readForkReport() does not take a damaged report for none", async () => {
+Deno.test("readForkReport() throws on a corrupt report instead of ignoring it", async () => {
   const disk = new SimDisk({ seed: 1 });
   await writeForkReport(disk, REPORT);
   const whole = new TextDecoder().decode(disk.contentOf(FORK_REPORT_PATH));

@@ -10,7 +10,7 @@ function verdictOf(ours: LogMark | null, theirs: LogMarks, electorate = three): 
   return forkVerdict(ours, theirs, electorate, 1);
 }
 
-Deno.test("forkVerdict() needs a majority that agrees with each other (promise 4)", () => {
+Deno.test("forkVerdict() needs a majority that holds the same entry (promise 4)", () => {
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: mark(2, 8) }), "minority");
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: mark(2, 7) }), "majority");
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: null }), "undecided", "one cannot be asked");
@@ -22,7 +22,7 @@ Deno.test("forkVerdict() needs a majority that agrees with each other (promise 4
   strictEqual(verdictOf(mark(2, 7), { ...scattered, 4: mark(2, 8) }, five), "minority");
 });
 
-Deno.test("forkVerdict() takes another term for a fork only where both know the entry to be committed", () => {
+Deno.test("forkVerdict() treats different terms as a fork only if both entries are known to be committed", () => {
   const others = { 2: mark(3, 8), 3: mark(3, 8) };
   strictEqual(verdictOf(mark(2, 7), others), "minority");
   strictEqual(verdictOf(mark(2, 7, false), others), "undecided", "ours will be replaced");
@@ -36,7 +36,7 @@ Deno.test("forkVerdict() takes another term for a fork only where both know the 
   );
 });
 
-Deno.test("forkVerdict() asks voters only, and both sides of a joint configuration", () => {
+Deno.test("forkVerdict() counts only voters, on both sides of a joint configuration", () => {
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 9: mark(2, 8) }), "undecided", "9 has no vote");
   const learner = { voters: [2, 3, 4], votersOutgoing: [] };
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: mark(2, 8) }, learner), "minority");
@@ -47,7 +47,7 @@ Deno.test("forkVerdict() asks voters only, and both sides of a joint configurati
   strictEqual(verdictOf(mark(2, 7), {}, { voters: [], votersOutgoing: [] }), "undecided", "nobody votes");
 });
 
-Deno.test("forkVerdict() never stops so many that no majority is left", () => {
+Deno.test("forkVerdict() always leaves a majority running", () => {
   const oneMark = fastCheck.record({
     term: fastCheck.integer({ min: 1, max: 2 }),
     hash: fastCheck.integer({ min: 1, max: 2 }),

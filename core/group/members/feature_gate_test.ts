@@ -12,7 +12,7 @@ async function bootWith(bench: RollbackCluster, id: number, version: number | un
   await cluster.advance(1_000);
 }
 
-Deno.test("no rollback is logged until every member has said that it reads one", async () => {
+Deno.test("no rollback is logged until every node is known to support it", async () => {
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   await bootWith(bench, 3, OLDER);
@@ -32,7 +32,7 @@ Deno.test("no rollback is logged until every member has said that it reads one",
   await cluster.close();
 });
 
-Deno.test("a member that comes back with an older version is not sent the entry, and the status says so", async () => {
+Deno.test("a node that restarts with an older version is not sent the entry and is flagged in the status", async () => {
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   const trouble = async () => (await cluster.finish(cluster.node(1).cluster())).members[2]?.trouble;
@@ -48,7 +48,7 @@ Deno.test("a member that comes back with an older version is not sent the entry,
   await cluster.close();
 });
 
-Deno.test("an idle cluster deletes the entry after ten minutes, and older versions may open what a stop leaves", async () => {
+Deno.test("an idle cluster compacts the entry after ten minutes, so older versions can open its files after a stop", async () => {
   const bench = await RollbackCluster.start(2);
   const { cluster } = bench;
   const readable = () =>

@@ -24,7 +24,7 @@ function start(membership = OLD) {
   return { raft, peers, known, accept };
 }
 
-Deno.test("KnownMembers: the latest that a spare was told counts until the log has come as far", () => {
+Deno.test("KnownMembers uses the latest update sent to a spare until the log catches up", () => {
   const { raft, peers, known, accept } = start();
   deepStrictEqual([known.current, known.isSpare], [OLD, false]);
   accept(20, SPARE);
@@ -44,7 +44,7 @@ Deno.test("KnownMembers: the latest that a spare was told counts until the log h
   deepStrictEqual(peers, [[1, 2], [1, 2, 3], [1, 2, 3, 5]]);
 });
 
-Deno.test("KnownMembers: old news, news for who is no spare and bytes of another format change nothing", () => {
+Deno.test("KnownMembers ignores stale updates, updates for nodes that are not spares, and unknown formats", () => {
   const { peers, known, accept } = start();
   accept(10, SPARE);
   accept(40, membershipOf([1, 2, 4]));
@@ -53,7 +53,7 @@ Deno.test("KnownMembers: old news, news for who is no spare and bytes of another
   deepStrictEqual([known.current, peers], [OLD, []]);
 });
 
-Deno.test("KnownMembers: those that the node knew last stand in while the log names nobody", () => {
+Deno.test("KnownMembers uses the last known peers until the log contains a membership", () => {
   const { raft, peers, known } = start(membershipOf([]));
   known.onChange();
   raft.membership = OLD;

@@ -51,7 +51,7 @@ class Bench {
   }
 }
 
-Deno.test("LeaderLost: whose turn comes campaigns once, unless there is a leader by then", () => {
+Deno.test("LeaderLost campaigns once when its turn comes, unless a leader has been elected", () => {
   const alone = new Bench();
   alone.after(2_000);
   deepStrictEqual(alone.campaignsMs.length, 1);
@@ -61,7 +61,7 @@ Deno.test("LeaderLost: whose turn comes campaigns once, unless there is a leader
   deepStrictEqual(late.campaignsMs, []);
 });
 
-Deno.test("LeaderLost: who has voted for another one does not campaign against it before that had its time", () => {
+Deno.test("LeaderLost gives a candidate that it voted for time to win before campaigning", () => {
   const bench = new Bench();
   bench.raft.term = 6;
   bench.after(200);

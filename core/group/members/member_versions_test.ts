@@ -9,7 +9,7 @@ async function seenTables(cluster: NodeCluster): Promise<unknown[][]> {
   );
 }
 
-Deno.test("the table of keys is hidden from tools while every member can find it there, and only then", async () => {
+Deno.test("the idempotency key table is hidden only while every node supports the hidden name", async () => {
   const cluster = await NodeCluster.start(3);
   const insert = (idempotencyKey: string, id = 1) =>
     cluster.finish(cluster.write(id, "INSERT INTO t VALUES (1)", { idempotencyKey }));
@@ -42,7 +42,7 @@ Deno.test("the table of keys is hidden from tools while every member can find it
   await cluster.close();
 });
 
-Deno.test("names of certificates come into the membership when every member can read them, and only then", async () => {
+Deno.test("certificate names enter the membership only once every node can read them", async () => {
   const cluster = await NodeCluster.start(3);
   const names = () =>
     cluster.node(1).member.group.known.current.members.map((member) => member.certificateName);

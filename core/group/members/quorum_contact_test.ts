@@ -64,7 +64,7 @@ for (const survivor of [1, 2]) {
   });
 }
 
-Deno.test("A leader that is gone without a word is no lost majority: writes go on through every other member", async () => {
+Deno.test("an unreachable leader is not reported as quorum loss, and writes continue through the other nodes", async () => {
   const cluster = await clusterOf(5);
   await cluster.finish(cluster.node(5).changeMember(5, { role: "stand_by" }, 10_000));
   for (let round = 0; round < 4; round++) {
@@ -126,7 +126,7 @@ Deno.test("a new leader gives nodes time to respond before it logs them as unrea
   deepStrictEqual(logged, [["node_unreachable", { id: 3, raft: "r3", http: "h3", noResponseMs: 2_600 }]]);
 });
 
-Deno.test("a majority that is heard again is not lost any more, also before the next tick", () => {
+Deno.test("quorum loss ends as soon as a majority responds, even before the next tick", () => {
   const members = [1, 2, 3].map((id) => ({ id, raftAddress: `r${id}`, httpAddress: `h${id}` }));
   const none = { votersOutgoing: [], learners: [], standBys: [], spares: [] };
   const contact = new QuorumContact({

@@ -22,7 +22,7 @@ function order(voters: readonly Heir[], lost: number, term: number): { ids: numb
   return { ids: turns.map(({ self }) => self), isApart };
 }
 
-Deno.test("campaignPauseMs(): members take turns, far enough apart for a vote, and the first is another one in the next term", () => {
+Deno.test("campaignPauseMs() spaces turns far enough apart for an election and rotates them each term", () => {
   for (const { id: lost } of VOTERS) {
     const first = new Set<number>();
     for (const term of [5, 6, 7, 8]) {
@@ -34,7 +34,7 @@ Deno.test("campaignPauseMs(): members take turns, far enough apart for a vote, a
   }
 });
 
-Deno.test("campaignPauseMs(): the lighter ones come first, and equals take turns among each other", () => {
+Deno.test("campaignPauseMs() puts lower weights first and rotates equal weights", () => {
   const weights = new Map<number, number | bigint>([[3, 5], [7, 5], [9, 2n ** 60n]]);
   const voters = VOTERS.map(({ id }) => {
     const weight = weights.get(id);
@@ -45,13 +45,13 @@ Deno.test("campaignPauseMs(): the lighter ones come first, and equals take turns
   deepStrictEqual(orders.map(({ ids }) => ids), [[4, 3, 7, 9], [4, 7, 3, 9]]);
 });
 
-Deno.test("campaignPauseMs(): who is no voter, or the only one left, has a turn as well", () => {
+Deno.test("campaignPauseMs() also gives a turn to a nonvoter and to the last remaining voter", () => {
   const heirs = (...ids: number[]) => ids.map((id) => ({ id }));
   deepStrictEqual(campaignPauseMs(heirs(1, 2, 3), { lost: 1, self: 8, term: 4 }, 0), 80);
   deepStrictEqual(campaignPauseMs(heirs(1, 2), { lost: 1, self: 2, term: 4 }, 0), 0);
 });
 
-Deno.test("chooseSuccessor(): near the tip, then light, then elsewhere, then the longest log, then the lowest id", () => {
+Deno.test("chooseSuccessor() ranks by nearness to the tip, weight, failure domain, log length and id", () => {
   const leader = { tip: 1_000, failureDomain: 1 };
   const choose = (...list: Successor[]) => chooseSuccessor(list, leader);
   deepStrictEqual(choose(), undefined);
@@ -74,7 +74,7 @@ Deno.test("chooseSuccessor(): near the tip, then light, then elsewhere, then the
   deepStrictEqual(choose({ id: 2, match: 10 }, { id: 3, match: 20, weight: 9 }), 3);
 });
 
-Deno.test("choosePreferred(): the lightest near the tip, if it is lighter than the leader, and always the same one", () => {
+Deno.test("choosePreferred() consistently picks the caught-up voter with the lowest weight below the leader's", () => {
   const choose = (...list: Successor[]) => choosePreferred(list, { tip: 1_000, weight: 5 });
   deepStrictEqual(choose(), undefined);
   deepStrictEqual(choose({ id: 2, match: 1_000, weight: 5 }, { id: 3, match: 1_000, weight: 6 }), undefined);
@@ -83,7 +83,7 @@ Deno.test("choosePreferred(): the lightest near the tip, if it is lighter than t
   deepStrictEqual(choose({ id: 2, match: 1_000, weight: 1 }, { id: 3, match: 900 }), 3);
 });
 
-Deno.test("chooseSuccessor(): the order in which members are listed decides nothing", () => {
+Deno.test("chooseSuccessor() does not depend on the order of the candidates", () => {
   const successor = fc.record({
     match: fc.integer({ min: 700, max: 1_000 }),
     weight: fc.nat(2),

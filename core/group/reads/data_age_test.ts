@@ -25,7 +25,7 @@ class Bench {
   }
 }
 
-Deno.test("DataAge counts from the question whose answer this node has caught up with", async () => {
+Deno.test("DataAge measures from the start of the last successful probe", async () => {
   const bench = new Bench();
   const { age, clock } = bench;
   age.sweep();
@@ -47,7 +47,7 @@ Deno.test("DataAge counts from the question whose answer this node has caught up
   strictEqual(age.ms, 0);
 });
 
-Deno.test("DataAge.limit() asks when the data may be older, and refuses when no answer comes soon", async () => {
+Deno.test("DataAge.limit() probes if the data may be too old and fails without a prompt response", async () => {
   const bench = new Bench();
   const { age, clock } = bench;
   const first = age.limit(0, 60_000);

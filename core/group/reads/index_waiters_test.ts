@@ -4,7 +4,7 @@ import { IndexWaiters } from "./index_waiters.ts";
 
 const late = (): NodeError => new NodeError("index_not_reached", "late");
 
-Deno.test("IndexWaiters answers reads when their index is published, in any order of waiting", async () => {
+Deno.test("IndexWaiters resolves each read when its index is published, regardless of arrival order", async () => {
   const waiters = new IndexWaiters();
   const done: number[] = [];
   const waits = [7, 5, 6].map((index) => waiters.wait(index, Infinity, late).then((at) => done.push(at)));
@@ -16,7 +16,7 @@ Deno.test("IndexWaiters answers reads when their index is published, in any orde
   strictEqual(waiters.size, 0);
 });
 
-Deno.test("IndexWaiters.expire() gives up only those whose time has passed", async () => {
+Deno.test("IndexWaiters.expire() rejects only reads that are past their deadline", async () => {
   const waiters = new IndexWaiters();
   const short = waiters.wait(5, 100, late);
   const long = waiters.wait(6, 300, late);
@@ -26,7 +26,7 @@ Deno.test("IndexWaiters.expire() gives up only those whose time has passed", asy
   strictEqual(await long, 6);
 });
 
-Deno.test("IndexWaiters.stop() also refuses who comes later: nobody would ever be told", async () => {
+Deno.test("IndexWaiters.stop() rejects both current and later waiters", async () => {
   const waiters = new IndexWaiters();
   const before = waiters.wait(1, Infinity, late);
   waiters.stop();

@@ -27,7 +27,7 @@ class Bench {
 
 const turn = (): Promise<void> => new Promise((resolve) => queueMicrotask(() => queueMicrotask(resolve)));
 
-Deno.test("ReadGate: reads of one turn share a round, later ones never join it", async () => {
+Deno.test("ReadGate shares a round among reads of the same turn but not with later reads", async () => {
   const bench = new Bench();
   const first = [bench.gate.confirm(1_000), bench.gate.confirm(1_000)];
   await turn();
@@ -40,7 +40,7 @@ Deno.test("ReadGate: reads of one turn share a round, later ones never join it",
   strictEqual(await later, 9);
 });
 
-Deno.test("ReadGate: a read under a lease neither waits nor asks", async () => {
+Deno.test("ReadGate serves a read under a lease without a round", async () => {
   const bench = new Bench();
   bench.leasedIndex = 12;
   strictEqual(await bench.gate.confirm(1_000), 12);
@@ -52,7 +52,7 @@ Deno.test("ReadGate: a read under a lease neither waits nor asks", async () => {
   strictEqual(await read, 13);
 });
 
-Deno.test("ReadGate: a refused or lost round is asked again under a fresh number; a late answer to the old one is ignored", async () => {
+Deno.test("ReadGate retries a rejected or lost round under a fresh number and ignores late responses", async () => {
   const bench = new Bench();
   const read = bench.gate.confirm(5_000);
   await turn();
@@ -67,7 +67,7 @@ Deno.test("ReadGate: a refused or lost round is asked again under a fresh number
   strictEqual(await read, 8);
 });
 
-Deno.test("ReadGate: over a slow network, a round gets the time that its answer needs", async () => {
+Deno.test("ReadGate extends the round timeout on a slow network", async () => {
   const bench = new Bench();
   const read = bench.gate.confirm(10_000);
   await turn();
@@ -81,7 +81,7 @@ Deno.test("ReadGate: over a slow network, a round gets the time that its answer 
   strictEqual(await read, 8);
 });
 
-Deno.test("ReadGate: the deadline names what is missing, a leader or a majority", async () => {
+Deno.test("ReadGate distinguishes a missing leader from a missing quorum on timeout", async () => {
   const bench = new Bench();
   const read = bench.gate.confirm(100);
   await turn();
@@ -93,7 +93,7 @@ Deno.test("ReadGate: the deadline names what is missing, a leader or a majority"
   await rejects(other, { code: "no_leader" });
 });
 
-Deno.test("ReadGate: a read gives up at its deadline although its round is under way, the others stay", async () => {
+Deno.test("ReadGate times out one read without affecting the others in its round", async () => {
   const bench = new Bench();
   const short = bench.gate.confirm(50);
   const long = bench.gate.confirm(1_000);
@@ -106,7 +106,7 @@ Deno.test("ReadGate: a read gives up at its deadline although its round is under
   strictEqual(bench.gate.waitingCount, 0);
 });
 
-Deno.test("ReadGate.rejectAll() also refuses who comes later", async () => {
+Deno.test("ReadGate.rejectAll() rejects both current and later reads", async () => {
   const bench = new Bench();
   const waiting = bench.gate.confirm(1_000);
   bench.gate.rejectAll(new NodeError("stopping", "bye"));

@@ -15,7 +15,7 @@ class FullDisk extends SimDisk {
   }
 }
 
-Deno.test("DiskReserve on a full disk says so, takes no room, and comes when there is some", () => {
+Deno.test("DiskReserve reports a full disk, uses no space on it, and is created once there is space", () => {
   const disk = new FullDisk({ seed: 1, capacityBytes: 500 });
   const clock = new ManualClock();
   const events: string[] = [];

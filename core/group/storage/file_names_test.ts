@@ -22,7 +22,7 @@ async function settle(disk: SimDisk): Promise<void> {
   await settleFileNames(disk, store);
 }
 
-Deno.test("files get the names of their databases, whenever the power fails meanwhile", async () => {
+Deno.test("files are renamed to match their databases despite a power failure at any step", async () => {
   let crashCount = 0;
   for (let seed = 1; seed <= 6; seed++) {
     for (let at = 1, hasCrashed = true; hasCrashed; at++) {

@@ -49,7 +49,7 @@ async function mustHold(cluster: NodeCluster, id: number, names: readonly string
   }
 }
 
-Deno.test("A cut of the log writes the catalog only when a database has come or gone", async () => {
+Deno.test("log compaction writes the catalog only after a database was created or dropped", async () => {
   const cluster = await NodeCluster.start(1, SHORT_LOG);
   const { disk } = cluster.member(1);
   const names = async () => (await cluster.finish(cluster.node(1).listDatabases())).map(({ name }) => name);
@@ -74,7 +74,7 @@ Deno.test("A cut of the log writes the catalog only when a database has come or 
   await cluster.close();
 });
 
-Deno.test("Checkpoints of many small databases take a few ticks; a start reads each record once", async () => {
+Deno.test("many small databases are checkpointed in a few ticks, and startup reads each .meta file once", async () => {
   const cluster = await NodeCluster.start(1, { checkpointAgeMs: 60_000 });
   const names = await create(cluster, LIMITS.checkpointsPerRoundMax + 6);
   const done = () => metric(cluster.node(1), "checkpoints_total");
@@ -91,7 +91,7 @@ Deno.test("Checkpoints of many small databases take a few ticks; a start reads e
   await cluster.close();
 });
 
-Deno.test("A snapshot brings small databases several at once, and reads no record that it has written", async () => {
+Deno.test("a snapshot fetches small databases concurrently and does not reread the .meta files it wrote", async () => {
   const cluster = await NodeCluster.start(3, SHORT_LOG);
   cluster.crash(3);
   const names = await create(cluster, LIMITS.snapshotDatabasesAtOnceMax + 4);
@@ -114,7 +114,7 @@ Deno.test("A snapshot brings small databases several at once, and reads no recor
   await cluster.close();
 });
 
-Deno.test("A round of the scrubber goes through the databases once", async () => {
+Deno.test("a scrubber pass iterates over the databases once", async () => {
   const cluster = await NodeCluster.start(1, { checkpointAgeMs: 1_000 });
   const names = await create(cluster, 10);
   await cluster.until(() => metric(cluster.node(1), "checkpoints_total") === names.length, TICK_MS);
@@ -130,7 +130,7 @@ Deno.test("A round of the scrubber goes through the databases once", async () =>
   await cluster.close();
 });
 
-Deno.test("newestPublished() takes the records of as many databases as there may be", () => {
+Deno.test("newestPublished() handles the maximum number of databases", () => {
   const checkpoints = Array.from(
     { length: LIMITS.databaseCountMax },
     (_, i) => ({ databaseId: i, name: "a", pageSize: 4_096, pageCount: 1, index: i + 1 }),
@@ -138,7 +138,7 @@ Deno.test("newestPublished() takes the records of as many databases as there may
   strictEqual(newestPublished(checkpoints, undefined), LIMITS.databaseCountMax);
 });
 
-Deno.test("A tick looks at a part of the changed databases, and the next one at others", async () => {
+Deno.test("each tick examines a different subset of the changed databases", async () => {
   const cluster = await NodeCluster.start(1, { logBytesMax: 2 * MIB, retainMs: 60_000 });
   const { writes: { catalog }, options: { store } } = cluster.node(1).member.group;
   const names = Array.from({ length: LIMITS.checkpointLooksPerTickMax + 100 }, (_, i) => `tenant-${i}`);

@@ -20,7 +20,7 @@ async function expectInFiles(bench: RollbackCluster, contents: Record<string, nu
   await bench.expect(contents);
 }
 
-Deno.test("names that differ only in case get separate files, also in one round of checkpoints", async () => {
+Deno.test("names that differ only in case get separate files, even in the same checkpoint round", async () => {
   const bench = await RollbackCluster.start(1, { ...FOLDING, retainMs: 0 });
   const main = await create(bench, "Main", 3) - 1;
   await bench.checkpoint("Main");
@@ -61,7 +61,7 @@ Deno.test("files left by a failed first checkpoint do not endanger a database wi
   await bench.cluster.close();
 });
 
-Deno.test("a snapshot keeps names apart that differ only in case", async () => {
+Deno.test("a snapshot distinguishes names that differ only in case", async () => {
   const bench = await RollbackCluster.start(3, FOLDING);
   await create(bench, "Shop", 3);
   await bench.checkpoint("Shop");

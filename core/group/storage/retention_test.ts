@@ -12,7 +12,7 @@ async function fill(cluster: NodeCluster, rows: number, through = 1): Promise<vo
   }
 }
 
-Deno.test("The log is cut when everything in it is in the .db files, and the node starts again from what is left (promise 3)", async () => {
+Deno.test("the log is compacted once it is checkpointed, and the node restarts from the remainder (promise 3)", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: 4 * MIB, checkpointBytes: MIB / 2 });
   await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "other" }));
@@ -30,7 +30,7 @@ Deno.test("The log is cut when everything in it is in the .db files, and the nod
   await cluster.close();
 });
 
-Deno.test("A new member and one that was away get the databases when the log is cut", async () => {
+Deno.test("new and returning nodes receive a snapshot after the log is compacted", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: 2 * MIB, checkpointBytes: MIB / 2 });
   await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
   await fill(cluster, 50);
@@ -51,7 +51,7 @@ Deno.test("A new member and one that was away get the databases when the log is 
   await cluster.close();
 });
 
-Deno.test("The past stays readable inside the window, by index and by time", async () => {
+Deno.test("history within the retention window is readable by index and by time", async () => {
   const cluster = await NodeCluster.start(3, { retainMs: 60_000, checkpointBytes: 20_000 });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const pointsInTime: { index: number; wallMs: number }[] = [];
@@ -83,7 +83,7 @@ Deno.test("The past stays readable inside the window, by index and by time", asy
   await cluster.close();
 });
 
-Deno.test("A power failure at any operation of taking a snapshot leaves a node that takes it at the next start", async () => {
+Deno.test("a snapshot install completes after a power failure at any of its operations", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: MIB, checkpointBytes: MIB / 8 });
   await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
   await cluster.finish(cluster.write(1, "CREATE TABLE gone (a)", { database: "gone" }));
@@ -127,7 +127,7 @@ Deno.test("A power failure at any operation of taking a snapshot leaves a node t
   await cluster.close();
 });
 
-Deno.test("Only pages that changed are sent to a member that has an older copy", async () => {
+Deno.test("a node with an older copy receives only the changed pages", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: MIB, checkpointBytes: MIB / 8 });
   await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
@@ -148,7 +148,7 @@ Deno.test("Only pages that changed are sent to a member that has an older copy",
   await cluster.close();
 });
 
-Deno.test("A member whose log ends behind the snapshot, with entries that were never committed, takes it", async () => {
+Deno.test("a node installs a snapshot even if its log extends past it with uncommitted entries", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: MIB, checkpointBytes: MIB / 8 });
   const databases = Array.from({ length: 10 }, (_, i) => `small-${i}`);
   await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
@@ -177,7 +177,7 @@ Deno.test("A member whose log ends behind the snapshot, with entries that were n
   await cluster.close();
 });
 
-Deno.test("At the limit of the log an old view is given up, and says so; below it holds what it needs (promise 3)", async () => {
+Deno.test("an old view expires when the log reaches its limit and stays readable below the limit (promise 3)", async () => {
   for (
     const { logBytesMax, rows, isKept } of [
       { logBytesMax: 2 * MIB, rows: 150, isKept: false },
@@ -200,7 +200,7 @@ Deno.test("At the limit of the log an old view is given up, and says so; below i
   }
 });
 
-Deno.test("checkpoint: passive leaves what a view needs, full waits for it", async () => {
+Deno.test("a passive checkpoint stops at an open view, and a full checkpoint waits for it", async () => {
   const cluster = await NodeCluster.start(1, { checkpointBytes: 1e9 });
   const node = cluster.node(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE filler (id INTEGER PRIMARY KEY, bytes BLOB)"));
@@ -220,7 +220,7 @@ Deno.test("checkpoint: passive leaves what a view needs, full waits for it", asy
   await cluster.close();
 });
 
-Deno.test("checkpoint: small changes are copied when they are old enough", async () => {
+Deno.test("small changes are checkpointed once they are old enough", async () => {
   const cluster = await NodeCluster.start(1, { checkpointBytes: 1e9, checkpointAgeMs: 60_000 });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   await cluster.advance(50_000);

@@ -28,7 +28,7 @@ function beginToOpen() {
   return { store, clock, views, opening: views.open(clock, false), commit, create, grow, viewCount };
 }
 
-Deno.test("SnapshotViews: opened over several turns, they show the databases of the first", async () => {
+Deno.test("SnapshotViews shows the state of the first turn even when opening takes several", async () => {
   const { store, clock, views, opening, commit, create, grow, viewCount } = beginToOpen();
   strictEqual(viewCount(), LIMITS.databasesListedPerTurn);
   grow(COUNT, 2);
@@ -48,7 +48,7 @@ Deno.test("SnapshotViews: opened over several turns, they show the databases of 
   deepStrictEqual([viewCount(), store.beforePublish.size], [0, 0]);
 });
 
-Deno.test("SnapshotViews: no further one is opened once they are closed, or the databases are replaced", async () => {
+Deno.test("SnapshotViews stops opening views once it is closed or the databases are replaced", async () => {
   for (const isReplaced of [false, true]) {
     const { store, clock, views, opening, viewCount } = beginToOpen();
     if (isReplaced) store.expireViews();

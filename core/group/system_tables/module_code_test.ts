@@ -31,7 +31,7 @@ function call(cluster: NodeCluster, id: NodeId, database: string, procedure: str
 const codes = (cluster: NodeCluster, id: NodeId = 1) =>
   cluster.rows(id, "SELECT hash, unused_ms IS NULL FROM module_code ORDER BY hash", SETTINGS);
 
-Deno.test("long code is in the cluster once, and any member runs it after the death of the leader", async () => {
+Deno.test("large code is stored once, and any node can run it after a leader crash", async () => {
   const cluster = await NodeCluster.start(3);
   const code = longModule(7);
   const hash = await hashOf(code);
@@ -52,7 +52,7 @@ Deno.test("long code is in the cluster once, and any member runs it after the de
   await cluster.close();
 });
 
-Deno.test("a backup has the code, and another cluster runs it; a file without says what to do", async () => {
+Deno.test("a backup includes the code so another cluster can run it, and missing code gives a helpful error", async () => {
   const cluster = await NodeCluster.start(1, { retainMs: 60_000 });
   const code = longModule(8);
   await call(cluster, 1, "a", "modules.deploy", { name: "shop", hash: "8", code });
@@ -98,7 +98,7 @@ Deno.test("a backup has the code, and another cluster runs it; a file without sa
   await elsewhere.close();
 });
 
-Deno.test("a call that lacks code runs again wherever it is, and changes nothing twice", async () => {
+Deno.test("a call is retried once its code is loaded, without applying anything twice", async () => {
   const cluster = await NodeCluster.start(2);
   const deploy = async (name: string, seed: number) =>
     await call(cluster, 1, "a", "modules.deploy", { name, hash: name, code: longModule(seed) });
@@ -143,7 +143,7 @@ Deno.test("a call that lacks code runs again wherever it is, and changes nothing
   await cluster.close();
 });
 
-Deno.test("code stays for 30 days when no database has it any more, and other settings do not lose it", async () => {
+Deno.test("unused code is kept for 30 days and survives a restore of the settings database", async () => {
   const cluster = await NodeCluster.start(1, { retainMs: 60_000 });
   const shop = { name: "shop", hash: "1", code: longModule(1) };
   const { index } = await call(cluster, 1, "a", "modules.deploy", shop);
@@ -188,7 +188,7 @@ async function fileOf(cluster: NodeCluster, database: string): Promise<Uint8Arra
   return await cluster.finish(Array.fromAsync(chunks));
 }
 
-Deno.test("no code is lost when the leader dies as soon as other settings are in place", async () => {
+Deno.test("no code is lost if the leader crashes right after the settings database is replaced", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE other (a)", SETTINGS));
   const older = await fileOf(cluster, SETTINGS_DATABASE);
@@ -202,7 +202,7 @@ Deno.test("no code is lost when the leader dies as soon as other settings are in
   await cluster.close();
 });
 
-Deno.test("no code is lost that is deployed while other settings are put in place", async () => {
+Deno.test("code deployed while the settings database is being replaced is not lost", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE other (a)", SETTINGS));
   const older = await fileOf(cluster, SETTINGS_DATABASE);
@@ -245,7 +245,7 @@ Deno.test("writes keep their order behind a call that waits for its code", async
   await cluster.close();
 });
 
-Deno.test("a database shares the code of eight modules at most: its backup needs all of it in one executor", async () => {
+Deno.test("a database shares at most eight modules, because its backup needs them all in one executor", async () => {
   const cluster = await NodeCluster.start(1);
   const deploy = (seed: number) =>
     call(cluster, 1, "a", "modules.deploy", { name: `m${seed}`, hash: "1", code: longModule(seed) });
@@ -258,7 +258,7 @@ Deno.test("a database shares the code of eight modules at most: its backup needs
   await cluster.close();
 });
 
-Deno.test("a database that deploys without end does not fill the settings: its oldest unused code goes", async () => {
+Deno.test("repeated deployments evict a database's oldest unused code instead of filling the settings database", async () => {
   const cluster = await NodeCluster.start(1);
   const deploy = (database: string, name: string, seed: number) =>
     call(cluster, 1, database, "modules.deploy", { name, hash: String(seed), code: longModule(seed) });
@@ -278,7 +278,7 @@ Deno.test("a database that deploys without end does not fill the settings: its o
   await cluster.close();
 });
 
-Deno.test("a database whose schema SQLite cannot read is backed up as it is", async () => {
+Deno.test("a database with an unreadable schema is backed up unchanged", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t(x)", { database: "a" }));
   const node = cluster.node(1);
@@ -301,7 +301,7 @@ Deno.test("a database whose schema SQLite cannot read is backed up as it is", as
   await cluster.close();
 });
 
-Deno.test("a backup of a moment that only the archive has carries the code, too", async () => {
+Deno.test("a point-in-time backup from the archive also includes the code", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader } = archiving;
   await call(cluster, 1, "a", "modules.deploy", { name: "shop", hash: "8", code: longModule(8) });

@@ -29,7 +29,7 @@ async function listed(cluster: NodeCluster): Promise<unknown[][]> {
   return rows;
 }
 
-Deno.test("databases with modules are listed before they have them, and until they have none", async () => {
+Deno.test("a database is listed before it gets its first module and until it loses its last", async () => {
   const cluster = await NodeCluster.start(3, { retainMs: 60_000 });
   const names: unknown[] = [];
   cluster.node(1).member.group.systemTables.onChanged = (...added) => names.push(added);
@@ -72,7 +72,7 @@ Deno.test("databases with modules are listed before they have them, and until th
   await cluster.close();
 });
 
-Deno.test("the leader finds out when the list is not needed any more", async () => {
+Deno.test("the leader removes stale rows from the list", async () => {
   const cluster = await NodeCluster.start(3);
   await call(cluster, 1, "jobs.add", `{"name":"mail","data":1}`);
   const taken = await call(cluster, 1, "jobs.take", `{"names":"*"}`);
@@ -90,7 +90,7 @@ Deno.test("the leader finds out when the list is not needed any more", async () 
   await cluster.close();
 });
 
-Deno.test("no module is stored while a member may not know them, and its name is told", async () => {
+Deno.test("a deployment is rejected, naming the node, while some node may not support modules", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t(a)"));
   cluster.network.versions.set(3, 4);
@@ -120,14 +120,14 @@ Deno.test("no module is stored while a member may not know them, and its name is
   await cluster.close();
 });
 
-Deno.test("the settings database takes no modules", async () => {
+Deno.test("the settings database rejects modules", async () => {
   const cluster = await NodeCluster.start(1);
   const rejection = await call(cluster, 1, "modules.deploy", SHOP, SETTINGS_DATABASE).catch(String);
   match(String(rejection), /_walraft has the settings of the cluster/);
   await cluster.close();
 });
 
-Deno.test("the list outlives other settings in the place of the present ones", async () => {
+Deno.test("the list survives a restore of the settings database", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE quotas (a)", { database: SETTINGS_DATABASE }));
   const { chunks } = await cluster.finish(cluster.node(1).backup(SETTINGS_DATABASE, 10_000));

@@ -34,7 +34,7 @@ function pass(cluster: NodeCluster, ms: number): Promise<void> {
   return cluster.advance(ms, 100);
 }
 
-Deno.test("a timer runs once for each moment, whoever leads, and once for all that were missed", async () => {
+Deno.test("a timer runs once per interval across leader changes, and once for all missed intervals", async () => {
   const cluster = await NodeCluster.start(3);
   await deploy(cluster, 2, { tidy: BEAT_MS });
   await pass(cluster, 1_000);
@@ -58,7 +58,7 @@ Deno.test("a timer runs once for each moment, whoever leads, and once for all th
   await cluster.close();
 });
 
-Deno.test("a timer whose procedure fails goes on, and says why", async () => {
+Deno.test("a timer whose procedure fails keeps running and records the error", async () => {
   const cluster = await NodeCluster.start(1);
   await deploy(cluster, 1, { fail: 1_000, tidy: 1_000 });
   await pass(cluster, 10_700);
@@ -73,7 +73,7 @@ Deno.test("a timer whose procedure fails goes on, and says why", async () => {
   await cluster.close();
 });
 
-Deno.test("another interval counts at once, and a timer that is gone runs no more", async () => {
+Deno.test("a new interval applies immediately, and a removed timer stops running", async () => {
   const cluster = await NodeCluster.start(1);
   await deploy(cluster, 1, { tidy: RARE_MS });
   await pass(cluster, 1_000);
@@ -86,7 +86,7 @@ Deno.test("another interval counts at once, and a timer that is gone runs no mor
   await cluster.close();
 });
 
-Deno.test("a timer that waits for its database holds up no other", async () => {
+Deno.test("a timer that waits for its database does not block other timers", async () => {
   const cluster = await NodeCluster.start(1);
   const databases = ["held", "free"];
   for (const database of databases) await deploy(cluster, 1, { tidy: 1_000 }, database);
@@ -102,7 +102,7 @@ Deno.test("a timer that waits for its database holds up no other", async () => {
   await cluster.close();
 });
 
-Deno.test("a file that is restored brings its timers along", async () => {
+Deno.test("a restored database keeps its timers", async () => {
   const cluster = await NodeCluster.start(1);
   await deploy(cluster, 1, { tidy: BEAT_MS });
   const { chunks } = await cluster.finish(cluster.node(1).backup("main", 10_000));
@@ -116,7 +116,7 @@ Deno.test("a file that is restored brings its timers along", async () => {
   await cluster.close();
 });
 
-Deno.test("a timer that cannot run is tried again, and counts as late meanwhile", async () => {
+Deno.test("a timer that cannot run is retried and counts as late until it succeeds", async () => {
   const cluster = await NodeCluster.start(1);
   await deploy(cluster, 1, { tidy: 1_000 });
   cluster.isDeadly = ({ sql }) => sql.startsWith("SELECT module");
@@ -129,7 +129,7 @@ Deno.test("a timer that cannot run is tried again, and counts as late meanwhile"
   await cluster.close();
 });
 
-Deno.test("a new leader looks only into databases whose next timer it cannot know", async () => {
+Deno.test("a new leader checks only the databases without a valid record of their next timer", async () => {
   const cluster = await NodeCluster.start(3);
   const databases = ["idle", "busy", "often"];
   for (const database of databases) {

@@ -9,7 +9,7 @@ function bench() {
   return { clock, news, reported };
 }
 
-Deno.test("CommitNotices tells what no entries have told after two milliseconds, once", () => {
+Deno.test("CommitNotices sends one notice after two milliseconds without new entries", () => {
   const { clock, news, reported } = bench();
   news.set(true);
   clock.advance(1);
@@ -20,7 +20,7 @@ Deno.test("CommitNotices tells what no entries have told after two milliseconds,
   strictEqual(reported.length, 1);
 });
 
-Deno.test("CommitNotices says nothing while entries tell it: each piece of news has its own time", () => {
+Deno.test("CommitNotices sends nothing while new entries keep carrying the commit index", () => {
   const { clock, news, reported } = bench();
   for (let round = 0; round < 50; round++) {
     news.set(true);
@@ -36,7 +36,7 @@ Deno.test("CommitNotices says nothing while entries tell it: each piece of news 
   strictEqual(reported.length, 1);
 });
 
-Deno.test("CommitNotices says nothing once it is stopped", () => {
+Deno.test("CommitNotices sends nothing after it is stopped", () => {
   const { clock, news, reported } = bench();
   news.set(true);
   news.stop();

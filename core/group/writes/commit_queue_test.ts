@@ -38,7 +38,7 @@ class Bench {
 
 const NOTHING = { writes: 0, queueMs: 0, sqliteMs: 0, executorMs: 0, logMs: 0, fsyncMs: 0, networkMs: 0 };
 
-Deno.test("CommitQueue answers when an entry is committed, in any order of waiting", async () => {
+Deno.test("CommitQueue settles each waiter when its entry commits, regardless of arrival order", async () => {
   const bench = new Bench();
   const done: number[] = [];
   const waits = [7, 5, 6].map((index) => bench.wait(index).then((at) => done.push(at)));
@@ -50,7 +50,7 @@ Deno.test("CommitQueue answers when an entry is committed, in any order of waiti
   strictEqual(bench.commits.waitingCount, 0);
 });
 
-Deno.test("CommitQueue says `not_leader` only when another entry was committed in its place (promise 5)", async () => {
+Deno.test("CommitQueue returns `not_leader` only if another entry committed at the same index (promise 5)", async () => {
   const bench = new Bench();
   const lost = bench.wait(5);
   bench.term = 3;
@@ -60,7 +60,7 @@ Deno.test("CommitQueue says `not_leader` only when another entry was committed i
   await rejects(lost, { code: "not_leader" });
 });
 
-Deno.test("CommitQueue: what a snapshot stands for may have been committed or not (promise 5)", async () => {
+Deno.test("CommitQueue reports an unknown outcome for an entry replaced by a snapshot (promise 5)", async () => {
   const bench = new Bench();
   const lost = bench.wait(5);
   bench.term = undefined;
@@ -68,7 +68,7 @@ Deno.test("CommitQueue: what a snapshot stands for may have been committed or no
   await rejects(lost, { code: "commit_unknown" });
 });
 
-Deno.test("CommitQueue tells at once what became of an entry that is behind the published index", async () => {
+Deno.test("CommitQueue immediately settles an entry below the published index", async () => {
   const bench = new Bench();
   bench.publishedIndex = 9;
   strictEqual(await bench.wait(5), 5);
@@ -76,7 +76,7 @@ Deno.test("CommitQueue tells at once what became of an entry that is behind the 
   await rejects(bench.wait(5), { code: "not_leader" });
 });
 
-Deno.test("CommitQueue.expire() leaves the fate open (promise 5)", async () => {
+Deno.test("CommitQueue.expire() reports an unknown outcome (promise 5)", async () => {
   const bench = new Bench();
   const late = bench.wait(5, 100);
   const early = bench.wait(6, 300);
@@ -86,7 +86,7 @@ Deno.test("CommitQueue.expire() leaves the fate open (promise 5)", async () => {
   strictEqual(await early, 6);
 });
 
-Deno.test("CommitQueue: each write of a batch has its own deadline, and the batch counts whole when it commits", () => {
+Deno.test("CommitQueue gives each write its own deadline but counts the whole batch on commit", () => {
   const bench = new Bench();
   const fates: string[] = [];
   const waiter = (name: string, deadlineMs: number) => ({
@@ -105,7 +105,7 @@ Deno.test("CommitQueue: each write of a batch has its own deadline, and the batc
   deepStrictEqual([fates, bench.commits.totals.writes], [["a commit_unknown", "b committed"], 2]);
 });
 
-Deno.test("CommitQueue.stop() also refuses who comes later: nobody would ever be told", async () => {
+Deno.test("CommitQueue.stop() rejects both current and later waiters", async () => {
   const bench = new Bench();
   const before = bench.wait(1);
   bench.commits.stop();
@@ -114,7 +114,7 @@ Deno.test("CommitQueue.stop() also refuses who comes later: nobody would ever be
   strictEqual(bench.commits.waitingCount, 0);
 });
 
-Deno.test("CommitQueue: each stage of a batch has the time it took, once for each of its writes", () => {
+Deno.test("CommitQueue counts each stage's duration once per write in the batch", () => {
   const bench = new Bench();
   const { commits } = bench;
   bench.batch(7, { writes: 2, queueMs: 6, startedMs: 5, ranMs: 15, executorMs: 8 });
@@ -133,7 +133,7 @@ Deno.test("CommitQueue: each stage of a batch has the time it took, once for eac
   });
 });
 
-Deno.test("CommitQueue: batches on their way at the same time are told apart by their index", () => {
+Deno.test("CommitQueue tracks concurrent batches separately by index", () => {
   const bench = new Bench();
   const { commits } = bench;
   bench.batch(7);
@@ -150,7 +150,7 @@ Deno.test("CommitQueue: batches on their way at the same time are told apart by 
   deepStrictEqual(commits.totals, { ...NOTHING, writes: 2, logMs: 30, fsyncMs: 360, networkMs: 100 });
 });
 
-Deno.test("CommitQueue: a majority that is faster than the own disk ends the wait for it", () => {
+Deno.test("CommitQueue ends the fsync stage at the commit if a majority beats the local disk", () => {
   const bench = new Bench();
   const { commits } = bench;
   bench.batch(1);
@@ -160,7 +160,7 @@ Deno.test("CommitQueue: a majority that is faster than the own disk ends the wai
   deepStrictEqual(commits.totals, { ...NOTHING, writes: 1, logMs: 1, fsyncMs: 3 });
 });
 
-Deno.test("CommitQueue: what was on its way when leadership was lost never counts", () => {
+Deno.test("CommitQueue does not count batches that were in flight when leadership was lost", () => {
   const bench = new Bench();
   bench.batch(1);
   bench.commits.forgetTimes();

@@ -5,7 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { packResponses } from "../../executor/packed_results.ts";
 import type { PendingWrite } from "./pending_write.ts";
 
-Deno.test("DatabaseWriter gathers writes while a batch runs and starts the next one before the last is committed", async () => {
+Deno.test("DatabaseWriter queues writes during a batch and starts the next batch before the previous one commits", async () => {
   const bench = new Bench();
   const first = bench.write("a");
   const rest = [bench.write("b"), bench.write("c")];
@@ -18,7 +18,7 @@ Deno.test("DatabaseWriter gathers writes while a batch runs and starts the next 
   deepStrictEqual((await Promise.all([first, ...rest])).map(({ index }) => index), [1, 2, 2]);
 });
 
-Deno.test("DatabaseWriter answers nobody before the commit, not even a failed statement (promise 1)", async () => {
+Deno.test("DatabaseWriter does not respond before the commit, even to a failed statement (promise 1)", async () => {
   const bench = new Bench();
   let responded = false;
   const failed = bench.write("bad").finally(() => (responded = true));
@@ -32,7 +32,7 @@ Deno.test("DatabaseWriter answers nobody before the commit, not even a failed st
   strictEqual(bench.confirmedCount, 1, "a batch without an entry shows nothing about leadership by itself");
 });
 
-Deno.test("DatabaseWriter says that a statement ran too long although there is no time to confirm what it saw", async () => {
+Deno.test("DatabaseWriter reports a statement timeout even without time to confirm what it read", async () => {
   const bench = new Bench();
   for (
     const [code, responded] of [["statement_timeout", "statement_timeout"], [
@@ -50,7 +50,7 @@ Deno.test("DatabaseWriter says that a statement ran too long although there is n
   }
 });
 
-Deno.test("DatabaseWriter runs the innocent requests of a lost session again and blames only the guilty (promise 7)", async () => {
+Deno.test("DatabaseWriter fails only the request that crashed the session and retries the others (promise 7)", async () => {
   const bench = new Bench();
   const first = bench.write("x");
   const guilty = bench.write("guilty");
@@ -66,7 +66,7 @@ Deno.test("DatabaseWriter runs the innocent requests of a lost session again and
   await Promise.all([first, innocent]);
 });
 
-Deno.test("DatabaseWriter.close() refuses what is not in the log and ignores the executor's late answer", async () => {
+Deno.test("DatabaseWriter.close() rejects unlogged writes and ignores the executor's late response", async () => {
   const bench = new Bench();
   const running = bench.write("a");
   const waiting = bench.write("b");
@@ -78,7 +78,7 @@ Deno.test("DatabaseWriter.close() refuses what is not in the log and ignores the
   strictEqual(bench.closedSessions, 1);
 });
 
-Deno.test("DatabaseWriter gives up a session that is ahead of the log when a proposal is refused", async () => {
+Deno.test("DatabaseWriter discards a session that is ahead of the log when a proposal is rejected", async () => {
   const bench = new Bench();
   const rejected = bench.write("a");
   bench.refusal = new NodeError("queue_full", "too much");
@@ -93,7 +93,7 @@ Deno.test("DatabaseWriter gives up a session that is ahead of the log when a pro
   await next;
 });
 
-Deno.test("DatabaseWriter refuses beyond its bound and drops writes that waited past their time", async () => {
+Deno.test("DatabaseWriter rejects writes when the queue is full and expires writes that time out", async () => {
   const bench = new Bench();
   bench.write("running").catch(() => {});
   const waiting = Array.from({ length: LIMITS.writeQueueLengthMax }, () => bench.write("w"));
@@ -113,7 +113,7 @@ Deno.test("DatabaseWriter refuses beyond its bound and drops writes that waited 
   }, /is closed/);
 });
 
-Deno.test("DatabaseWriter: of several writes that lose their executor, each starts over alone (promise 7)", async () => {
+Deno.test("DatabaseWriter retries each write alone after a batch loses its executor (promise 7)", async () => {
   const bench = new Bench();
   const first = bench.write("first");
   const others = ["innocent", "guilty", "late"].map((name) => bench.write(name));
@@ -131,7 +131,7 @@ Deno.test("DatabaseWriter: of several writes that lose their executor, each star
   await Promise.all([first, others[0], others[2]]);
 });
 
-Deno.test("DatabaseWriter: a suspect shares no batch", async () => {
+Deno.test("DatabaseWriter runs a quarantined write in its own batch", async () => {
   const bench = new Bench();
   const writes = [bench.write("first")];
   for (const name of ["a", "b", "suspect", "c", "d"]) writes.push(bench.write(name, {}, name === "suspect"));
@@ -144,7 +144,7 @@ Deno.test("DatabaseWriter: a suspect shares no batch", async () => {
   await Promise.all(writes);
 });
 
-Deno.test("DatabaseWriter: a lost executor fails the write it ran and starts over one that only waited (promise 7)", async () => {
+Deno.test("DatabaseWriter fails the running write of a lost executor and retries a waiting one (promise 7)", async () => {
   const bench = new Bench();
   const running = bench.write("a");
   await bench.loseExecutor(true);
@@ -157,7 +157,7 @@ Deno.test("DatabaseWriter: a lost executor fails the write it ran and starts ove
   await innocent;
 });
 
-Deno.test("DatabaseWriter: the entries of a transaction are proposed together, so that nothing gets between them", async () => {
+Deno.test("DatabaseWriter proposes all entries of a transaction together", async () => {
   const bench = new Bench();
   const large = bench.write("large");
   await bench.answer({ bodies: [new Uint8Array([1]), new Uint8Array([2])] });
@@ -166,7 +166,7 @@ Deno.test("DatabaseWriter: the entries of a transaction are proposed together, s
   deepStrictEqual(bench.proposals, [2]);
 });
 
-Deno.test("DatabaseWriter: a statement may not run longer than its request has left", async () => {
+Deno.test("DatabaseWriter limits a statement to its request's remaining time", async () => {
   const bench = new Bench();
   bench.write("running").catch(() => {});
   bench.write("waiting").catch(() => {});
@@ -175,7 +175,7 @@ Deno.test("DatabaseWriter: a statement may not run longer than its request has l
   deepStrictEqual(bench.sent.map(({ requests }) => requests[0]!.runMsMax), [1_000, 600]);
 });
 
-Deno.test("DatabaseWriter times a batch from the queue to its results, for writes that succeeded", async () => {
+Deno.test("DatabaseWriter records queue and run times for successful writes only", async () => {
   const bench = new Bench();
   const first = bench.write("first");
   bench.nowMs = 3;
@@ -211,7 +211,7 @@ Deno.test("DatabaseWriter does not time a batch that changed nothing", async () 
   strictEqual(bench.commits.totals.writes, 0);
 });
 
-Deno.test("DatabaseWriter runs again, in a new session, what a batch could not finish, and answers the rest (promise 5)", async () => {
+Deno.test("DatabaseWriter retries a batch's unfinished writes in a new session and settles the rest (promise 5)", async () => {
   const bench = new Bench();
   const first = bench.write("first");
   const rest = [bench.write("done"), bench.write("long"), bench.write("refused")];
@@ -233,7 +233,7 @@ Deno.test("DatabaseWriter runs again, in a new session, what a batch could not f
   await rejects(rest[2]!, { code: "constraint_failed" });
 });
 
-Deno.test("DatabaseWriter starts nothing else while it brings the log up to date for a transaction", async () => {
+Deno.test("DatabaseWriter starts nothing else while it appends pending entries for a transaction", async () => {
   const bench = new Bench();
   const first = bench.write("first");
   const begun = bench.begin();
@@ -250,14 +250,14 @@ Deno.test("DatabaseWriter starts nothing else while it brings the log up to date
   bench.writer.close(new NodeError("not_leader", "gone"));
 });
 
-Deno.test("DatabaseWriter refuses a transaction when bringing the log up to date has ended it", async () => {
+Deno.test("DatabaseWriter rejects a transaction if appending pending entries closes the writer", async () => {
   const bench = new Bench();
   bench.onAppend = () => bench.writer.close(new NodeError("not_leader", "gone"));
   await rejects(bench.begin(), { code: "not_leader" });
   strictEqual(bench.steps.length, 0);
 });
 
-Deno.test("DatabaseWriter refuses what it would need a new session for while the log has no room (promise 1)", async () => {
+Deno.test("DatabaseWriter rejects requests that need a new session while the log is out of space (promise 1)", async () => {
   const bench = new Bench();
   bench.appendRejection = new NodeError("disk_full", "no room");
   await rejects(bench.write("a"), { code: "disk_full" });
@@ -270,7 +270,7 @@ Deno.test("DatabaseWriter refuses what it would need a new session for while the
   await write;
 });
 
-Deno.test("DatabaseWriter runs writes one by one after the log had no room for all of them, though the disk is not full", async () => {
+Deno.test("DatabaseWriter retries writes one by one if their batch did not fit on the disk", async () => {
   const bench = new Bench();
   const first = bench.write("a");
   const [large, small] = [bench.write("large"), bench.write("small")];
@@ -290,7 +290,7 @@ Deno.test("DatabaseWriter runs writes one by one after the log had no room for a
   await Promise.all([first, small, ...later]);
 });
 
-Deno.test("DatabaseWriter: a bundle fills a batch as the writes in it do, and says when somebody has cancelled it", async () => {
+Deno.test("DatabaseWriter counts each write of a bundle toward the batch limit and reports its cancellation", async () => {
   const bench = new Bench();
   const first = bench.write("first");
   const bundle = { count: LIMITS.writesPerBatchMax - 1, sealed: new Uint8Array(1) };

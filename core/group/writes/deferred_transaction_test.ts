@@ -33,7 +33,7 @@ async function compare(
   return { isSame, ran };
 }
 
-Deno.test("SeenResults: every answer counts, errors about the database included, and the first other one ends it", async () => {
+Deno.test("SeenResults compares all results, including SQL errors, and stops at the first difference", async () => {
   const seen = new SeenResults();
   seen.add(query("a"), rows("1"));
   seen.add(query("b"), noTable());
@@ -47,13 +47,13 @@ Deno.test("SeenResults: every answer counts, errors about the database included,
   }
 });
 
-Deno.test("SeenResults: an error that says nothing about the database is no answer", async () => {
+Deno.test("SeenResults ignores errors that reveal nothing about the database", async () => {
   const seen = new SeenResults();
   seen.add(query("a"), new NodeError("timeout", "late"));
   deepStrictEqual(await compare(seen, {}), { isSame: true, ran: [] });
 });
 
-Deno.test("SeenResults: what is too much is forgotten, and counts as changed", async () => {
+Deno.test("SeenResults discards oversized reads and treats them as changed", async () => {
   const many = new SeenResults();
   for (let i = 0; i < LIMITS.transactionReadsBytesMax / 128; i++) many.add(query("a"), rows("1"));
   const texts = new SeenResults();
@@ -66,7 +66,7 @@ Deno.test("SeenResults: what is too much is forgotten, and counts as changed", a
   }
 });
 
-Deno.test("DeferredTransaction: the fate of other writes is not its own (promise 5)", async () => {
+Deno.test("DeferredTransaction does not report another write's unknown outcome as its own (promise 5)", async () => {
   let rollbacks = 0;
   const writer = { rollback: () => Promise.resolve(void rollbacks++) } as unknown as Transaction;
   const view = { database: {}, index: 1, close: () => {} };

@@ -28,7 +28,7 @@ async function responded(bench: WriterFixture, transaction: Transaction): Promis
   await done;
 }
 
-Deno.test("OpenTransaction has the writer for itself, in the order of the queue", async () => {
+Deno.test("OpenTransaction holds the write lock exclusively, in queue order", async () => {
   const bench = new WriterFixture();
   const running = bench.write("a");
   const begun = bench.begin();
@@ -61,7 +61,7 @@ Deno.test("OpenTransaction has the writer for itself, in the order of the queue"
   await Promise.all([running, rest[0], rest[2]]);
 });
 
-Deno.test("OpenTransaction shows nothing, errors included, before what it saw is confirmed (promises 1, 2)", async () => {
+Deno.test("OpenTransaction returns nothing, not even errors, until its starting state is confirmed (promises 1, 2)", async () => {
   const { bench, transaction } = await opened();
   let isResponded = false;
   const failed = transaction.run(STATEMENT, OPTIONS).finally(() => (isResponded = true));
@@ -77,7 +77,7 @@ Deno.test("OpenTransaction shows nothing, errors included, before what it saw is
   strictEqual(bench.confirmedCount, 1, "once is enough: the state is that of its beginning");
 });
 
-Deno.test("OpenTransaction.rollback() stops the statement that runs, then rolls back", async () => {
+Deno.test("OpenTransaction.rollback() stops the running statement and then rolls back", async () => {
   const { bench, transaction } = await opened();
   const running = transaction.run(STATEMENT, OPTIONS);
   const rolledBack = transaction.rollback();
@@ -92,7 +92,7 @@ Deno.test("OpenTransaction.rollback() stops the statement that runs, then rolls 
   deepStrictEqual([bench.writer.isIdle, bench.proposed.length], [true, 0]);
 });
 
-Deno.test("OpenTransaction: a signal stops the statement it was given with, and no other", async () => {
+Deno.test("OpenTransaction stops only the statement whose signal is aborted", async () => {
   const { bench, transaction } = await opened();
   const controller = new AbortController();
   const stopped = transaction.run(STATEMENT, { ...OPTIONS, signal: controller.signal });
@@ -116,7 +116,7 @@ Deno.test("OpenTransaction: a signal stops the statement it was given with, and 
   await next;
 });
 
-Deno.test("OpenTransaction: a rollback during the commit comes too late when that succeeds", async () => {
+Deno.test("OpenTransaction ignores a rollback during a commit that succeeds", async () => {
   const { bench, transaction } = await opened();
   const committed = transaction.commit(1_000);
   const rolledBack = transaction.rollback();
@@ -128,7 +128,7 @@ Deno.test("OpenTransaction: a rollback during the commit comes too late when tha
   deepStrictEqual(bench.stepKinds, ["begin", "commit"]);
 });
 
-Deno.test("OpenTransaction: a refused proposal loses the commit and the session that is ahead of the log", async () => {
+Deno.test("OpenTransaction fails the commit and discards the session if the proposal is rejected", async () => {
   const { bench, transaction } = await opened();
   const committed = transaction.commit(1_000);
   const next = bench.write("next");
@@ -143,7 +143,7 @@ Deno.test("OpenTransaction: a refused proposal loses the commit and the session 
   await next;
 });
 
-Deno.test("OpenTransaction: a lost executor ends it; one that had not begun begins again (promise 7)", async () => {
+Deno.test("OpenTransaction ends when its executor is lost, but is retried if it had not begun (promise 7)", async () => {
   const { bench, transaction } = await opened();
   const running = transaction.run(STATEMENT, OPTIONS);
   const begun = bench.begin();
@@ -162,7 +162,7 @@ Deno.test("OpenTransaction: a lost executor ends it; one that had not begun begi
   await rejects(rejected, { code: "engine_failed" });
 });
 
-Deno.test("OpenTransaction: closing the writer ends it with the reason; late results find nobody", async () => {
+Deno.test("OpenTransaction ends with the writer's close reason and ignores late results", async () => {
   const { bench, transaction } = await opened();
   const committed = transaction.commit(1_000);
   bench.writer.close(new NodeError("not_leader", "gone"));
@@ -172,7 +172,7 @@ Deno.test("OpenTransaction: closing the writer ends it with the reason; late res
   await rejects(transaction.run(STATEMENT, OPTIONS), { code: "not_leader" });
 });
 
-Deno.test("OpenTransaction: with others waiting, limits count idle time between statements, and all of it", async () => {
+Deno.test("OpenTransaction limits both idle time and total time while other writes wait", async () => {
   const { bench, transaction } = await opened();
   bench.begin(600_000).catch(() => {});
   const slow = transaction.run(STATEMENT, OPTIONS);
@@ -201,7 +201,7 @@ Deno.test("OpenTransaction: with others waiting, limits count idle time between 
   strictEqual(other.bench.steps.at(-1)!.step.kind, "rollback");
 });
 
-Deno.test("OpenTransaction: while nobody waits for the writer it may be idle for minutes", async () => {
+Deno.test("OpenTransaction may stay idle for minutes while no other write waits", async () => {
   const { bench, transaction } = await opened();
   bench.nowMs += LIMITS.transactionAloneMsMax - 1;
   bench.writer.expire(bench.nowMs);
@@ -211,7 +211,7 @@ Deno.test("OpenTransaction: while nobody waits for the writer it may be idle for
   strictEqual(transaction.isOpen, false);
 });
 
-Deno.test("OpenTransaction: one whose beginning comes too late is refused and rolled back", async () => {
+Deno.test("OpenTransaction is rejected and rolled back if it begins after its deadline", async () => {
   const bench = new WriterFixture();
   const begun = bench.begin(300);
   bench.nowMs = 300;
@@ -223,7 +223,7 @@ Deno.test("OpenTransaction: one whose beginning comes too late is refused and ro
   ok(bench.writer.isIdle);
 });
 
-Deno.test("OpenTransaction: a rollback that fails costs the session", async () => {
+Deno.test("OpenTransaction discards the session if a rollback fails", async () => {
   const { bench, transaction } = await opened();
   const rolledBack = transaction.rollback();
   const error = { code: "sql_error", message: "?", details: {} } as const;

@@ -29,7 +29,7 @@ function check(database: Database, ...pages: Frame[]): { numbers: number[]; page
   return { numbers: frames.map(({ pageNumber }) => pageNumber), pageCount };
 }
 
-Deno.test("pages from outside are completed for the log", () => {
+Deno.test("external pages are completed for the log", () => {
   deepStrictEqual(check(databaseOf(3), page(2, 7)), { numbers: [2], pageCount: 3 });
   // The first write includes page 1.
   deepStrictEqual(check(new Database(1, "main", PAGE_BYTES, true), page(1, 0), firstPage(1)), {
@@ -49,7 +49,7 @@ Deno.test("pages from outside are completed for the log", () => {
   equal(frames[1]!.bytes.every((byte) => byte === 0), true);
 });
 
-Deno.test("pages that would make the database unreadable are refused", () => {
+Deno.test("pages that would make the database unreadable are rejected", () => {
   const rejected: [string, Frame[]][] = [
     ["has 100 bytes", [{ pageNumber: 2, bytes: new Uint8Array(100) }]],
     ["no page 0", [page(0, 1)]],

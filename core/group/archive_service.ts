@@ -284,8 +284,8 @@ function learn(memory: ArchiveMemory, { site, epochs }: SharedHistory): void {
 }
 
 function differs(member: NodeId, url: string | null, own: string): string {
-  return `member ${member} has ${
+  return `node ${member} has ${
     url === null ? "no archive" : `the archive ${url}`
-  }, and others have ${own}; ` +
-    "start all members with the same --archive";
+  }, but other nodes have ${own}; ` +
+    "start all nodes with the same --archive";
 }

@@ -6,10 +6,8 @@ export function mustBeName(name: string): void {
   if (DATABASE_NAME_PATTERN.test(name)) return;
   throw new NodeError(
     "bad_request",
-    `Cannot use ${
-      JSON.stringify(name)
-    } as the name of a database: letters, digits, "_", "-" and "." are allowed, ` +
-      `at most ${LIMITS.databaseNameLengthMax}, not beginning with "-" or "."`,
+    `Cannot use ${JSON.stringify(name)} as a database name: use at most ${LIMITS.databaseNameLengthMax} ` +
+      `letters, digits, "_", "-" and ".", and do not start with "-" or "."`,
     { field: "name" },
   );
 }

@@ -304,7 +304,7 @@ export class Driver {
     if (message.kind === "append_reply" && !message.rejected) {
       assert(
         message.index <= log.syncedIndex,
-        () => `Acknowledgement of entry ${message.index}, durable up to ${log.syncedIndex}`,
+        () => `Cannot acknowledge entry ${message.index}: the log is durable only up to ${log.syncedIndex}`,
       );
     }
     transport.send(message);

@@ -162,7 +162,7 @@ Deno.test("Driver acknowledges and publishes entries only after they are synced 
   deepStrictEqual([bench.sentKinds(), bench.store.publishedIndex], [["append_reply"], 1]);
   strictEqual(bench.log.syncedIndex, 1);
   const heard = bench.synced.find(([index]) => index === 1);
-  deepStrictEqual(heard, [1, 0], "the listener hears of the sync before the commit");
+  deepStrictEqual(heard, [1, 0], "the listener is notified of the sync before the commit");
 });
 
 Deno.test("Driver sends a vote only after it is durable (promise 1)", async () => {

@@ -156,8 +156,8 @@ function mustHoldCheckpoints(lastIndex: LogIndex, commitIndex: LogIndex): void {
   throw new NodeError(
     "internal",
     `Cannot start: a .db file holds entry ${commitIndex}, but the log ends at ${lastIndex}. Part of the log is missing; ` +
-      "remove this node from the cluster and let it join again with an empty data folder; a node alone goes on with " +
-      "walraft recover",
+      "remove this node from the cluster and rejoin it with an empty data directory, or run walraft recover if it is " +
+      "the only node",
   );
 }
 

@@ -117,7 +117,7 @@ function readHandlers(
 /** The error omits the leader's address because the caller finds the leader itself. */
 function mustLeadToRead(driver: Driver): void {
   if (driver.role === "leader") return;
-  throw new NodeError("not_leader", "Cannot read for a spare: this node does not lead; ask again");
+  throw new NodeError("not_leader", "Cannot read for a spare: this node is not the leader; try again");
 }
 
 function snapshotHandlers(
@@ -161,8 +161,8 @@ function mustKnow({ raft: { membership } }: Driver, member: NodeId): void {
   if (membership.members.some(({ id }) => id === member)) return;
   throw new NodeError(
     "member_not_found",
-    `Cannot send a snapshot to member ${member}: it does not belong to this cluster; it was removed, or the cluster was ` +
-      "made anew with walraft recover; start it with an empty data folder and --join",
+    `Cannot send a snapshot to node ${member}: it does not belong to this cluster (it was removed, or the cluster was ` +
+      "recreated with walraft recover); start it with an empty data directory and --join",
   );
 }
 
@@ -170,8 +170,8 @@ function mustHavePublished({ publishedIndex }: PageStore, index: LogIndex): void
   if (publishedIndex >= index) return;
   throw new NodeError(
     "no_leader",
-    `Cannot send a snapshot at ${index}, where the damaged log ends: nobody leads, and this node knows entries to be ` +
-      `committed up to ${publishedIndex}; if the other members are lost for good, see walraft recover --help`,
+    `Cannot send a snapshot at ${index}, where the corrupt log ends: there is no leader, and this node's commit index ` +
+      `is only ${publishedIndex}; if the other nodes are permanently lost, see walraft recover --help`,
   );
 }
 
@@ -183,5 +183,5 @@ export function mustLead(driver: Driver, what: string): void {
   if (driver.role === "leader") return;
   const leader = driver.raft.membership.members.find((member) => member.id === driver.leader);
   const details = leader === undefined ? {} : { leader: leader.raftAddress };
-  throw new NodeError("not_leader", `Cannot ${what}: this node does not lead`, details);
+  throw new NodeError("not_leader", `Cannot ${what}: this node is not the leader`, details);
 }

@@ -122,7 +122,10 @@ export class BranchCopies {
     const bytes = branch.pageCountAt(branch.id) * branch.pageSize;
     const freeBytes = this.#deps.disk.freeBytes();
     if (bytes <= freeBytes) return;
-    throw new NodeError("disk_full", `It has ${bytes} bytes, and the disk has room for ${freeBytes}`);
+    throw new NodeError(
+      "disk_full",
+      `The branch needs ${bytes} bytes, but the disk has only ${freeBytes} free`,
+    );
   }
 
   #failed(branch: Database, error: NodeError): void {
@@ -136,7 +139,7 @@ export class BranchCopies {
 
 function sourceLost({ name, id }: Database): Error {
   return new Error(
-    `Cannot copy branch ${name}: its files are missing, and its source cannot be read as of entry ${id} any more; ` +
-      "remove this node from the cluster and let it join again with an empty data folder",
+    `Cannot copy branch ${name}: its files are missing, and its source can no longer be read as of entry ${id}; ` +
+      "remove this node from the cluster and rejoin it with an empty data directory",
   );
 }

@@ -109,7 +109,7 @@ Deno.test("a node that becomes leader before it has copied a branch loses no wri
 });
 
 for (const fate of ["written", "dropped", "replaced"] as const) {
-  Deno.test(`a member copies a branch after a restart, although its source was ${fate} and the log is full (promise 3)`, async () => {
+  Deno.test(`a node copies a branch after a restart even if the source was ${fate} and the log is full (promise 3)`, async () => {
     const bench = await BranchCluster.start(3, SMALL_LOG);
     const { cluster } = bench;
     await bench.branch("main", "busy");

@@ -124,7 +124,7 @@ export class BranchMaker {
         const bytes = branch.pageCount * branch.pageSize;
         throw failure(
           "disk_full",
-          `the disk of member ${full} has no room for ${bytes} bytes; free some space there`,
+          `node ${full} does not have ${bytes} bytes of free disk space; free some space on that node`,
         );
       }
       const hasCopy = (id: NodeId): number => states.get(id) === "copied" ? 1 : 0;
@@ -133,11 +133,11 @@ export class BranchMaker {
       if (heldBytes > logBytesMax * HELD_SHARE_MAX) {
         throw failure(
           "view_expired",
-          `the log grew by ${heldBytes} bytes during the copy; try again when less is written, or allow more with --log-bytes`,
+          `the Raft log grew by ${heldBytes} bytes during the copy; retry under a lighter write load, or raise --log-bytes`,
         );
       }
       if (clock.nowMs() >= deadlineMs) {
-        throw failure("timeout", "the members did not copy it in time; allow more time");
+        throw failure("timeout", "the nodes did not finish copying it in time; raise the timeout");
       }
       for (const id of [...membership.voters, ...membership.votersOutgoing]) this.#ask(id, branch.id, states);
       await this.#sleep(Math.min(Math.max((clock.nowMs() - startMs) / 10, ASK_MS_MIN), ASK_MS_MAX));
@@ -182,7 +182,7 @@ export class BranchMaker {
     if (size < LIMITS.branchesAtOnceMax) return;
     throw new NodeError(
       "queue_full",
-      `Cannot branch ${from} as ${name}: ${size} are being made; try again later`,
+      `Cannot branch ${from} as ${name}: ${size} branches are already being created; try again later`,
       {
         limit: { name: "branchesAtOnceMax", value: LIMITS.branchesAtOnceMax },
       },
@@ -196,7 +196,10 @@ export class BranchMaker {
 
   #mustLead(term: number): void {
     if (this.#leads(term)) return;
-    throw new NodeError("not_leader", "Cannot make the branch: this node does not lead; nothing was made");
+    throw new NodeError(
+      "not_leader",
+      "Cannot create the branch: this node is not the leader; nothing was created",
+    );
   }
 
   #sleep(delayMs: Milliseconds): Promise<void> {
@@ -207,6 +210,6 @@ export class BranchMaker {
 export function nameTaken(from: string, name: string): NodeError {
   return new NodeError(
     "database_exists",
-    `Cannot branch ${from} as ${name}: a database of that name exists; drop it, or choose another name`,
+    `Cannot branch ${from} as ${name}: a database with that name already exists; drop it or choose another name`,
   );
 }

@@ -76,7 +76,7 @@ export class ForkJudge {
         return this.#deps.onFatal(
           new Error(
             `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it. Remove this node from the ` +
-              "cluster and let it join again with an empty data folder",
+              "cluster and rejoin it with an empty data directory",
           ),
         );
       case "chain_broken":
@@ -90,7 +90,7 @@ export class ForkJudge {
 
   /** Handles another node's report that its log differs from this node's log. */
   suspectedBy(member: NodeId, index: LogIndex): void {
-    this.#start(() => this.#judge(index, `member ${member} holds another entry`, undefined));
+    this.#start(() => this.#judge(index, `node ${member} has a different entry`, undefined));
   }
 
   /** Returns the mark of the local entry at `index`, or null if the log does not contain that index. */

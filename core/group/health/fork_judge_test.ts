@@ -111,7 +111,7 @@ Deno.test("ForkJudge stays undecided with too few responses and polls again afte
   await bench.meet();
   await bench.meet();
   deepStrictEqual([bench.verdicts, bench.fatal, bench.asked], [["undecided"], [], 2]);
-  deepStrictEqual(bench.reported, [[2, 5]], "the leader may reach more members");
+  deepStrictEqual(bench.reported, [[2, 5]], "the leader may reach more nodes");
   bench.responses[3] = mark(2, 8);
   bench.clock.advance(1_000);
   await bench.meet();
@@ -148,13 +148,13 @@ Deno.test("ForkJudge compares the log found at startup with the leader's log onc
     await settled();
   };
   bench.judge.sweep(0);
-  strictEqual(bench.asked, 0, "nobody leads");
+  strictEqual(bench.asked, 0, "there is no leader");
   await sweep();
   bench.responses = { 2: null };
   await sweep();
   bench.responses = { 2: mark(1, 3, false) };
   await sweep();
-  strictEqual(bench.asked, 3, "no answer, an entry it has not got, one that will be replaced");
+  strictEqual(bench.asked, 3, "it retries after no response, a missing entry and an uncommitted entry");
   bench.responses = { 2: mark(2, 7) };
   await sweep();
   await sweep();
@@ -261,7 +261,11 @@ Deno.test("a follower with a diverged log stops with a report and does not resta
   const { disk, fatal } = cluster.member(3);
   await rewriteLog(disk, falsify);
   await cluster.boot(3);
-  deepStrictEqual(await cluster.rows(3, SIXTH, { level: "stale" }), [["false 5"]], "alone it looks sound");
+  deepStrictEqual(
+    await cluster.rows(3, SIXTH, { level: "stale" }),
+    [["false 5"]],
+    "the log looks valid in isolation",
+  );
   await cluster.until(() => fatal.length > 0);
   await othersGoOn(cluster, 3);
   deepStrictEqual(await troubleOf(cluster, 1, [3]), [
@@ -293,7 +297,11 @@ Deno.test("a leader with a diverged log stops as soon as a majority contradicts 
 
   await cluster.boot(3);
   await cluster.until(() => cluster.member(1).fatal.length > 0);
-  strictEqual(metric(cluster.node(2), "commit_index"), publishedBefore, "nothing was committed meanwhile");
+  strictEqual(
+    metric(cluster.node(2), "commit_index"),
+    publishedBefore,
+    "nothing was committed in the meantime",
+  );
   await othersGoOn(cluster, 1);
 });
 

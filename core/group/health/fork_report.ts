@@ -23,9 +23,9 @@ export interface ForkReport {
   readonly theirs: LogMarks;
 }
 
-const WHAT_TO_DO = "Keep the data folder for an examination, remove this node from the cluster and let it " +
-  `join again with an empty folder. Or delete ${FORK_REPORT_PATH} to try again at your own risk: the node ` +
-  "shows its own version of the data until it meets the fork again";
+const WHAT_TO_DO = "Keep the data directory for investigation, remove this node from the cluster and " +
+  `rejoin it with an empty directory. Or delete ${FORK_REPORT_PATH} to try again at your own risk: the node ` +
+  "serves its own version of the data until it detects the fork again";
 
 /** Writes the report; it is durable when this resolves. */
 export function writeForkReport(disk: Disk, report: ForkReport): Promise<void> {
@@ -45,8 +45,8 @@ export function readForkReport(disk: Disk): ForkReport | undefined {
   if (report !== undefined) return report;
   throw new NodeError(
     "internal",
-    `Cannot read ${FORK_REPORT_PATH}, which a node leaves behind when its log and those of a majority disagree: it is ` +
-      `damaged, so it does not say where. ${WHAT_TO_DO}`,
+    `Cannot read ${FORK_REPORT_PATH}, which a node writes when a majority contradicts its log: the file is ` +
+      `corrupt, so the position of the fork is unknown. ${WHAT_TO_DO}`,
   );
 }
 
@@ -79,15 +79,15 @@ function isObject(value: unknown): value is Record<string, unknown> {
 /** Describes the fork and the remedy for an operator. */
 export function explainFork({ nodeId, index, reason, ours, theirs }: ForkReport): string {
   const held = Object.entries(theirs).map(([id, mark]) => `member ${id} ${describe(mark)}`).join(", ");
-  return `the log of node ${nodeId} is not that of the majority: at entry ${index} it holds ${
+  return `the log of node ${nodeId} differs from the majority's: at entry ${index} it holds ${
     describe(ours)
-  }, ` +
-    `${held} (noticed by: ${reason}). Its log is damaged there or before, although its checksums are sound, so ` +
-    `nothing in this folder is to be trusted from there on; ${FORK_REPORT_PATH} has the details. ${WHAT_TO_DO}`;
+  }; ` +
+    `${held} (detected by: ${reason}). Its log is corrupt at or before that entry despite valid checksums, so ` +
+    `no later data in this directory can be trusted; ${FORK_REPORT_PATH} has the details. ${WHAT_TO_DO}`;
 }
 
 function describe(mark: LogMark | null): string {
-  if (mark === null) return "nothing that could be asked for";
+  if (mark === null) return "no entry that could be fetched";
   const hash = mark.hash.toString(16).padStart(8, "0");
   return `term ${mark.term}, running hash ${hash}, ${mark.committed ? "committed" : "not committed"}`;
 }

@@ -13,12 +13,20 @@ function verdictOf(ours: LogMark | null, theirs: LogMarks, electorate = three): 
 Deno.test("forkVerdict() needs a majority that holds the same entry (promise 4)", () => {
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: mark(2, 8) }), "minority");
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: mark(2, 7) }), "majority");
-  strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: null }), "undecided", "one cannot be asked");
+  strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: null }), "undecided", "one node is unreachable");
   strictEqual(verdictOf(mark(2, 7), { 2: mark(2, 8), 3: mark(2, 9) }), "undecided", "three versions");
-  strictEqual(verdictOf(null, { 2: mark(2, 8), 3: mark(2, 8) }), "undecided", "our log does not reach");
+  strictEqual(
+    verdictOf(null, { 2: mark(2, 8), 3: mark(2, 8) }),
+    "undecided",
+    "the local log lacks the index",
+  );
   const five = { voters: [1, 2, 3, 4, 5], votersOutgoing: [] };
   const scattered = { 2: mark(2, 8), 3: mark(2, 8), 4: mark(2, 9), 5: mark(2, 9) };
-  strictEqual(verdictOf(mark(2, 7), scattered, five), "undecided", "all contradict us, and each other");
+  strictEqual(
+    verdictOf(mark(2, 7), scattered, five),
+    "undecided",
+    "the others contradict this node and each other",
+  );
   strictEqual(verdictOf(mark(2, 7), { ...scattered, 4: mark(2, 8) }, five), "minority");
 });
 
@@ -28,11 +36,15 @@ Deno.test("forkVerdict() treats different terms as a fork only if both entries a
   strictEqual(verdictOf(mark(2, 7, false), others), "undecided", "ours will be replaced");
   const open = mark(3, 8, false);
   strictEqual(verdictOf(mark(2, 7), { 2: open, 3: open }), "undecided", "theirs may be replaced");
-  strictEqual(verdictOf(mark(2, 7), { 2: open, 3: mark(3, 8) }), "minority", "one of them knows");
+  strictEqual(
+    verdictOf(mark(2, 7), { 2: open, 3: mark(3, 8) }),
+    "minority",
+    "one of them knows that it is committed",
+  );
   strictEqual(
     verdictOf(mark(3, 7, false), { 2: open, 3: open }),
     "minority",
-    "the same term is one leader's",
+    "a term has only one leader",
   );
 });
 
@@ -44,7 +56,11 @@ Deno.test("forkVerdict() counts only voters, on both sides of a joint configurat
   const incoming = { 2: mark(2, 8), 3: mark(2, 8) };
   strictEqual(verdictOf(mark(2, 7), incoming, joint), "undecided");
   strictEqual(verdictOf(mark(2, 7), { ...incoming, 4: mark(2, 8), 5: mark(2, 8) }, joint), "minority");
-  strictEqual(verdictOf(mark(2, 7), {}, { voters: [], votersOutgoing: [] }), "undecided", "nobody votes");
+  strictEqual(
+    verdictOf(mark(2, 7), {}, { voters: [], votersOutgoing: [] }),
+    "undecided",
+    "there are no voters",
+  );
 });
 
 Deno.test("forkVerdict() always leaves a majority running", () => {

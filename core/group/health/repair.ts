@@ -90,7 +90,7 @@ export class Repair {
       this.#known.set(what, clock.nowMs() + RETRY_MS);
       events.event("damage_not_repaired", {
         what,
-        reason: "no other member could supply it; it is tried again",
+        reason: "no other node could supply the data; the repair will be retried",
       });
     }).catch((error) => onFatal(error instanceof Error ? error : new Error(String(error))));
   }
@@ -112,7 +112,7 @@ export class Repair {
         segment: "raft/log",
         fromIndex: index,
         toIndex: index,
-        why: "no member has it any more",
+        why: "no node has it anymore",
       }]),
     );
     return false;

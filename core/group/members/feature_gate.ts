@@ -56,8 +56,8 @@ export class FeatureGate {
     if (version >= READS_GATED_ENTRIES || !this.areInLog) return;
     throw new NodeError(
       "membership_change_refused",
-      "Cannot add a node with an older version of walraft: the log has a rollback or a branch, which that version cannot " +
-        "read. Upgrade the new node",
+      "Cannot add a node with an older version of walraft: the Raft log contains a rollback or a branch that this " +
+        "version cannot read. Upgrade the new node",
     );
   }
 

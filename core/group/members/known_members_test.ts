@@ -62,7 +62,7 @@ Deno.test("KnownMembers uses the last known peers until the log contains a membe
 });
 
 for (const version of [3, 4]) {
-  Deno.test(`A member that was away follows a leader that joined meanwhile: protocol ${version}`, async () => {
+  Deno.test(`a node follows a leader that joined while it was down (protocol ${version})`, async () => {
     const cluster = await NodeCluster.start(3);
     cluster.crash(3);
     await cluster.add(4);

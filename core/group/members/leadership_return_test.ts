@@ -10,38 +10,42 @@ const CASES: readonly {
   readonly changes: readonly Change[];
   readonly handsOver: readonly (readonly [minute: number, to: NodeId])[];
 }[] = [
-  { name: "nobody is lighter", changes: [], handsOver: [] },
+  { name: "stays if no voter has a lower weight", changes: [], handsOver: [] },
   {
-    name: "after a minute, and within an hour not again",
+    name: "transfers after a minute and then at most once an hour",
     changes: [[5, 2]],
     handsOver: [[6, 2], [66, 2], [126, 2]],
   },
   {
-    name: "it fell behind for a moment",
+    name: "restarts the wait if the voter briefly falls behind",
     changes: [[5, 2], [5.5, undefined], [5.75, 2]],
     handsOver: [[6.75, 2], [66.75, 2], [126.75, 2]],
   },
   {
-    name: "it never keeps up for a minute",
+    name: "stays if the voter never keeps up for a minute",
     changes: Array.from({ length: 299 }, (_, i) => [i / 2, i % 2 === 0 ? 2 : undefined]),
     handsOver: [],
   },
   {
-    name: "another one is lighter still",
+    name: "restarts the wait if the preferred voter changes",
     changes: [[5, 2], [5.5, 3]],
     handsOver: [[6.5, 3], [66.5, 3], [126.5, 3]],
   },
   {
-    name: "it led, and is back after a day's work",
+    name: "transfers again when the voter returns much later",
     changes: [[5, 2], [6.25, undefined], [100, 2]],
     handsOver: [[6, 2], [101, 2]],
   },
   {
-    name: "a transaction ends",
+    name: "waits for an open transaction to end",
     changes: [[5, 2, true], [9, 2, false], [10, undefined]],
     handsOver: [[9, 2]],
   },
-  { name: "there is always a transaction", changes: [[5, 2, true]], handsOver: [[16, 2], [86, 2]] },
+  {
+    name: "waits at most ten minutes for open transactions",
+    changes: [[5, 2, true]],
+    handsOver: [[16, 2], [86, 2]],
+  },
 ];
 
 for (const { name, changes, handsOver } of CASES) {

@@ -85,8 +85,8 @@ export class MemberAdmin {
     while (driver.role === "leader" && responses()) {
       if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) {
         const text =
-          `Cannot add a member at ${member.raftAddress}: another one with this address or certificate ` +
-          "answers; give each node its own";
+          `Cannot add a node at ${member.raftAddress}: another node with this address or certificate ` +
+          "is still responding; give each node its own address and certificate";
         throw new NodeError("timeout", text);
       }
       await sleep(clock, CHANGE_RETRY_MS);
@@ -160,7 +160,10 @@ export class MemberAdmin {
     if (driver.raft.membership.voters.length === 1) return;
     await this.#mustLeaveMajority(id, deadlineMs);
     await this.transfer(undefined, deadlineMs);
-    throw new NodeError("not_leader", `Member ${id} led and has handed over; nothing was logged`);
+    throw new NodeError(
+      "not_leader",
+      `Node ${id} was the leader and transferred leadership; nothing was logged`,
+    );
   }
 
   /**
@@ -170,7 +173,7 @@ export class MemberAdmin {
    */
   async #mustLeaveMajority(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
-    const what = `Cannot take the vote of member ${id}`;
+    const what = `Cannot remove the vote of node ${id}`;
     const before = new Map(driver.raft.status().progress.map((each) => [each.id, each.responseCount]));
     while (driver.role === "leader") {
       const { voters } = driver.raft.membership;
@@ -182,17 +185,15 @@ export class MemberAdmin {
       if (!isMajorityWithout(unresponsive)) {
         throw new NodeError(
           "membership_change_refused",
-          `${what}: the others would have no majority, because nothing is heard from ${
-            named(unresponsive)
-          }; ` +
-            "start them again, or remove them first",
+          `${what}: the remaining voters would have no majority, because there is no response from ` +
+            `${named(unresponsive)}; restart or remove the unreachable nodes first`,
         );
       }
       if (isMajorityWithout(awaited)) return;
       if (clock.nowMs() + LOOK_AGAIN_MS > deadlineMs) {
         throw new NodeError(
           "timeout",
-          `${what}: ${named(awaited)} did not answer in time; nothing was logged`,
+          `${what}: ${named(awaited)} did not respond in time; nothing was logged`,
         );
       }
       await sleep(clock, LOOK_AGAIN_MS);
@@ -206,7 +207,7 @@ export class MemberAdmin {
       if (driver.role !== "leader") {
         throw new NodeError(
           "not_leader",
-          `Cannot wait for the vote of member ${id}: this node does not lead`,
+          `Cannot wait for the promotion of node ${id}: this node is not the leader`,
         );
       }
       const role = roleOf(driver.raft.membership, id);
@@ -214,13 +215,15 @@ export class MemberAdmin {
       if (role !== "learner") {
         throw new NodeError(
           "membership_change_refused",
-          `Member ${id} got no vote: it was meanwhile ${role === undefined ? "removed" : `made a ${role}`}`,
+          `Node ${id} was not promoted: it was ${
+            role === undefined ? "removed" : `made a ${role}`
+          } in the meantime`,
         );
       }
       if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) {
         throw new NodeError(
           "commit_unknown",
-          `Member ${id} has not caught up in time; it is a learner and gets its vote as soon as it has`,
+          `Node ${id} did not catch up in time; it is a learner and will become a voter once it catches up`,
         );
       }
       await sleep(clock, CHANGE_RETRY_MS);
@@ -234,21 +237,21 @@ export class MemberAdmin {
       await sleep(clock, LOOK_AGAIN_MS);
     }
     if (driver.role !== "leader") {
-      throw new NodeError("not_leader", "Cannot hand leadership over: this node does not lead");
+      throw new NodeError("not_leader", "Cannot transfer leadership: this node is not the leader");
     }
     const self = driver.leader;
     const target = to ?? this.#successor();
     if (target === undefined) {
       throw new NodeError(
         "membership_change_refused",
-        "Cannot hand leadership over: there is no other voter that answers",
+        "Cannot transfer leadership: no other voter is reachable",
       );
     }
     if (target === self) return { leaderId: self };
     if (!driver.raft.membership.voters.includes(target)) {
       throw new NodeError(
         "member_not_found",
-        `Cannot hand leadership to member ${target}: it is not a voter`,
+        `Cannot transfer leadership to node ${target}: it is not a voter`,
       );
     }
     driver.raft.transferLeadership(target);
@@ -257,7 +260,7 @@ export class MemberAdmin {
       if (clock.nowMs() >= deadlineMs) {
         throw new NodeError(
           "timeout",
-          `Member ${target} did not take over leadership in time; nothing changed`,
+          `Node ${target} did not take over leadership in time; nothing changed`,
         );
       }
       await sleep(clock, LOOK_AGAIN_MS);
@@ -354,7 +357,7 @@ export class MemberAdmin {
       if (driver.role !== "leader") {
         throw new NodeError(
           "not_leader",
-          "Cannot change members: this node does not lead; nothing was logged",
+          "Cannot change the membership: this node is not the leader; nothing was logged",
         );
       }
       const changes = plan(driver.raft.membership);
@@ -419,23 +422,23 @@ function rejection(
   changes: readonly MembershipChange[],
 ): NodeError {
   const ids = changes.flatMap((change) => change.kind === "add" ? [] : [change.id]);
-  const what = ids.length === 0 ? "Cannot add a member" : `Cannot change member ${ids[0]}`;
+  const what = ids.length === 0 ? "Cannot add a node" : `Cannot change node ${ids[0]}`;
   switch (reason) {
     case "member_not_found":
-      return new NodeError("member_not_found", `${what}: the cluster has no member of that id`);
+      return new NodeError("member_not_found", `${what}: the cluster has no member with that id`);
     case "not_leader":
     case "transferring":
-      return new NodeError("not_leader", `${what}: leadership is moving; nothing was logged`);
+      return new NodeError("not_leader", `${what}: leadership is changing; nothing was logged`);
     case "change_pending":
     case "term_not_committed":
       return new NodeError(
         "timeout",
-        `${what}: another change was not finished in time; nothing was logged`,
+        `${what}: another membership change did not finish in time; nothing was logged`,
       );
     case "no_voter_left":
       return new NodeError(
         "membership_change_refused",
-        `${what}: nobody would have a vote; give another member one first`,
+        `${what}: no voter would remain; make another node a voter first`,
       );
     default:
       return new NodeError(

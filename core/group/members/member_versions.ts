@@ -91,12 +91,12 @@ export class MemberVersions {
     for (const id of this.#others) {
       const version = this.#versions.get(id) ?? (isInUse ? since : undefined);
       if (version === undefined) {
-        return `member ${id} may run an older version of walraft, which has no ${feature}: it has not been heard of since ` +
+        return `node ${id} may run an older version of walraft, which has no ${feature}: it has not connected since ` +
           "this node started. Start it, or remove it from the cluster";
       }
       if (version < since) {
-        return `member ${id} runs an older version of walraft, which has no ${feature} (it speaks version ${version} of the ` +
-          `protocol between members, they came with ${since}). Upgrade it, then try again`;
+        return `node ${id} runs an older version of walraft, which has no ${feature} (it uses peer protocol version ` +
+          `${version}, but they require version ${since}). Upgrade it, then try again`;
       }
     }
     return undefined;

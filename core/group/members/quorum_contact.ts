@@ -105,8 +105,8 @@ export class QuorumContact {
     if (!this.#isLost || !this.#isUnresponsive()) return undefined;
     return new NodeError(
       "no_quorum",
-      `Cannot reach a majority of the voters: nothing is heard from ${this.#unresponsive}. Start them again, ` +
-        "and where addresses have changed, name the new ones with --join; if they are lost for good, see walraft recover --help",
+      `Cannot reach a majority of the voters: no response from ${this.#unresponsive}. Restart them, ` +
+        "and pass any changed addresses with --join; if they are permanently lost, see walraft recover --help",
     );
   }
 

@@ -28,7 +28,7 @@ const count = (cluster: NodeCluster, name: string, node: number): number =>
   cluster.events.filter((event) => event.name === name && event.facts.node === node).length;
 
 for (const survivor of [1, 2]) {
-  Deno.test(`Member ${survivor} says within 3 s that the majority is lost, and who is silent`, async () => {
+  Deno.test(`node ${survivor} reports quorum loss and the unreachable nodes within 3 s`, async () => {
     const cluster = await clusterOf(3);
     const others = [1, 2, 3].filter((id) => id !== survivor);
     // Drop all traffic without closing connections, as in a power failure.

@@ -51,8 +51,8 @@ export class RemovalCheck {
       if (isMember) return;
       onFatal(
         new Error(
-          `Member ${nodeId} was removed from the cluster at or before index ${index}, says member ${member}: ` +
-            "this process ends. To bring the machine back, start it with an empty data folder and --join",
+          `Node ${nodeId} was removed from the cluster at or before index ${index}, according to node ${member}; ` +
+            "exiting. To bring the machine back, start it with an empty data directory and --join",
         ),
       );
     } catch (error) {

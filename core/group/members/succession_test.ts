@@ -61,7 +61,7 @@ Deno.test("chooseSuccessor() ranks by nearness to the tip, weight, failure domai
   deepStrictEqual(
     choose({ id: 2, match: 1_000, weight: 1 }, { id: 3, match: 900, failureDomain: 1 }),
     3,
-    "weight is what somebody asked for",
+    "the configured weight outranks the failure domain",
   );
   deepStrictEqual(
     choose({ id: 2, match: 1_000, failureDomain: 1 }, { id: 3, match: 900, failureDomain: 2 }),

@@ -68,7 +68,7 @@ export class Quotas {
     if (bucket.take(writesPerSecond, this.#clock.nowMs(), count)) return;
     throw new NodeError(
       "rate_limited",
-      `Cannot write to database ${database.name}: its quota is ${writesPerSecond} writes a second; try again in a second`,
+      `Cannot write to database ${database.name}: its quota is ${writesPerSecond} writes per second; try again in a second`,
       { limit: { name: "writes_per_second", value: writesPerSecond } },
     );
   }
@@ -82,7 +82,7 @@ export class Quotas {
     if (bytes <= sizeBytes) return;
     throw new NodeError(
       "database_full",
-      `Cannot store ${bytes} bytes as database ${name}: they are more than its quota of ${sizeBytes} bytes`,
+      `Cannot store ${bytes} bytes as database ${name}: this exceeds its quota of ${sizeBytes} bytes`,
       { limit: { name: "size_bytes", value: sizeBytes } },
     );
   }

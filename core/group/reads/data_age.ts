@@ -68,10 +68,8 @@ export class DataAge {
 
   #whyRejected(maxMs: Milliseconds): string {
     return this.ms === Infinity
-      ? "Cannot read: this node has not caught up with a leader since it started; ask another node"
-      : `Cannot read: the data of this node may be ${
-        Math.round(this.ms)
-      } ms old, more than the ${maxMs} ms ` +
-        "allowed; ask another node";
+      ? "Cannot read: this node has not caught up with a leader since it started; try another node"
+      : `Cannot read: this node's data may be ${Math.round(this.ms)} ms old, more than the ${maxMs} ms ` +
+        "allowed; try another node";
   }
 }

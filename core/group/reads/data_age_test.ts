@@ -31,16 +31,16 @@ Deno.test("DataAge measures from the start of the last successful probe", async 
   age.sweep();
   clock.advance(3_000);
   age.sweep();
-  strictEqual(bench.asked.length, 1, "one question at a time");
+  strictEqual(bench.asked.length, 1, "only one probe runs at a time");
   strictEqual(age.ms, Infinity);
   await bench.answer();
   strictEqual(age.ms, 3_000);
   age.sweep();
   await bench.answer(new NodeError("no_quorum", "no majority"));
   clock.advance(100);
-  strictEqual(age.ms, 3_100, "a question without an answer says nothing");
+  strictEqual(age.ms, 3_100, "a failed probe does not reset the age");
   age.sweep();
-  strictEqual(bench.asked.length, 2, "questions keep their distance");
+  strictEqual(bench.asked.length, 2, "probes are rate-limited");
   clock.advance(1_000);
   age.sweep();
   await bench.answer();
@@ -56,12 +56,12 @@ Deno.test("DataAge.limit() probes if the data may be too old and fails without a
   await first;
   clock.advance(200);
   await age.limit(200, 60_000);
-  strictEqual(bench.asked.length, 1, "young enough");
+  strictEqual(bench.asked.length, 1, "fresh data needs no probe");
   const rejected = rejects(age.limit(100, 300), {
     code: "too_stale",
     message: /may be 200 ms old, more than the 100 ms allowed/,
   });
-  strictEqual(bench.asked[1], 300, "the time limit of the query counts, too");
-  await bench.answer(new NodeError("no_leader", "nobody leads"));
+  strictEqual(bench.asked[1], 300, "the query's own timeout also applies");
+  await bench.answer(new NodeError("no_leader", "no leader"));
   await rejected;
 });

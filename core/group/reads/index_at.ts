@@ -23,7 +23,7 @@ export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIn
       "view_expired",
       `Cannot read as of ${
         timeText(wallMs)
-      }: the history of this node begins ${begin}; a longer one is kept with --retain`,
+      }: this node's history begins ${begin}; raise --retain to keep more history`,
     );
   }
   const last = range.to === undefined ? store.publishedIndex : range.to - 1;

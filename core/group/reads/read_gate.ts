@@ -154,5 +154,8 @@ function noQuorum(): NodeError {
 }
 
 function noLeader(): NodeError {
-  return new NodeError("no_leader", "Cannot read: no leader is known; try again, or read at level `stale`");
+  return new NodeError(
+    "no_leader",
+    "Cannot read: there is no known leader; try again, or read at level `stale`",
+  );
 }

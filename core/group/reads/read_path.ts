@@ -172,7 +172,7 @@ export class ReadPath {
     if (database !== undefined) return database.openView(Math.min(at, store.publishedIndex));
     throw new NodeError(
       "database_not_found",
-      `There was no database ${name} at index ${at}, or another one of that name: ` +
+      `Database ${name} did not exist at index ${at}, or the name belonged to another database: ` +
         `this one begins at index ${this.find(name).visibleFrom}`,
     );
   }
@@ -208,7 +208,7 @@ export class ReadPath {
     if (this.#deps.install.isChangingOver) {
       throw new NodeError(
         "index_not_reached",
-        "Cannot read: this node is putting a snapshot in place; try again",
+        "Cannot read: this node is installing a snapshot; try again",
       );
     }
     const database = this.#deps.store.find(name);
@@ -247,7 +247,7 @@ export class ReadPath {
     return this.#waiters.wait(index, deadlineMs, () =>
       new NodeError(
         "index_not_reached",
-        `Cannot read at index ${index}: this node has reached ${store.publishedIndex}; try again or ask another node`,
+        `Cannot read at index ${index}: this node has only reached ${store.publishedIndex}; try again or use another node`,
       ));
   }
 

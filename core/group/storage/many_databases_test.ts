@@ -106,7 +106,7 @@ Deno.test("a snapshot fetches small databases concurrently and does not reread t
   await cluster.advance(4 * TICK_MS);
   strictEqual(staged(), LIMITS.snapshotDatabasesAtOnceMax);
   const { held } = cluster.node(1).member.group.options.store;
-  ok(held.size <= 1, `every tick looks at ${held.size} databases, of which the log has nothing`);
+  ok(held.size <= 1, `every tick visits ${held.size} databases that have nothing in the log`);
   readerGate.release();
   await cluster.until(() => metric(cluster.node(3), "snapshots_installed_total") === 1);
   strictEqual(read(), 0);
@@ -149,7 +149,10 @@ Deno.test("each tick examines a different subset of the changed databases", asyn
     const databaseId = await catalog.beginImport(name, shape.pageSize, Infinity);
     await catalog.importPages(databaseId, encodePages(frames, { ...shape, databaseId })[0]!, Infinity);
   })));
-  ok(metric(cluster.node(1), "log_bytes") > 0.7 * MIB, "the log is to be cut, but has to keep the past");
+  ok(
+    metric(cluster.node(1), "log_bytes") > 0.7 * MIB,
+    "the log is due for compaction but must retain history",
+  );
   await cluster.advance(1_000, TICK_MS);
   const looked = new Set<string>();
   for (const database of store.uncheckpointed) {

@@ -18,7 +18,7 @@ Deno.test("the log is compacted once it is checkpointed, and the node restarts f
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "other" }));
   await fill(cluster, 200);
   const trimmed = cluster.events.filter(({ name }) => name === "log_trimmed");
-  ok(trimmed.length > 0, "the log was never cut");
+  ok(trimmed.length > 0, "the log was never compacted");
   for (const { id } of cluster.members) ok(metric(cluster.node(id), "log_bytes") <= 4 * MIB);
   for (const id of [1, 2, 3]) {
     await cluster.restart(id);

@@ -173,7 +173,7 @@ export class SnapshotFetch {
     ) {
       throw new NodeError(
         "internal",
-        `Pages ${first} to ${first + count - 1} of a snapshot arrived damaged; ask again`,
+        `Snapshot pages ${first} to ${first + count - 1} were corrupted in transit; try again`,
       );
     }
     positions.forEach((position, i) =>

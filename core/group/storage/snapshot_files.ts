@@ -58,7 +58,7 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
   };
   if (version !== MANIFEST_VERSION) {
     throw new UnknownFormatError(
-      `Cannot read ${MANIFEST_PATH}: it has version ${version}; start this node with the newer walraft that wrote it`,
+      `Cannot read ${MANIFEST_PATH}: it has format version ${version}; start this node with the newer walraft that wrote it`,
     );
   }
   return { ...rest, metadata: { ...metadata, membership: Uint8Array.from(metadata.membership) } };

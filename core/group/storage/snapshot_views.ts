@@ -51,7 +51,7 @@ export class SnapshotViews {
     const databases: SnapshotDatabase[] = [];
     for (const known of this.#catalog.databases) {
       const { pageCount, index } = this.#opened.get(known.id) ??
-        this.#open(mustHave(this.#store.get(known.id), "a database of the catalog"));
+        this.#open(mustHave(this.#store.get(known.id), "a database in the catalog"));
       const namedAt = isOlder ? known.visibleFrom ?? 0 : 0;
       if (
         databases.push({ ...known, pageCount, index: Math.max(index, namedAt) }) %
@@ -59,7 +59,10 @@ export class SnapshotViews {
       ) continue;
       await new Promise<void>((resolve) => void clock.after(0, resolve));
       if (!beforePublish.has(this.#beforePublish)) {
-        throw new NodeError("view_expired", "The snapshot was given up while it was opened; begin again");
+        throw new NodeError(
+          "view_expired",
+          "The snapshot expired while it was being opened; start a new one",
+        );
       }
     }
     beforePublish.delete(this.#beforePublish);

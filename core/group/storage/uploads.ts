@@ -163,7 +163,7 @@ export class Uploads {
 function oneAtATime(name: string): NodeError {
   return new NodeError(
     "queue_full",
-    `Cannot replace database ${name}: another upload of it is under way, and its quota has room for one; try again later`,
+    `Cannot replace database ${name}: another upload to it is in progress, and its quota allows only one; try again later`,
   );
 }
 
@@ -171,8 +171,8 @@ function oneAtATime(name: string): NodeError {
 function explainOlderLeader(error: unknown): never {
   if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
   const message =
-    "Cannot replace the database only if it is unchanged: the leader has an older version of walraft, which " +
-    "would not look; upgrade that member, or upload without the condition";
+    "Cannot replace the database only if it is unchanged: the leader runs an older version of walraft that " +
+    "does not support this check; upgrade that node, or upload without the condition";
   throw new NodeError("statement_refused", message, error.details, { cause: error });
 }
 

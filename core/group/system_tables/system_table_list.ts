@@ -112,7 +112,7 @@ export class SystemTableList {
   /** Returns the reason why the database may not get a system table now, or undefined if it may. */
   refusal(database: string): string | undefined {
     if (database === SETTINGS_DATABASE) {
-      return `the database ${SETTINGS_DATABASE} has the settings of the cluster, and nothing else`;
+      return `the database ${SETTINGS_DATABASE} is reserved for the cluster's settings`;
     }
     return this.#deps.versions.systemTablesRejection(this.areReachable);
   }

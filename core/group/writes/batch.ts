@@ -143,7 +143,7 @@ export class Batch implements WriteLockHolder {
     outcome: Outcome<EncodedFields> | undefined,
     replayed: boolean,
   ): CommitWaiter {
-    assert(outcome !== undefined, "A batch answered with too few results");
+    assert(outcome !== undefined, "A batch returned too few results");
     const settle = (fate: Committed | NodeError): void => {
       if (outcome.ok) {
         if (fate instanceof NodeError) write.reject(fate);

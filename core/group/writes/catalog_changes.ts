@@ -65,7 +65,9 @@ export class CatalogChanges {
     if (existing !== undefined) {
       this.#madeForWrites.delete(existing.id);
       const index = await this.confirmTip(deadlineMs);
-      if (mustBeNew) throw new NodeError("database_exists", `Cannot create database ${name}: it exists`);
+      if (mustBeNew) {
+        throw new NodeError("database_exists", `Cannot create database ${name}: it already exists`);
+      }
       return { index, created: false };
     }
     const created = this.#create(name, false, PAGE_SIZE_DEFAULT);
@@ -181,7 +183,7 @@ export class CatalogChanges {
     if (!follows) {
       throw new NodeError(
         "timeout",
-        `Pages of upload ${databaseId} do not follow page ${database.tipPageCount}: a part was lost; start over`,
+        `Pages of upload ${databaseId} do not follow page ${database.tipPageCount}: a part was lost; restart the upload`,
       );
     }
     return await this.#log.committed(this.#log.propose(body), deadlineMs);
@@ -238,7 +240,7 @@ export class CatalogChanges {
     if (changedAt <= since) return;
     throw new NodeError(
       "database_exists",
-      `Cannot replace database ${name}: others have changed it during the upload, at index ${changedAt}; nothing was replaced`,
+      `Cannot replace database ${name}: another write changed it during the upload, at index ${changedAt}; nothing was replaced`,
     );
   }
 
@@ -246,7 +248,7 @@ export class CatalogChanges {
     this.#log.mustLead();
     const { name } = this.stagedOrThrow(databaseId);
     // Settings may still be being copied into the upload, and no write may follow the drop.
-    this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was given up`));
+    this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was aborted`));
     const dropped = this.#proposeDrop(databaseId);
     // A concurrent retry must find the upload closed, and not activate it after the drop.
     this.#log.appendProposed();
@@ -281,7 +283,7 @@ export class CatalogChanges {
     if (store.databaseCount >= LIMITS.databaseCountMax) {
       throw new NodeError(
         "bad_request",
-        `Cannot create database ${name}: ${store.databaseCount} exist already`,
+        `Cannot create database ${name}: the limit of ${LIMITS.databaseCountMax} databases has been reached`,
         { limit: { name: "databaseCountMax", value: LIMITS.databaseCountMax } },
       );
     }
@@ -323,7 +325,7 @@ export function isUploadClosed(error: unknown): boolean {
 function beingRenamed(name: string): NodeError {
   return new NodeError(
     "timeout",
-    `Cannot write to ${name}: a rollback is giving it this name; nothing was logged; try again`,
+    `Cannot write to ${name}: a rollback is renaming this database; nothing was logged; try again`,
   );
 }
 

@@ -100,7 +100,7 @@ Deno.test("CommitQueue gives each write its own deadline but counts the whole ba
   strictEqual(bench.commits.active("main").length, 2);
   bench.commits.expire(200);
   deepStrictEqual(fates, ["a commit_unknown"]);
-  strictEqual(bench.commits.active("main").length, 1, "an answered write waits for nothing");
+  strictEqual(bench.commits.active("main").length, 1, "a settled write is no longer active");
   bench.commits.published(5);
   deepStrictEqual([fates, bench.commits.totals.writes], [["a commit_unknown", "b committed"], 2]);
 });

@@ -266,7 +266,7 @@ class WaitingWrites implements Iterable<Pending> {
     if (isFull) {
       throw new NodeError(
         "queue_full",
-        `Cannot write to ${this.#database}: ${this.length} writes wait already; try again later`,
+        `Cannot write to ${this.#database}: ${this.length} writes are already waiting; try again later`,
         { limit: { name: "writeQueueLengthMax", value: LIMITS.writeQueueLengthMax } },
       );
     }
@@ -329,7 +329,9 @@ class WaitingWrites implements Iterable<Pending> {
     this.#waiting = this.#waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
     for (const each of expired) {
       this.#bytes -= sizeOf(each);
-      each.reject(new NodeError("timeout", `Write to ${this.#database} waited past its time limit`));
+      each.reject(
+        new NodeError("timeout", `Write to ${this.#database} timed out while waiting for the write lock`),
+      );
     }
   }
 }

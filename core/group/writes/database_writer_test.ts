@@ -12,7 +12,7 @@ Deno.test("DatabaseWriter queues writes during a batch and starts the next batch
   deepStrictEqual(bench.names(0), ["a"]);
   await bench.answer();
   deepStrictEqual(bench.names(1), ["b", "c"]);
-  strictEqual(bench.appends, 1, "the session goes on at the uncommitted tip");
+  strictEqual(bench.appends, 1, "the session continues on the uncommitted tip");
   await bench.answer();
   bench.commit();
   deepStrictEqual((await Promise.all([first, ...rest])).map(({ index }) => index), [1, 2, 2]);
@@ -29,7 +29,7 @@ Deno.test("DatabaseWriter does not respond before the commit, even to a failed s
   strictEqual(responded, false);
   bench.commit();
   await rejects(failed, { code: "constraint_failed" });
-  strictEqual(bench.confirmedCount, 1, "a batch without an entry shows nothing about leadership by itself");
+  strictEqual(bench.confirmedCount, 1, "a batch without an entry needs a leadership confirmation");
 });
 
 Deno.test("DatabaseWriter reports a statement timeout even without time to confirm what it read", async () => {
@@ -106,7 +106,7 @@ Deno.test("DatabaseWriter rejects writes when the queue is full and expires writ
     results.every((result) => result.status === "rejected" && result.reason.code === "timeout"),
     true,
   );
-  strictEqual(bench.writer.pendingCount, 1, "only the one that runs");
+  strictEqual(bench.writer.pendingCount, 1, "only the running write remains");
   throws(() => {
     bench.writer.close(new NodeError("stopping", "x"));
     bench.writer.add({} as PendingWrite);
@@ -222,7 +222,7 @@ Deno.test("DatabaseWriter retries a batch's unfinished writes in a new session a
   const responses = packResponses([done, { ok: false, error: given }, { ok: false, error }]);
   await bench.answer({ responses, unfinished: [1] });
   deepStrictEqual(bench.names(2), ["long"]);
-  strictEqual(bench.proposed.length, 2, "what was done is in the log before");
+  strictEqual(bench.proposed.length, 2, "the finished writes are logged first");
   await bench.answer();
   bench.commit();
   deepStrictEqual((await Promise.all([first, rest[0], rest[1]])).map((response) => response?.index), [

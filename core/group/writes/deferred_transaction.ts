@@ -107,7 +107,7 @@ export class DeferredTransaction implements Transaction {
     if (!this.#isBusy) return;
     throw new NodeError(
       "bad_request",
-      "Cannot run the statement: the one before it has not been answered yet",
+      "Cannot run the statement: the previous statement has not finished yet",
     );
   }
 
@@ -271,8 +271,8 @@ const SQLITE_BUSY_SNAPSHOT = 517;
 function conflict(): NodeError {
   return new NodeError(
     "transaction_conflict",
-    "Cannot write in the transaction: what it has read was changed by others, or was too much to be read again; " +
-      "retry the whole transaction. BEGIN IMMEDIATE waits for its turn before it reads",
+    "Cannot write in the transaction: another write changed data that it read, or it read too much to revalidate; " +
+      "retry the whole transaction, or use BEGIN IMMEDIATE to take the write lock before reading",
     { sqlite_code: SQLITE_BUSY_SNAPSHOT },
   );
 }
@@ -281,7 +281,7 @@ function viewExpired(): NodeError {
   const limit = { name: "transactionAloneMsMax", value: LIMITS.transactionAloneMsMax };
   return new NodeError(
     "view_expired",
-    `Cannot go on reading in the transaction: what it sees was kept for ${limit.value} ms; begin again`,
+    `Cannot continue reading in the transaction: its view expired after ${limit.value} ms; begin a new transaction`,
     { limit },
   );
 }
@@ -289,10 +289,10 @@ function viewExpired(): NodeError {
 function mayNotWrite(): NodeError {
   return new NodeError(
     "read_only",
-    "Cannot run the statement: it needs the writer, and its transaction may only read; begin one that may write",
+    "Cannot run the statement: it needs the write lock, but the transaction is read-only; begin a write transaction",
   );
 }
 
 function notOpen(): NodeError {
-  return new NodeError("sql_error", "Cannot go on: no transaction is open; begin a new one");
+  return new NodeError("sql_error", "Cannot continue: no transaction is open; begin a new one");
 }

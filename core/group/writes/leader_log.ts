@@ -23,7 +23,7 @@ export class LeaderLog {
 
   mustLead(): void {
     if (this.#driver.role !== "leader") {
-      throw new NodeError("not_leader", "Cannot write: this node does not lead; nothing was logged");
+      throw new NodeError("not_leader", "Cannot write: this node is not the leader; nothing was logged");
     }
   }
 
@@ -73,12 +73,16 @@ export class LeaderLog {
     if ("index" in proposed) return proposed;
     switch (proposed.refused) {
       case "uncommitted_full":
-        throw new NodeError("queue_full", "Cannot write: too much waits for a majority; nothing was logged", {
-          limit: { name: "uncommittedBytesMax", value: LIMITS.uncommittedBytesMax },
-        });
+        throw new NodeError(
+          "queue_full",
+          "Cannot write: too many uncommitted entries are waiting for a majority; nothing was logged",
+          {
+            limit: { name: "uncommittedBytesMax", value: LIMITS.uncommittedBytesMax },
+          },
+        );
       case "transferring":
       case "not_leader":
-        throw new NodeError("not_leader", "Cannot write: leadership is moving; nothing was logged");
+        throw new NodeError("not_leader", "Cannot write: leadership is changing; nothing was logged");
     }
   }
 
@@ -135,9 +139,9 @@ export class LeaderLog {
 function diskFull(): NodeError {
   return new NodeError(
     "disk_full",
-    "Cannot write: the leader's disk is full; nothing was logged. DELETE and DROP TABLE still work, and then VACUUM gives " +
-      "the room back; so does dropping a database. Or free some space there " +
-      `(${mebibytes(LIMITS.diskReserveBytes)} MiB are kept in reserve). It goes on by itself`,
+    "Cannot write: the leader's disk is full; nothing was logged. To free space, use DELETE or DROP TABLE followed by " +
+      "VACUUM, drop a database, or remove other files from that disk " +
+      `(${mebibytes(LIMITS.diskReserveBytes)} MiB are kept in reserve). Writes resume automatically`,
   );
 }
 
@@ -146,9 +150,9 @@ function noSpaceFor(bytes: number): NodeError {
     "disk_full",
     `Cannot write ${
       mebibytes(bytes)
-    } MiB of changed pages: the leader's disk has too little room for them; nothing was ` +
-      "logged. Change fewer rows at a time; DROP TABLE, DELETE without WHERE and dropping a database take little. Or free some " +
-      "space there",
+    } MiB of changed pages: the leader's disk has too little free space; nothing was ` +
+      "logged. Change fewer rows at a time, or free some space on that disk. DROP TABLE, DELETE without WHERE and " +
+      "dropping a database need little space",
   );
 }
 
@@ -162,5 +166,5 @@ function mebibytes(bytes: number): number {
 }
 
 function stoppedLeading(): NodeError {
-  return new NodeError("not_leader", "Cannot write: this node stopped leading; nothing of it was committed");
+  return new NodeError("not_leader", "Cannot write: this node lost leadership; nothing was committed");
 }

@@ -95,7 +95,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     const { database, deps: { clock, quotas } } = this.#writer;
     this.#mustStandOn(base);
     if (pages.length === 0) return { index: base, term: this.term, committed: Promise.resolve() };
-    assert(this.#first !== undefined, "A mount that has not begun commits");
+    assert(this.#first !== undefined, "A mount committed before it began");
     quotas.countWrite(database);
     const { frames, pageCount } = checkOutsidePages(database, this.#first, pages);
     if (pageCount > database.tipPageCount) quotas.mustFit(database.name, pageCount * database.pageSize);
@@ -138,7 +138,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     if (this.#end !== undefined) throw this.#end;
     const { name } = this.#writer.database;
     if (this.#isCommitting) {
-      throw new NodeError("bad_request", `Cannot commit pages to ${name}: another commit is under way`);
+      throw new NodeError("bad_request", `Cannot commit pages to ${name}: another commit is in progress`);
     }
     if (base === this.#index) return;
     throw new NodeError(
@@ -191,8 +191,8 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     const seconds = Math.max(1, Math.ceil((this.#untilMs - clock.nowMs()) / 1_000));
     return new NodeError(
       "database_mounted",
-      `Cannot write to ${database.name}: ${this.#pending.holder} has mounted it to write, until it closes the database, or for ` +
-        `${seconds} s if it is gone; nothing was logged`,
+      `Cannot write to ${database.name}: ${this.#pending.holder} has mounted it for writing until it closes the database, ` +
+        `or for ${seconds} s if it stops responding; nothing was logged`,
     );
   }
 }
@@ -200,6 +200,6 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
 function notMounted(): NodeError {
   return new NodeError(
     "not_found",
-    "Cannot commit pages: the database is not mounted any more, and others may write; mount it again",
+    "Cannot commit pages: the database is no longer mounted, so other clients may write to it; mount it again",
   );
 }

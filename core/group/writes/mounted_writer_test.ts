@@ -39,7 +39,7 @@ Deno.test("MountedWriter immediately rejects other writes, naming the holder, un
   bench.commit();
   await before;
   const writer = await waiting;
-  equal(bench.closedSessions, 1, "a session would not see the pages to come");
+  equal(bench.closedSessions, 1, "an open session would miss the mount's pages");
 
   const { index, term, committed } = await writer.commit(writer.index, PAGES, 1_000);
   deepStrictEqual([index, term], [2, 1]);

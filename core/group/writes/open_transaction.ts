@@ -73,7 +73,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     const runMsMax = Math.min(LIMITS.statementMsMax, timeoutMs);
     return await this.#call(timeoutMs, async (deadlineMs) => {
       if (signal?.aborted === true) {
-        throw new NodeError("cancelled", "Statement not begun: the caller gave up");
+        throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
       }
       const { database: { name: database }, deps: { quarantine } } = this.#writer;
       const work = { database, statements: [statement] };
@@ -128,7 +128,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (!this.#isBusy) return;
     throw new NodeError(
       "bad_request",
-      "Cannot run the statement: the one before it has not been answered yet",
+      "Cannot run the statement: the previous statement has not finished yet",
     );
   }
 
@@ -147,7 +147,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   #send(step: TransactionStep, settle?: RunningStep["settle"]): void {
-    assert(this.#running === undefined, "A step of a transaction came while another one runs");
+    assert(this.#running === undefined, "A transaction step started while another was running");
     const { database, deps: { pool } } = this.#writer;
     const running: RunningStep = this.#running = { kind: step.kind, stop: () => {}, settle };
     const { results, stop } = pool.transaction(database, {
@@ -235,7 +235,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       }
       this.#finish(notOpen("it was committed"), true);
     } else if (!results.isOpen) {
-      this.#finish(notOpen("SQLite rolled it back at its commit"), true);
+      this.#finish(notOpen("SQLite rolled it back on commit"), true);
     }
     step.settle?.(outcome);
   }
@@ -318,7 +318,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#end !== undefined) return;
     if (this.#phase === "beginning") {
       if (nowMs < this.#pending.deadlineMs) return;
-      const failure = new NodeError("timeout", "Transaction waited for the writer past its time limit");
+      const failure = new NodeError("timeout", "Transaction timed out while waiting for the write lock");
       this.#end = failure;
       this.#pending.reject(failure);
     } else if (isAlone) {
@@ -347,7 +347,10 @@ function again(error: NodeError): NodeError {
 }
 
 function notOpen(why: string): NodeError {
-  return new NodeError("sql_error", `Cannot go on: no transaction is open, ${why}; begin a new one`);
+  return new NodeError(
+    "sql_error",
+    `Cannot continue: no transaction is open, because ${why}; begin a new one`,
+  );
 }
 
 function sessionLost(): NodeError {
@@ -363,7 +366,7 @@ function expired(
 ): NodeError {
   return new NodeError(
     "timeout",
-    `Transaction rolled back: ${what} for ${LIMITS[name]} ms, longer than it may be; nothing was logged`,
+    `Transaction rolled back: ${what} for ${LIMITS[name]} ms, which is the limit; nothing was logged`,
     { limit: { name, value: LIMITS[name] } },
   );
 }

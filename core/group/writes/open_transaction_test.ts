@@ -36,14 +36,14 @@ Deno.test("OpenTransaction holds the write lock exclusively, in queue order", as
   deepStrictEqual([bench.sent.length, bench.steps.length], [1, 0]);
   await bench.answer();
   deepStrictEqual(bench.stepKinds, ["begin"]);
-  strictEqual(bench.appends, 1, "in the session there is");
+  strictEqual(bench.appends, 1, "the existing session is reused");
   await bench.respondToStep();
   const transaction = await begun;
   await responded(bench, transaction);
   deepStrictEqual([bench.sent.length, bench.writer.pendingCount, bench.writer.isIdle], [1, 4, false]);
   const committed = transaction.commit(1_000);
   await bench.respondToStep();
-  deepStrictEqual(bench.names(1), ["b"], "not what stands behind the next transaction");
+  deepStrictEqual(bench.names(1), ["b"], "writes queued behind the next transaction must wait");
   strictEqual(bench.proposed.length, 2);
   await settle();
   bench.commit();
@@ -74,7 +74,7 @@ Deno.test("OpenTransaction returns nothing, not even errors, until its starting 
   await rejects(failed, { code: "constraint_failed" });
   strictEqual(transaction.isOpen, true);
   await responded(bench, transaction);
-  strictEqual(bench.confirmedCount, 1, "once is enough: the state is that of its beginning");
+  strictEqual(bench.confirmedCount, 1, "the starting state needs only one confirmation");
 });
 
 Deno.test("OpenTransaction.rollback() stops the running statement and then rolls back", async () => {

@@ -37,7 +37,7 @@ export function checkOutsidePages(
     if (!Number.isInteger(pageNumber) || pageNumber < 1) throw rejected(`there is no page ${pageNumber}`);
     if (bytes.length !== pageSize) {
       throw rejected(
-        `page ${pageNumber} has ${bytes.length} bytes, and pages of ${database.name} have ${pageSize}`,
+        `page ${pageNumber} has ${bytes.length} bytes, but the page size of ${database.name} is ${pageSize}`,
       );
     }
     frames.set(pageNumber, bytes);
@@ -57,7 +57,9 @@ export function checkOutsidePages(
   for (const [pageNumber, bytes] of frames) {
     if (pageNumber <= pageCount) inside.push({ pageNumber, bytes });
     // A transaction that shrank the database may have written pages beyond the new end first.
-    else if (changed === undefined) throw rejected(`there is no page ${pageNumber} in ${pageCount}`);
+    else if (changed === undefined) {
+      throw rejected(`there is no page ${pageNumber} in a database of ${pageCount} pages`);
+    }
   }
   return { frames: inside.sort((a, b) => a.pageNumber - b.pageNumber), pageCount };
 }
@@ -68,17 +70,17 @@ function mustContinue(before: Uint8Array, after: Uint8Array): void {
   const isSame = (from: number, to: number): boolean =>
     before.subarray(from, to).every((byte, i) => byte === after[from + i]);
   if (!isSame(0, 18)) {
-    throw rejected("page 1 has another page size; it cannot be changed while the database is mounted");
+    throw rejected("page 1 has a different page size, which cannot be changed while the database is mounted");
   }
   if (!isSame(Header.fixedFractions, Header.changeCounter)) {
-    throw rejected("page 1 has other payload fractions, or other space reserved on each page");
+    throw rejected("page 1 has different payload fractions or a different amount of reserved space per page");
   }
-  if (!isSame(Header.encoding, Header.encoding + 4)) throw rejected("page 1 has another text encoding");
+  if (!isSame(Header.encoding, Header.encoding + 4)) throw rejected("page 1 has a different text encoding");
   // If these fields differ, SQLite derives the page count from the file size instead.
   const isCounted = readUint32(after, Header.changeCounter) === readUint32(after, Header.versionValidFor);
   if (!isCounted || readUint32(after, Header.pageCount) === 0) {
     throw rejected(
-      "page 1 does not say how many pages there are: its change counter and its version-valid-for differ",
+      "page 1 has no valid page count: its change counter and version-valid-for number differ",
     );
   }
 }
@@ -96,9 +98,13 @@ function storedFirstPage(page: Uint8Array): Uint8Array {
 function mustFit(count: number, addedCount: number, pageSize: number): void {
   const value = LIMITS.transactionBytesMax;
   if (Math.max(count, addedCount) * pageSize <= value) return;
-  throw new NodeError("transaction_too_large", `Cannot commit pages: they are more than ${value} bytes`, {
-    limit: { name: "transactionBytesMax", value },
-  });
+  throw new NodeError(
+    "transaction_too_large",
+    `Cannot commit pages: they exceed the limit of ${value} bytes`,
+    {
+      limit: { name: "transactionBytesMax", value },
+    },
+  );
 }
 
 function rejected(reason: string): NodeError {

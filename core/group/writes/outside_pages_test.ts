@@ -45,7 +45,7 @@ Deno.test("external pages are completed for the log", () => {
   const { frames } = checkOutsidePages(databaseOf(1), FIRST, [
     firstPage(2, (header) => header.setUint16(18, 0x0101)),
   ]);
-  equal(new DataView(frames[0]!.bytes.buffer).getUint16(18), 0x0202, "the writer finds WAL mode");
+  equal(new DataView(frames[0]!.bytes.buffer).getUint16(18), 0x0202, "page 1 is stored in WAL mode");
   equal(frames[1]!.bytes.every((byte) => byte === 0), true);
 });
 
@@ -53,14 +53,14 @@ Deno.test("pages that would make the database unreadable are rejected", () => {
   const rejected: [string, Frame[]][] = [
     ["has 100 bytes", [{ pageNumber: 2, bytes: new Uint8Array(100) }]],
     ["no page 0", [page(0, 1)]],
-    ["no page 4 in 3", [page(4, 1)]],
+    ["no page 4 in a database of 3 pages", [page(4, 1)]],
     ["does not begin with a SQLite header", [page(1, 1)]],
-    ["another page size", [firstPage(3, (header) => header.setUint16(16, 1_024))]],
+    ["different page size", [firstPage(3, (header) => header.setUint16(16, 1_024))]],
     ["reserved", [firstPage(3, (header) => header.setUint8(20, 8))]],
     ["payload fractions", [firstPage(3, (header) => header.setUint8(21, 1))]],
     ["text encoding", [firstPage(3, (header) => header.setUint32(56, 2))]],
-    ["how many pages", [firstPage(3, (header) => header.setUint32(92, 99))]],
-    ["how many pages", [firstPage(0)]],
+    ["no valid page count", [firstPage(3, (header) => header.setUint32(92, 99))]],
+    ["no valid page count", [firstPage(0)]],
   ];
   for (const [message, pages] of rejected) {
     throws(() => check(databaseOf(3), ...pages), { code: "bad_request", message: new RegExp(message) });

@@ -76,7 +76,10 @@ export function engineLost(what: string): NodeError {
  */
 export function asNotLogged(error: unknown): NodeError {
   if (error instanceof NodeError && error.code !== "commit_unknown") return error;
-  return new NodeError("timeout", "The statement failed, and what it saw could not be confirmed in time");
+  return new NodeError(
+    "timeout",
+    "The statement failed, and the data that it read could not be confirmed in time",
+  );
 }
 
 /** Returns the number of client requests in a write. */

@@ -100,11 +100,11 @@ export class RollbackEntries {
     log.mustLead();
     mustBeName(keepAs);
     if (keepAs === name || to === name) {
-      throw cannot("bad_request", name, "the other database needs another name");
+      throw cannot("bad_request", name, "the other database must have a different name");
     }
     if ([name, keepAs, to].includes(SETTINGS_DATABASE)) {
       const why =
-        `${SETTINGS_DATABASE} has the tokens and settings of the cluster, and keeps its name; a restore can replace it`;
+        `${SETTINGS_DATABASE} holds the cluster's tokens and settings and cannot be renamed; use a restore to replace it`;
       throw cannot("bad_request", name, why);
     }
     // Append first so that the check sees concurrent name changes.
@@ -115,7 +115,7 @@ export class RollbackEntries {
       throw cannot(
         "database_not_found",
         name,
-        "there is no such database; a restore brings back one that was dropped",
+        "there is no such database; use a restore to bring back a dropped database",
       );
     }
     if ((expectedId ?? undone.id) !== undone.id) throw replacedMeanwhile(name);
@@ -123,7 +123,7 @@ export class RollbackEntries {
       throw cannot(
         "database_exists",
         name,
-        `database ${keepAs} exists; choose another name for what is undone`,
+        `database ${keepAs} already exists; choose another name for the current state`,
       );
     }
     featureGate.mustBeReadByAll(`Cannot roll back ${name}`);
@@ -153,7 +153,11 @@ export class RollbackEntries {
 }
 
 function replacedMeanwhile(name: string): NodeError {
-  return cannot("timeout", name, "somebody else has replaced a database meanwhile; nothing was changed");
+  return cannot(
+    "timeout",
+    name,
+    "another request replaced one of the databases in the meantime; nothing was changed",
+  );
 }
 
 function cannot(code: NodeError["code"], name: string, why: string): NodeError {

@@ -303,7 +303,10 @@ export class WritePath {
   onLeadershipLost(): void {
     this.commits.forgetTimes();
     this.#deps.systemTables.onLeadershipLost();
-    const error = new NodeError("not_leader", "Write refused: this node stopped leading; nothing was logged");
+    const error = new NodeError(
+      "not_leader",
+      "Write rejected: this node lost leadership; nothing was logged",
+    );
     this.catalog.onLeadershipLost();
     this.#writers.closeAll(error);
   }
@@ -324,12 +327,12 @@ export class WritePath {
 }
 
 function stopping(): NodeError {
-  return new NodeError("stopping", "Write refused: the node is stopping; nothing was logged");
+  return new NodeError("stopping", "Write rejected: the node is stopping; nothing was logged");
 }
 
 function gaveUp(): NodeError {
   return new NodeError(
     "cancelled",
-    "Cannot begin the transaction: the caller gave up while it waited for its turn",
+    "Cannot begin the transaction: the caller cancelled it while it waited for the write lock",
   );
 }

@@ -149,7 +149,7 @@ Deno.test("a conditional upload fails if the database changed after the given in
     }
     const now = cluster.node(1).changeIndex("main");
     const late = cluster.node(2).restore("main", slow(), 10_000, now);
-    await rejects(cluster.finish(late), { code: "database_exists", message: /others have changed it/ });
+    await rejects(cluster.finish(late), { code: "database_exists", message: /another write changed it/ });
     deepStrictEqual(await cluster.rows(3, "SELECT name FROM t"), [["meanwhile"]]);
   });
 });

@@ -190,7 +190,7 @@ Deno.test("a deferred transaction's view expires at the time limit or when the l
     await cluster.advance(2_000);
     readerGate.release();
     deepStrictEqual(await last, [[10]], "a running query keeps its view");
-    await rejects(idle.run(SUM), { code: "view_expired", message: /begin again/ });
+    await rejects(idle.run(SUM), { code: "view_expired", message: /begin a new transaction/ });
     await rejects(idle.run("DELETE FROM account"), CONFLICT);
     await idle.commit();
     const reader = await Client.begin(cluster);
@@ -213,7 +213,7 @@ Deno.test("a deferred transaction that is rolled back while waiting does not kee
     waiting.catch(() => {});
     await cluster.advance(100);
     ok(client.transaction.isOpen);
-    match(String(await client.run(SUM).catch(String)), /has not been answered yet/);
+    match(String(await client.run(SUM).catch(String)), /has not finished yet/);
     await client.rollback();
     await cluster.finish(holder.rollback());
     await rejects(waiting, /no transaction is open/);

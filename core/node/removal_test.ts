@@ -12,7 +12,7 @@ Deno.test("a node that was removed while unreachable exits, but a node that is o
   deepStrictEqual(cluster.member(4).fatal, []);
   cluster.network.partition([4], [1, 2, 3], false);
   await cluster.until(() => cluster.member(4).fatal.length > 0);
-  match(String(cluster.member(4).fatal[0]), /Member 4 was removed from the cluster at or before index \d+/);
+  match(String(cluster.member(4).fatal[0]), /Node 4 was removed from the cluster at or before index \d+/);
   cluster.member(4).fatal.length = 0;
   await cluster.close();
 });
@@ -27,7 +27,7 @@ Deno.test("a removed node exits even if it has never known the current leader", 
   await cluster.finish(cluster.node(1).transferLeadership(5, 5_000));
   cluster.network.partition([4], [1, 2, 3], false);
   await cluster.until(() => cluster.member(4).fatal.length > 0);
-  match(String(cluster.member(4).fatal[0]), /Member 4 was removed from the cluster at or before index \d+/);
+  match(String(cluster.member(4).fatal[0]), /Node 4 was removed from the cluster at or before index \d+/);
   cluster.member(4).fatal.length = 0;
   await cluster.close();
 });

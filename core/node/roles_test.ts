@@ -156,12 +156,12 @@ Deno.test("a leader transfers leadership before it is demoted, and the last vote
   for (const role of ["stand_by", "spare"] as const) {
     await rejects(change(cluster, 1, 2, { role }), {
       code: "membership_change_refused",
-      message: /Cannot change member \d: nobody would have a vote/,
+      message: /Cannot change node \d: no voter would remain/,
     });
   }
   await rejects(change(cluster, 1, 9, { role: "spare" }), {
     code: "member_not_found",
-    message: /member 9: the cluster has no/,
+    message: /node 9: the cluster has no/,
   });
   await rejects(change(cluster, 1, 9, {}), { code: "member_not_found" });
   await cluster.close();
@@ -186,7 +186,7 @@ Deno.test("a voter that became a spare while unreachable learns its new role, an
   strictEqual(metric(cluster.node(1), "raft_term"), term);
   await cluster.finish(cluster.node(2).removeMember(3, 5_000));
   await cluster.until(() => cluster.member(3).fatal.length > 0);
-  match(String(cluster.member(3).fatal[0]), /Member 3 was removed from the cluster/);
+  match(String(cluster.member(3).fatal[0]), /Node 3 was removed from the cluster/);
   cluster.member(3).fatal.length = 0;
   await cluster.close();
 });
@@ -273,7 +273,7 @@ Deno.test("a new member cannot displace a live member with the same address", as
     const twin = { raftAddress: `127.0.0.1:700${id}`, httpAddress: "127.0.0.1:1" };
     await rejects(
       cluster.finish(cluster.node(1).addMember(twin, 5_000)),
-      /another one with this address or certificate answers/,
+      /another node with this address or certificate is still responding/,
     );
   }
   const { members } = await cluster.finish(cluster.node(1).cluster());
@@ -287,7 +287,7 @@ Deno.test("a voter cannot be removed or demoted if the rest would have no majori
   await cluster.advance(5_000);
   const rejected = {
     code: "membership_change_refused",
-    message: /nothing is heard from member 2; start them again, or remove them first/,
+    message: /no response from node 2; restart or remove the unreachable nodes first/,
   };
   for (const id of [1, 3]) {
     await rejects(cluster.finish(cluster.node(3).removeMember(id, 5_000)), rejected);

@@ -93,12 +93,12 @@ Deno.test("an invalid rollback fails with a clear error before copying anything"
   for (
     const [options, name, code, message] of [
       [{ keepAs: "other" }, "main", "database_exists", /database other exists; choose another name/],
-      [{ keepAs: "main" }, "main", "bad_request", /needs another name/],
+      [{ keepAs: "main" }, "main", "bad_request", /must have a different name/],
       [{ keepAs: "a/b" }, "main", "bad_request", /Cannot use "a\/b"/],
       [{ keepAs: "_walraft" }, "main", "bad_request", /tokens and settings/],
       [{}, "_walraft", "bad_request", /tokens and settings/],
-      [{}, "none", "database_not_found", /a restore brings back/],
-      [{ target: { database: "main" } }, "main", "bad_request", /needs another name/],
+      [{}, "none", "database_not_found", /use a restore to bring back/],
+      [{ target: { database: "main" } }, "main", "bad_request", /must have a different name/],
       [UNDO, "main", "database_not_found", /there is no database undone/],
       [{ target: { index: bench.past - 1 } }, "main", "view_expired", /its history begins at/],
     ] as const

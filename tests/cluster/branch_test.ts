@@ -40,7 +40,7 @@ Deno.test("a branch of 8 MB adds a few bytes to the log, and outlives its source
 
   const again = await walraft(["branch", follower.url, "shop", "shop-test"]);
   strictEqual(again.code, 1);
-  match(again.stderr, /Cannot branch shop as shop-test: a database of that name exists/);
+  match(again.stderr, /Cannot branch shop as shop-test: a database with that name already exists/);
   await second.execute("DELETE FROM t WHERE id > 7");
   await second.branch("third");
   strictEqual((await leader.request("DELETE", "/v1/databases/shop")).status, 200);

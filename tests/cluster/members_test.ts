@@ -158,7 +158,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     // It was not told: nobody sends it anything any more. It asks, and ends.
     const { code, output } = await fourth.ended();
     strictEqual(code, 1, output);
-    match(output, new RegExp(`Member ${id} was removed from the cluster`));
+    match(output, new RegExp(`Node ${id} was removed from the cluster`));
     await writer.writes(20);
     await writer.stop();
     strictEqual(await memberOf(cluster, fourth), undefined);

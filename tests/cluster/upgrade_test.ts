@@ -222,7 +222,7 @@ fromEachRelease(
     await lead(first);
     match(await deploy(), /^statement_refused: .*the leader runs an older version of walraft/);
     await lead(second);
-    match(await deploy(), /^statement_refused: .*member \d runs an older version of walraft/);
+    match(await deploy(), /^statement_refused: .*node \d runs an older version of walraft/);
     for (const node of [first, last]) await node.stop();
     await startAll(cluster, PRESENT_PROGRAM, [first, last]);
     strictEqual(await deploy(), "done");
@@ -284,7 +284,7 @@ fromEachRelease(
     await lead(first);
     match(await rollBack(swap), /^statement_refused: .*the leader runs an older version of walraft/);
     await lead(second);
-    match(await rollBack(swap), /^statement_refused: .*member \d runs an older version of walraft/);
+    match(await rollBack(swap), /^statement_refused: .*node \d runs an older version of walraft/);
     for (const node of [first, last]) await restart(node, PRESENT_PROGRAM);
 
     // The last one has its databases in files, misses the entry, and comes back with the release.

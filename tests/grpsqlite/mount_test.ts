@@ -38,7 +38,7 @@ for (const version of [1, 2] as const) {
     await writer.heartbeat();
     deepStrictEqual(await pages.rows("SELECT a FROM t"), [[1]]);
 
-    const mounted = /Cannot write to main: a program at 127\.0\.0\.1 has mounted it to write/;
+    const mounted = /Cannot write to main: a program at 127\.0\.0\.1 has mounted it for writing/;
     await rejects(pages.execute("INSERT INTO t VALUES (2)"), { code: "database_mounted", message: mounted });
     await rejects(pages.mount("main", "rw", { version }), mounted);
     equal(await (await pages.mount("main", "ro", { version })).value("SELECT a FROM t"), 1);
@@ -125,7 +125,7 @@ Deno.test("whoever looks after the cluster sees who has mounted a database, and 
   equal(await pages.node.cancel("main", mount.id), "cancelled");
   // Also when the next one has changed nothing.
   await (await pages.mount("main", "rw", { version: 2 })).close();
-  await rejects(writer.heartbeat(), /not mounted any more/);
+  await rejects(writer.heartbeat(), /no longer mounted/);
   await pages.execute("INSERT INTO t VALUES (1)");
   await rejects(writer.run("INSERT INTO t VALUES (2)"));
   deepStrictEqual(await pages.rows("SELECT a FROM t"), [[1]]);
@@ -137,7 +137,7 @@ Deno.test("a database that was dropped does not come back because somebody had m
   await writer.run("CREATE TABLE t (a)");
   await pages.node.dropDatabase("main", 10_000);
   await (await pages.mount("other", "rw", { version: 2 })).close();
-  await rejects(writer.heartbeat(), /not mounted any more/);
+  await rejects(writer.heartbeat(), /no longer mounted/);
   await rejects(writer.run("INSERT INTO t VALUES (1)"));
   await rejects(pages.rows("SELECT a FROM t"), { code: "database_not_found" });
 });
@@ -148,7 +148,7 @@ Deno.test("programs that are refused again and again push out nobody", async () 
   using client = new GrpcClient(pages.port);
   const open = encodeMessage(CALLS_V2.Open.request, { database: "main" });
   for (let i = 0; i <= 2 * LIMITS.pagesClientsMax; i++) {
-    await rejects(client.call(`${SERVICE_V2}Open`, open), /has mounted it to write/);
+    await rejects(client.call(`${SERVICE_V2}Open`, open), /has mounted it for writing/);
   }
   await writer.run("CREATE TABLE t (a)");
 });
@@ -159,12 +159,12 @@ Deno.test("a mount keeps to the quotas of its database", async () => {
   await pages.execute("INSERT INTO quotas VALUES ('main', 65536, NULL, NULL)", SETTINGS_DATABASE);
   const writer = await pages.mount("main", "rw", { version: 2 });
   await writer.run("CREATE TABLE t (a)");
-  await rejects(writer.run(MANY_ROWS), /more than its quota of 65536 bytes/);
+  await rejects(writer.run(MANY_ROWS), /exceeds its quota of 65536 bytes/);
   await writer.run("INSERT INTO t VALUES (1)");
   deepStrictEqual(await writer.run("SELECT count(*) FROM t; PRAGMA integrity_check"), [[1], ["ok"]]);
 
   await pages.execute("UPDATE quotas SET writes_per_second = 1", SETTINGS_DATABASE);
   await rejects(async () => {
     for (let i = 0; i < 5; i++) await writer.run("INSERT INTO t VALUES (1)");
-  }, /its quota is 1 writes a second/);
+  }, /its quota is 1 writes per second/);
 });

@@ -267,7 +267,7 @@ export class Faults {
 
 /** Whether a process has ended itself because it does not belong to the cluster any more. */
 export function wasRemoved(error: Error | undefined): boolean {
-  return error !== undefined && /^Member \d+ was removed from the cluster/.test(error.message);
+  return error !== undefined && /^Node \d+ was removed from the cluster/.test(error.message);
 }
 
 /** Whether a process may end itself for this reason in a simulation that injects faults. */

@@ -254,16 +254,16 @@ Deno.test("Archiver: members with another archive, or none, stop it until they h
   await archiving.write(addRows());
   await archiving.wait(3_000);
   for (const id of [1, 2, 3]) {
-    match(await problemAt(id), /^member 3 has the archive elsewhere, and others have memory; start all/);
+    match(await problemAt(id), /^node 3 has the archive elsewhere, but other nodes have memory; start all/);
   }
 
   delete tuning.archive;
   await cluster.restart(3);
   await archiving.wait(3_000);
-  match(await problemAt(2), /^member 3 has no archive/);
+  match(await problemAt(2), /^node 3 has no archive/);
   await cluster.finish(archiving.leader.transferLeadership(3, 10_000));
   await archiving.wait(12_000);
-  match(await problemAt(2), /^member 3 has no archive/);
+  match(await problemAt(2), /^node 3 has no archive/);
   ok(metric(cluster.node(2), "archive_behind_seconds") > 15);
   deepStrictEqual([archiving.files().length, other.objects.size], [count, 0]);
 

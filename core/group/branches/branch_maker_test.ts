@@ -106,7 +106,10 @@ Deno.test("a branch is rejected if a voter lacks disk space for it", async () =>
   const { disk } = bench.cluster.member(3);
   disk.capacityBytes = disk.usedBytes + ROW_COUNT * 2_048;
   bench.holdCopies(2);
-  await rejects(bench.branch("main", "test"), { code: "disk_full", message: /member 3 has no room/ });
+  await rejects(bench.branch("main", "test"), {
+    code: "disk_full",
+    message: /node 3 does not have \d+ bytes of free disk space/,
+  });
   bench.releaseCopies(2);
   disk.capacityBytes = Infinity;
   await bench.branch("main", "test");

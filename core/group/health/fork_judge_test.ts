@@ -137,7 +137,7 @@ Deno.test("ForkJudge blames the sender of an entry that breaks the sender's own 
 Deno.test("ForkJudge immediately stops a node whose disk lost acknowledged entries", () => {
   const bench = new Bench();
   bench.judge.suspect({ index: 5, reason: "acknowledged_entries_missing", leader: 2 });
-  match(bench.fatal[0]!, /Entry 5.*acknowledged.*empty data folder/);
+  match(bench.fatal[0]!, /Entry 5.*acknowledged.*empty data directory/);
 });
 
 Deno.test("ForkJudge compares the log found at startup with the leader's log once", async () => {
@@ -251,7 +251,7 @@ async function othersGoOn(cluster: NodeCluster, wrong: number): Promise<void> {
   deepStrictEqual(await cluster.rows(others[1]!, "SELECT count(*) FROM t WHERE a = 'after'"), [[1]]);
   await rejects(
     cluster.boot(wrong),
-    new RegExp(`Cannot start: .*entry ${report.index} .*fork\\.json.*empty folder`),
+    new RegExp(`Cannot start: .*entry ${report.index} .*fork\\.json.*empty directory`),
   );
 }
 

@@ -27,9 +27,15 @@ const WHAT_TO_DO = "Keep the data directory for investigation, remove this node 
   `rejoin it with an empty directory. Or delete ${FORK_REPORT_PATH} to try again at your own risk: the node ` +
   "serves its own version of the data until it detects the fork again";
 
+/** The advice stored in the file. Its wording is part of format version 1. */
+const STORED_ADVICE =
+  "Keep the data folder for an examination, remove this node from the cluster and let it " +
+  `join again with an empty folder. Or delete ${FORK_REPORT_PATH} to try again at your own risk: the node ` +
+  "shows its own version of the data until it meets the fork again";
+
 /** Writes the report; it is durable when this resolves. */
 export function writeForkReport(disk: Disk, report: ForkReport): Promise<void> {
-  const file = { formatVersion: FORMAT_VERSION, ...report, whatToDo: WHAT_TO_DO };
+  const file = { formatVersion: FORMAT_VERSION, ...report, whatToDo: STORED_ADVICE };
   const text = `${JSON.stringify(file, undefined, 2)}\n`;
   return replaceFile(disk, FORK_REPORT_PATH, new TextEncoder().encode(text));
 }
@@ -78,7 +84,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
 
 /** Describes the fork and the remedy for an operator. */
 export function explainFork({ nodeId, index, reason, ours, theirs }: ForkReport): string {
-  const held = Object.entries(theirs).map(([id, mark]) => `member ${id} ${describe(mark)}`).join(", ");
+  const held = Object.entries(theirs).map(([id, mark]) => `node ${id} holds ${describe(mark)}`).join(", ");
   return `the log of node ${nodeId} differs from the majority's: at entry ${index} it holds ${
     describe(ours)
   }; ` +

@@ -33,9 +33,9 @@ Deno.test("explainFork() gives the file, the index, each node's entry and the re
   const text = explainFork(REPORT);
   match(text, /the log of node 3/);
   match(text, /at entry 41 it holds term 2, running hash 000000ab, committed/);
-  match(text, /member 1 term 2, running hash 000000cd, committed, member 2 nothing/);
+  match(text, /node 1 holds term 2, running hash 000000cd, committed, node 2 holds no entry/);
   match(text, /fork\.json/);
-  match(text, /remove this node from the cluster .* empty folder/);
+  match(text, /remove this node from the cluster .* empty directory/);
   match(text, /delete fork\.json to try again/);
 });
 
@@ -45,6 +45,6 @@ Deno.test("readForkReport() throws on a corrupt report instead of ignoring it", 
   const whole = new TextDecoder().decode(disk.contentOf(FORK_REPORT_PATH));
   for (const text of ["", "null", "{}", whole.slice(0, 100), whole.replace('"theirs"', '"thiers"')]) {
     disk.putFile(FORK_REPORT_PATH, new TextEncoder().encode(text));
-    throws(() => readForkReport(disk), /Cannot read fork\.json.*damaged.*delete fork\.json/);
+    throws(() => readForkReport(disk), /Cannot read fork\.json.*corrupt.*delete fork\.json/);
   }
 });

@@ -16,12 +16,12 @@ Deno.test("no rollback is logged until every node is known to support it", async
   const bench = await RollbackCluster.start(3);
   const { cluster } = bench;
   await bootWith(bench, 3, OLDER);
-  await rejects(bench.rollBack(), { code: "statement_refused", message: /member 3 runs an older version/ });
+  await rejects(bench.rollBack(), { code: "statement_refused", message: /node 3 runs an older version/ });
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
   await rejects(bench.rollBack(), {
     code: "statement_refused",
-    message: /member 3 may run an older version/,
+    message: /node 3 may run an older version/,
   });
   await bootWith(bench, 3, undefined);
   const { featureGate } = cluster.node(bench.leader).member.group;

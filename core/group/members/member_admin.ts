@@ -414,7 +414,7 @@ export class MemberAdmin {
 }
 
 function named(members: readonly ProgressStatus[]): string {
-  return members.map(({ id }) => `member ${id}`).join(", ");
+  return members.map(({ id }) => `node ${id}`).join(", ");
 }
 
 function rejection(

@@ -126,7 +126,7 @@ export class QuorumContact {
       (voters.includes(id) || votersOutgoing.includes(id)) &&
       this.#tick - this.#lastContactAt(id) > this.#patience
     );
-    return unresponsive.map(({ id, httpAddress }) => `member ${id} (${httpAddress})`).join(", ");
+    return unresponsive.map(({ id, httpAddress }) => `node ${id} (${httpAddress})`).join(", ");
   }
 
   #lastContactAt(member: NodeId): number {

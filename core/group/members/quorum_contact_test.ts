@@ -42,7 +42,7 @@ for (const survivor of [1, 2]) {
     strictEqual(read.error.code, "no_quorum");
     for (const { error, ms } of [write, read]) {
       ok(ms <= 3_000, `after ${ms} ms`);
-      for (const id of others) match(error.message, new RegExp(`member ${id} \\(127.0.0.1:800${id}\\)`));
+      for (const id of others) match(error.message, new RegExp(`node ${id} \\(127.0.0.1:800${id}\\)`));
     }
     // Later requests fail immediately.
     const next = await outcome(cluster, cluster.write(survivor, INSERT, { timeoutMs: 30_000 }));
@@ -73,7 +73,7 @@ Deno.test("an unreachable leader is not reported as quorum loss, and writes cont
     cluster.network.partition([leader], others);
     await cluster.finish(Promise.all(others.map((id) => cluster.write(id, INSERT, { timeoutMs: 30_000 }))));
     for (const id of others) {
-      strictEqual(count(cluster, "quorum_lost", id), 0, `member ${id}, round ${round}`);
+      strictEqual(count(cluster, "quorum_lost", id), 0, `node ${id}, round ${round}`);
     }
     cluster.network.partition([leader], others, false);
     await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
@@ -138,7 +138,7 @@ Deno.test("quorum loss ends as soon as a majority responds, even before the next
     known: { current: { voters: [1, 2, 3], members, nextNodeId: 4, ...none } },
   });
   for (let tick = 0; tick < 60; tick++) contact.sweep();
-  match(`${contact.loss}`, /nothing is heard from member 2 \(h2\), member 3 \(h3\)/);
+  match(`${contact.loss}`, /no response from node 2 \(h2\), node 3 \(h3\)/);
   contact.heard(3);
   strictEqual(contact.loss, undefined);
 });

@@ -98,7 +98,9 @@ Deno.test("a deployment is rejected, naming the node, while some node may not su
   await cluster.until(() => cluster.node(3).isReady());
   const rejected = (words: RegExp) =>
     rejects(call(cluster, 2, "modules.deploy", SHOP), { code: "statement_refused", message: words });
-  await rejected(/member 3 runs an older version of walraft, .* \(it speaks version 4 .* Upgrade it/);
+  await rejected(
+    /node 3 runs an older version of walraft, .* \(it uses peer protocol version 4, .* Upgrade it/,
+  );
   deepStrictEqual(await cluster.rows(2, "SELECT name FROM sqlite_schema"), [["t"]]);
 
   // The version of a node that has been down since the leader started is unknown.
@@ -106,7 +108,7 @@ Deno.test("a deployment is rejected, naming the node, while some node may not su
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
   await cluster.until(() => cluster.node(1).isReady());
-  await rejected(/member 3 may run an older version .* Start it, or remove it/);
+  await rejected(/node 3 may run an older version .* Start it, or remove it/);
   await cluster.boot(3);
   await cluster.until(() => cluster.node(3).isReady());
   await call(cluster, 2, "modules.deploy", SHOP);
@@ -123,7 +125,7 @@ Deno.test("a deployment is rejected, naming the node, while some node may not su
 Deno.test("the settings database rejects modules", async () => {
   const cluster = await NodeCluster.start(1);
   const rejection = await call(cluster, 1, "modules.deploy", SHOP, SETTINGS_DATABASE).catch(String);
-  match(String(rejection), /_walraft has the settings of the cluster/);
+  match(String(rejection), /_walraft is reserved for the cluster's settings/);
   await cluster.close();
 });
 

@@ -43,7 +43,7 @@ Deno.test("MountedWriter immediately rejects other writes, naming the holder, un
 
   const { index, term, committed } = await writer.commit(writer.index, PAGES, 1_000);
   deepStrictEqual([index, term], [2, 1]);
-  await rejects(async () => await writer.commit(writer.index, PAGES, 1_000), /another commit is under way/);
+  await rejects(async () => await writer.commit(writer.index, PAGES, 1_000), /another commit is in progress/);
   bench.commit();
   await committed;
   equal(writer.index, 2);
@@ -52,7 +52,7 @@ Deno.test("MountedWriter immediately rejects other writes, naming the holder, un
   writer.close();
   await rejects(async () => await writer.commit(2, PAGES, 1_000), {
     code: "not_found",
-    message: /not mounted any more/,
+    message: /no longer mounted/,
   });
   void bench.write("after");
   deepStrictEqual(bench.names(1), ["after"]);

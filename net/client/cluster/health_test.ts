@@ -49,9 +49,9 @@ Deno.test("status reports unreachable nodes and lost quorum", async () => {
   ]);
   cluster.crash(1);
   deepStrictEqual(await troubleOf(cluster, 2, [1, 3]), [
-    "trouble: Cannot reach a majority of the voters: nothing is heard from member 1 (127.0.0.1:8001), member 3 " +
-    "(127.0.0.1:8003). Start them again, and where addresses have changed, name the new ones with --join; if they are " +
-    "lost for good, see walraft recover --help",
+    "trouble: Cannot reach a majority of the voters: no response from node 1 (127.0.0.1:8001), node 3 " +
+    "(127.0.0.1:8003). Restart them, and pass any changed addresses with --join; if they are " +
+    "permanently lost, see walraft recover --help",
   ]);
   cluster.member(2).kill();
 });

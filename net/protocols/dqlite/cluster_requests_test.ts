@@ -84,7 +84,7 @@ Deno.test("the last voter keeps its vote, and go-dqlite is not made to ask again
     wire.cluster.members.every(({ id, fatal }) => ![2, 3].includes(id) || fatal.length > 0)
   );
   const request = { kind: "assign", nodeId: 1, role: Role.spare } as const;
-  match(await wire.failure(wire.at(1).assign(request)), /^1 .*nobody would have a vote/);
+  match(await wire.failure(wire.at(1).assign(request)), /^1 .*no voter would remain/);
   for (const id of [2, 3]) wire.cluster.member(id).fatal.length = 0;
   await wire.cluster.close();
 });

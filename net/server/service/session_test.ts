@@ -226,7 +226,7 @@ Deno.test("Session: a statement waiting for the write lock can be canceled from 
   await cluster.finish(reader.run(only("BEGIN"), []));
   const caller = new AbortController();
   const insert = Promise.resolve(reader.run(only("INSERT INTO t VALUES ('nor this')"), [], caller.signal));
-  const gaveUp = rejects(insert, { code: "cancelled", message: /gave up while it waited/ });
+  const gaveUp = rejects(insert, { code: "cancelled", message: /cancelled it while it waited/ });
   await cluster.advance(50);
   caller.abort();
   await cluster.finish(gaveUp);

@@ -2,29 +2,35 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { Sites } from "./history/site.ts";
 import type { ObjectStore } from "./object_store.ts";
 
-/** The archive as a node is started with it; all members have the same. */
+/** A node's archive configuration. All nodes of a cluster must use the same archive. */
 export interface ArchiveOptions {
   readonly store: ObjectStore;
-  /** A database that changes is written so often, if the requests of all databases together allow it. */
+  /** The interval at which a changing database is uploaded, as long as the shared request budget allows. */
   readonly everyMs: Milliseconds;
-  /** Any moment that is not older can be brought back. */
+  /** The retention period. Any point in time within it can be restored. */
   readonly keepMs: Milliseconds;
-  /** For all databases together. */
+  /** The request budget, shared by all databases. */
   readonly requestsPerSecond: number;
   /** Specific to each node. Without it, a running copy is detected only after one of the two has archived a change. */
   readonly sites?: Sites | undefined;
-  /** Left out: `PERIODS`. Tests have shorter ones. */
+  /** Defaults to `PERIODS`. Tests use shorter periods. */
   readonly periods?: ArchivePeriods;
 }
 
 export interface ArchivePeriods {
-  /** Levels 1 to 3: what changed within so long, in one file. A restore reads some dozens of files instead of thousands. */
+  /**
+   * The time span that one merged file covers at levels 1 to 3. Merging lets a restore read dozens of files
+   * instead of thousands.
+   */
   readonly windowsMs: readonly Milliseconds[];
-  /** The interval at which the leader renews its claim. It stops writing after ten intervals without a renewal. */
+  /** The interval at which the leader renews its lease. It stops writing after ten intervals without a renewal. */
   readonly leaseRenewalMs: Milliseconds;
-  /** A file of level 0 stays so long after it was merged. Its name fences off a leader whose claim has not run out: far over ten `leaseRenewalMs`. */
+  /**
+   * How long a level-0 file is kept after it is merged. Its name fences off a deposed leader whose lease has
+   * not expired, so this must far exceed ten times `leaseRenewalMs`.
+   */
   readonly mergedKeepMs: Milliseconds;
-  /** From the beginning of one check to that of the next. */
+  /** The interval between the starts of consecutive checks. */
   readonly checkMs: Milliseconds;
 }
 

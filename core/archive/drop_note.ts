@@ -1,4 +1,7 @@
-/** That a database was dropped: its files stay, but it has no state from then on. README.md has the format. */
+/**
+ * Records that a database was dropped. Its files remain, but it has no state after this point. README.md
+ * describes the format.
+ */
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { FileOrigin } from "./ltx/header.ts";
 import { droppedName } from "./names.ts";
@@ -7,7 +10,7 @@ import type { ObjectStore } from "./object_store.ts";
 export interface DropNote {
   readonly index: LogIndex;
   readonly timeMs: Milliseconds;
-  /** Number of its last file. Those behind it are of another database of the name. */
+  /** The number of the database's last file. Later files belong to a new database with the same name. */
   readonly last: number;
   /** The history in which the database was dropped. Older releases omit it. */
   readonly origin?: FileOrigin;
@@ -19,7 +22,7 @@ export function encodeDropNote(note: DropNote): Uint8Array {
   return new TextEncoder().encode(`${JSON.stringify({ version: VERSION, ...note })}\n`);
 }
 
-/** Undefined: it is damaged, or of a later version. */
+/** Returns undefined if the note is corrupt or has a newer version. */
 export function decodeDropNote(bytes: Uint8Array | undefined): DropNote | undefined {
   try {
     const { version, index, timeMs, last, origin } = JSON.parse(new TextDecoder().decode(bytes));

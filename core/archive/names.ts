@@ -1,10 +1,16 @@
-/** Names of the objects of an archive; README.md has the table. */
+/** Builds and parses the names of archive objects. README.md lists them. */
 import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 
-/** Snapshots; files of level 0 hold what changed in one interval, levels between them what changed in longer ones. */
+/**
+ * The level of snapshots. A level-0 file holds one interval's changes, and the levels in between cover longer
+ * spans.
+ */
 export const SNAPSHOT_LEVEL = 9;
 
-/** A file of a database: what changed from the end of file `first - 1` to the end of file `last`. A snapshot begins at 1. */
+/**
+ * A database's archive file, holding the changes from the end of file `first - 1` to the end of file `last`.
+ * A snapshot starts at 1.
+ */
 export interface ArchiveFile {
   readonly level: number;
   readonly first: number;
@@ -16,7 +22,7 @@ const DROPPED = /^([^/]+)\/dropped\/([0-9a-f]{16})$/;
 const PROGRESS = /^_walraft\/progress\/([0-9a-f]{16})$/;
 const OWNER = /^_walraft\/owners\/([0-9]{8})$/;
 
-/** All files of a level of a database, in the order of their first numbers. */
+/** Returns the prefix of a database's files at one level. They are listed in order of their first numbers. */
 export function levelPrefix(database: string, level: number): string {
   return `${database}/${level.toString(16).padStart(4, "0")}/`;
 }
@@ -25,7 +31,7 @@ export function fileName(database: string, { level, first, last }: ArchiveFile):
   return `${levelPrefix(database, level)}${toHex(first)}-${toHex(last)}.ltx`;
 }
 
-/** Undefined: the object is no such file. */
+/** Returns undefined if the name is not an archive file name. */
 export function parseFileName(name: string): ArchiveFile & { readonly database: string } | undefined {
   const [, database = "", level, first = "", last = ""] = FILE.exec(name) ?? [];
   if (level === undefined || !DATABASE_NAME_PATTERN.test(database)) return undefined;
@@ -33,12 +39,12 @@ export function parseFileName(name: string): ArchiveFile & { readonly database: 
   return file.first >= 1 && file.first <= file.last && Number.isSafeInteger(file.last) ? file : undefined;
 }
 
-/** The notes that a database was dropped, oldest first. */
+/** Returns the prefix of a database's drop notes, which are listed oldest first. */
 export function droppedPrefix(database: string): string {
   return `${database}/dropped/`;
 }
 
-/** @param last number of the last file of the database that was dropped */
+/** @param last the number of the dropped database's last file */
 export function droppedName(database: string, last: number): string {
   return `${droppedPrefix(database)}${toHex(last)}`;
 }
@@ -48,7 +54,7 @@ export function parseDroppedName(name: string): number | undefined {
   return last === undefined ? undefined : fromHex(last);
 }
 
-/** The notes of how far the archive is, oldest first. */
+/** The prefix of the progress notes, which are listed oldest first. */
 export const PROGRESS_PREFIX = "_walraft/progress/";
 
 export function progressName(number: number): string {
@@ -60,7 +66,10 @@ export function parseProgressName(name: string): number | undefined {
   return number === undefined ? undefined : fromHex(number);
 }
 
-/** The notes of which cluster writes here, oldest first. */
+/**
+ * The prefix of the owner notes, which record the cluster that writes the archive. They are listed oldest
+ * first.
+ */
 export const OWNERS_PREFIX = "_walraft/owners/";
 
 export function ownerName(number: number): string {

@@ -1,33 +1,34 @@
 import type { Milliseconds } from "../base/ids.ts";
 
 /**
- * Where an archive lies: objects that are written once, under names. Names are texts such as `shop/0009/NAME.ltx`. All calls reject with
- * NodeError `archive_failed` when the store cannot be reached, refuses, or answers nonsense, after repeated attempts.
+ * The storage for an archive: write-once objects with names such as `shop/0009/NAME.ltx`. After retries,
+ * every call rejects with NodeError `archive_failed` if the store is unreachable, denies the request or
+ * returns an invalid response.
  */
 export interface ObjectStore {
-  /** For messages: `s3://bucket/prefix`, or a folder. */
+  /** The name shown in messages: `s3://bucket/prefix` or a directory. */
   readonly name: string;
   /**
-   * Writes an object, unless the name is taken. Two that write the same name at once: one of them has written it.
-   *
-   * @param pieces of at most `LIMITS.archivePieceBytesMax`, not changed later; the object is there as a whole or not at all
-   * @param timeMs the moment that the object shows, for stock Litestream
-   * @returns false when the name was taken, by whomever
+   * Atomically writes an object unless the name exists. If two callers write the same name concurrently,
+   * exactly one succeeds.
+   * @param chunks at most `LIMITS.archivePieceBytesMax` each; they must not be modified later
+   * @param timeMs the time of the object's state, recorded for stock Litestream
+   * @returns false if the name already existed, regardless of who wrote it
    */
   put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean>;
-  /** Undefined: there is no such object. A range beyond the end gives what there is. */
+  /** Returns undefined if the object does not exist. A range past the end returns the available bytes. */
   get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined>;
-  /** Objects whose names begin so, by their names; `after` leaves out those up to and including that name. */
+  /** Lists the objects with a prefix in name order, starting after the name `after`. */
   list(prefix: string, after?: string): AsyncIterable<ObjectInfo>;
-  /** The parts of names between `prefix` and the next `/`, each once: the databases of an archive. */
+  /** Lists the distinct name segments between `prefix` and the next `/`, such as the databases in an archive. */
   listDirectories(prefix: string): AsyncIterable<string>;
-  /** Names without an object are no error. */
+  /** Deletes objects. Missing objects are ignored. */
   remove(names: readonly string[]): Promise<void>;
 }
 
 export type ObjectChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** From an offset on, or the last bytes. */
+/** A byte range, given either as an offset and length or as a suffix length. */
 export type ObjectRange =
   | { readonly from: number; readonly length: number }
   | { readonly last: number };
@@ -35,6 +36,6 @@ export type ObjectRange =
 export interface ObjectInfo {
   readonly name: string;
   readonly bytes: number;
-  /** When it was written, by the clock of the store. */
+  /** When the object was written, on the store's clock. */
   readonly writtenMs: Milliseconds;
 }

@@ -1,4 +1,4 @@
-/** Which cluster writes into an archive. README.md, "Whose archive it is", has the rules. */
+/** Determines which cluster may write to an archive. */
 import { isSuccessor } from "../base/cluster_lineage.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
@@ -11,11 +11,11 @@ import type { ObjectStore } from "./object_store.ts";
 import { isMark, isWriter, type Writer } from "./progress.ts";
 import { findNewest } from "./write/newest_file.ts";
 
-/** The cluster that writes into an archive: the last one that has said so. */
+/** An owner note. The cluster in the latest one owns the archive. */
 export interface Owner {
   readonly number: number;
   readonly clusterId: string;
-  /** As it is stored. */
+  /** The note exactly as it is stored. */
   readonly bytes: Uint8Array;
   readonly timeMs: Milliseconds;
   /** Differs between notes, even if the archive was emptied and a number is used again. */
@@ -33,21 +33,23 @@ export interface Takeover {
 export const TAKEOVER_COMMAND = "walraft take-archive";
 
 const VERSION = 1;
-/** Folders, and objects in each, among which files of Litestream are looked for: the place may hold millions of other things. */
+/**
+ * Maximum directories, and objects in each, searched for Litestream files. The store may hold millions of
+ * unrelated objects.
+ */
 const LOOKED_AT_MAX = 100;
 
-/** Stands for a cluster in the headers of files. */
+/** Returns the hash that identifies a cluster in file headers. */
 export function clusterHashOf(clusterId: string): number {
   return crc32(new TextEncoder().encode(clusterId));
 }
 
 /**
- * Makes the cluster the owner of an empty archive, or of that of the cluster from which it was recovered. Into any other archive that is
- * not its own, nothing is written.
- *
+ * Makes the cluster the owner of an empty archive, or of the archive of the cluster that it was recovered
+ * from. Nothing is written to any other cluster's archive.
  * @param seen the result of `readOwner`
  * @returns the cluster's owner note
- * @throws NodeError `archive_failed` when the cluster must not write to the archive
+ * @throws NodeError `archive_failed` if the cluster must not write to the archive
  */
 export async function acquireArchive(
   store: ObjectStore,
@@ -79,7 +81,10 @@ function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
   );
 }
 
-/** For an archive without an owner note: it is empty, or this cluster kept writing to it after the notes were deleted. */
+/**
+ * Whether an archive without an owner note is empty, or was written by this cluster and has since lost its
+ * notes.
+ */
 async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boolean> {
   const file = await firstFile(store);
   if (file === undefined) return true;
@@ -116,7 +121,7 @@ export async function wasOwner(store: ObjectStore, clusterId: string): Promise<b
   return (await readOwners(store)).some((owner) => owner.clusterId === clusterId);
 }
 
-/** Oldest first. */
+/** Returns all owner notes, oldest first. */
 export async function readOwners(store: ObjectStore): Promise<Owner[]> {
   const owners: Owner[] = [];
   for await (const { name } of store.list(OWNERS_PREFIX)) {
@@ -127,18 +132,19 @@ export async function readOwners(store: ObjectStore): Promise<Owner[]> {
 }
 
 /**
- * Tells archives apart, which their addresses do not: one folder has other paths on other machines, and two stores may have buckets of one
- * name. It changes with the owner. Undefined: the place is empty.
+ * Returns an identifier for the archive that changes with its owner, or undefined if the store is empty. URLs
+ * cannot serve this purpose: a directory has different paths on different machines, and two stores may have
+ * buckets with the same name.
  */
 export async function fingerprintOf(store: ObjectStore): Promise<string | undefined> {
   return await fingerprint(store, await readOwner(store));
 }
 
 /**
- * Makes the cluster the owner of the archive from which it was restored. May be repeated.
- *
- * @param restoredFrom what `fingerprintOf` said when the restore began
- * @returns false when this is another archive, or a third cluster has taken it over since; nothing was written then
+ * Makes the cluster the owner of the archive that it was restored from. It is safe to retry.
+ * @param restoredFrom the result of `fingerprintOf` when the restore began
+ * @returns false, without writing anything, if this is a different archive or a third cluster has taken it
+ * over since
  */
 export async function takeOverArchive(
   store: ObjectStore,
@@ -148,7 +154,7 @@ export async function takeOverArchive(
 ): Promise<boolean> {
   const owner = await readOwner(store);
   if (await fingerprint(store, owner) !== restoredFrom) {
-    // The answer to an earlier call may have been lost.
+    // This may be a retry after a lost response.
     return owner?.clusterId === clusterId &&
       await fingerprint(store, await readNote(store, owner.number - 1)) === restoredFrom;
   }
@@ -156,7 +162,7 @@ export async function takeOverArchive(
   return (await follow(store, owner, clusterId, timeMs))?.clusterId === clusterId;
 }
 
-/** Undefined: no cluster has written here. */
+/** Returns the current owner, or undefined if no cluster has written to the archive. */
 export async function readOwner(store: ObjectStore): Promise<Owner | undefined> {
   let number = 0;
   for await (const { name } of store.list(OWNERS_PREFIX)) number = parseOwnerName(name) ?? number;
@@ -174,7 +180,7 @@ async function readNote(store: ObjectStore, number: number): Promise<Owner | und
   return { number, clusterId, timeMs, bytes, key: `${number}-${crc32(bytes)}`, ...takeover };
 }
 
-/** The name of the first LTX file at or below a folder of the archive. */
+/** Returns the name of the first LTX file in or below a directory of the archive. */
 export async function firstFileBelow(store: ObjectStore, directory: string): Promise<string | undefined> {
   let count = 0;
   for await (const { name } of store.list(`${directory}/`)) {
@@ -186,7 +192,7 @@ export async function firstFileBelow(store: ObjectStore, directory: string): Pro
 async function firstFile(store: ObjectStore): Promise<string | undefined> {
   let count = 0;
   for await (const directory of store.listDirectories("")) {
-    // Such as lost+found, which only root may read.
+    // Skip directories such as lost+found, which only root can read.
     if (!DATABASE_NAME_PATTERN.test(directory)) continue;
     const name = await firstFileBelow(store, directory);
     if (name !== undefined || ++count === LOOKED_AT_MAX) return name;
@@ -196,12 +202,12 @@ async function firstFile(store: ObjectStore): Promise<string | undefined> {
 async function fingerprint(store: ObjectStore, owner: Owner | undefined): Promise<string | undefined> {
   if (owner !== undefined) return `${owner.number}-${owner.clusterId}`;
   const name = await firstFile(store);
-  // The header has the time of the file in milliseconds.
+  // The header is distinctive because it includes the file's time in milliseconds.
   const header = name === undefined ? undefined : await store.get(name, { from: 0, length: HEADER_BYTES });
   return header === undefined ? undefined : `0-${crc32(header).toString(16)}`;
 }
 
-/** Writes the note behind that of the last owner. @returns the owner afterwards: another cluster may have been faster */
+/** Writes the next owner note. @returns the resulting owner, which is another cluster if that one wrote first */
 async function follow(
   store: ObjectStore,
   before: Owner | undefined,
@@ -216,7 +222,10 @@ async function follow(
   return await readOwner(store);
 }
 
-/** Whether the store refuses a name that is taken. What it would write over the note is the note. */
+/**
+ * Whether the store rejects writes to existing names. The probe rewrites the owner note with identical bytes,
+ * so it is harmless.
+ */
 async function keepsNames(store: ObjectStore, { number, bytes, timeMs }: Owner): Promise<boolean> {
   return !await store.put(ownerName(number), [bytes], timeMs);
 }

@@ -25,7 +25,7 @@ async function archiveOf(clusterId: string): Promise<MemoryObjectStore> {
   return store;
 }
 
-/** Why the cluster is refused. It must not even try to write. */
+/** Returns the reason why the cluster is rejected, and asserts that it did not try to write. */
 async function rejection(store: MemoryObjectStore, clusterId: string): Promise<string> {
   store.requests.length = 0;
   const reason = await claim(store, clusterId, 2);

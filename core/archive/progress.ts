@@ -1,4 +1,7 @@
-/** How far an archive is: what one leader leaves for the next. README.md has the format. */
+/**
+ * A progress note, which records how complete the archive is for the next leader. README.md describes the
+ * format.
+ */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import type { HistoryMark } from "./history/own_history.ts";
 import { isSite, type Site } from "./history/site.ts";
@@ -7,7 +10,7 @@ import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 
 export interface Progress {
   readonly clusterId: string;
-  /** Every change of every database up to here is in the archive. */
+  /** Every change to every database up to this index is archived. */
   readonly index: LogIndex;
   readonly check: CheckProgress;
   /** Set only by older releases, when a leader finds the archive ahead of its Raft log. They omit the remaining fields. */
@@ -16,10 +19,10 @@ export interface Progress {
   readonly owner?: number | undefined;
   /** The latest state that has been archived or is about to be. */
   readonly reach?: HistoryMark | undefined;
-  /** The mark of `index`. */
+  /** The history mark at `index`. */
   readonly complete?: HistoryMark | undefined;
   readonly writer?: Writer | undefined;
-  /** The writer has stopped. */
+  /** Set if the writer has stopped. */
   readonly isReleased?: true;
   readonly loss?: Loss | undefined;
 }
@@ -29,7 +32,7 @@ export interface Writer {
   readonly site?: Site | undefined;
 }
 
-/** The last time that the archive, or the files of a database, were found missing. */
+/** The most recent time that the archive, or a database's files, were found missing. */
 export interface Loss {
   readonly wallMs: Milliseconds;
   readonly text: string;
@@ -40,26 +43,26 @@ export interface ProgressNote extends ObjectInfo {
 }
 
 export interface CheckProgress {
-  /** Checks that have ended. */
+  /** The number of completed checks. */
   readonly count: number;
-  /** Time of day at which the last one began; 0: none has. */
+  /** The wall-clock time at which the last check began, or 0 if there has been none. */
   readonly beganMs: Milliseconds;
-  /** The last check that proved all it was to prove. */
+  /** The last check that verified every database that was due. */
   readonly proven?: PointInTime | undefined;
-  /** What the last check found wrong. */
+  /** The verification failure found by the last check. */
   readonly flaw?: string | undefined;
   readonly running?: RunningCheck | undefined;
 }
 
 export interface RunningCheck {
-  /** Published when it began. */
+  /** The published index when the check began. */
   readonly index: LogIndex;
-  /** Time of day at which the check before began. */
+  /** The wall-clock time at which the previous check began. */
   readonly lastMs?: Milliseconds;
-  /** Databases up to this id are done. */
+  /** Databases up to this id have been checked. */
   readonly after: DatabaseId;
   readonly provenCount: number;
-  /** A database could not be proven. */
+  /** Whether some database could not be verified. */
   readonly hasGap: boolean;
   readonly flaw?: string | undefined;
 }
@@ -79,7 +82,7 @@ export function encodeProgress(progress: Progress): Uint8Array {
   return new TextEncoder().encode(`${JSON.stringify({ version: VERSION, ...progress })}\n`);
 }
 
-/** Undefined: it is damaged, or of a later version. That costs requests, and nothing else. */
+/** Returns undefined if the note is corrupt or has a newer version. Losing a note costs only extra requests. */
 export function decodeProgress(bytes: Uint8Array): Progress | undefined {
   try {
     const { version, ...progress } = JSON.parse(new TextDecoder().decode(bytes));
@@ -103,7 +106,7 @@ export function isWriter(value: unknown): value is Writer {
   return Number.isSafeInteger(nodeId) && (site === undefined || isSite(site));
 }
 
-/** Oldest first. */
+/** Lists the progress notes, oldest first. */
 export async function listProgressNotes(store: ObjectStore): Promise<ProgressNote[]> {
   const notes: ProgressNote[] = [];
   for await (const object of store.list(PROGRESS_PREFIX)) {

@@ -11,42 +11,45 @@ import { StateSearch } from "./restore_state.ts";
 
 export interface RestoreDatabaseDeps {
   readonly store: ObjectStore;
-  /** Takes the database, and files of the archive meanwhile. */
+  /** Holds the restored database and the temporarily downloaded archive files. */
   readonly disk: Disk;
   /**
-   * Writes the pages of a file of the archive into a `.db` file. Paths are below the folder of `disk`. Rejects with `archive_failed` when the
-   * file is damaged, and with no other error then.
+   * Applies an archive file to a `.db` file. Paths are relative to `disk`. A corrupt archive file must always
+   * be reported as `archive_failed`.
    */
   readonly unpack: (files: { readonly ltx: string; readonly into: string }) => Promise<LtxHeader>;
 }
 
 export interface RestoreDatabaseOptions {
   readonly database: string;
-  /** The last state at or before it; without it, the newest one. */
+  /** Restores the last state at or before this point. Defaults to the newest state. */
   readonly asOf?: AsOf | undefined;
-  /** Of the cluster whose log indexes are meant, where `asOf` is one. */
+  /** The cluster whose log an index in `asOf` refers to. */
   readonly clusterHash?: number | undefined;
   /** Selects files to skip. Without it, every history in the archive is read. */
   readonly isForeign?: IsForeign | undefined;
-  /** Path of the `.db` file. What lies there is replaced. */
+  /** The path of the `.db` file. An existing file is replaced. */
   readonly into: string;
-  /** What lies there is the state of this number, and only later files are unpacked. */
+  /** The number of the state that `into` already holds. If set, only later files are applied. */
   readonly continues?: number;
-  /** Hears of each piece that comes from the store. */
+  /** Called with the size of each downloaded chunk. */
   readonly onBytes?: (count: number) => void;
 }
 
 export interface RestoredDatabase extends LtxHeader {
-  /** Names of files that were damaged or gone, with the reason. */
+  /** The names of corrupt or missing files, each with the reason. */
   readonly damaged: ReadonlyMap<string, string>;
-  /** With those files, the state would be a later one, or might be. False: other files made up for them. */
+  /** Whether those files may have held a later state. False if other files covered the same changes. */
   readonly isOlder: boolean;
 }
 
-/** Files that are fetched while another one is unpacked: a restore has some dozens of them, most of them small. */
+/**
+ * Maximum files prefetched while another is being applied. A restore reads a few dozen files, most of them
+ * small.
+ */
 const FETCHED_AHEAD_MAX = 4;
 
-/** Brings a state of a database back from an archive as a plain `.db` file. After an error there is no such file. */
+/** Restores a state of a database from an archive to a plain `.db` file. The file is removed on failure. */
 export async function restoreDatabase(
   deps: RestoreDatabaseDeps,
   options: RestoreDatabaseOptions,
@@ -65,7 +68,7 @@ export async function restoreDatabase(
       if (corruption === undefined) {
         return { ...header, damaged: stored.damaged, isOlder: search.isOlder(header, asOf) };
       }
-      // All begins anew: some of its pages may be in the file.
+      // Start over, because some of the bad file's pages may already have been applied.
       stored.passOver(corruption.name, corruption.reason);
     }
   } catch (error) {
@@ -79,7 +82,7 @@ interface Corruption {
   readonly reason: string;
 }
 
-/** @returns the first file that could not be used; then the database is not whole */
+/** @returns the first unusable file, if any, in which case the database is incomplete */
 async function unpackAll(
   deps: RestoreDatabaseDeps,
   { into, onBytes = () => {} }: RestoreDatabaseOptions,
@@ -93,7 +96,7 @@ async function unpackAll(
     const file = files[at];
     if (file === undefined) return;
     const fetched = fetchFile(deps, file, pathOf(at), onBytes);
-    // Who waits for an earlier one hears of it later.
+    // Prevent an unhandled rejection. The error surfaces when this file is awaited.
     fetched.catch(() => {});
     fetches.push(fetched);
   };
@@ -133,7 +136,7 @@ function isExtension({ first, stamp }: LtxHeader, { file, header }: Unpacked): b
   return stamp === undefined || stamp.base === 0 || !isComparable || stamp.base === stateIdOf(header);
 }
 
-/** @returns the file's header, or what is wrong with the file */
+/** @returns the file's header, or a description of the problem */
 async function unpackOne(
   { unpack }: RestoreDatabaseDeps,
   { first, last }: StoredFile,
@@ -150,7 +153,7 @@ async function unpackOne(
   }
 }
 
-/** @returns false when the file is not there any more */
+/** @returns false if the file no longer exists */
 async function fetchFile(
   { store, disk }: RestoreDatabaseDeps,
   { name, bytes }: StoredFile,
@@ -163,7 +166,7 @@ async function fetchFile(
     for (let from = 0; from < bytes;) {
       const chunk = await store.get(name, { from, length: LIMITS.archivePieceBytesMax });
       if (chunk === undefined) return false;
-      // Shorter than it was: the checksum at its end is missing.
+      // The file is shorter than listed. Unpacking will reject it because its final checksum is missing.
       if (chunk.length === 0) return true;
       file.writeAt(chunk, from);
       from += chunk.length;

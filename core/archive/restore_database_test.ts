@@ -17,7 +17,7 @@ class Bench {
   readonly shop = new ArchivedStates(this.store, "shop");
   readonly disk: SimDisk;
 
-  /** Time between two states. */
+  /** The time between consecutive states. */
   readonly stepMs: number;
 
   constructor(seed: number, stepMs = 1000) {
@@ -27,7 +27,7 @@ class Bench {
     this.disk.makeDirectory("tmp");
   }
 
-  /** State n is of log index 10 n. */
+  /** Adds states. State n has log index 10 × n. */
   async change(count: number): Promise<void> {
     for (let i = 0; i < count; i++) {
       const number = this.shop.last + 1;

@@ -4,16 +4,19 @@ import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 
 export interface StoredFile extends ArchiveFile, ObjectInfo {}
 
-/** So many names come with one request. Most databases have fewer files, and then need no list for each level. */
+/**
+ * The number of names that one list request returns. Most databases have fewer files and so need no listing
+ * per level.
+ */
 const CONCURRENT_LISTINGS_MAX = 1_000;
 
-/** The files of one database in an archive, without those that have proved to be damaged or gone. */
+/** The archive files of one database, excluding those found to be corrupt or missing. */
 export class StoredFiles {
   readonly store: ObjectStore;
   readonly database: string;
   readonly #headers = new Map<string, LtxHeader>();
   readonly #corrupt = new Map<string, string>();
-  /** All objects of the database; undefined within: they are too many. */
+  /** The cached listing of the database's objects. Resolves to undefined if there are too many. */
   #all: Promise<ObjectInfo[] | undefined> | undefined;
 
   constructor(store: ObjectStore, database: string) {
@@ -21,18 +24,18 @@ export class StoredFiles {
     this.database = database;
   }
 
-  /** Names of files that one has to do without, and why. */
+  /** The names of unusable files, each with the reason. */
   get damaged(): ReadonlyMap<string, string> {
     return this.#corrupt;
   }
 
   passOver(name: string, reason: string): void {
     if (!this.#corrupt.has(name)) this.#corrupt.set(name, reason);
-    // A file goes when a merged one has come.
+    // List again, because the file may have been replaced by a merged one.
     this.#all = undefined;
   }
 
-  /** The files that were passed over, with the time of their state where that is known. */
+  /** Yields the skipped files, with their headers where known. */
   *passedOver(): Generator<ArchiveFile & { readonly header: LtxHeader | undefined }> {
     for (const name of this.#corrupt.keys()) {
       const file = this.#parse(name);
@@ -40,16 +43,15 @@ export class StoredFiles {
     }
   }
 
-  /** The notes that the database was dropped, oldest first. */
+  /** Returns the database's drop notes, oldest first. */
   dropNotes(): Promise<ObjectInfo[]> {
     return Array.fromAsync(this.#objects(droppedPrefix(this.database)));
   }
 
   /**
-   * Those of a level, in the order of their last numbers.
-   *
-   * @param from number with which the files begin, or a later one
-   * @param to number with which they begin, or an earlier one
+   * Lists the files of one level, sorted by last number.
+   * @param from the lowest first number to include
+   * @param to the highest first number to include
    */
   async list(level: number, from = 1, to = Infinity): Promise<StoredFile[]> {
     const files: StoredFile[] = [];
@@ -63,7 +65,10 @@ export class StoredFiles {
     return files.sort((a, b) => a.last - b.last);
   }
 
-  /** @throws NodeError when it cannot be read; `damaged` has the file from then on, unless the store was to blame */
+  /**
+   * @throws NodeError if the header cannot be read. Unless the store itself failed, the file is also added to
+   * `damaged`
+   */
   async header({ name }: StoredFile): Promise<LtxHeader> {
     const known = this.#headers.get(name);
     if (known !== undefined) return known;
@@ -78,7 +83,10 @@ export class StoredFiles {
     }
   }
 
-  /** Litestream's folders may have names that no database can have. */
+  /**
+   * Parses with a placeholder database name, because Litestream's directory names need not be valid database
+   * names.
+   */
   #parse(name: string): ArchiveFile | undefined {
     return parseFileName(`any${name.slice(this.database.length)}`);
   }
@@ -98,7 +106,10 @@ export class StoredFiles {
   }
 }
 
-/** The file of the lowest level for each number at which one ends, by these numbers: snapshots of Litestream tell when they were made. */
+/**
+ * Returns the lowest-level file for each last number, in ascending order. The lowest level is used because a
+ * Litestream snapshot carries its creation time instead of the time of its state.
+ */
 export function onePerNumber(files: readonly StoredFile[]): StoredFile[] {
   const byNumber = new Map(files.toSorted((a, b) => b.level - a.level).map((file) => [file.last, file]));
   return [...byNumber.values()].sort((a, b) => a.last - b.last);

@@ -6,8 +6,8 @@ import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files
 const MINUTE_MS = 60_000;
 
 /**
- * Files of level 0 are few: they go after an hour where a database is written to all the time. Merged ones take their place, and the
- * longer ago, the longer the time that one may stand for.
+ * The levels to list and how far back. Level 0 stays small, because a busy database's level-0 files are
+ * deleted after an hour. Merged files replace them, and coarser levels are enough for older history.
  */
 const LEVELS: readonly { readonly level: number; readonly agoMsMax: Milliseconds }[] = [
   { level: SNAPSHOT_LEVEL, agoMsMax: Infinity },
@@ -17,20 +17,19 @@ const LEVELS: readonly { readonly level: number; readonly agoMsMax: Milliseconds
   { level: 1, agoMsMax: 70 * MINUTE_MS },
 ];
 
-/** Requests at once. */
 const CONCURRENT_HEADER_READS = 16;
 
 export interface ArchivedChange {
-  /** Of the last state in its step. */
+  /** The header of the last state in the time step. */
   readonly header: LtxHeader;
-  /** What the archive needs for what changed in the step: about as much as changed. */
+  /** The archived size of the step's changes, which approximates how much changed. */
   readonly bytes: number;
 }
 
 /**
- * When a database changed, as the archive knows it: at most one change for each step of time.
- *
- * @param steps ends of the steps, ascending; what came after the last one does not count
+ * Returns the times at which a database changed according to the archive, with at most one change per time
+ * step.
+ * @param steps the end times of the steps, ascending; changes after the last one are ignored
  */
 export async function archivedChanges(
   files: StoredFiles,
@@ -49,7 +48,7 @@ export async function archivedChanges(
   for (const file of onePerNumber(known)) {
     while (file.writtenMs > (steps[step] ?? Infinity)) step++;
     if (step === steps.length) break;
-    // A snapshot has what did not change, too.
+    // A snapshot's size is not counted, because it includes unchanged pages.
     const bytes = file.level === SNAPSHOT_LEVEL && file.last > 1 ? 0 : file.bytes;
     changes.set(step, { file, bytes: (changes.get(step)?.bytes ?? 0) + bytes });
   }
@@ -68,7 +67,7 @@ async function withHeaders(files: StoredFiles, changes: readonly StepChange[]): 
       try {
         return { header: await files.header(file), bytes };
       } catch (error) {
-        // One more moment that cannot be brought back.
+        // Omit a corrupt file, since its state cannot be restored.
         if (files.damaged.has(file.name)) return undefined;
         throw error;
       }

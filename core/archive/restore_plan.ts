@@ -3,8 +3,8 @@ import type { ArchiveFile } from "./names.ts";
 type Range = Pick<ArchiveFile, "first" | "last">;
 
 /**
- * The numbers whose state the files can make, ascending. Gaps leave out what lies behind them, up to the next file that holds the whole
- * database.
+ * Returns the numbers of the states that the files can restore, ascending. After a gap, nothing is restorable
+ * until the next file that holds the whole database.
  */
 export function restorableNumbers(files: readonly Range[]): number[] {
   const numbers: number[] = [];
@@ -18,9 +18,9 @@ export function restorableNumbers(files: readonly Range[]): number[] {
 }
 
 /**
- * The files that make the state of a number, in the order in which they are unpacked: the newest that holds the whole database, then
- * again and again the one that reaches furthest. Of two that reach as far, the shorter one.
- *
+ * Returns the files that restore a state, in the order in which they are applied. It starts with the newest
+ * complete file and then repeatedly takes the file that reaches furthest, preferring the shorter range on a
+ * tie.
  * @param number one of `restorableNumbers`
  */
 export function filesUpTo<File extends Range>(files: readonly File[], number: number): File[] {
@@ -42,9 +42,8 @@ function further<File extends Range>(best: File | undefined, file: File): File {
 }
 
 /**
- * The last item for which a fact holds that holds for all items before it: looks at few of them.
- *
- * @param holds called with one item after the other
+ * Binary-searches for the last item that satisfies a predicate.
+ * @param holds must be true for a prefix of the items and false for the rest; it is called sequentially
  */
 export async function lastWhere<Item>(
   items: readonly Item[],

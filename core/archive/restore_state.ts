@@ -8,20 +8,20 @@ import { fileName, parseDroppedName, SNAPSHOT_LEVEL } from "./names.ts";
 import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files.ts";
 import { filesUpTo, lastWhere, restorableNumbers } from "./restore_plan.ts";
 
-/** A state of a database that the archive has. */
+/** A restorable state of a database. */
 export interface ArchivedState {
-  /** In the order in which they are unpacked. */
+  /** The files, in the order in which they are applied. */
   readonly files: readonly StoredFile[];
-  /** Of the last one. */
+  /** The header of the last file. */
   readonly header: LtxHeader;
 }
 
-/** The archive has no state of a database for the moment. */
+/** The archive has no state of the database at the requested point in time. */
 export class NoState extends NodeError {
   /**
-   * - `never`: it has no file of that database
-   * - `dropped`, `later`: the database had been dropped, or was made later
-   * - `lost`: there may have been such a state, but its files have expired, or are damaged or gone
+   * `never` means that the archive has no file of the database. `dropped` and `later` mean that it had
+   * already been dropped or was created later. `lost` means that the state may have existed, but its files
+   * are expired, corrupt or missing.
    */
   readonly reason: "never" | "dropped" | "later" | "lost";
 
@@ -31,17 +31,17 @@ export class NoState extends NodeError {
   }
 }
 
-/** No merged file stands for a longer time: what ends now has begun since. */
+/** The longest time span that a merged file can cover. */
 const MERGED_MS_MAX = 12 * 3_600_000;
 
-/** Finds the state of a moment among the files of a database. */
+/** Searches a database's files for its state at a point in time. */
 export class StateSearch {
   readonly #files: StoredFiles;
   readonly #clusterHash: number | undefined;
   readonly #isForeign: IsForeign | undefined;
 
   /**
-   * @param clusterHash of the cluster whose log indexes are meant, where a moment is one
+   * @param clusterHash the cluster whose log an index in `asOf` refers to
    * @param isForeign selects the files and drop notes to skip
    */
   constructor(files: StoredFiles, clusterHash: number | undefined, isForeign?: IsForeign) {
@@ -51,9 +51,8 @@ export class StateSearch {
   }
 
   /**
-   * The last state at or before a moment; without one, the newest.
-   *
-   * @throws NoState, which names the moments that there are
+   * Returns the last state at or before `asOf`, or the newest state if it is omitted.
+   * @throws NoState with the available time range
    */
   async find(asOf?: AsOf): Promise<ArchivedState> {
     for (;;) {
@@ -61,13 +60,13 @@ export class StateSearch {
       try {
         return await this.#find(asOf);
       } catch (error) {
-        // Where a header cannot be read, the other files decide.
+        // If a header was unreadable, search again without that file.
         if (this.#files.damaged.size === corruptCount) throw error;
       }
     }
   }
 
-  /** Whether a file that was passed over has a later state that is not behind the moment, or may have. */
+  /** Whether a skipped file may hold a later state that is still at or before `asOf`. */
   isOlder(state: LtxHeader, asOf: AsOf | undefined): boolean {
     return [...this.#files.passedOver()].some(({ last, header }) =>
       last > state.last && (header === undefined || this.#isUpTo(header, asOf))
@@ -77,7 +76,7 @@ export class StateSearch {
   async #find(asOf: AsOf | undefined): Promise<ArchivedState> {
     const snapshots = await this.#files.list(SNAPSHOT_LEVEL);
     const newest = await this.#lastAsOf(snapshots, asOf);
-    // Of a busy database, most files are of other days.
+    // Search near the target first, because most files of a busy database are from other days.
     const near = await this.#listBelowSnapshots(
       snapshots.findLast(({ writtenMs }) => writtenMs + MERGED_MS_MAX <= (newest?.writtenMs ?? 0))?.last,
       snapshots[newest === undefined ? 0 : snapshots.indexOf(newest) + 1]?.last,
@@ -93,7 +92,7 @@ export class StateSearch {
     return state;
   }
 
-  /** @param isExact rather nothing than an older state than that of the moment */
+  /** @param isExact whether to return nothing instead of falling back to an older state */
   async #choose(
     files: readonly StoredFile[],
     asOf: AsOf | undefined,
@@ -107,7 +106,7 @@ export class StateSearch {
     const number = (await this.#lastOwn(candidates))?.last;
     if (wanted === undefined || number === undefined || (isExact && number < wanted.last)) return undefined;
     if (number < wanted.last) {
-      // No list shows a file that is gone.
+      // Record the gap explicitly, because a missing file appears in no listing.
       const next = { level: 0, first: number + 1, last: number + 1 };
       this.#files.passOver(fileName(this.#files.database, next), "it is gone");
     }
@@ -115,7 +114,10 @@ export class StateSearch {
     return { files: chosen, header: await this.#files.header(chosen.at(-1) as StoredFile) };
   }
 
-  /** A foreign file counts as the last own file before it, which keeps times and indexes ascending. */
+  /**
+   * A foreign file is treated as the nearest earlier file of this history, which keeps times and indexes
+   * ascending.
+   */
   async #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
     const ownUpTo = (file: StoredFile): Promise<StoredFile | undefined> =>
       this.#lastOwn(files.slice(0, files.indexOf(file) + 1));
@@ -126,7 +128,10 @@ export class StateSearch {
     return last && await ownUpTo(last);
   }
 
-  /** The files written under one owner note form one history, so its foreign files follow its own files and can be bisected. */
+  /**
+   * Returns the last file that is not foreign. Under one owner note, all foreign files come after this
+   * cluster's files, so a binary search works.
+   */
   async #lastOwn(files: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const isForeign = this.#isForeign;
     let file = files.at(-1);
@@ -146,7 +151,7 @@ export class StateSearch {
   #isUpTo({ timeMs, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
     if (asOf === undefined) return true;
     if ("wallMs" in asOf) return timeMs <= asOf.wallMs;
-    // What another cluster wrote is older: this one took its archive over.
+    // Another cluster's files are always older, because this cluster took the archive over from it.
     return clusterHash !== this.#clusterHash || index <= asOf.index;
   }
 
@@ -155,7 +160,7 @@ export class StateSearch {
     return (await Promise.all(levels)).flat();
   }
 
-  /** What another cluster wrote before has other log indexes. */
+  /** Rejects a lookup by index that lands on a previous cluster's file, whose log indexes are unrelated. */
   #mustBeOfThisCluster(state: LtxHeader, asOf: AsOf | undefined): void {
     const { store, database } = this.#files;
     if (asOf === undefined || "wallMs" in asOf || state.clusterHash === this.#clusterHash) return;
@@ -176,7 +181,7 @@ export class StateSearch {
     if (asOf !== undefined && ("wallMs" in asOf ? asOf.wallMs < timeMs : asOf.index < index)) return;
     throw new NoState(
       "database_not_found",
-      // A file that cannot be read may be that of another database of the name.
+      // An unreadable file may belong to a later database with the same name.
       this.isOlder(state, asOf) ? "lost" : "dropped",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is of ${timeText(state.timeMs)}`,
@@ -185,7 +190,7 @@ export class StateSearch {
 
   async #dropAfter(state: LtxHeader): Promise<Pick<DropNote, "timeMs" | "index"> | undefined> {
     for (const { name, writtenMs } of await this.#files.dropNotes()) {
-      // Earlier notes are of databases that had the name before.
+      // Earlier notes belong to previous databases with the same name.
       if ((parseDroppedName(name) ?? 0) < state.last) continue;
       const note = decodeDropNote(await this.#files.store.get(name));
       if (note?.origin !== undefined && this.#isForeign?.(note.origin) === true) continue;
@@ -193,7 +198,7 @@ export class StateSearch {
     }
   }
 
-  /** Why there is no state, with those that there are. */
+  /** Builds the error that explains why there is no state and gives the available time range. */
   async #nothingAt(asOf: AsOf | undefined, files: readonly StoredFile[]): Promise<NoState> {
     const { store, database } = this.#files;
     const numbers = restorableNumbers(files);
@@ -221,7 +226,10 @@ export class StateSearch {
     );
   }
 
-  /** The files of a dropped database expire one by one. */
+  /**
+   * Explains why no state is restorable. A dropped database's files expire one by one, so a partial set is
+   * not a loss.
+   */
   async #whyNoWhole(files: readonly StoredFile[]): Promise<NoState["reason"]> {
     if (this.#files.damaged.size > 0) return "lost";
     const dropped = (await this.#files.dropNotes()).at(-1);

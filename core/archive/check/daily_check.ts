@@ -35,30 +35,34 @@ export interface DailyCheckDeps extends VerifyDeps {
   readonly events: EventSink;
 }
 
-/** Each check takes one of so many databases that have not changed. */
+/** Each check also verifies one in this many unchanged databases. */
 const TURNS = 30;
-/** The check's part of the requests: the rest is for what has changed. */
+/** The check's share of the request budget. The rest is for uploading changes. */
 const BUDGET_SHARE = 1 / 4;
-/** After so many failures a name waits for the next check. */
+/** After this many failures, a database is skipped until the next check. */
 const ATTEMPTS_MAX = 3;
-/** The same where the store fails for one name, although it answers for the claim in between: some minutes. */
+/**
+ * The attempt limit if the store fails for one database while lease renewals still succeed. The attempts span
+ * a few minutes.
+ */
 const STORE_ATTEMPTS_MAX = 10;
 
-/** What the archive has of a name. */
+/** The archive's objects for one database name. */
 interface Directory {
   readonly files: readonly ListedFile[];
-  /** Notes of drops, with the number of the last file before each. */
+  /** The drop notes, each with the number of the last file before the drop. */
   readonly drops: readonly (ObjectInfo & { readonly last: number })[];
 }
 
 /**
- * Once a day: proves that the databases which have changed can be restored, and a thirtieth of the others. Only then it writes their
- * snapshots and removes their old files. Another leader goes on where this one was.
+ * Verifies once a day that every changed database, and a thirtieth of the others, can be restored. Only after
+ * that does it write a database's snapshot and delete its expired files. A new leader resumes an unfinished
+ * check.
  */
 export class DailyCheck {
   readonly #deps: DailyCheckDeps & { readonly store: RequestBudget };
   readonly #backoff = new Backoff();
-  /** In this check, by name. */
+  /** The number of failures in the current check, by database name. */
   readonly #failureCounts = new Map<string, number>();
   #isWorking = false;
   progress: CheckProgress;
@@ -69,19 +73,22 @@ export class DailyCheck {
     this.progress = progress;
   }
 
-  /** A check is under way, or is to begin. A clock that was far ahead does not put it off. */
+  /**
+   * Whether a check is running or should start. A start time from a clock that was far ahead does not
+   * postpone it.
+   */
   get isDue(): boolean {
     const { running, beganMs } = this.progress;
     return running !== undefined ||
       Math.abs(this.#deps.clock.wallMs() - beganMs) >= this.#deps.periods.checkMs;
   }
 
-  /** What the last check found wrong, or this one has so far. */
+  /** The verification failure found by the running check, or else by the last one. */
   get flaw(): string | undefined {
     return this.progress.running?.flaw ?? this.progress.flaw;
   }
 
-  /** Goes on with the check that is due. */
+  /** Starts or resumes the check that is due. */
   work(): void {
     const { clock, claim } = this.#deps;
     if (this.#isWorking || !this.#backoff.isOver(clock.nowMs())) return;
@@ -132,14 +139,14 @@ export class DailyCheck {
     const { count, proven } = this.progress;
     const { after, index } = this.#running;
     if (database.id <= after || database.id > index) return false;
-    // Ids have regular distances, which a remainder alone would not spread.
+    // Hash the id, because ids are often evenly spaced and a plain modulo would not spread them.
     const turn = (Math.imul(database.id, 0x9e37_79b1) >>> 8) % TURNS;
     return changeIndexOf(database) > (proven?.index ?? 0) || turn === count % TURNS;
   }
 
   /**
-   * @returns false when the name is given up: it must not keep the check from the others
-   * @throws what the work throws, while it is to be tried again
+   * @returns false if the database is skipped after too many failures, so that it cannot block the others
+   * @throws the work's error if it should be retried
    */
   async #attempt(name: string, work: () => Promise<void>): Promise<boolean> {
     await this.#deps.store.whenFree();
@@ -158,7 +165,7 @@ export class DailyCheck {
     }
   }
 
-  /** Where the proof fails, the database is archived anew, and that is proven. */
+  /** Verifies a database. On failure, archives it again in full and verifies the new copy. */
   async #verify(name: string): Promise<void> {
     const { pages, archiveOf } = this.#deps;
     const flaw = await findVerificationFailure(this.#deps, archiveOf(name), name);
@@ -173,7 +180,7 @@ export class DailyCheck {
 
   #found(database: string, what: string): void {
     const { clock, events, claim } = this.#deps;
-    // What a deposed leader sees proves nothing.
+    // A deposed leader's findings are not reliable.
     claim.mustHold();
     events.event("archive_flaw", { database, problem: what });
     this.#advance({ flaw: `at ${timeText(clock.wallMs())} database ${database} ${what}` });
@@ -192,23 +199,30 @@ export class DailyCheck {
     await archiveOf(name).remove([expired], false);
   }
 
-  /** Removes all files of a database that was dropped before the window. What another cluster has left is not this one's to remove. */
+  /**
+   * Deletes all files of a database that was dropped before the retention window. Files left by another
+   * cluster are kept.
+   */
   async #tidyGone(name: string): Promise<void> {
     const { pages, archiveOf, keepMs } = this.#deps;
     const { files, drops } = await this.#list(name);
     const drop = drops.at(-1);
-    // The file of a deposed leader can arrive behind the note.
+    // A deposed leader's upload can arrive after the drop note.
     if ((drop?.last ?? 0) < (newestOf(files)?.last ?? 0)) return await archiveOf(name).noteUnknownDrop();
     if (
       drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
     ) return;
-    // Wherever this is broken off, the name is still noted as dropped, and a snapshot that is left has all files behind it.
+    // In this order, an interruption always leaves the drop note in place, and any remaining snapshot still
+    // has all later files.
     const snapshots = files.filter(({ level }) => level === SNAPSHOT_LEVEL).map((file) => [file]);
     const others = files.filter(({ level }) => level !== SNAPSHOT_LEVEL);
     await archiveOf(name).remove([...snapshots, others, drops], true);
   }
 
-  /** A clock that is far ahead removes nothing by itself. A folder has the leader's clock, so the check before counts as a third one. */
+  /**
+   * Uses the earliest of three times, so that one clock running far ahead cannot expire files. A directory
+   * store shares the leader's clock, so the previous check's start serves as the third.
+   */
   get #keeping(): Keeping {
     const { clock, claim, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;
     const { lastMs = 0 } = this.#running;

@@ -215,7 +215,7 @@ for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 
     await change(archiving, "UPDATE t SET name = hex(randomblob(500))");
     if (stepMs > 0) await archiving.check();
     await change(archiving);
-    // The time of the store is that of the note before the last one.
+    // The store's time comes from the second-to-last progress note.
     const get = store.get.bind(store);
     store.get = (name, range) =>
       new Promise((resolve) =>

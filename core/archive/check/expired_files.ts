@@ -1,24 +1,27 @@
-/** Which files of a database an archive can do without, and when it needs a snapshot for that. */
+/** Decides which of a database's archive files can be deleted, and when that requires a new snapshot. */
 import type { Milliseconds } from "../../base/ids.ts";
 import { type ArchiveFile, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 
-/** The time at which a file was written is never before that of its state: what was written before a moment is older. */
+/**
+ * A file is never written before the time of its state, so a file written before some time holds a state from
+ * before that time.
+ */
 export type ListedFile = ArchiveFile & ObjectInfo;
 
 export interface Keeping {
-  /** By the clock of the store. */
+  /** The current time on the store's clock. */
   readonly nowMs: Milliseconds;
   readonly keepMs: Milliseconds;
   readonly mergedKeepMs: Milliseconds;
 }
 
-/** A restore is to read no more than this part of a snapshot on top of it. */
+/** Maximum size of the changes that a restore applies to a snapshot, as a fraction of the snapshot's size. */
 const CHANGED_SHARE = 1 / 2;
-/** The past stays longer than `keepMs` by up to this part of it. */
+/** History may be kept longer than `keepMs` by up to this fraction. */
 const OVERHANG_SHARE = 1 / 4;
 
-/** Whether the newest state is to be written as a snapshot. */
+/** Whether the newest state should be written as a snapshot. */
 export function needsSnapshot(files: readonly ListedFile[], { nowMs, keepMs }: Keeping): boolean {
   const snapshot = newestOf(files.filter(({ level }) => level === SNAPSHOT_LEVEL));
   const since = files.filter(({ last }) => last > (snapshot?.last ?? 0));
@@ -28,12 +31,12 @@ export function needsSnapshot(files: readonly ListedFile[], { nowMs, keepMs }: K
 }
 
 /**
- * The number from which on states are kept: that of the newest snapshot from before the window.
- *
- * @returns 0 when there is none
+ * Returns the number of the oldest state to keep, which is the newest snapshot from before the retention
+ * window, or 0 if there is none.
  */
 export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keeping): number {
-  // A snapshot is no older than the files before it, even if a clock was far behind when it was written.
+  // Treat a snapshot as no older than the files before it, in case a clock was far behind when it was
+  // written.
   const firstYoung = files.reduce(
     (least, { last, writtenMs }) => writtenMs > nowMs - keepMs ? Math.min(least, last) : least,
     Infinity,
@@ -43,8 +46,8 @@ export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keep
 }
 
 /**
- * The files that no moment of the window needs, and those of level 0 that were merged long ago. Every state that is left can be restored
- * whichever of them are gone.
+ * Returns the files that the retention window does not need, plus level-0 files that were merged long ago.
+ * Every retained state stays restorable after any subset of them is deleted.
  */
 export function expiredFiles(files: readonly ListedFile[], keeping: Keeping): ListedFile[] {
   const oldest = oldestKept(files, keeping);
@@ -57,7 +60,7 @@ export function expiredFiles(files: readonly ListedFile[], keeping: Keeping): Li
   const newest = newestOf(files)?.last;
   return files.filter(({ level, last, writtenMs }) => {
     if (level === SNAPSHOT_LEVEL) return last < oldest;
-    // Its name says where the archive ends.
+    // Keep the newest level-0 file, whose name marks the end of the archive.
     if (level === 0 && (last === newest || writtenMs > mergedBeforeMs)) return false;
     return last <= oldest || (level === 0 && merged.has(last));
   });

@@ -14,18 +14,21 @@ export interface VerifyDeps {
   readonly pool: Pick<SqlPool, "comparePages" | "unpack">;
   readonly disk: Disk;
   readonly foreignFiles: () => Promise<IsForeign>;
-  /** For a file that is gone after the next start, if it is not before. */
+  /** Returns a path for a temporary file. Any file still there is removed at the next startup. */
   readonly newPath: () => string;
 }
 
-/** The restored file, the file of the archive that is being unpacked, and as much again for the node. */
+/**
+ * Free space needed, in multiples of the database size: one for the restored file, one for the archive file
+ * being unpacked, and one as headroom.
+ */
 const FREE_SPACE_FACTOR = 3;
 
 /**
- * Restores a database from the archive into a file that nobody sees, and compares every page with this node's. Most of that is done
- * without a view, so that the log of a busy database is held only while its pages are read.
- *
- * @returns what is wrong with the archive; undefined when nothing is, or the database is gone or replaced
+ * Restores a database from the archive into a temporary file and compares every page with this node's copy.
+ * Most of the work needs no view, so a busy database's log is pinned only during the comparison.
+ * @returns a description of the problem, or undefined if there is none or the database was dropped or
+ * replaced
  */
 export async function findVerificationFailure(
   deps: VerifyDeps,
@@ -42,7 +45,7 @@ export async function findVerificationFailure(
   try {
     const begun = await restore(deps, options);
     state = await archive.updateAndOpen(find);
-    // The name may have had no database for a moment. The next check takes the one that has it now.
+    // The database was dropped or replaced in the meantime. The next check covers its successor.
     if (state === undefined || state.view.database.visibleFrom !== visibleFrom) return undefined;
     if (typeof begun === "string") return begun;
     const { last, index, clusterHash } = state.header;
@@ -62,7 +65,7 @@ export async function findVerificationFailure(
   }
 }
 
-/** @returns what is wrong with the files, where the store is not to blame */
+/** @returns the restored database, or a description of the problem with its files; store failures are thrown */
 async function restore(
   { store, disk, pool, pages }: VerifyDeps,
   options: RestoreDatabaseOptions,
@@ -89,7 +92,7 @@ async function findDifference(
   file: string,
 ): Promise<string | undefined> {
   const count = pagesPerChunk(header.pageSize);
-  // One page more: the file must end where the database does.
+  // Compare one extra page to check that the file ends where the database does.
   for (let first = 1; first <= header.pageCount + 1; first += count) {
     const pageNumber = await pool.comparePages(view, file, first, count);
     if (pageNumber !== undefined) return `page ${pageNumber} has other bytes than at index ${header.index}`;

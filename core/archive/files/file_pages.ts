@@ -3,14 +3,14 @@ import { emptyDatabasePage, presentAsView } from "../../pages/database_header.ts
 import type { FileShape } from "../../pages/file_shape.ts";
 import type { LogPageSource } from "../../pages/log_page_source.ts";
 
-/** The pages of a view as they are in a plain `.db` file. */
+/** Presents a view's pages as they would appear in a plain `.db` file. */
 export class FilePages {
   readonly #source: Pick<LogPageSource, "pageSize" | "readPage">;
   readonly #shape: FileShape;
-  /** Filled anew by each `read`. */
+  /** The buffer that each `read` overwrites. */
   readonly #page: Uint8Array;
 
-  /** @param source shows the index of the view */
+  /** @param source reads pages at the view's index */
   constructor(source: Pick<LogPageSource, "pageSize" | "readPage">, shape: FileShape) {
     this.#source = source;
     this.#shape = shape;
@@ -21,7 +21,7 @@ export class FilePages {
     return this.#source.pageSize;
   }
 
-  /** Undefined: the file ends before. What was read holds until the next call. */
+  /** Returns a page, or undefined if it is past the end of the file. The bytes are valid until the next call. */
   read(pageNumber: PageNumber): Uint8Array | undefined {
     const { index, pageCount, isEmpty } = this.#shape;
     if (pageNumber > pageCount) return undefined;

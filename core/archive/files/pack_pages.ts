@@ -5,7 +5,7 @@ import { lockPage } from "../ltx/header.ts";
 import { type PackedPages, PagePacker } from "../ltx/packed_pages.ts";
 import type { FilePages } from "./file_pages.ts";
 
-/** Packs those of the pages that belong into a file of the archive: not the lock page, and none beyond the end. */
+/** Compresses pages for an archive file, skipping the lock page and any pages past the end. */
 export function packPages(pages: FilePages, pageNumbers: Uint32Array, crc: CrcState): PackedPages {
   const { pageSize } = pages;
   const packer = new PagePacker(pageSize, pageNumbers.length, crc);
@@ -16,7 +16,10 @@ export function packPages(pages: FilePages, pageNumbers: Uint32Array, crc: CrcSt
   return packer.finish();
 }
 
-/** The first of these pages that `file` has otherwise, or only one of both has. The lock page is nobody's. */
+/**
+ * Returns the first page in the range that differs from `file` or exists on only one side. The lock page is
+ * ignored.
+ */
 export function findDifference(
   pages: FilePages,
   file: Pick<DiskFile, "readAt">,
@@ -35,7 +38,7 @@ export function findDifference(
   return undefined;
 }
 
-/** Two pages, whose length is a multiple of four. */
+/** Compares two pages. Their length must be a multiple of four. */
 function hasSameBytes(one: Uint8Array, other: Uint8Array): boolean {
   const [a, b] = [one, other].map(({ buffer, length }) => new Uint32Array(buffer, 0, length / 4));
   return (a as Uint32Array).every((word, i) => word === (b as Uint32Array)[i]);

@@ -1,4 +1,7 @@
-/** The lock page, which only databases of more than 1 GiB have. `core/executor/pages_job_test.ts` has the rest, with real databases. */
+/**
+ * Tests the lock page, which exists only in databases over 1 GiB. `core/executor/pages_job_test.ts` covers
+ * the rest with real databases.
+ */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { CRC_START } from "../ltx/crc64.ts";
 import { lockPage } from "../ltx/header.ts";
@@ -9,7 +12,7 @@ import { findDifference, packPages } from "./pack_pages.ts";
 const PAGE_SIZE = 65_536;
 const LOCK = lockPage(PAGE_SIZE);
 
-/** Each page holds the last digits of its number. */
+/** Each page is filled with the low byte of its number. */
 const source = {
   pageSize: PAGE_SIZE,
   readPage: (pageNumber: number, into: Uint8Array): boolean => into.fill(pageNumber) !== undefined,

@@ -4,17 +4,17 @@ import type { Disk, DiskFile } from "../../base/ports.ts";
 import { countPages, damaged, type LtxHeader } from "../ltx/header.ts";
 import { LtxReader } from "../ltx/reader.ts";
 
-/** Pages that lie one behind the other are written at once, up to so many bytes. */
+/** Maximum size of one write of consecutive pages. */
 const RUN_BYTES = 256 * 1024;
-/** Some milliseconds of work. */
+/** Pages per step, which is a few milliseconds of work. */
 const STEP_PAGES = 128;
 
 /**
- * Brings a `.db` file to the state that a file of the archive stands for. The next file of the archive continues it. Nothing is synced.
- *
- * @param into made where it is missing; after an error, what it holds is void
- * @returns the header of the file of the archive
- * @throws NodeError `archive_failed` when that is damaged, or does not continue what `into` holds
+ * Applies an archive file to a `.db` file, to which the next archive file can then be applied. Nothing is
+ * synced.
+ * @param into created if it is missing; its contents are invalid after an error
+ * @returns the archive file's header
+ * @throws NodeError `archive_failed` if the archive file is corrupt or does not follow the state in `into`
  */
 export function unpackFile(disk: Pick<Disk, "openFile">, ltx: string, into: string): LtxHeader {
   const steps = unpackSteps(disk, ltx, into);
@@ -24,7 +24,7 @@ export function unpackFile(disk: Pick<Disk, "openFile">, ltx: string, into: stri
   }
 }
 
-/** `unpackFile` in steps of some pages, for a thread that has other things to do. */
+/** Like `unpackFile`, but yields every few pages so that the thread can do other work. */
 export function* unpackSteps(
   disk: Pick<Disk, "openFile">,
   ltx: string,
@@ -50,7 +50,7 @@ function* writePages(reader: LtxReader, file: DiskFile): Generator<void, void> {
   if (pageCount * pageSize > LIMITS.databaseUploadBytesMax) {
     throw damaged(`its database has ${pageCount} pages of ${pageSize} bytes, more than there may be`);
   }
-  // It has every page: nothing that was there before may be left.
+  // This file contains every page, so discard the previous contents.
   if (first === 1 || stamp?.base === 0) file.truncate(0);
   const pageCountBefore = file.size() / pageSize;
   if (!Number.isInteger(pageCountBefore)) throw damaged("its pages have another size than the file before");
@@ -69,7 +69,7 @@ function* writePages(reader: LtxReader, file: DiskFile): Generator<void, void> {
   file.truncate(pageCount * pageSize);
 }
 
-/** Pages on their way into a file: those that follow each other leave together. */
+/** Buffers consecutive pages so that they are written together. */
 class PageRun {
   readonly #file: DiskFile;
   readonly #pageSize: number;
@@ -83,7 +83,7 @@ class PageRun {
     this.#buffer = new Uint8Array(RUN_BYTES + pageSize);
   }
 
-  /** Where the next page is to be put before it is added. */
+  /** Returns the buffer to fill with the next page before calling `add`. */
   nextPage(): Uint8Array {
     const start = this.#count * this.#pageSize;
     return this.#buffer.subarray(start, start + this.#pageSize);

@@ -12,8 +12,8 @@ export function markOf({ index, stamp }: FileOrigin): HistoryMark {
 }
 
 /**
- * A cluster's past consists of its own files and its ancestors' files. Files of its copies and of later owners
- * are foreign.
+ * Returns a predicate for foreign files. A cluster's history consists of its own files and its ancestors'
+ * files. Files written by its copies or by later owners are foreign.
  */
 export async function foreignFiles(
   store: ObjectStore,
@@ -36,7 +36,10 @@ export async function foreignFiles(
   };
 }
 
-/** The owners that the last one descends from. A takeover cuts off those that came after the taker's own line. */
+/**
+ * Returns the last owner and its ancestors. A takeover excludes the owners between the new owner and its own
+ * most recent ancestor.
+ */
 function lineOf(owners: readonly Owner[]): Owner[] {
   let line: Owner[] = [];
   for (const owner of owners) {

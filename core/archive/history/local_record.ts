@@ -1,4 +1,4 @@
-/** What a node remembers about its archive across restarts. README.md has the format. */
+/** The file in which a node keeps its archive state across restarts. */
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../../codec/checked_json.ts";
 import type { Epoch } from "./own_history.ts";
@@ -19,11 +19,14 @@ export interface LocalRecord {
   /** The index in the last progress note that this cluster wrote; undefined if it has written none. */
   readonly notedIndex?: LogIndex | undefined;
   readonly conflict?: Conflict | undefined;
-  /** Wall-clock time since which the archive lacks changes; undefined while it keeps up. */
+  /** The wall-clock time since which the archive has been behind, or undefined while it keeps up. */
   readonly behindSinceMs?: Milliseconds | undefined;
 }
 
-/** The cluster found another history, or a running copy. It writes nothing until the owner note changes. */
+/**
+ * Records that the cluster found another history or a running copy. The cluster writes nothing until the
+ * owner note changes.
+ */
 export interface Conflict {
   /** The `key` of the owner at that time. */
   readonly owner: string;

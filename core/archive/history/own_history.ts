@@ -1,4 +1,4 @@
-/** Distinguishes this cluster's Raft log from the log of a copied data directory. See README.md. */
+/** Distinguishes this cluster's Raft log from the log of a copied data directory. */
 import type { LogIndex, Term } from "../../base/ids.ts";
 
 /** A point in the history of a cluster. A hash of 0 means that the writer did not know the value. */
@@ -20,7 +20,10 @@ export interface Epoch {
   readonly hasData: boolean;
 }
 
-/** The committed part of the Raft log. Terms and hashes are available from `baseIndex` on, entries after it. */
+/**
+ * The committed part of the Raft log. Terms and hashes are available from `baseIndex` on, and entries from
+ * the next index on.
+ */
 export interface CommittedLog {
   baseIndex(): LogIndex;
   publishedIndex(): LogIndex;
@@ -32,7 +35,10 @@ export interface CommittedLog {
 
 export type Verdict = "own" | "foreign" | "unknown";
 
-/** Two epochs per term, about 70 bytes each on disk. Forgetting one costs a full upload of each database that has been idle since. */
+/**
+ * Maximum number of epochs kept. Each term has two, of about 70 bytes each. Forgetting one costs a full
+ * upload of each database that has been idle since.
+ */
 const EPOCHS_MAX = 4_096;
 
 /** Remembers enough of the Raft log to recognize its marks after compaction. All nodes derive the same epochs. */

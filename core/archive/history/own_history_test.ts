@@ -16,7 +16,7 @@ class FakeLog implements CommittedLog {
     this.entries = [...entries];
   }
 
-  /** Like the real running hash, it depends on chance only where the entry has data. */
+  /** Appends an entry. As with the real running hash, only entries with data make the hash unpredictable. */
   append(random: SeededRandom, isNewTerm: boolean): void {
     const { term, hash } = this.entries.at(-1)!;
     const isData = !isNewTerm && random.chance(0.8);

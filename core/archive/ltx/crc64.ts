@@ -1,6 +1,6 @@
 /**
- * The state of a CRC-64/GO-ISO between two pieces of what it is computed of: two signed numbers of 32 bits, which can travel between
- * processes.
+ * The intermediate state of a CRC-64/GO-ISO, stored as two signed 32-bit integers so that it can be sent
+ * between processes.
  */
 export interface CrcState {
   readonly high: number;
@@ -10,15 +10,15 @@ export interface CrcState {
 export const CRC_START: CrcState = { high: -1, low: -1 };
 
 /**
- * Goes on with a checksum. The polynomial x⁶⁴ + x⁴ + x³ + x + 1 has so few terms that 32 bits at once are some shifts: no table.
- * 2.5 µs for 4 KiB.
+ * Continues a checksum. The polynomial x⁶⁴ + x⁴ + x³ + x + 1 is so sparse that a few shifts process 32 bits
+ * without a lookup table. It takes 2.5 µs for 4 KiB.
  */
 export function crc64(bytes: Uint8Array, { high, low }: CrcState = CRC_START): CrcState {
   const { buffer, byteOffset, length } = bytes;
   const view = new DataView(buffer, byteOffset, length);
   const wordsEnd = length - length % 4;
   for (let at = 0; at < wordsEnd; at += 4) {
-    // What leaves the register comes back multiplied by the four lower terms.
+    // The bits shifted out of the register are fed back, multiplied by the four lower terms.
     const leaving = low ^ view.getInt32(at, true);
     low = high ^ (leaving << 31) ^ (leaving << 29) ^ (leaving << 28);
     high = leaving ^ (leaving >>> 1) ^ (leaving >>> 3) ^ (leaving >>> 4);
@@ -31,7 +31,7 @@ export function crc64(bytes: Uint8Array, { high, low }: CrcState = CRC_START): C
   return { high, low };
 }
 
-/** As the format stores it: eight bytes, big-endian, whose top bit says that there is a checksum. */
+/** Returns the checksum in LTX form: eight big-endian bytes, with the top bit set to mark it as present. */
 export function storedChecksum({ high, low }: CrcState): Uint8Array {
   const bytes = new Uint8Array(8);
   const view = new DataView(bytes.buffer);

@@ -2,20 +2,23 @@ import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../../base/ids.ts";
 import { crc32 } from "../../codec/crc32.ts";
 
-/** What a file of the archive says of itself. Files of Litestream have other things in the last three fields. */
+/**
+ * The header of an archive file. Litestream uses the bytes of `index`, `clusterHash` and `databaseId` for
+ * other purposes.
+ */
 export interface LtxHeader {
   readonly pageSize: number;
-  /** Size of the database afterwards. */
+  /** The database's page count after this file is applied. */
   readonly pageCount: number;
-  /** Set if a rollback kept the database. */
+  /** Set if the database is the copy preserved by a rollback. */
   readonly isUndone?: true;
-  /** The numbers that the file stands for. With 1 as the first one it holds every page. */
+  /** The range of file numbers that this file covers. A file that starts at 1 contains every page. */
   readonly first: number;
   readonly last: number;
   readonly timeMs: Milliseconds;
-  /** What the pages are the state at. */
+  /** The log index of the state that this file ends with. */
   readonly index: LogIndex;
-  /** Of 32 bits, as is the id: they tell whose archive it is. */
+  /** The cluster hash and the database id, 32 bits each, identify the source of the file. */
   readonly clusterHash: number;
   readonly databaseId: number;
   /** Missing in files written by Litestream or by older releases. */
@@ -29,9 +32,9 @@ export interface Stamp {
   /** Hashes of the Raft log for `index`; see `HistoryMark`. */
   readonly epoch: number;
   readonly hash: number;
-  /** The `stateIdOf` the state before `first`; 0 if the file has every page. */
+  /** The id (see `stateIdOf`) of the state before `first`, or 0 if the file contains every page. */
   readonly base: number;
-  /** The writer follows this level-0 file with a snapshot of the same number. */
+  /** Whether the writer follows this level-0 file with a snapshot of the same number. */
   readonly hasSnapshot: boolean;
 }
 
@@ -51,11 +54,12 @@ export function stateIdOf({ stamp, ...header }: LtxHeader): number {
 
 export const HEADER_BYTES = 100;
 const MAGIC = 0x4c54_5831; // "LTX1"
-/** There are no checksums of the database: Litestream cannot merge files that have them. */
+/** The flag that omits database checksums. Litestream cannot merge files that have them. */
 const NO_DATABASE_CHECKSUM = 2;
 /**
- * "From the beginning of a WAL": stock Litestream goes on with an archive only if it finds that. 48: offset and size in the WAL; 64: its
- * two salts; 72: the id of a node, which nobody reads.
+ * The WAL offset that means "start of the WAL", without which stock Litestream does not continue an archive.
+ * In its header layout, the WAL offset and size are at byte 48, the two salts at 64, and an unused node id at
+ * 72.
  */
 const WAL_BEGIN = 32;
 
@@ -65,14 +69,14 @@ const FLAG_UNDONE = 1;
 
 const PAGE_SIZE_MIN = 512;
 const PAGE_SIZE_MAX = 65_536;
-/** SQLite locks the byte here. Its page is never written, and must not be in a file. */
+/** The offset of SQLite's lock byte. Its page is never written and must not appear in an archive file. */
 const LOCK_BYTE = 0x4000_0000;
 
 export function lockPage(pageSize: number): PageNumber {
   return LOCK_BYTE / pageSize + 1;
 }
 
-/** How many pages there are from one number to the other, without the lock page. */
+/** Counts the pages in an inclusive range, excluding the lock page. */
 export function countPages(pageSize: number, from: PageNumber, to: PageNumber): number {
   const lock = lockPage(pageSize);
   return Math.max(0, to - from + 1) - (from <= lock && lock <= to ? 1 : 0);
@@ -115,8 +119,8 @@ function decodeStamp(view: DataView): Stamp {
 }
 
 /**
- * @param bytes the first 100 bytes of a file, or more
- * @throws NodeError `archive_failed` when it is no file of an archive, or a damaged one
+ * @param bytes at least the first 100 bytes of a file
+ * @throws NodeError `archive_failed` if the bytes are not a valid archive file header
  */
 export function decodeHeader(bytes: Uint8Array): LtxHeader {
   if (bytes.length < HEADER_BYTES) throw damaged(`it has ${bytes.length} bytes, its header alone has 100`);
@@ -145,7 +149,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
     first,
     last,
     timeMs,
-    // No file of walraft's has a larger one.
+    // Only files from other programs have an index outside the safe integer range.
     index: Number.isSafeInteger(index) ? index : 0,
     clusterHash: view.getUint32(64),
     databaseId: view.getUint32(68),
@@ -153,7 +157,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
   };
 }
 
-/** @param reason goes on the sentence "…: it …" */
+/** @param reason completes the message, such as "it is truncated" */
 export function damaged(reason: string): NodeError {
   return new NodeError("archive_failed", `Cannot read a file of the archive: ${reason}`);
 }

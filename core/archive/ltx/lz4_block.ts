@@ -1,30 +1,30 @@
 /**
- * LZ4 blocks (https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md): sequences of literal bytes and a match, which repeats what
- * came before. A token has the lengths of both in four bits each; 15 means that more bytes of the length follow.
+ * The LZ4 block format (https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md). A block is a series of
+ * sequences, each consisting of literal bytes and a match that repeats earlier output. A token holds the two
+ * lengths in four bits each, where 15 means that more length bytes follow.
  */
 
 const MATCH_LENGTH_MIN = 4;
-/** The format wants the last bytes as literals, and no match that begins behind this place. */
+/** The format requires the last 5 bytes to be literals and forbids a match from starting in the last 12. */
 const LAST_LITERALS = 5;
 const MATCH_BEGIN_END = 12;
 const LENGTH_IN_TOKEN_MAX = 15;
 const HASH_BITS = 12;
-/** Copied one by one up to this length; a call for all of them takes longer. */
+/** Up to this length, a byte loop is faster than a bulk copy call. */
 const SHORT_COPY = 32;
 
-/** The longest block that so many bytes can become: when nothing repeats, they are all literals. */
+/** Returns the worst-case compressed size, which occurs when the input is all literals. */
 export function blockBytesMax(length: number): number {
   return length + Math.ceil(length / 255) + 16;
 }
 
-/** Where each four bytes were seen last, by their hash. Used by one call at a time. */
+/** The last position of each four-byte sequence, indexed by its hash. The table is reused across calls. */
 const seenAt = new Uint16Array(1 << HASH_BITS);
 
 /**
- * Packs at most 64 KiB.
- *
- * @param out has room for `blockBytesMax` from `start`
- * @returns where the block ends in `out`
+ * Compresses at most 64 KiB into one block.
+ * @param out must have `blockBytesMax` bytes of space from `start`
+ * @returns the offset in `out` at which the block ends
  */
 export function packBlock(input: Uint8Array, out: Uint8Array, start: number): number {
   const { length } = input;
@@ -34,14 +34,14 @@ export function packBlock(input: Uint8Array, out: Uint8Array, start: number): nu
   let end = start;
   let literalsFrom = 0;
   seenAt.fill(0);
-  // Position 0 stands for "not seen", so that a match never points there.
+  // Position 0 means "not seen", so a match never points there.
   for (let at = 1; at < beginEnd;) {
     const four = view.getInt32(at, true);
     const slot = Math.imul(four, 0x9e37_79b1) >>> (32 - HASH_BITS);
     const from = seenAt[slot] as number;
     seenAt[slot] = at;
     if (from === 0 || view.getInt32(from, true) !== four) {
-      // Where little repeats, ever larger steps.
+      // Take increasingly large steps through incompressible data.
       at += 1 + ((at - literalsFrom) >> 6);
       continue;
     }
@@ -57,7 +57,7 @@ export function packBlock(input: Uint8Array, out: Uint8Array, start: number): nu
   return putLiterals(input, literalsFrom, length, 0, out, end);
 }
 
-/** The four bytes at `at` are equal already. */
+/** Returns the end of a match whose first four bytes are already known to be equal. */
 function matchedTo(view: DataView, at: number, distance: number, end: number): number {
   let to = at + MATCH_LENGTH_MIN;
   while (to + 4 <= end) {
@@ -69,7 +69,7 @@ function matchedTo(view: DataView, at: number, distance: number, end: number): n
   return to;
 }
 
-/** A token and its literals. */
+/** Writes a token and its literals. */
 function putLiterals(
   input: Uint8Array,
   from: number,
@@ -86,7 +86,7 @@ function putLiterals(
   return end + length;
 }
 
-/** What the token has no room for. */
+/** Writes the part of a length that does not fit in the token. */
 function putLength(length: number, out: Uint8Array, end: number): number {
   let rest = length - LENGTH_IN_TOKEN_MAX;
   for (; rest >= 255; rest -= 255) out[end++] = 255;
@@ -95,9 +95,8 @@ function putLength(length: number, out: Uint8Array, end: number): number {
 }
 
 /**
- * Fills `into` with what the block stands for.
- *
- * @returns false when the block is damaged, or stands for more or fewer bytes
+ * Decompresses a block into `into`.
+ * @returns false if the block is corrupt or does not fill `into` exactly
  */
 export function unpackBlock(block: Uint8Array, into: Uint8Array): boolean {
   const lengths = { at: 0 };
@@ -122,7 +121,10 @@ export function unpackBlock(block: Uint8Array, into: Uint8Array): boolean {
   }
 }
 
-/** Beyond the end of the block, the length is as large as it is: what follows finds nothing. */
+/**
+ * Reads an extended length. It stops at the end of a truncated block, which the caller's bounds checks then
+ * reject.
+ */
 function readLength(block: Uint8Array, position: { at: number }, inToken: number): number {
   let length = inToken;
   if (inToken < LENGTH_IN_TOKEN_MAX) return length;
@@ -138,7 +140,7 @@ function copyLiterals(block: Uint8Array, from: number, into: Uint8Array, to: num
   else for (let i = 0; i < length; i++) into[to + i] = block[from + i] as number;
 }
 
-/** A match may repeat what it has just written. */
+/** Copies a match, which may overlap its own output. */
 function copyMatch(into: Uint8Array, to: number, distance: number, length: number): void {
   const from = to - distance;
   if (distance >= length && length > SHORT_COPY) into.copyWithin(to, from, from + length);

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { blockBytesMax, packBlock, unpackBlock } from "./lz4_block.ts";
 
 function pack(input: Uint8Array): Uint8Array {
-  // What lies before and behind must stay as it is.
+  // The bytes around the output range must not be modified.
   const out = new Uint8Array(blockBytesMax(input.length) + 20).fill(0xaa);
   const end = packBlock(input, out, 10);
   ok(end <= out.length - 10);
@@ -16,7 +16,7 @@ function unpack(block: Uint8Array, length: number): Uint8Array | undefined {
   return unpackBlock(block, into) ? into : undefined;
 }
 
-/** Like pages of databases: runs of zeros, words that come again, noise. */
+/** Generates data that resembles database pages: runs of zeros, repeated words and noise. */
 function draw(random: SeededRandom): Uint8Array {
   const bytes = new Uint8Array(1 + Math.floor(random.next() * 2 ** (1 + random.next() * 15)));
   for (let at = 0; at < bytes.length;) {
@@ -47,7 +47,7 @@ Deno.test("packBlock() makes runs tiny, and noise hardly longer than it was", ()
 });
 
 Deno.test("unpackBlock() reads a block written by hand, with a match that repeats itself", () => {
-  // 4 literals, then 9 bytes from a distance of 2; at last 5 literals.
+  // Four literals, a nine-byte match at distance 2, and five final literals.
   const block = Uint8Array.from([0x45, ...[1, 2, 3, 4], 2, 0, 0x50, ...[5, 6, 7, 8, 9]]);
   deepStrictEqual([...unpack(block, 18)!], [1, 2, 3, 4, 3, 4, 3, 4, 3, 4, 3, 4, 3, 5, 6, 7, 8, 9]);
   strictEqual(unpack(block, 17), undefined);

@@ -3,34 +3,34 @@ import type { PageNumber } from "../../base/ids.ts";
 import { crc64, type CrcState } from "./crc64.ts";
 import { blockBytesMax, packBlock } from "./lz4_block.ts";
 
-/** Some pages as they lie in a file of the archive, one behind the other. */
+/** A run of page frames as they are stored in an archive file. */
 export interface PackedPages {
   readonly frames: Uint8Array;
-  /** Of the file up to here. */
+  /** The file's checksum up to the end of these frames. */
   readonly crc: CrcState;
 }
 
-/** Before each page: its number, flags, and how long the block of LZ4 is that follows. */
+/** Size of a frame header: the page number, flags and the length of the LZ4 block that follows. */
 export const FRAME_HEAD_BYTES = 10;
-/** Litestream before 0.5.16 wrote pages without this flag, and without a length. */
+/** Litestream versions before 0.5.16 wrote pages without this flag and without a length. */
 export const IS_BLOCK = 1;
 
-/** A request of this size takes an executor some 10 ms, and holds up others for no longer. */
+/** Compressing this much takes an executor about 10 ms, which bounds the delay for other work. */
 const CHUNK_BYTES = 1024 * 1024;
 
-/** How many pages are worth being packed at once. */
+/** Returns the number of pages to compress per executor request. */
 export function pagesPerChunk(pageSize: number): number {
   return CHUNK_BYTES / pageSize;
 }
 
-/** Packs pages into one piece of a file. */
+/** Compresses pages into one chunk of a file. */
 export class PagePacker {
   readonly #out: Uint8Array;
   readonly #view: DataView;
   #length = 0;
   #crc: CrcState;
 
-  /** @param crc of the file up to here */
+  /** @param crc the file's checksum so far */
   constructor(pageSize: number, countMax: number, crc: CrcState) {
     this.#out = new Uint8Array(countMax * (FRAME_HEAD_BYTES + blockBytesMax(pageSize)));
     this.#view = new DataView(this.#out.buffer);
@@ -43,7 +43,7 @@ export class PagePacker {
     this.#view.setUint32(start, pageNumber);
     this.#view.setUint16(start + 4, IS_BLOCK);
     this.#view.setUint32(start + 6, end - start - FRAME_HEAD_BYTES);
-    // The checksum is one of the pages, not of what they are packed into.
+    // The checksum covers the uncompressed page.
     this.#crc = crc64(page, crc64(this.#out.subarray(start, start + FRAME_HEAD_BYTES), this.#crc));
     this.#length = end;
   }
@@ -53,7 +53,7 @@ export class PagePacker {
   }
 }
 
-/** Number, start and length of each page in packed ones. */
+/** Yields the page number, offset and length of each frame. */
 export function* framesIn(frames: Uint8Array): Generator<[PageNumber, start: number, length: number]> {
   const view = new DataView(frames.buffer, frames.byteOffset, frames.length);
   let at = 0;

@@ -8,34 +8,35 @@ import { FRAME_HEAD_BYTES, IS_BLOCK } from "./packed_pages.ts";
 export type LtxSource = Pick<DiskFile, "readAt" | "size">;
 
 /**
- * Litestream before 0.5.16 wrote each page as a frame of LZ4 with one block: this head, the length of the block, the block, and 8 bytes
- * that end the frame. The last four of them are a checksum of the page, which the one of the file makes needless.
+ * Litestream versions before 0.5.16 wrote each page as a single-block LZ4 frame: this header, the block
+ * length, the block and an 8-byte trailer. The trailer ends with a page checksum, which is ignored because
+ * the file checksum covers the page.
  */
 const LZ4_FRAME_HEAD = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x64, 0x40, 0xa7);
 const LZ4_FRAME_END_BYTES = 8;
-/** In the length of such a block: the page lies there as it is. */
+/** The flag in such a block's length that marks the page as uncompressed. */
 const IS_RAW = 0x8000_0000;
 
-/** Number and flags of a page. */
+/** Size of a page's number and flags. */
 const PAGE_HEAD_BYTES = 6;
-/** Size of the page index, checksum of the database, checksum of the file. */
+/** The trailer holds the size of the page index, the database checksum and the file checksum. */
 const TRAILER_BYTES = 24;
 const BUFFER_BYTES = 256 * 1024;
 
-/** Reads the pages of a file of an archive, walraft's or Litestream's, one after the other, with a buffer of 256 KiB. */
+/** Reads the pages of a walraft or Litestream archive file sequentially through a 256 KiB buffer. */
 export class LtxReader {
   readonly header: LtxHeader;
   readonly #source: LtxSource;
   readonly #buffer: Uint8Array;
   readonly #size: number;
-  /** Where in the file the buffer begins, and how much of it is filled and read. */
+  /** The buffer's file offset, its filled length and the read position within it. */
   #start = 0;
   #filled = 0;
   #at = 0;
   #crc: CrcState = CRC_START;
   #lastPage: PageNumber = 0;
 
-  /** @throws NodeError `archive_failed` when it is no file of an archive */
+  /** @throws NodeError `archive_failed` if the source is not an archive file */
   constructor(source: LtxSource) {
     this.#source = source;
     this.#size = source.size();
@@ -46,10 +47,10 @@ export class LtxReader {
   }
 
   /**
-   * Fills `page` with the next one. What was read counts only once the end was reached: the checksum stands there.
-   *
-   * @returns its number; undefined: there are no more pages, and the file is sound
-   * @throws NodeError `archive_failed` when the file is damaged
+   * Reads the next page into `page`. Pages cannot be trusted until the end of the file, where the checksum is
+   * verified.
+   * @returns the page number, or undefined once all pages are read and the file is verified
+   * @throws NodeError `archive_failed` if the file is corrupt
    */
   next(page: Uint8Array): PageNumber | undefined {
     const head = this.#take(PAGE_HEAD_BYTES);
@@ -93,7 +94,7 @@ export class LtxReader {
     return true;
   }
 
-  /** The index of the pages is for those who read single ones; here it only counts for the checksum. */
+  /** Verifies the file checksum. The page index serves random access, so it is read here only for the checksum. */
   #checkEnd(): undefined {
     const rest = this.#size - this.#start - this.#at;
     if (rest < TRAILER_BYTES) throw damaged("it was cut off");
@@ -108,7 +109,7 @@ export class LtxReader {
     return undefined;
   }
 
-  /** The next bytes; they hold until the next call. */
+  /** Returns the next bytes, which are valid until the next call. */
   #take(length: number): Uint8Array {
     if (this.#at + length > this.#filled) this.#fill(length);
     this.#at += length;

@@ -21,7 +21,7 @@ const HEADER: LtxHeader = {
   databaseId: 2,
 };
 
-/** @param perChunk pages that are packed at once */
+/** @param perChunk the number of pages compressed per chunk */
 function write(header: LtxHeader, pages: Pages, perChunk = 3): Uint8Array {
   const writer = new LtxWriter(header);
   const chunks = [writer.head];
@@ -33,7 +33,7 @@ function write(header: LtxHeader, pages: Pages, perChunk = 3): Uint8Array {
   return new Uint8Array(Buffer.concat([...chunks, ...writer.end()]));
 }
 
-/** A file that counts what is read of it. */
+/** Wraps bytes as a readable file. */
 function sourceOf(bytes: Uint8Array) {
   return {
     size: () => bytes.length,
@@ -56,7 +56,7 @@ function read(bytes: Uint8Array): { header: LtxHeader; pages: Pages } {
   }
 }
 
-/** Some noise in a page of zeros. */
+/** Generates pages of zeros that start with some noise. */
 function drawPages(random: SeededRandom, { pageSize, pageCount }: LtxHeader, share: number): Pages {
   const numbers = Array.from({ length: pageCount }, (_, i) => i + 1).filter(() => random.chance(share));
   return numbers.map((pageNumber) => {
@@ -104,7 +104,7 @@ Deno.test("LtxReader: damaged, cut and prolonged files are refused with archive_
 Deno.test("LtxReader keeps a buffer of 256 KiB, whatever the file says", () => {
   const header = { ...HEADER, pageCount: 4 };
   const file = write(header, drawPages(new SeededRandom(3), header, 1));
-  // The length of the first block.
+  // Overwrite the length of the first block.
   new DataView(file.buffer).setUint32(106, 0xffff_fff0);
   const reader = new LtxReader({ ...sourceOf(file), size: () => 2 ** 50 });
   throws(() => reader.next(new Uint8Array(512)), /page 1 cannot be unpacked/);

@@ -4,15 +4,16 @@ import { crc64, type CrcState, storedChecksum } from "./crc64.ts";
 import { countPages, encodeHeader, lockPage, type LtxHeader } from "./header.ts";
 import { framesIn, type PackedPages } from "./packed_pages.ts";
 
-/** Ends the pages: a number of zero, and no flags. */
+/** The frame that terminates the pages, with page number 0 and no flags. */
 const END_OF_PAGES = new Uint8Array(6);
 const INDEX_CHUNK_BYTES = 1024 * 1024;
-/** Three numbers of 7 bits a byte: two of 32 bits, and an offset of 53. */
+/** An index entry is three varints: two 32-bit numbers and a 53-bit offset. */
 const INDEX_ENTRY_BYTES_MAX = 5 + 8 + 5;
 
 /**
- * A file of the archive in pieces: `head`, what `add` returns for packed pages in ascending order, and the pieces of `end`. It keeps some
- * 8 bytes a page, for the index at the end of the file.
+ * Produces an archive file in chunks: `head`, then the result of `add` for each run of pages in ascending
+ * order, then the chunks from `end`. It keeps about 8 bytes per page in memory for the index at the end of
+ * the file.
  */
 export class LtxWriter {
   readonly head: Uint8Array;
@@ -33,12 +34,12 @@ export class LtxWriter {
     this.#offset = this.head.length;
   }
 
-  /** Of all that came so far: the next pages are packed with it. */
+  /** The checksum so far, which is needed to pack the next pages. */
   get crc(): CrcState {
     return this.#crc;
   }
 
-  /** @returns the next piece of the file */
+  /** @returns the next chunk of the file */
   add({ frames, crc }: PackedPages): Uint8Array {
     const { pageSize, pageCount } = this.#header;
     for (const [pageNumber, start, length] of framesIn(frames)) {
@@ -55,7 +56,7 @@ export class LtxWriter {
     return frames;
   }
 
-  /** What follows the pages. */
+  /** Yields the page terminator, the index and the trailer. */
   *end(): Generator<Uint8Array> {
     const { first, pageSize, pageCount } = this.#header;
     const expected = countPages(pageSize, 1, pageCount);
@@ -72,7 +73,7 @@ export class LtxWriter {
     }
     const ends = new Uint8Array(24);
     new DataView(ends.buffer).setBigUint64(0, BigInt(indexBytes));
-    // Behind it would be the checksum of the database.
+    // The next eight bytes, the database checksum, stay zero.
     this.#sum(ends.subarray(0, 16));
     ends.set(storedChecksum(this.#crc), 16);
     yield ends;
@@ -94,7 +95,7 @@ export class LtxWriter {
     }
   }
 
-  /** Twice as large, up to a whole piece; then another one. */
+  /** Doubles the index buffer until it reaches a full chunk, and then starts a new one. */
   #growIndex(): void {
     const full = this.#indexChunk;
     if (full.length >= INDEX_CHUNK_BYTES) {

@@ -1,4 +1,7 @@
-/** Decides whether this cluster may write to the archive. Nothing is written or deleted before it has agreed. */
+/**
+ * Decides whether this cluster may write to the archive. Nothing is written or deleted until the cluster is
+ * admitted.
+ */
 import { isSuccessor } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
@@ -33,22 +36,34 @@ export interface Admitted {
   /** The progress notes in the archive, oldest first. */
   readonly notes: readonly ProgressNote[];
   readonly progress: Progress;
-  /** The last writer was not a known node and did not release the archive, so its note may not cover its last files. */
+  /**
+   * Whether the last writer was an unknown node that did not release the archive. If so, its note may not
+   * cover its last files.
+   */
   readonly wasAbandoned: boolean;
 }
 
-/** Another cluster or a copy has the archive, or may have it. */
+/** Another cluster or a copy of this one is using the archive, or may be. */
 export class ArchiveInUse extends NodeError {
   constructor(message: string) {
     super("archive_failed", message);
   }
 }
 
-/** In `leaseRenewalMs`. A running writer renews its note once per period, so it has stopped if the note stays unchanged for this long. */
+/**
+ * In multiples of `leaseRenewalMs`. A running writer renews its note once per period, so it has stopped if
+ * the note stays unchanged for this long.
+ */
 const UNRESPONSIVE_PERIODS = 3;
-/** In `leaseRenewalMs`. An older note needs no watching. The margin allows for a difference between the store's clock and this node's. */
+/**
+ * In multiples of `leaseRenewalMs`. A note older than this is expired and need not be watched. The margin
+ * allows for clock skew between the store and this node.
+ */
 const EXPIRED_PERIODS = 15;
-/** One new note can be a request that was in flight when its writer died. */
+/**
+ * Renewals that prove that a writer is alive. A single new note could be a request that was in flight when
+ * its writer died.
+ */
 const RENEWALS_MIN = 2;
 /** The previous leader may replace its note while the notes are listed. The listing then has the removed note, or neither note. */
 const LISTINGS_MAX = 2;
@@ -69,12 +84,12 @@ export class Admission {
     this.#deps = deps;
   }
 
-  /** @throws NodeError `archive_failed` when the cluster must not write to the archive, or the store fails */
+  /** @throws NodeError `archive_failed` if the cluster must not write to the archive or the store fails */
   async admit(): Promise<Admitted> {
     const { store, clusterId, clock, memory } = this.#deps;
     const seen = await readOwner(store);
     const { conflict } = memory;
-    // A copy must not claim the original's archive just because it was emptied.
+    // A copy must not acquire the original's archive just because it was emptied.
     if (conflict !== undefined && (seen?.key ?? conflict.owner) === conflict.owner) {
       throw new ArchiveInUse(conflict.problem);
     }
@@ -114,7 +129,7 @@ export class Admission {
     return this.#deps.memory.history.judge(mark);
   }
 
-  /** The progress notes, and the contents of the last one. */
+  /** Returns the progress notes and the contents of the last one. */
   async #readNotes(): Promise<{ notes: ProgressNote[]; last?: Progress | undefined }> {
     const { store } = this.#deps;
     for (let attempt = 1;; attempt++) {
@@ -182,7 +197,10 @@ export class Admission {
   }
 }
 
-/** The owner's last progress note. Until the first one after a takeover, the owner note stands in for it. */
+/**
+ * Returns the owner's last progress note. After a takeover, the owner note substitutes until the first
+ * progress note is written.
+ */
 function progressUnder(
   { clusterId, number, takeover }: Owner,
   last: Progress | undefined,

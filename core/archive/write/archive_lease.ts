@@ -16,7 +16,7 @@ export interface ArchiveLeaseDeps extends AdmissionDeps {
   readonly admission: Admission;
 }
 
-/** The part of a progress note that the holder of the claim supplies. */
+/** The part of a progress note that the lease holder supplies. */
 export type Work = Pick<Progress, "index" | "check" | "loss">;
 
 /**
@@ -29,10 +29,16 @@ export type Work = Pick<Progress, "index" | "check" | "loss">;
  */
 export type Standing = "own" | "unverified" | "inherited" | "replaced";
 
-/** In `leaseRenewalMs`: work begins under a claim that is no older than the first, and writes under one that is no older than the second. */
+/**
+ * Lease ages, in multiples of `leaseRenewalMs`. New work starts only while the lease is younger than `FRESH`,
+ * and writes are allowed only while it is younger than `VALID`.
+ */
 const FRESH = 2;
 const VALID = 10;
-/** Clusters that had the archive before: few, but stock Litestream looks like another one in each file. */
+/**
+ * Maximum number of previous owners cached. There are normally few, but each stock Litestream file looks like
+ * a different owner.
+ */
 const PREDECESSORS_MAX = 16;
 /** Databases inspected before an abandoned archive is continued: a few seconds of requests. The rest are inspected when they change, and by the patrol. */
 const INSPECTED_MAX = 100;
@@ -45,22 +51,22 @@ export class ArchiveLease {
   readonly #deps: ArchiveLeaseDeps;
   readonly #predecessors = new RecentMap<string, true>(PREDECESSORS_MAX);
   readonly owner: Owner;
-  /** The last note in the archive. */
+  /** The number of the last progress note in the archive. */
   #number: number;
-  /** No file written so far has a later state. */
+  /** The latest state that any file written so far may contain. */
   #reach: HistoryMark | undefined;
   #renewed: { readonly nowMs: Milliseconds; readonly wallMs: Milliseconds };
   #lastRenewal: Promise<unknown> = Promise.resolve();
   #isDoubted = false;
   #hasEnded = false;
-  /** What the archive says of itself. */
+  /** The contents of the last progress note. */
   progress: Progress;
-  /** By the clock of the store, the time is this or later. */
+  /** A lower bound on the current time on the store's clock. */
   storeMs: Milliseconds = 0;
-  /** The cluster had written to the archive before, and its notes are gone. */
+  /** Whether the cluster had written to the archive before but its notes are gone. */
   readonly wasEmptied: boolean;
 
-  /** @throws NodeError `archive_failed` when the cluster must not write into the archive, or the store fails */
+  /** @throws NodeError `archive_failed` if the cluster must not write to the archive or the store fails */
   static async take(deps: ArchiveLeaseDeps): Promise<ArchiveLease> {
     const admitted = await deps.admission.admit();
     const claim = new ArchiveLease(deps, admitted);
@@ -70,7 +76,7 @@ export class ArchiveLease {
       timeText(wallMs)
     } the archive was found empty; all databases are archived again, and earlier states are lost`;
     const work = claim.wasEmptied ? { ...claim.progress, loss: { wallMs, text } } : claim.progress;
-    // Whoever led before learns from it that this member has written.
+    // This note also signals to the previous leader that its lease is over.
     await claim.#note(work, admitted.notes);
     if (!claim.hasEnded) deps.memory.conflict = undefined;
     return claim;
@@ -97,7 +103,7 @@ export class ArchiveLease {
     }
   }
 
-  /** Nothing that was learned under it can be trusted: a new one has to be taken. */
+  /** Whether the lease is over. If so, everything cached under it is invalid and a new lease must be acquired. */
   get hasEnded(): boolean {
     return this.#hasEnded;
   }
@@ -110,7 +116,10 @@ export class ArchiveLease {
     return !this.#hasEnded && !this.#isDoubted && this.#age < FRESH;
   }
 
-  /** The monotonic clock stands still while a machine sleeps. */
+  /**
+   * The lease's age in renewal periods. It uses both clocks, because the monotonic clock stops while a
+   * machine sleeps.
+   */
   get #age(): number {
     const { nowMs, wallMs } = this.#now();
     return Math.max(nowMs - this.#renewed.nowMs, wallMs - this.#renewed.wallMs) / this.#deps.leaseRenewalMs;
@@ -121,7 +130,7 @@ export class ArchiveLease {
     return { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
   }
 
-  /** The store has failed: no more work begins until it has answered again. */
+  /** Records a store failure. No new work starts until a renewal succeeds. */
   doubt(): void {
     this.#isDoubted = true;
   }
@@ -130,14 +139,17 @@ export class ArchiveLease {
     this.#hasEnded = true;
   }
 
-  /** To be called right before anything is written or removed. */
+  /** Throws unless the lease is valid. Call immediately before every write or delete. */
   mustHold(): void {
     if (!this.#hasEnded && this.#age < VALID) return;
     const { name } = this.#deps.store;
     throw new NodeError("archive_failed", `Cannot write to ${name}: another member may have gone on with it`);
   }
 
-  /** @throws NodeError `archive_failed`, after ending the claim, if the file belongs to another history or to a later owner */
+  /**
+   * @throws NodeError `archive_failed`, after ending the lease, if the file belongs to another history or to
+   * a later owner
+   */
   async standingOf(database: string, header: LtxHeader): Promise<Standing> {
     const { clusterId, admission } = this.#deps;
     const { number, takeover } = this.owner;
@@ -154,7 +166,10 @@ export class ArchiveLease {
     throw admission.stop(this.owner, foreignChanges(`changes to ${database} up to index ${header.index}`));
   }
 
-  /** Another owner wrote the file. Either this cluster took the archive over from that one, or the other way around. */
+  /**
+   * Given a file from another owner, checks that this cluster took the archive over from that owner and not
+   * the other way around.
+   */
   async #mustSucceed({ clusterHash, stamp }: LtxHeader): Promise<void> {
     const key = `${clusterHash}-${stamp?.owner}`;
     if (this.#predecessors.get(key) === true) return;
@@ -173,7 +188,7 @@ export class ArchiveLease {
     if (!isAnnounced()) await this.#inTurn(() => isAnnounced() ? undefined : this.#renew(this.progress));
   }
 
-  /** Ends the claim if another node has written a note, or the archive was emptied or taken over. */
+  /** Renews the lease, or ends it if another node has written a note or the archive was emptied or taken over. */
   renew(work?: Work): Promise<void> {
     return this.#inTurn(() => this.#renew(work ?? this.progress));
   }

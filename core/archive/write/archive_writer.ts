@@ -37,10 +37,16 @@ export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store"
   readonly events: EventSink;
 }
 
-/** In `leaseRenewalMs`: a small cluster notices a deleted database within a minute. */
+/**
+ * The patrol interval, in multiples of `leaseRenewalMs`. A small cluster notices a database's deleted files
+ * within a minute.
+ */
 const PATROL_PERIODS = 2;
 
-/** The work of a leader under one claim: writes what has changed, and checks what was written. Nothing else waits for it. */
+/**
+ * A leader's archiving work under one lease: it uploads changes and verifies what was uploaded. No request
+ * waits for it.
+ */
 export class ArchiveWriter {
   readonly claim: ArchiveLease;
   readonly backlog: Backlog;
@@ -52,7 +58,7 @@ export class ArchiveWriter {
   #loss: Loss | undefined;
   #isForeign: IsForeign | undefined;
 
-  /** @param completeMs when the archive lacked nothing, as far as is known */
+  /** @param completeMs the last time at which the archive was known to be complete */
   constructor(deps: ArchiveWriterDeps, completeMs: Milliseconds) {
     this.#deps = deps;
     const { store, claim, changed, clock, events, periods } = deps;
@@ -75,7 +81,7 @@ export class ArchiveWriter {
         if (!await archiveOf(name).inspect(() => deps.pages.find(name))) this.backlog.add(name);
       },
     });
-    // Databases may have been dropped without this member's knowledge.
+    // Databases may have been dropped without this node's knowledge.
     if (index < changed.dropsFrom || (index === 0 && claim.owner.takeover !== undefined)) {
       this.backlog.add(UNKNOWN_DROPS);
     }
@@ -100,7 +106,7 @@ export class ArchiveWriter {
     return { index: this.backlog.archived.index, check: this.check.progress, loss: this.#recentLoss };
   }
 
-  /** What the daily check found wrong, or which files were deleted. */
+  /** The daily check's verification failure, or else a recent loss of files. */
   get flaw(): string | undefined {
     return this.check.flaw ?? this.#recentLoss?.text;
   }
@@ -113,7 +119,7 @@ export class ArchiveWriter {
 
   async #onLoss(database: string): Promise<void> {
     const { claim, clock, events } = this.#deps;
-    // If the whole archive was emptied, this ends the claim, and the next claim reports that instead.
+    // If the whole archive was emptied, this ends the lease, and the next lease reports that instead.
     await claim.renew();
     claim.mustHold();
     const wallMs = clock.wallMs();
@@ -122,20 +128,20 @@ export class ArchiveWriter {
       "and earlier states may be lost";
     this.#loss = { wallMs, text };
     events.event("archive_lost", { database, problem: text });
-    // Renews again, so that the next leader reports it too.
+    // Force another renewal, so that the next leader also reports the loss.
     claim.doubt();
   }
 
-  /** The owner notes do not change during a claim. */
+  /** The result is cached because the owner notes do not change during a lease. */
   async #foreignFiles(): Promise<IsForeign> {
     const { store, clusterId, memory } = this.#deps;
     return this.#isForeign ??= await foreignFiles(store, clusterId, memory.history);
   }
 
-  /** A database was dropped or replaced with the entry that is being published. */
+  /** Called when the entry being published drops or replaces a database. */
   onGone(database: Database): void {
     const isWorthKeeping = database.visibleFrom !== undefined && database.pageCount > 0;
-    // A branch that this member has not copied yet cannot be read.
+    // A branch that this node has not copied yet cannot be read.
     if (
       !isWorthKeeping || database.origin !== undefined || changeIndexOf(database) <= this.claim.progress.index
     ) return;
@@ -191,5 +197,8 @@ export class ArchiveWriter {
   }
 }
 
-/** Stands in the backlog for all names that the archive has and the cluster has not. No database has this name. */
+/**
+ * A backlog entry that stands for all names that are in the archive but not in the cluster. It is not a valid
+ * database name.
+ */
 const UNKNOWN_DROPS = "*";

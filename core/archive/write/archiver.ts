@@ -12,26 +12,38 @@ export interface ArchiverDeps
   readonly archive: ArchiveOptions;
 }
 
-/** How often a node that stops looks whether its last changes are archived. */
+/** The interval at which a stopping node checks whether its last changes are archived. */
 const FLUSH_STEP_MS = 20;
-/** In `leaseRenewalMs`: how often a cluster that is locked out checks for a takeover, or for the other writer's next note. */
+/**
+ * How often a locked-out cluster checks for a takeover or for the other writer's next note, in multiples of
+ * `leaseRenewalMs`.
+ */
 const LOCKED_OUT_PERIODS = 1 / 4;
 
-/** Keeps a claim and a writer going while this member is to write the archive, whatever the store does. */
+/**
+ * Maintains the archive lease and a writer while this node is responsible for archiving, and recovers from
+ * store failures.
+ */
 export class Archiver {
   readonly #deps: Omit<ArchiveWriterDeps, "claim"> & AdmissionDeps;
   readonly #admission: Admission;
-  /** The store, and what was asked of it. */
+  /** The store, wrapped to count requests. */
   readonly requests: RequestBudget;
   #writer: ArchiveWriter | undefined;
-  /** Outlives its claim: the last progress note may still name this node. */
+  /**
+   * The most recent writer. It is kept after its lease ends because the last progress note may still name
+   * this node.
+   */
   #lastWriter: ArchiveWriter | undefined;
-  /** Of taking and renewing the claim. Undefined: this member is not to write. */
+  /**
+   * Retry delay for acquiring and renewing the archive lease. Undefined while this node is not responsible
+   * for archiving.
+   */
   #backoff: Backoff | undefined;
   #isAcquiring = false;
   #reportedProblem = false;
   #loggedConflict: string | undefined;
-  /** When the archive lacked nothing, as far as this member knows. */
+  /** The last time at which this node knew the archive to be complete. */
   completeMs: Milliseconds;
 
   constructor({ archive, ...deps }: ArchiverDeps) {
@@ -44,7 +56,7 @@ export class Archiver {
     deps.changed.onGone = (database) => this.#writer?.onGone(database);
   }
 
-  /** To be called with every tick while this member is to write. */
+  /** Call on every tick while this node is responsible for archiving. */
   sweep(): void {
     const backoff = this.#backoff ??= new Backoff();
     if (this.#writer?.claim.hasEnded === true) this.#endWriter();
@@ -54,7 +66,7 @@ export class Archiver {
     if (writer === undefined || writer.claim.isDue) void this.#claim(backoff);
   }
 
-  /** This member is not to write, until the next `sweep`. */
+  /** Stops archiving until the next `sweep`. */
   stop(): void {
     this.#backoff = undefined;
     this.#endWriter();
@@ -69,7 +81,10 @@ export class Archiver {
     return this.#writer?.claim.hasEnded === false;
   }
 
-  /** Archives what is published without waiting for the next round. Gives up at the deadline, and when the store fails. */
+  /**
+   * Archives all published changes without waiting for the next round. Gives up at the deadline or if the
+   * store fails.
+   */
   async flush(deadlineMs: Milliseconds): Promise<void> {
     const { clock, pages } = this.#deps;
     const { publishedIndex } = pages;
@@ -80,7 +95,7 @@ export class Archiver {
     }
   }
 
-  /** Up to here the archive itself says that it lacks nothing. */
+  /** The index up to which the last progress note confirms that the archive is complete. */
   get notedIndex(): number {
     return this.#writer?.claim.progress.index ?? 0;
   }
@@ -111,7 +126,7 @@ export class Archiver {
     return this.#deps.memory.conflict?.problem ?? this.#backoff?.problem ?? this.#writer?.backlog.problem;
   }
 
-  /** Tells the log when the archive has begun to fail, and when it works again. */
+  /** Writes to the server log when archiving starts failing and when it recovers. */
   logProblem(problem: string | undefined): void {
     const { store, events, memory: { conflict } } = this.#deps;
     if (conflict !== undefined && conflict.owner !== this.#loggedConflict) {

@@ -15,7 +15,7 @@ import { fingerprintOf, takeOverArchive } from "../owners.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Three nodes with a database of some 100 pages, archived and checked. */
+/** Starts a cluster with a database of about 100 pages that has been archived and verified. */
 async function withData(...options: Parameters<typeof ArchivingCluster.start>): Promise<ArchivingCluster> {
   const archiving = await ArchivingCluster.start(...options);
   await archiving.write(TABLE);
@@ -114,7 +114,7 @@ Deno.test("Archiver: while the store fails, writes go on, the log is cut and sta
     ok(metric(node, "archive_behind_seconds") >= 18);
     strictEqual(metric(node, "archive_failing"), 1);
   }
-  // An hour later, under another leader.
+  // Move to another leader, an hour later.
   cluster.network.clock.stepWall(3_600_000);
   const { nodeId } = archiving.leader;
   await cluster.finish(archiving.leader.transferLeadership(nodeId % 3 + 1, 10_000));
@@ -292,7 +292,8 @@ Deno.test("Archiver: a cluster that takes over with an older state leaves the ti
   const [wallMs, last] = [lost.wallMs + 1_000, await lost.live()];
   lost.leader.member.group.archive.stop();
 
-  // Its clock begins at the same time, and so its last change is the older one, as after `recover` from a member that was behind.
+  // This cluster's clock starts at the same time, so its last change is older, as after `recover` on a
+  // lagging node.
   await using next = await ArchivingCluster.start(1, { store }, {}, 2);
   await next.write(TABLE);
   next.cluster.network.clock.stepWall(60_000);
@@ -369,7 +370,7 @@ Deno.test("Archiver: the lag survives a restart of all nodes while the store fai
   for (const { node } of cluster.members) ok(metric(node, "archive_behind_seconds") < 5);
 });
 
-/** An empty database with 512-byte pages replaces `main`. */
+/** Replaces `main` with an empty database that has 512-byte pages. */
 async function changePageSize({ cluster, leader }: ArchivingCluster): Promise<void> {
   await cluster.finish(leader.restore("main", ReadableStream.from([emptyDatabasePage(512)]), 10_000));
 }

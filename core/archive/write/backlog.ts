@@ -12,47 +12,51 @@ export interface BacklogDeps {
   readonly clock: Clock;
   readonly everyMs: Milliseconds;
   readonly requestsPerSecond: number;
-  /** Whether the store may be asked for more now. */
+  /** Whether another upload may start now. */
   readonly mayBegin: () => boolean;
-  /** Brings the files of a name up to what is published. */
+  /** Archives a database name up to the published index. */
   readonly write: (name: string) => Promise<void>;
 }
 
-/** An index, and when it was the published one. */
+/** An index and the time at which it was the published index. */
 export interface Mark {
   readonly index: LogIndex;
   readonly nowMs: Milliseconds;
 }
 
-/** A busy database needs 1.4 requests per round, or 2.4 with the extra one. The rest is for the claim and the daily check. */
+/**
+ * Budgeted requests per database and round above which the extra header read is affordable. A busy database
+ * needs 1.4, or 2.4 with that read. The rest is for the lease and the daily check.
+ */
 const SPARE_REQUESTS_PER_NAME = 4;
 
-/** A name whose files lack something. */
+/** A database name with unarchived changes. */
 interface Due {
-  /** They lack nothing up to here. */
+  /** The database is archived up to this mark. */
   readonly after: Mark;
   readonly queuedMs: Milliseconds;
   readonly backoff: Backoff;
 }
 
 /**
- * What is not in the archive yet. Each round queues the names that have changed since the round before; they are written in that order,
- * as fast as the budget of requests allows. A name that waits or fails holds up no other.
+ * The queue of unarchived changes. Each round queues the databases that changed since the previous round.
+ * They are uploaded in that order, as fast as the request budget allows. A slow or failing database does not
+ * block the others.
  */
 export class Backlog {
   readonly #deps: BacklogDeps;
   readonly #queue = new Map<string, Due>();
   readonly #running = new Map<string, Due>();
-  /** What changed up to here is archived, queued or running. */
+  /** Every change up to this mark is archived, queued or being uploaded. */
   #round: Mark;
   #nextRoundMs = -Infinity;
   #waitedMs = 0;
-  /** Names in the queue when the last round began. */
+  /** The queue length at the start of the last round. */
   #roundCount = 0;
-  /** Names that were written. */
+  /** The number of completed uploads. */
   doneCount = 0;
 
-  /** @param archived up to here nothing is missing */
+  /** @param archived the mark up to which the archive is complete */
   constructor(deps: BacklogDeps, archived: Mark) {
     this.#deps = deps;
     this.#round = archived;
@@ -62,7 +66,7 @@ export class Backlog {
     return this.#queue.size + this.#running.size;
   }
 
-  /** Every change up to here is in the archive. */
+  /** The mark up to which every change is archived. */
   get archived(): Mark {
     let oldest = this.#round;
     for (const { after } of this.#all()) {
@@ -71,10 +75,10 @@ export class Backlog {
     return oldest;
   }
 
-  /** How often a database that changes all the time is written: `everyMs`, or less often where the queue takes longer. */
+  /** The effective upload interval of a busy database: `everyMs`, or longer if the queue takes longer to drain. */
   get intervalMs(): Milliseconds {
     const { everyMs, requestsPerSecond } = this.#deps;
-    // The last in the queue has not waited yet, and will for a request of each before it.
+    // The last database in the queue will wait for at least one request per database ahead of it.
     const waitMs = Math.max(this.#waitedMs, this.#queue.size / requestsPerSecond * 1_000);
     return everyMs * Math.max(1, Math.ceil(waitMs / everyMs));
   }
@@ -85,7 +89,7 @@ export class Backlog {
     return this.#roundCount * SPARE_REQUESTS_PER_NAME <= requestsPerSecond * everyMs / 1_000;
   }
 
-  /** Why a name could not be written. */
+  /** The error of a failed upload, if there is one. */
   get problem(): string | undefined {
     for (const { backoff } of this.#all()) if (backoff.problem !== undefined) return backoff.problem;
     return undefined;
@@ -96,7 +100,7 @@ export class Backlog {
     yield* this.#queue.values();
   }
 
-  /** To be called with every tick. */
+  /** Call on every tick. */
   sweep(): void {
     if (this.#deps.clock.nowMs() >= this.#nextRoundMs) this.beginRound();
     this.#begin();
@@ -139,7 +143,7 @@ export class Backlog {
       this.doneCount++;
     } catch (error) {
       due.backoff.failed(this.#deps.clock.nowMs(), error);
-      // In the place of a later round's: this one lacks more.
+      // Replace any entry from a later round, because this one covers more changes.
       this.#queue.set(name, due);
     }
     this.#running.delete(name);

@@ -1,14 +1,14 @@
 import type { Milliseconds } from "../../base/ids.ts";
 
-/** Pause after a failure; it doubles each time. */
+/** Delay after the first failure. It doubles after each further failure. */
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 30_000;
 
-/** When something that has failed is tried again. */
+/** Exponential backoff for retries. */
 export class Backoff {
-  /** Failures in a row. */
+  /** The number of consecutive failures. */
   count = 0;
-  /** Of the last one. */
+  /** The message of the last failure. */
   problem: string | undefined;
   #untilMs = -Infinity;
 

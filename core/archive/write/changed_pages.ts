@@ -6,26 +6,29 @@ import { Field, FIELDS } from "../../pages/feed.ts";
 import type { PageChanges } from "../../pages/page_changes.ts";
 import { PageSet } from "./page_set.ts";
 
-/** What has changed in a database since some moment. */
+/** The changes to a database since some index. */
 interface Changes {
   readonly pages: PageSet;
-  /** The smallest size that the database had, in pages. Pages beyond may read as zeros although nobody wrote them. */
+  /**
+   * The database's smallest page count in that period. Pages beyond it may read as zeros without having been
+   * written.
+   */
   leastCount: number;
 }
 
 interface Noted {
-  /** What changed behind this index is noted. */
+  /** Changes after this index are tracked. */
   from: LogIndex;
-  /** Up to `border`; `newer` has what came since. */
+  /** The changes up to `border`. Later changes are in `newer`. */
   older: Changes;
   border: LogIndex;
   newer: Changes;
   last: LogIndex;
-  /** When the last change was made; 0: that is not known. */
+  /** The time of the last change, or 0 if it is unknown. */
   timeMs: Milliseconds;
 }
 
-/** A database is gone, and no other one took its name in the same step. */
+/** Records that a name became unused, rather than passing to another database in the same step. */
 export interface Drop {
   readonly name: string;
   readonly index: LogIndex;
@@ -35,21 +38,21 @@ export interface Drop {
 const nothing = (): Changes => ({ pages: new PageSet(), leastCount: Infinity });
 
 /**
- * Which pages of which databases have changed since they were archived. Every member keeps these notes, so that no log has to wait
- * for the archive, and another leader can go on with it. What is archived is forgotten in two steps: pages that have changed while
- * it was being archived stay.
+ * Tracks which pages of each database have changed since it was archived. Every node does this, so that log
+ * compaction never waits for the archive and any new leader can continue archiving. Changes are kept in two
+ * generations, so that pages changed during an upload remain tracked after it.
  */
 export class ChangedPages implements PageChanges {
   readonly #databases = new Map<DatabaseId, Noted>();
-  /** By name: the last one counts. */
+  /** The latest drop of each name. */
   readonly drops = new Map<string, Drop>();
-  /** Drops up to here are forgotten, or were never heard of. */
+  /** Drops up to this index have been forgotten or were never seen. */
   dropsFrom: LogIndex = 0;
   #archivedThrough: LogIndex = 0;
-  /** Hears of a database that is dropped or replaced while a view of it can still be opened. */
+  /** Called when a database is dropped or replaced, while a view of it can still be opened. */
   onGone: (database: Database) => void = () => {};
 
-  /** Databases whose changes are not known to be archived. */
+  /** The number of databases with changes that are not known to be archived. */
   get count(): number {
     return this.#databases.size;
   }
@@ -57,7 +60,8 @@ export class ChangedPages implements PageChanges {
   read(id: DatabaseId, index: LogIndex, body: PagesBody): void {
     const { first, pageNumbers, pageCount, last, wallMs } = body;
     let noted = this.#databases.get(id);
-    // Of a transaction whose beginning is gone, pages are missing.
+    // Ignore a transaction whose first entries were compacted away, because its page list would be
+    // incomplete.
     if (noted === undefined && !first) return;
     noted ??= this.#begin(id, index - 1);
     for (const pageNumber of pageNumbers) noted.newer.pages.add(pageNumber);
@@ -78,7 +82,7 @@ export class ChangedPages implements PageChanges {
   }
 
   dropped(database: Database): void {
-    // An upload that was given up never had the name.
+    // An aborted upload was never visible under its name.
     if (database.visibleFrom !== undefined) this.onGone(database);
   }
 
@@ -100,8 +104,8 @@ export class ChangedPages implements PageChanges {
   }
 
   /**
-   * What has changed behind an index that is archived, and maybe some pages more; undefined when that is not known. What changes from
-   * now on is noted apart, until `archived` is called.
+   * Returns a superset of the changes after an archived index, or undefined if they are unknown. Later
+   * changes are tracked separately until `archived` is called.
    */
   since(id: DatabaseId, index: LogIndex): Changes | undefined {
     const noted = this.#databases.get(id);
@@ -114,13 +118,16 @@ export class ChangedPages implements PageChanges {
     return older;
   }
 
-  /** When the database got its state at the index; undefined when that is not known, or was not by a write. */
+  /**
+   * Returns when the database reached its state at the index, or undefined if that is unknown or was not
+   * caused by a write.
+   */
   timeOf(id: DatabaseId, index: LogIndex): Milliseconds | undefined {
     const noted = this.#databases.get(id);
     return noted !== undefined && noted.last >= index && noted.timeMs > 0 ? noted.timeMs : undefined;
   }
 
-  /** Everything of the database up to the index is in the archive. */
+  /** Records that the database is archived up to the index. */
   archived(id: DatabaseId, index: LogIndex): void {
     const noted = this.#databases.get(id);
     if (noted === undefined || index < noted.border) return;
@@ -131,7 +138,7 @@ export class ChangedPages implements PageChanges {
     noted.border = noted.last;
   }
 
-  /** The same of all databases. */
+  /** Records that all databases are archived up to the index. */
   archivedThrough(index: LogIndex): void {
     if (index <= this.#archivedThrough) return;
     this.#archivedThrough = index;

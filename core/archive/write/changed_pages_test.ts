@@ -12,7 +12,7 @@ import { ChangedPages } from "./changed_pages.ts";
 
 const PAGE_SIZE = 512;
 
-/** A log that a page store follows: each entry is published at once. */
+/** A simulated log that feeds a page store. By default, each entry is published immediately. */
 class Bench {
   readonly changed = new ChangedPages();
   readonly store: PageStore;
@@ -82,7 +82,7 @@ Deno.test("ChangedPages: a member that is told late what is archived forgets wha
   const reported: number[] = [bench.pages(id, [1])];
   for (let page = 2; page <= 9; page++) {
     reported.push(bench.pages(id, [page]));
-    // The leader tells what it has archived two changes ago.
+    // The leader's report lags by two changes.
     bench.changed.archived(id, reported.at(-3) ?? 0);
   }
   const archived = reported.at(-3)!;
@@ -137,7 +137,7 @@ Deno.test("ChangedPages: the log that is read at a start fills the notes again, 
     const pages = replay(1, checkpoint).since(id, first);
     deepStrictEqual(pages?.slice(-4), [3, 4, 5, 6], `checkpoint at ${checkpoint}`);
   }
-  // The log begins inside the transaction: what it changed is not all there.
+  // The log starts in the middle of the transaction, so some of its changes are missing.
   strictEqual(replay(first + 2, last - 1).since(id, first), undefined);
   deepStrictEqual(replay(first + 2, last - 1).since(id, last - 1), [6]);
 });
@@ -167,7 +167,7 @@ Deno.test("ChangedPages: a name is free from the entry that frees it, however ma
   const freedB = rollBack(b, "a", "x");
   const freedX = rollBack(a, "c", "y");
   const freedA = drop(b);
-  // It is lost, and takes no name.
+  // This entry is truncated, so it frees no name.
   bench.store.dropFrom(drop(c));
   bench.store.publish(freedA);
   const freed = [...bench.changed.drops.values()].map(({ name, index }) => [name, index]);

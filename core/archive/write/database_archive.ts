@@ -27,7 +27,7 @@ export interface DatabaseArchiveDeps {
   readonly clock: Clock;
   readonly clusterHash: number;
   readonly windowsMs: readonly Milliseconds[];
-  /** Every database that had its name at this index has files. */
+  /** Every database that already had its name at this index has files in the archive. */
   readonly archivedIndex: () => LogIndex;
   /** Whether the request budget allows reading the previous file's header before each write. */
   readonly hasSpareRequests: () => boolean;
@@ -36,46 +36,49 @@ export interface DatabaseArchiveDeps {
   readonly onLoss: (name: string) => Promise<void>;
 }
 
-/** Asked at the moment when the pages are needed. Undefined: the database is gone. */
+/** Looks up the database at the time that its pages are needed. Returns undefined if it no longer exists. */
 export type FindDatabase = () => Database | undefined;
 
-/** A state of a database, in the archive and on this node. Whoever gets it closes the view. */
+/** A database state that is both archived and open on this node. The caller must close the view. */
 export interface ArchivedView {
-  /** Of the file that ends the state. */
+  /** The header of the state's last file. */
   readonly header: LtxHeader;
   readonly view: View;
 }
 
-/** Somebody else writes files of the same database: more often than this there are not that many leaders. */
+/**
+ * Maximum races lost for the next file number. Leader changes cannot explain more, so another cluster must be
+ * writing.
+ */
 const LOST_NAMES_MAX = 10;
 
-/** S3 refuses requests from a clock that is further off. */
+/** S3 rejects requests with more clock skew than this. */
 const CLOCK_SKEW_MS_MAX = 15 * 60_000;
 
-/** A file that is to be written, and which pages it has. */
+/** A file to be written and the pages that it contains. */
 interface PlannedFile extends ArchiveFile {
   readonly pages: PageSet | "all";
-  /** The id of the state that it extends; 0 if it has every page. */
+  /** The id of the state that the file extends, or 0 if it contains every page. */
   readonly base: number;
 }
 
 interface Newest extends NewestFile {
   /** Undefined if there is no header. */
   readonly standing: Standing | undefined;
-  /** Where this node stored it, if it did. */
+  /** The file's level and range, if this node wrote it. */
   readonly file?: ArchiveFile | undefined;
 }
 
 type StampedHeader = LtxHeader & { readonly stamp: Stamp };
 
 /**
- * The files of one name, as the member that leads writes them. Whoever gets the next number has written the next file; who loses it
- * reads what the winner wrote, and goes on from there. Calls run one after the other.
+ * Writes the archive files of one database name on the leader. Writers compete for the next file number. The
+ * loser reads the winner's file and continues from there. Calls are serialized.
  */
 export class DatabaseArchive {
   readonly #deps: DatabaseArchiveDeps;
   readonly #name: string;
-  /** Undefined: somebody else may have gone on with it. */
+  /** The cached newest file. Undefined if another writer may have added files. */
   #newest: Newest | undefined;
   #windows: MergeWindows | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
@@ -85,12 +88,12 @@ export class DatabaseArchive {
     this.#name = name;
   }
 
-  /** Brings the archive up to what is published now. */
+  /** Archives the database's current published state. */
   async update(find: FindDatabase): Promise<void> {
     await this.#inTurn(() => this.#update(find, () => {}));
   }
 
-  /** The same, and keeps what was archived readable. */
+  /** Like `update`, but also returns an open view of the archived state. */
   updateAndOpen(find: FindDatabase): Promise<ArchivedView | undefined> {
     return this.#inTurn(async () => {
       let view: View | undefined;
@@ -108,7 +111,7 @@ export class DatabaseArchive {
     });
   }
 
-  /** Writes the state as one file, so that restores need no file before it. */
+  /** Writes the state as a single file, so that restores need no earlier files. */
   async writeSnapshot({ header, view }: ArchivedView): Promise<void> {
     const file = { level: SNAPSHOT_LEVEL, first: 1, last: header.last };
     const whole = { ...header, first: 1, ...header.stamp && { stamp: { ...header.stamp, base: 0 } } };
@@ -124,7 +127,10 @@ export class DatabaseArchive {
     });
   }
 
-  /** Files are damaged or gone: the database is written as a whole, behind the highest number that any file has. */
+  /**
+   * Recovers from corrupt or missing files by writing the whole database after the highest existing file
+   * number.
+   */
   restartChain(find: FindDatabase, highest: number): Promise<unknown> {
     return this.#inTurn(async () => {
       const newest = await this.#look();
@@ -143,7 +149,10 @@ export class DatabaseArchive {
     return this.#inTurn(async () => this.#noteDrop(this.#newest ??= await this.#look(), drop));
   }
 
-  /** Does the same for a name that has no database and no known drop. Databases that a restore skipped are left alone. */
+  /**
+   * Like `noteDrop`, for a name with no database and no known drop. Databases that a restore skipped are left
+   * alone.
+   */
   noteUnknownDrop(): Promise<void> {
     return this.#inTurn(async () => {
       const { pages, clock, clusterHash, foreignFiles } = this.#deps;
@@ -178,10 +187,9 @@ export class DatabaseArchive {
   }
 
   /**
-   * Removes objects while no file is being written.
-   *
-   * @param steps one after the other; a store that fails may have removed any objects of a step
-   * @param isLast they are all that there is
+   * Deletes objects while no file is being written.
+   * @param steps deleted in order; if the store fails, any subset of a step may have been deleted
+   * @param isLast whether these are all of the database's remaining objects
    */
   remove(steps: readonly (readonly ObjectInfo[])[], isLast: boolean): Promise<void> {
     return this.#inTurn(async () => {
@@ -195,14 +203,14 @@ export class DatabaseArchive {
 
   #inTurn<Result>(call: () => Promise<Result>): Promise<Result> {
     const result = this.#lastCall.then(call);
-    // After a failure it is not known which files are there.
+    // After a failure, it is unknown which files exist.
     this.#lastCall = result.catch(() => this.#newest = undefined);
     return result;
   }
 
   /**
-   * @param onState called in the moment whose state is archived
-   * @returns the header of the file that has that state; undefined when the database is gone
+   * @param onState called synchronously when the state to archive is chosen
+   * @returns the header of the file with that state, or undefined if the database no longer exists
    */
   async #update(find: FindDatabase, onState: (database: Database) => void): Promise<LtxHeader | undefined> {
     for (let attempt = 0; attempt < LOST_NAMES_MAX; attempt++) {
@@ -219,7 +227,7 @@ export class DatabaseArchive {
     throw this.#failure("somebody else writes its files, too; only one cluster may have this --archive");
   }
 
-  /** The cached newest file, unless it was deleted or replaced since this node wrote it. */
+  /** Returns the cached newest file, unless it was deleted or replaced since this node wrote it. */
   async #confirmed(find: FindDatabase): Promise<Newest | undefined> {
     const { store, hasSpareRequests } = this.#deps;
     const [newest, database] = [this.#newest, find()];
@@ -229,7 +237,7 @@ export class DatabaseArchive {
     return stored !== undefined && stateIdOf(stored) === stateIdOf(newest.header) ? newest : undefined;
   }
 
-  /** Reads where the files end, and compares that with what is known. */
+  /** Finds the newest file in the store and compares it with the cached one. */
   async #look(find?: FindDatabase): Promise<Newest> {
     const { store, claim, archivedIndex, onLoss } = this.#deps;
     const known = this.#newest;
@@ -252,7 +260,7 @@ export class DatabaseArchive {
     return { number, header, standing, isIntact: false };
   }
 
-  /** @returns the header of the newest file; undefined when somebody else has written the next one */
+  /** @returns the header of the newest file, or undefined if another writer took the next number */
   async #writeNext(newest: Newest, view: View): Promise<LtxHeader | undefined> {
     const { pool, changed, claim } = this.#deps;
     const { id } = view.database;
@@ -276,7 +284,7 @@ export class DatabaseArchive {
     if (files.every(({ isComplete }) => isComplete)) view.close();
     await claim.announce(markOf(header));
     for (const file of files) {
-      // The first one has the name that others compete for.
+      // Only the first file's name is contested.
       if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
     }
     changed.archived(id, header.index);
@@ -290,13 +298,14 @@ export class DatabaseArchive {
     const { number, header: before } = newest;
     const { id, pageSize } = view.database;
     const { index, pageCount } = fileShapeOf(view);
-    // Neither time is before the last change: a restore never shows what came after its moment.
+    // Neither time precedes the last change, so a restore never includes changes made after its target time.
     const changedMs = Math.min(
       changed.timeOf(id, index) ?? Infinity,
       pages.times.notBefore(index) ?? clock.wallMs(),
     );
     const leastMs = (before?.timeMs ?? 0) + 1;
-    // After `recover` the state may be older than the last one of the cluster before, which counts until now.
+    // After `recover`, this state may be older than the previous cluster's last state, which remains valid
+    // until now.
     const isStepBack = !sharesIndexes(newest) && changedMs < leastMs;
     const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
     const next = number + 1;
@@ -316,15 +325,16 @@ export class DatabaseArchive {
   }
 
   /**
-   * The log keeps the latest time that any leader's clock has shown. After a clock was far ahead, that would be the time of all files, and
-   * restores would pass them over. A clock that is behind the archive itself is not believed.
+   * Corrects a logged time that is far in the future. The log keeps the latest time that any leader's clock
+   * has shown, so one bad clock would otherwise postdate all later files and restores would skip them. A
+   * local clock that is behind the archive is not trusted.
    */
   #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
     const nowMs = this.#deps.clock.wallMs();
     return loggedMs > nowMs + CLOCK_SKEW_MS_MAX && nowMs >= leastMs ? nowMs : Math.max(loggedMs, leastMs);
   }
 
-  /** The next file, and those of higher levels that it completes. */
+  /** Plans the next file and any merged files that it completes. */
   #plan(
     { header: before, isIntact, standing }: Newest,
     header: LtxHeader,
@@ -335,7 +345,8 @@ export class DatabaseArchive {
     const next = { level: 0, first: last, last };
     if (!isIntact || before?.pageSize !== pageSize || standing === "replaced") {
       this.#windows = undefined;
-      // Writers compete for every number but the first at level 0, so a snapshot alone could give a number two states.
+      // Writers compete for every number except the first at level 0, so writing only a snapshot could give a
+      // number two states.
       return last > 1 ? [{ ...next, pages: "all", base: 0 }, snapshot] : [snapshot];
     }
     // Only a state that is verified as this cluster's own may be extended.
@@ -348,14 +359,14 @@ export class DatabaseArchive {
     ];
   }
 
-  /** Undefined: nobody knows. */
+  /** Returns the changed pages, or undefined if they are unknown. */
   #changedPages({ id }: Database, before: LtxHeader, header: LtxHeader): PageSet | undefined {
     if (before.databaseId !== header.databaseId) return undefined;
     const changes = this.#deps.changed.since(id, before.index);
     if (changes === undefined) return undefined;
-    // What was beyond the end for a moment reads as zeros if nobody has written it since.
+    // Pages that were temporarily past the end read as zeros unless they were rewritten, so include them.
     changes.pages.addRange(Math.min(changes.leastCount, before.pageCount) + 1, header.pageCount);
-    // It shows the index of the state, whether or not somebody has written it.
+    // Always include page 1, because it records the state's index.
     changes.pages.add(1);
     return changes.pages;
   }
@@ -378,7 +389,7 @@ function sharesIndexes({ standing }: Newest): boolean {
   return standing === "own" || standing === "unverified";
 }
 
-/** A view that may be closed before its time. */
+/** Wraps a view so that it can safely be closed early and then again. */
 function closedOnce(view: View): View {
   let isOpen = true;
   return {

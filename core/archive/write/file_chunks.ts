@@ -6,24 +6,22 @@ import { LtxWriter } from "../ltx/writer.ts";
 import type { ObjectChunks } from "../object_store.ts";
 import type { PageSet } from "./page_set.ts";
 
-/** What the archive needs of the executors. */
 export interface PagePacker {
   packPages(view: View, pages: Uint32Array, crc: CrcState): Promise<PackedPages>;
 }
 
-/** Up to this size a file is made in memory, so that its upload holds no view, and no log. */
+/** Files up to this size are built in memory, so that their upload pins neither a view nor the log. */
 const BYTES_IN_MEMORY = 1024 * 1024;
 
 export interface FileChunks {
   readonly chunks: ObjectChunks;
-  /** The view is not needed any more. */
+  /** Whether the file is fully buffered, so that the view is no longer needed. */
   readonly isComplete: boolean;
 }
 
 /**
- * A file of the archive on its way into the store.
- *
- * @param pages "all": every page of the view
+ * Prepares an archive file for upload.
+ * @param pages the pages to include, or "all" for every page of the view
  */
 export async function makeFile(
   pool: PagePacker,

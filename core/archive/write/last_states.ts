@@ -2,7 +2,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Database, View } from "../../pages/database.ts";
 
-/** So long the files and the log of a database that is gone wait for the archive. */
+/** Maximum time that a dropped database's files and log entries are kept for archiving. */
 const HOLD_MS_MAX = 30_000;
 
 interface Held {
@@ -11,10 +11,13 @@ interface Held {
   readonly untilMs: Milliseconds;
 }
 
-/** Databases that were dropped or replaced before their last changes were archived: that state is the one that people ask for. */
+/**
+ * Keeps databases readable that were dropped or replaced before their last changes were archived. That final
+ * state is the one that users most often want to restore.
+ */
 export class LastStates {
   readonly #clock: Clock;
-  /** The oldest first. */
+  /** Ordered oldest first. */
   readonly #held = new Set<Held>();
 
   constructor(clock: Clock) {
@@ -29,7 +32,10 @@ export class LastStates {
     });
   }
 
-  /** Has those of a name written, the oldest first. @param write gets undefined from `find` once the state is given up */
+  /**
+   * Archives the held states of a name, oldest first. @param write its `find` returns undefined once the
+   * state has been released
+   */
   async write(name: string, write: (find: () => Database | undefined) => Promise<void>): Promise<void> {
     for (const held of this.#held) {
       if (held.name !== name) continue;
@@ -38,7 +44,7 @@ export class LastStates {
     }
   }
 
-  /** Gives up what has waited for too long; with `Infinity`, all. */
+  /** Releases the states that have been held too long. Pass `Infinity` to release all. */
   sweep(nowMs: Milliseconds): void {
     for (const held of this.#held) {
       if (held.untilMs > nowMs) return;

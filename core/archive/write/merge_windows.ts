@@ -3,7 +3,7 @@ import type { ArchiveFile } from "../names.ts";
 import { PageSet } from "./page_set.ts";
 
 interface Window {
-  /** The number behind which it begins. */
+  /** The file number after which the window begins. */
   readonly after: number;
   /** The id of the state with that number. */
   readonly base: number;
@@ -11,31 +11,31 @@ interface Window {
 }
 
 export interface MergedFile extends ArchiveFile {
-  /** The id of the state that it extends. */
+  /** The id of the state that the file extends. */
   readonly base: number;
   readonly pages: PageSet;
 }
 
 /**
- * What has changed since the last window of each level began. The first file of a window ends the one before. So the ranges follow from
- * the times of the files of level 0, and members that lead one after the other choose the same names.
+ * Accumulates the changes in the current merge window of each level. The first file of a new window closes
+ * the previous window. The ranges therefore depend only on the times of level-0 files, so successive leaders
+ * choose the same names.
  */
 export class MergeWindows {
-  /** By level; a level whose window began before this member looked is left out until the next one. */
+  /** Keyed by level. A window that began before this node started archiving is skipped. */
   readonly #windows = new Map<number, Window>();
   readonly #windowsMs: readonly Milliseconds[];
 
-  /** @param windowsMs of level 1, 2 … */
+  /** @param windowsMs the window lengths of levels 1, 2 and so on */
   constructor(windowsMs: readonly Milliseconds[]) {
     this.#windowsMs = windowsMs;
   }
 
   /**
-   * Takes in a file of level 0.
-   *
-   * @param beforeMs the time of the file before
-   * @param stateId the id of its state
-   * @returns the files that it completes
+   * Adds a level-0 file.
+   * @param beforeMs the time of the previous file
+   * @param stateId the id of this file's state
+   * @returns the merged files that this file completes
    */
   add(
     number: number,
@@ -52,9 +52,9 @@ export class MergeWindows {
       window?.pages.addAll(pages);
       if (Math.floor(timeMs / windowMs) === Math.floor(beforeMs / windowMs)) return;
       this.#windows.set(level, { after: number, base: stateId, pages: new PageSet() });
-      // The same range is in a file of a lower level already.
+      // Skip a range that a lower-level file already covers.
       if (window === undefined || number - window.after <= longest) return;
-      // The file before stands for a long time, and must not give way to a merged one.
+      // The previous file's state lasted a long time, so a merged file must not replace it.
       if (timeMs - beforeMs > windowMs) return;
       longest = number - window.after;
       merged.push({ level, first: window.after + 1, last: number, base: window.base, pages: window.pages });
@@ -63,7 +63,7 @@ export class MergeWindows {
   }
 }
 
-/** All pages up to the last one. */
+/** Returns the set of pages 1 to `pageCount`. */
 export function wholeSet(pageCount: PageNumber): PageSet {
   const pages = new PageSet();
   pages.addRange(1, pageCount);

@@ -11,19 +11,19 @@ import {
 import type { ObjectStore } from "../object_store.ts";
 
 export interface NewestFile {
-  /** The highest that is taken; 0: none is. */
+  /** The highest file number in use, or 0 if there is none. */
   readonly number: number;
-  /** Undefined when there is no file, or a damaged one. */
+  /** Undefined if there is no file or it is corrupt. */
   readonly header: LtxHeader | undefined;
-  /** Nothing says that its state cannot be restored. */
+  /** Whether the file's state is restorable, as far as is known. */
   readonly isIntact: boolean;
-  /** Its writer stopped before the snapshot that belongs to it was stored. */
+  /** Whether the writer stopped before storing the file's accompanying snapshot. */
   readonly lacksSnapshot?: boolean;
-  /** No snapshot exists, so no state can be restored. */
+  /** Whether there is no snapshot, in which case no state can be restored. */
   readonly isLost?: boolean;
 }
 
-/** Where an archive of a database ends: two lists, and the first bytes of a file. */
+/** Finds a database's newest file, using two listings and one header read. */
 export async function findNewest(store: ObjectStore, database: string): Promise<NewestFile> {
   const snapshot = await lastOfLevel(store, database, SNAPSHOT_LEVEL, 0);
   if (snapshot === undefined) return await findLeftovers(store, database);
@@ -33,7 +33,10 @@ export async function findNewest(store: ObjectStore, database: string): Promise<
   return { number: newest.last, header, isIntact: header !== undefined && !lacksSnapshot, lacksSnapshot };
 }
 
-/** Mostly there is nothing. A removal that was broken off leaves files and notes, which must not be taken for those of a new database. */
+/**
+ * Finds the files and notes left by an interrupted deletion, which must not be mistaken for a new database's
+ * files. Usually there are none.
+ */
 async function findLeftovers(store: ObjectStore, database: string): Promise<NewestFile> {
   let newest: ArchiveFile | undefined;
   let number = 0;

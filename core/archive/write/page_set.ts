@@ -2,7 +2,7 @@ import type { PageNumber } from "../../base/ids.ts";
 
 const BYTES_MIN = 16;
 
-/** Page numbers, a bit for each: 32 KiB for a database of 1 GiB. */
+/** A bitmap of page numbers. It takes 32 KiB for a 1 GiB database. */
 export class PageSet {
   #bits = new Uint8Array(0);
 
@@ -16,7 +16,7 @@ export class PageSet {
     this.#bits[at] = (this.#bits[at] as number) | (1 << (pageNumber & 7));
   }
 
-  /** Both ends included. */
+  /** Adds an inclusive range of pages. */
   addRange(from: PageNumber, to: PageNumber): void {
     let pageNumber = from;
     for (; pageNumber <= to && (pageNumber & 7) !== 0; pageNumber++) this.add(pageNumber);
@@ -47,7 +47,7 @@ export class PageSet {
     this.#bits = grown;
   }
 
-  /** Ascending, up to and including `last`, in pieces of at most so many. */
+  /** Yields the page numbers up to and including `last`, ascending, in chunks of at most `countMax`. */
   *chunks(last: PageNumber, countMax: number): Generator<Uint32Array> {
     let chunk = new Uint32Array(countMax);
     let count = 0;

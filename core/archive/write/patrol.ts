@@ -8,15 +8,15 @@ export interface PatrolDeps {
   readonly pages: Pick<PageStore, "visible">;
   readonly clock: Clock;
   readonly periodMs: Milliseconds;
-  /** Every database that had its name at this index has files. */
+  /** Every database that already had its name at this index has files in the archive. */
   readonly archivedIndex: () => LogIndex;
   /** Compares the newest files of a database with what is expected. */
   readonly inspect: (name: string) => Promise<void>;
 }
 
-/** Databases inspected per period although they are listed. Each costs three requests. */
+/** The number of databases inspected per period even though their directories exist. Each costs three requests. */
 const INSPECTED_PER_PERIOD = 2;
-/** The period stretches so that listing costs one request per period on average. */
+/** Names per list request. The period is lengthened so that listing averages one request per period. */
 const NAMES_PER_REQUEST = 1_000;
 
 /** Finds databases whose files were deleted or extended by another writer, even if the databases are idle. */

@@ -3,14 +3,14 @@ import type { Clock } from "../../base/ports.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../object_store.ts";
 
-/** S3 names so many objects in one answer, and removes as many with one request. */
+/** The number of objects that S3 lists or deletes per request. */
 const OBJECTS_PER_REQUEST = 1_000;
-/** No timer keeps a node that stops for longer. */
+/** Maximum length of one timer, so that waiting does not delay shutdown for longer. */
 const WAIT_MS_MAX = 250;
 
 /**
- * An object store that counts what is asked of it. Nothing waits here: whoever has work that can wait begins it when `isFree`, and what
- * it takes beyond the budget is made up for by the next pause.
+ * An object store wrapper that meters requests but never blocks them. Callers start deferrable work only when
+ * `isFree`, and any overspending delays the next work.
  */
 export class RequestBudget implements ObjectStore {
   readonly #store: ObjectStore;
@@ -18,9 +18,9 @@ export class RequestBudget implements ObjectStore {
   readonly #perSecond: number;
   #left: number;
   #countedMs: Milliseconds;
-  /** Requests since the start. */
+  /** The total number of requests. */
   count = 0;
-  /** Bytes of written objects since the start. */
+  /** The total bytes uploaded. */
   writtenBytes = 0;
 
   constructor(store: ObjectStore, clock: Clock, perSecond: number) {
@@ -43,7 +43,7 @@ export class RequestBudget implements ObjectStore {
     return this.#left >= 1;
   }
 
-  /** Counts work as one request while it runs, so that no more of it begins at once than the budget has room for. */
+  /** Reserves one request while the work runs, so that concurrent work cannot start beyond the budget. */
   async begin(work: () => Promise<void>): Promise<void> {
     this.#left--;
     try {
